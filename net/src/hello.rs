@@ -15,7 +15,8 @@ use wire::code::{self, Code};
 use wire::hello::{Hello, Refusal};
 use wire::node::{self, Kind, Meta};
 
-use crate::tls::{Identity, TlsError};
+use crate::tls::{HANDSHAKE_TIMEOUT, Identity, TlsError};
+use crate::{NetIo, Secured, Security};
 
 /// How long each side waits for the other's hello.
 pub const HELLO_TIMEOUT: Duration = Duration::from_secs(5);
@@ -216,6 +217,33 @@ where
     let peer = judged?;
     send(stream, Kind::HELLO, &ours.message()).await?;
     Ok(peer)
+}
+
+/// Connects to the node at `address`, which must have `role`, and has both prove and say who they are. Each step has its time
+/// limit.
+pub async fn dial<N: NetIo>(
+    net: &N,
+    security: &Security,
+    address: &str,
+    ours: &Ours,
+    role: Role,
+) -> Result<(Secured<N::Stream>, Peer), HelloError> {
+    security.may_dial(address).map_err(HelloError::Tls)?;
+    introduce(net.connect(address).await?, security, address, ours, role).await
+}
+
+/// As [`dial`], over a connection that was made to `address` already.
+pub async fn introduce<S: AsyncRead + AsyncWrite + Unpin>(
+    stream: S,
+    security: &Security,
+    address: &str,
+    ours: &Ours,
+    role: Role,
+) -> Result<(Secured<S>, Peer), HelloError> {
+    let secured = security.dial(stream, address, HANDSHAKE_TIMEOUT).await;
+    let (mut stream, proof) = secured.map_err(HelloError::Tls)?;
+    let peer = offer(&mut stream, &proof, ours, &[role]).await?;
+    Ok((stream, peer))
 }
 
 /// The dialling side. `proof` is the accepting side's.

@@ -9,7 +9,7 @@ use net::dial::Backoff;
 use net::hello::{self, HelloError};
 use net::inbox::SharedScratch;
 use net::link::{Closed, Link};
-use net::tls::{HANDSHAKE_TIMEOUT, Secured};
+use net::tls::Secured;
 use net::{NetIo, Peer, preface};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_util::sync::CancellationToken;
@@ -120,9 +120,9 @@ where
 {
     let worker = target.key.worker;
     preface::send(&mut stream, worker.into()).await?;
-    let secured = hub.security.dial(stream, &target.address, HANDSHAKE_TIMEOUT).await;
-    let (mut stream, proof) = secured.map_err(HelloError::Tls)?;
-    let peer = hello::offer(&mut stream, &proof, &hub.ours(worker), &[hello::Role::Linkd]).await?;
+    let (stream, peer) =
+        hello::introduce(stream, &hub.security, &target.address, &hub.ours(worker), hello::Role::Linkd)
+            .await?;
     if let Some(directory) = &hub.directory {
         directory.met(peer.epoch);
     }

@@ -8,10 +8,9 @@ use std::time::Duration;
 use base::{Generation, hash};
 use net::calls::CallError;
 use net::dial::{Backoff, keep};
-use net::hello::{self, HelloError, Ours};
+use net::hello::{self, Ours};
 use net::inbox::SCRATCH_BYTES;
 use net::link::{Closed, Handler, Link};
-use net::tls::HANDSHAKE_TIMEOUT;
 use net::{NetIo, Security};
 use parking_lot::Mutex;
 use prost::Message;
@@ -120,12 +119,7 @@ impl<N: NetIo> Lines<N> {
 impl<N: NetIo> Hub<N> {
     async fn session(&self, stream: N::Stream, line: &Line, cancel: CancellationToken) {
         let (address, wanted) = (&line.member.address, &line.member.node);
-        let greeted = async {
-            let secured = self.security.dial(stream, address, HANDSHAKE_TIMEOUT).await;
-            let (mut stream, proof) = secured.map_err(HelloError::Tls)?;
-            let peer = hello::offer(&mut stream, &proof, &self.ours, &[self.ours.role]).await?;
-            Ok::<_, HelloError>((stream, peer))
-        };
+        let greeted = hello::introduce(stream, &self.security, address, &self.ours, self.ours.role);
         let (stream, peer) = match greeted.await {
             Ok((_, peer)) if peer.node.as_str() != wanted => {
                 return tracing::warn!(%address, %wanted, found = %peer.node, "another node answers for a member");

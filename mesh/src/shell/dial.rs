@@ -10,7 +10,6 @@ use net::hello::{self, HelloError, Ours};
 use net::inbox::SCRATCH_BYTES;
 use net::io::DIAL_TIMEOUT;
 use net::link::{Closed, Handler, Link};
-use net::tls::HANDSHAKE_TIMEOUT;
 use net::{NetIo, Peer, Secured};
 use tokio::task::JoinSet;
 use wire::code;
@@ -63,12 +62,7 @@ async fn greet<N: NetIo>(
     address: &str,
 ) -> Result<(Secured<N::Stream>, Peer), HelloError> {
     let env = &shell.hub.env;
-    env.security.may_dial(address).map_err(HelloError::Tls)?;
-    let stream = net.connect(address).await?;
-    let secured = env.security.dial(stream, address, HANDSHAKE_TIMEOUT).await;
-    let (mut stream, proof) = secured.map_err(HelloError::Tls)?;
-    let peer = hello::offer(&mut stream, &proof, &ours(shell), &[env.role]).await?;
-    Ok((stream, peer))
+    hello::dial(&net, &env.security, address, &ours(shell), env.role).await
 }
 
 /// How this node introduces itself.

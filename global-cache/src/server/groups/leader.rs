@@ -8,7 +8,6 @@ use base::Generation;
 use net::calls::CallError;
 use net::hello::{self, HelloError, Role};
 use net::link::{self, Closed, Handler, Link};
-use net::tls::HANDSHAKE_TIMEOUT;
 use net::{NetIo, Peer, Secured};
 use prost::Message;
 use tokio::task::AbortHandle;
@@ -114,12 +113,7 @@ impl<N: NetIo> Leader<N> {
 
     async fn dial(&self, address: &str) -> Result<(Secured<N::Stream>, Peer), HelloError> {
         let Company { net, security, ours, .. } = &self.company;
-        security.may_dial(address).map_err(HelloError::Tls)?;
-        let stream = net.connect(address).await?;
-        let secured = security.dial(stream, address, HANDSHAKE_TIMEOUT).await;
-        let (mut stream, proof) = secured.map_err(HelloError::Tls)?;
-        let peer = hello::offer(&mut stream, &proof, ours, &[Role::Arbiter]).await?;
-        Ok((stream, peer))
+        hello::dial(net, security, address, ours, Role::Arbiter).await
     }
 }
 

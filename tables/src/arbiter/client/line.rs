@@ -9,7 +9,6 @@ use net::dial::Backoff;
 use net::hello::{self, HelloError, Role};
 use net::inbox::SCRATCH_BYTES;
 use net::link::{self, Closed, Handler, Link};
-use net::tls::HANDSHAKE_TIMEOUT;
 use net::{NetIo, Peer, Secured};
 use tokio_util::sync::CancellationToken;
 use wire::code;
@@ -79,12 +78,7 @@ impl Keeper {
         net: &N,
         address: &str,
     ) -> Result<(Secured<N::Stream>, Peer), HelloError> {
-        self.security.may_dial(address).map_err(HelloError::Tls)?;
-        let stream = net.connect(address).await?;
-        let secured = self.security.dial(stream, address, HANDSHAKE_TIMEOUT).await;
-        let (mut stream, proof) = secured.map_err(HelloError::Tls)?;
-        let peer = hello::offer(&mut stream, &proof, &self.ours, &[Role::Arbiter]).await?;
-        Ok((stream, peer))
+        hello::dial(net, &self.security, address, &self.ours, Role::Arbiter).await
     }
 
     /// The life of one connection. Whether the arbiter has let us in over it.
@@ -151,7 +145,6 @@ impl Keeper {
     }
 }
 
-/// Where to dial next.
 /// The next one to dial, and how many there are.
 async fn address(place: &mut Place, turn: usize) -> (String, usize) {
     let one = |list: &[String]| (list[turn % list.len()].clone(), list.len());
