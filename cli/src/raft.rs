@@ -132,6 +132,9 @@ fn show(ask: &Ask, raft: &Value) {
         return println!("{raft}");
     }
     println!("group {}, term {}: {}", text(raft, "group"), text(raft, "term"), leads(raft));
+    if let Some(why) = raft["waits"].as_str() {
+        println!("this member takes no part yet: {why}");
+    }
     for member in raft["members"].as_array().into_iter().flatten() {
         let votes = if member["votes"] == true { "votes" } else { "learns" };
         let far = match member["matched"].as_u64() {

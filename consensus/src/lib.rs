@@ -4,10 +4,12 @@
 //! | module | is |
 //! |---|---|
 //! | [`Group`] | one member: propose, read, change who is a member |
+//! | `election` | when a member stands for election, gives the lead up, and may vote after it lost its disk |
 //! | [`Lead`] | the right to decide for all, and the facts that outlive it |
 //! | [`log`] | entries and votes, durable before anybody is told |
 //! | [`machine`] | the state, what changes it, and its snapshots |
 
+mod election;
 mod group;
 mod lead;
 pub mod log;
@@ -17,9 +19,7 @@ mod runtime;
 mod transport;
 mod types;
 
-pub use group::{
-    Config, Env, Error, Group, HEARTBEAT, LEASE, Part, Seen, Service, StartError, Status, Storage,
-};
+pub use group::{Config, Env, Error, Group, Part, Seen, Service, StartError, Status, Storage};
 pub use lead::{Facts, Lead, Lost, RestoreError, Said, restore};
 pub use log::{Log, LogError, Owner};
 pub use machine::{Machine, Replica, Shelf, SnapshotError, SnapshotFile, View};

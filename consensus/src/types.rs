@@ -39,6 +39,11 @@ pub fn member_id(node: &NodeId) -> u64 {
     hash::bytes(node.as_str().as_bytes())
 }
 
+/// Those of them who have a vote, by their numbers.
+pub(crate) fn voters(members: &Members) -> BTreeMap<u64, Member> {
+    members.voter_ids().filter_map(|id| Some((id, members.membership().get_node(&id)?.clone()))).collect()
+}
+
 /// Where a member is.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Member {

@@ -6,6 +6,7 @@
 //! | [`APPEND`] | body: [`Append`] | [`AppendAnswer`] |
 //! | [`INSTALL`] | head: [`Install`]; body: bytes of a snapshot | [`InstallAnswer`] |
 //! | [`ELECT`] | body: [`Elect`] | [`ElectAnswer`] |
+//! | [`POLL`] | body: [`Poll`] | [`PollAnswer`] |
 //!
 //! [`Entry`] and [`SnapshotMeta`] stand in logs and snapshots too.
 
@@ -19,6 +20,7 @@ pub const VOTE: Kind = Kind(80);
 pub const APPEND: Kind = Kind(81);
 pub const INSTALL: Kind = Kind(82);
 pub const ELECT: Kind = Kind(83);
+pub const POLL: Kind = Kind(84);
 
 /// The kinds that belong to this conversation.
 pub const KINDS: std::ops::RangeInclusive<u8> = 80..=89;
@@ -42,6 +44,7 @@ mod tests {
             vote: Some(Vote { term: 2, member: 7, committed: true }),
             previous: id(3),
             committed: id(2),
+            to_learner: false,
             entries: vec![
                 Entry { id: id(4), payload: None },
                 Entry { id: id(5), payload: Some(entry::Payload::Commands(commands)) },

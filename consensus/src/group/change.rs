@@ -1,44 +1,47 @@
 //! Who is a member, and who leads: what operators change.
 
 use std::collections::BTreeSet;
-use std::future::Future;
-use std::pin::Pin;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use base::NodeId;
 use net::NetIo;
-use net::calls::CallError;
 use openraft::ChangeMembers;
 use prost::Message;
+use tokio_util::sync::DropGuard;
 use wire::raft as message;
 
-use super::{Error, Group, LEASE};
+use super::{Error, Group, Part};
+use crate::election::{self, LEASE};
 use crate::machine::Machine;
-use crate::transport::Lines;
+use crate::transport::{Line, Lines};
 use crate::types::{Member, member_id, write_vote};
 
 /// How long whoever leads waits for its successor.
 const SUCCESSION: Duration = Duration::from_secs(2);
-/// How long the call to it may take.
-const CALL: Duration = Duration::from_secs(1);
+/// How long a new member has to answer at all, and then to learn everything.
+const GREETING: Duration = Duration::from_secs(3);
+const LEARNING: Duration = Duration::from_secs(600);
 /// As many members keep a group alive through the loss of three; more only make it slower.
 const VOTERS_MAX: usize = 7;
 
-/// Asks another member to stand for election.
+/// The lines to others, whatever network they are of.
 pub(super) trait Dialler: Send + Sync {
-    fn elect<'a>(&'a self, id: u64, member: &'a Member, elect: message::Elect) -> Asked<'a>;
+    /// See [`Lines::visit`].
+    fn visit(&self, member: Member) -> (Arc<Line>, DropGuard);
+
+    /// See [`Lines::to`].
+    fn to(&self, id: u64, member: &Member) -> Arc<Line>;
 }
 
-pub(super) type Asked<'a> = Pin<Box<dyn Future<Output = Result<(), CallError>> + Send + 'a>>;
-
 impl<N: NetIo> Dialler for Lines<N> {
-    fn elect<'a>(&'a self, id: u64, member: &'a Member, elect: message::Elect) -> Asked<'a> {
-        Box::pin(async move {
-            let line = self.to(id, member);
-            let asked = line.call(message::ELECT, &[], &elect.encode_to_vec(), CALL).await;
-            asked.map(|message::ElectAnswer {}| ())
-        })
+    fn visit(&self, member: Member) -> (Arc<Line>, DropGuard) {
+        Lines::visit(self, member)
+    }
+
+    fn to(&self, id: u64, member: &Member) -> Arc<Line> {
+        Lines::to(self, id, member)
     }
 }
 
@@ -46,7 +49,7 @@ impl<M: Machine> Group<M> {
     /// Takes a member in: first it learns what the others know, then it gets a vote. Its process runs already, without
     /// founders. Takes as long as that takes; dropping the future leaves it a learner, and it can be asked for again.
     ///
-    /// Errors: [`Error::Refused`] when there are too many or the name is another's number; those of a proposal.
+    /// Errors: [`Error::Refused`] when there are too many, the name is another's number or it does not answer; those of a proposal.
     pub async fn add(&self, member: Member) -> Result<(), Error> {
         let node = NodeId::new(&member.node).map_err(|error| Error::Refused(error.to_string()))?;
         let id = member_id(&node);
@@ -66,9 +69,36 @@ impl<M: Machine> Group<M> {
             let text = format!("{} is known elsewhere; remove it first", member.node);
             return Err(Error::Refused(text));
         }
-        self.0.raft.add_learner(id, member, true).await?;
+        self.heard()?;
+        if self.greet(&member).await?.last.is_none() && known.is_some() && !self.0.view.is_newcomer(id) {
+            return Err(Error::Refused(format!(
+                "{node} is a member and has lost its folder; remove it first"
+            )));
+        }
+        // openraft's own wait is content with one that lags by a whole short log, and so with one that has nothing.
+        let added = Some(self.0.raft.add_learner(id, member, false).await?.log_id);
+        let knows = || id == self.0.view.member || self.0.view.matched(id) >= added;
+        drop(self.wait(LEARNING, |status| knows() || status.part != Part::Leader).await);
+        if !knows() {
+            self.heard()?;
+            return Err(Error::Refused(format!(
+                "{node} has not caught up and has no vote yet; add it again, or remove it"
+            )));
+        }
         self.0.raft.change_membership(ChangeMembers::AddVoterIds(BTreeSet::from([id])), false).await?;
         Ok(())
+    }
+
+    /// A vote for somebody who is not there could cost the majority, without which it can't be taken back.
+    async fn greet(&self, member: &Member) -> Result<election::Answer, Error> {
+        let (line, _visit) = self.0.dialler.visit(member.clone());
+        let poll = message::Poll { sender: Some(self.0.view.sender()), last: None };
+        election::ask(&line, &poll, GREETING).await.map_err(|why| {
+            let Member { node, address } = member;
+            Error::Refused(format!(
+                "{node} does not answer at {address} ({why}); start it first. Nothing was changed"
+            ))
+        })
     }
 
     /// Removes a member. It may be this one, which then leads no more.
@@ -120,7 +150,9 @@ impl<M: Machine> Group<M> {
         tokio::time::sleep(LEASE).await;
         let vote = self.0.raft.metrics().borrow().vote;
         let elect = message::Elect { sender: Some(self.0.view.sender()), vote: Some(write_vote(&vote)) };
-        let asked = self.0.dialler.elect(id, &member, elect).await;
+        let line = self.0.dialler.to(id, &member);
+        let asked =
+            line.call::<message::ElectAnswer>(message::ELECT, &[], &elect.encode_to_vec(), SUCCESSION).await;
         asked.map_err(|error| Error::Refused(format!("{node} does not stand for election: {error}")))?;
         let leads = |status: &super::Status| status.leader.as_ref().is_some_and(|l| l.node == node.as_str());
         let elected = self.wait(SUCCESSION, leads).await;
@@ -139,13 +171,13 @@ impl<'a, M: Machine> Silence<'a, M> {
     }
 
     fn deepen(&self) {
-        self.0.0.raft.runtime_config().heartbeat(false);
+        self.0.0.view.mute(true);
     }
 }
 
 impl<M: Machine> Drop for Silence<'_, M> {
     fn drop(&mut self) {
-        self.0.0.raft.runtime_config().heartbeat(true);
+        self.0.0.view.mute(false);
         self.0.0.silent.store(false, Ordering::Release);
     }
 }

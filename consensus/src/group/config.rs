@@ -13,18 +13,10 @@ use node::Home;
 use openraft::SnapshotPolicy;
 use store::{Kind, Options, Store, StoreError};
 
+use crate::election::{CALL, LEASE};
 use crate::machine::files::{Files, Folder};
 use crate::room::Room;
 use crate::types::Member;
-
-/// How often who leads says so.
-pub const HEARTBEAT: Duration = Duration::from_millis(60);
-/// Members stand for election after so long, each in a slot of its own.
-const ELECTION_MS: (u64, u64) = (200, 400);
-/// Slots; members beyond them share some.
-const SLOTS: u64 = 6;
-/// How long who has heard of a leader votes for nobody else: all of them, so that whoever leads knows what it may rely on.
-pub const LEASE: Duration = Duration::from_millis(ELECTION_MS.1);
 
 /// How a group works. Its members have the same.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -61,17 +53,18 @@ impl Config {
         }
     }
 
-    /// As openraft reads it. `slot`: this member's place among the others.
-    /// Errors: what it does not take, in words.
-    pub(super) fn raft(&self, slot: u64) -> Result<openraft::Config, String> {
-        let (first, last) = ELECTION_MS;
-        let width = (last - first) / SLOTS;
+    /// As openraft reads it. Errors: what it does not take, in words.
+    pub(super) fn raft(&self) -> Result<openraft::Config, String> {
+        let ms = |span: Duration| u64::try_from(span.as_millis()).unwrap_or(u64::MAX);
         openraft::Config {
             cluster_name: self.group.clone(),
-            heartbeat_interval: u64::try_from(HEARTBEAT.as_millis()).unwrap_or(u64::MAX),
-            election_timeout_min: first + slot % SLOTS * width,
-            // The lease of a vote too, so that it is the same everywhere.
-            election_timeout_max: last,
+            // `election` keeps the time. What is left of the three timers is how long a call with entries may take, how long
+            // one for a vote, and the lease.
+            enable_elect: false,
+            enable_heartbeat: false,
+            heartbeat_interval: ms(CALL),
+            election_timeout_min: ms(LEASE) - 1,
+            election_timeout_max: ms(LEASE),
             // The last piece waits until the snapshot was read whole and is on the disk.
             install_snapshot_timeout: 30_000,
             max_payload_entries: 300,
@@ -135,24 +128,5 @@ impl Storage {
         let files = Arc::new(Folder::new(dir.join("snapshots")).map_err(io)?);
         let room = Room::of(dir, RESERVE_BYTES);
         Ok(Self { store: opened.store, files, room, path: dir.to_owned() })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// No two of the first members stand for election at the same time, and all keep the same lease.
-    #[test]
-    fn members_have_slots_of_their_own() {
-        let config = Config::new("g");
-        let all: Vec<_> = (0..SLOTS).map(|slot| config.raft(slot).unwrap()).collect();
-        for pair in all.windows(2) {
-            assert!(pair[0].election_timeout_min < pair[1].election_timeout_min);
-        }
-        let lease = |raft: &openraft::Config| raft.election_timeout_max == LEASE.as_millis() as u64;
-        assert!(all.iter().all(lease));
-        let beats = |raft: &openraft::Config| raft.election_timeout_min >= 3 * raft.heartbeat_interval;
-        assert!(all.iter().all(beats));
     }
 }

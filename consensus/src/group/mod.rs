@@ -20,6 +20,7 @@ use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
+use crate::election::LEASE;
 use crate::machine::{Machine, Replica};
 use crate::room::Room;
 use crate::transport::View;
@@ -27,7 +28,7 @@ use crate::types::{Member, Types};
 use change::Dialler;
 use proposer::Proposal;
 
-pub use config::{Config, Env, HEARTBEAT, LEASE, Storage};
+pub use config::{Config, Env, Storage};
 pub use error::{Error, StartError};
 pub use join::Service;
 pub use status::{Part, Seen, Status};

@@ -17,6 +17,7 @@ impl<M: Machine> Group<M> {
     pub fn json(&self) -> Value {
         let mut shown = self.status().json();
         shown["snapshot_file"] = json!(self.0.replica.snapshot_path());
+        shown["waits"] = json!(self.0.view.waits().map(|why| why.to_string()));
         shown
     }
 

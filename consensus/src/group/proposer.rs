@@ -1,5 +1,7 @@
 //! One write at a time: what is proposed while it is under way goes into the next entry together.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use openraft::Raft;
 use tokio::sync::{mpsc, oneshot};
@@ -20,6 +22,7 @@ pub(super) struct Proposer<O> {
     proposals: mpsc::Receiver<Proposal<O>>,
     commands_max: usize,
     bytes_max: usize,
+    patience: Duration,
     /// One that did not fit into the entry before.
     left: Option<Proposal<O>>,
     /// Under which vote the last entry was proposed, and when.
@@ -29,7 +32,7 @@ pub(super) struct Proposer<O> {
 impl<O: Send + Sync + 'static> Proposer<O> {
     pub fn new(raft: Raft<Types>, proposals: mpsc::Receiver<Proposal<O>>, config: &Config) -> Self {
         let (commands_max, bytes_max) = (config.commands_max.max(1), config.entry_bytes_max);
-        Self { raft, proposals, commands_max, bytes_max, left: None, last: None }
+        Self { raft, proposals, commands_max, bytes_max, patience: config.patience, left: None, last: None }
     }
 
     /// Until nobody can propose any more.
@@ -37,8 +40,12 @@ impl<O: Send + Sync + 'static> Proposer<O> {
         while let Some(group) = self.gather().await {
             let commands = group.iter().map(|proposal| proposal.command.clone()).collect();
             let commands = Commands { elapsed_ms: self.elapsed_ms(), commands };
-            let written = self.raft.client_write(commands).await;
-            tell(group, written.map(|written| written.data).map_err(Error::from));
+            // openraft never answers for an entry that a snapshot of the next leader has replaced.
+            let outcome = match tokio::time::timeout(self.patience, self.raft.client_write(commands)).await {
+                Ok(written) => written.map(|written| written.data).map_err(Error::from),
+                Err(_) => Err(Error::Unknown),
+            };
+            tell(group, outcome);
         }
     }
 
@@ -72,7 +79,7 @@ impl<O: Send + Sync + 'static> Proposer<O> {
             Some((before, at)) if before == vote => {
                 let elapsed = now.duration_since(at).as_millis();
                 let elapsed_ms = u64::try_from(elapsed).unwrap_or(u64::MAX);
-                (elapsed_ms, at + std::time::Duration::from_millis(elapsed_ms))
+                (elapsed_ms, at + Duration::from_millis(elapsed_ms))
             }
             _ => (0, now),
         };

@@ -9,12 +9,12 @@ use net::NetIo;
 use net::hello::Ours;
 use node::Home;
 use openraft::Raft;
-use openraft::error::{InitializeError, RaftError};
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
 use super::proposer::Proposer;
 use super::{Config, Env, Group, Inner, StartError};
+use crate::election::Campaign;
 use crate::log::{Log, Owner};
 use crate::machine::{Machine, Replica, Shelf};
 use crate::transport::{Clients, Lines, Receiver, Server, View, bind};
@@ -47,7 +47,7 @@ async fn run<M: Machine, N: NetIo + std::fmt::Debug>(
     told: oneshot::Sender<Result<Group<M>, StartError>>,
 ) {
     let (net, home) = (env.net.clone(), env.home);
-    let (group, server, lines, listener) = match begin(config, env, machine, ended).await {
+    let (group, campaign, listener) = match begin(config, env, machine, ended).await {
         Ok(begun) => begun,
         // Whoever asked may be gone; then nobody is told.
         Err(error) => return drop(told.send(Err(error))),
@@ -57,7 +57,8 @@ async fn run<M: Machine, N: NetIo + std::fmt::Debug>(
     if told.send(Ok(group)).is_err() {
         stop.cancel();
     }
-    let serving = tokio::spawn(server.run(net, listener, stop.clone()));
+    let serving = tokio::spawn(campaign.server.clone().run(net, listener, stop.clone()));
+    let (lines, mut campaigning) = (&campaign.lines, Box::pin(campaign.run()));
     loop {
         tokio::select! {
             biased;
@@ -74,8 +75,12 @@ async fn run<M: Machine, N: NetIo + std::fmt::Debug>(
                 if changed.is_err() {
                     break;
                 }
-                // Who is no member any more is not dialled any more.
-                lines.retain(|id| members.membership().get_node(&id).is_some());
+                // Who is no member any more is not dialled any more. One that knows of no members is asking the founders.
+                lines.retain(|id| members.log_id().is_none() || members.membership().get_node(&id).is_some());
+            }
+            Err(failed) = &mut campaigning => {
+                tracing::error!(%failed, "a member of a group has stopped");
+                break;
             }
         }
     }
@@ -90,7 +95,7 @@ async fn run<M: Machine, N: NetIo + std::fmt::Debug>(
     }
 }
 
-type Begun<M, N> = (Group<M>, Arc<Server>, Lines<N>, <N as NetIo>::Listener);
+type Begun<M, N> = (Group<M>, Campaign<N>, <N as NetIo>::Listener);
 
 async fn begin<M: Machine, N: NetIo + std::fmt::Debug>(
     config: Config,
@@ -116,23 +121,14 @@ async fn begin<M: Machine, N: NetIo + std::fmt::Debug>(
     let view = View::new(&config.group, id);
     let lines = Lines::new(env.net.clone(), env.security.clone(), ours.clone());
     let founders = founders(&env)?;
-    let slot = founders.keys().position(|founder| *founder == id).unwrap_or(founders.len());
-    let settings = config.raft(slot as u64).map_err(StartError::Setting)?;
+    let settings = config.raft().map_err(StartError::Setting)?;
     let clients = Clients { lines: lines.clone(), view: view.clone() };
-    let stopped = |error: &dyn std::fmt::Display| StartError::Raft(error.to_string());
-    let raft = Raft::<Types>::new(id, Arc::new(settings), clients, log, replica.clone());
-    let raft = raft.await.map_err(|error| stopped(&error))?;
+    let raft = Raft::<Types>::new(id, Arc::new(settings), clients, log.clone(), replica.clone());
+    let raft = raft.await.map_err(|error| StartError::Raft(error.to_string()))?;
     view.see(raft.metrics());
-    if !founders.is_empty() {
-        match raft.initialize(founders).await {
-            // It has begun before.
-            Ok(()) | Err(RaftError::APIError(InitializeError::NotAllowed(_))) => {}
-            Err(error) => return Err(stopped(&error)),
-        }
-    }
     let receiver = Receiver::new(shelf, env.home);
     let room = env.storage.room.clone();
-    let server = Server::new(raft.clone(), view.clone(), env.security, ours, room.clone(), receiver);
+    let server = Server::new(raft.clone(), log, view.clone(), env.security, ours, room.clone(), receiver);
     let (proposals, waiting) = mpsc::channel(config.waiting_max.max(1));
     tokio::spawn(Proposer::new(raft.clone(), waiting, &config).run());
     tracing::info!(group = %config.group, node = %env.node, %addr, "a member of a group has started");
@@ -142,7 +138,7 @@ async fn begin<M: Machine, N: NetIo + std::fmt::Debug>(
     let dialler = Arc::new(lines.clone());
     let inner =
         Inner { raft, replica, view, me, config, room, proposals, changes, silent, dialler, stop, ended };
-    Ok((Group(Arc::new(inner)), server, lines, listener))
+    Ok((Group(Arc::new(inner)), Campaign { server, lines, founders }, listener))
 }
 
 /// The log goes on where the newest snapshot ends, or before. openraft would take a hole between them for an empty state.

@@ -14,9 +14,9 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use base::{Blame, Epoch, Retry};
-use bytes::Bytes;
 use store::{Batch, Each};
 
+use crate::election::ELECTION;
 use crate::group::{Error, Group, Part};
 pub use facts::{Facts, Said};
 pub use restore::{RestoreError, restore};
@@ -95,40 +95,36 @@ impl Lead {
     /// saved piece by piece: a crash may take the later ones.
     pub async fn save(&self, batch: &Batch) -> Result<(), Lost> {
         for command in format::save(self.epoch, batch, self.group.command_bytes_max()) {
-            self.propose(command).await?;
+            self.insist(|| async { Ok(self.group.propose(command.clone()).await?.epoch) }).await?;
         }
         Ok(())
     }
 
-    async fn propose(&self, command: Bytes) -> Result<(), Lost> {
-        let until = tokio::time::Instant::now() + PATIENCE;
-        loop {
-            match self.group.propose(command.clone()).await {
-                Ok(said) if said.epoch == self.epoch => return Ok(()),
-                Ok(_) => return Err(Lost::Taken),
-                // Nothing was done.
-                Err(Error::Busy | Error::NoRoom(_)) if tokio::time::Instant::now() < until => {
-                    tokio::time::sleep(AGAIN).await;
-                }
-                Err(error) => return Err(error.into()),
-            }
-        }
-    }
-
     /// Returns when a majority has said that nobody else had the lead when this was called. It does not go by clocks.
     pub async fn confirm(&self) -> Result<(), Lost> {
-        let until = tokio::time::Instant::now() + PATIENCE;
+        self.insist(|| self.group.read(Facts::epoch)).await
+    }
+
+    /// Asks for something whose answer names the newest lead; again, for a while, if nothing was done.
+    async fn insist<F: Future<Output = Result<Epoch, Error>>>(
+        &self,
+        ask: impl Fn() -> F,
+    ) -> Result<(), Lost> {
+        let began = tokio::time::Instant::now();
         loop {
-            match self.group.read(Facts::epoch).await {
+            match ask().await {
                 Ok(epoch) if epoch == self.epoch => return Ok(()),
                 Ok(_) => return Err(Lost::Taken),
-                Err(Error::Busy) if tokio::time::Instant::now() < until => tokio::time::sleep(AGAIN).await,
+                Err(Error::Busy | Error::NoRoom(_)) if began.elapsed() < PATIENCE => {}
+                // A disk of another member may stall. Nobody else leads so soon, so to send everybody away would gain nothing.
+                Err(Error::NoQuorum) if began.elapsed() < ELECTION => {}
                 Err(error) => return Err(error.into()),
             }
+            tokio::time::sleep(AGAIN).await;
         }
     }
 
-    /// Returns when this member has heard that it leads no more. One that is cut off hears it late or never: that is what
+    /// Returns when this member has heard that it leads no more. One that is cut off hears it late: that is what
     /// [`confirm`](Self::confirm) is for.
     pub async fn over(&self) {
         let deposed = |status: &crate::Status| status.part != Part::Leader;

@@ -22,7 +22,7 @@ use prost::Message;
 use store::{Batch, Store};
 use tokio::sync::oneshot;
 
-use crate::types::{Ballot, Entry, Id, Types, write_vote};
+use crate::types::{Ballot, Entry, Id, Types, write_id, write_vote};
 use flush::{Done, Flusher, Job, Progress};
 use read::Recent;
 
@@ -61,6 +61,7 @@ struct State {
     vote: Option<Ballot>,
     committed: Option<Id>,
     purged: Option<Id>,
+    owed: Option<Id>,
     /// The last entry that was given, also when it is not durable yet.
     last: Option<Id>,
     recent: Recent,
@@ -101,6 +102,31 @@ impl Log {
     /// The last entry that was given up, if one was.
     pub(crate) fn purged(&self) -> Option<Id> {
         self.0.state.lock().purged
+    }
+
+    /// The last entry, also when it is not durable yet or was given up.
+    pub(crate) fn last(&self) -> Option<Id> {
+        self.0.state.lock().last()
+    }
+
+    /// It has neither a vote in any election nor an entry: its member is new, or has lost its disk.
+    pub(crate) fn is_blank(&self) -> bool {
+        let state = self.0.state.lock();
+        state.vote.is_none_or(|vote| vote.leader_id.term == 0) && state.last().is_none()
+    }
+
+    /// The last entry that its member may have had on a disk that it lost.
+    pub(crate) fn owed(&self) -> Option<Id> {
+        self.0.state.lock().owed
+    }
+
+    /// Writes down what [`owed`](Self::owed) answers from now on.
+    pub(crate) async fn owe(&self, last: Id) -> Result<(), LogError> {
+        let mut batch = Batch::default();
+        records::put(&mut batch, records::OWED, &write_id(&last).encode_to_vec());
+        self.have(|done| Job::Write(batch, done)).await?;
+        self.0.state.lock().owed = Some(last);
+        Ok(())
     }
 
     /// What it takes of the disk, in bytes. Errors: the store's.

@@ -9,7 +9,7 @@ use store::{Batch, Durability, Store};
 use wire::raft as message;
 
 use super::read::{ReadError, damaged, each};
-use super::records::{self, COMMITTED, Damage, OWNER, PURGED, STARTS, VOTE};
+use super::records::{self, COMMITTED, Damage, OWED, OWNER, PURGED, STARTS, VOTE};
 use super::{LogError, Owner, State, flush};
 use crate::types::{BadMessage, Id, read_id, read_vote};
 
@@ -20,6 +20,7 @@ pub(super) fn open(store: &dyn Store, path: &Path, owner: &Owner) -> Result<(Sta
     let vote = marked(store, path, VOTE, |vote| read_vote(&Some(vote)))?;
     let committed = marked(store, path, COMMITTED, |id| read_id(&id))?;
     let purged = marked(store, path, PURGED, |id| read_id(&id))?;
+    let owed = marked(store, path, OWED, |id| read_id(&id))?;
     // What a crash has left of a purge.
     if let Some(purged) = &purged {
         flush::sweep(store, purged.index)?;
@@ -37,7 +38,7 @@ pub(super) fn open(store: &dyn Store, path: &Path, owner: &Owner) -> Result<(Sta
     let count = message::LogId { index: starts, ..message::LogId::default() };
     records::put(&mut batch, STARTS, &count.encode_to_vec());
     store.write(&batch, Durability::Durable)?;
-    Ok((State { vote, committed, purged, last, ..State::default() }, starts))
+    Ok((State { vote, committed, purged, owed, last, ..State::default() }, starts))
 }
 
 fn index(id: Option<Id>) -> u64 {

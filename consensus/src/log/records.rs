@@ -7,6 +7,7 @@
 //! | `raft/v` | the vote |
 //! | `raft/c` | the last entry known to be committed |
 //! | `raft/p` | the last entry that was purged |
+//! | `raft/o` | the last entry that its member may have had on a disk that it lost |
 //! | `raft/l`, index u64 BE, piece u16 BE | a piece of an entry; the first begins with the count of pieces, u16 LE |
 //!
 //! Each value stands behind a checksum over key and value, whatever the store below does by itself.
@@ -23,6 +24,7 @@ pub(super) const STARTS: &[u8] = b"raft/s";
 pub(super) const VOTE: &[u8] = b"raft/v";
 pub(super) const COMMITTED: &[u8] = b"raft/c";
 pub(super) const PURGED: &[u8] = b"raft/p";
+pub(super) const OWED: &[u8] = b"raft/o";
 pub(super) const ENTRIES: &[u8] = b"raft/l";
 
 /// sled puts larger values into files of their own, one each.

@@ -12,7 +12,10 @@ use wire::raft as message;
 use super::admit::Refused;
 use super::receive::Step;
 use super::serve::{Server, encode};
-use crate::types::{BadMessage, read_entry, read_id_if, read_meta, read_vote, write_id, write_vote};
+use crate::election::{Answer, Waits};
+use crate::types::{
+    BadMessage, member_id, read_entry, read_id_if, read_meta, read_vote, write_id, write_vote,
+};
 
 fn bad(error: impl Into<BadMessage>) -> Refused {
     (&code::BAD_MESSAGE, error.into().to_string())
@@ -21,6 +24,26 @@ fn bad(error: impl Into<BadMessage>) -> Refused {
 /// This member has stopped.
 fn over(error: impl ToString) -> Refused {
     (&code::UNAVAILABLE, format!("this member has stopped: {}", error.to_string()))
+}
+
+/// A member with an empty disk promises nothing before it knows what it has promised before.
+fn remembers(server: &Server) -> Result<(), Refused> {
+    match server.log.is_blank() {
+        true => {
+            Err((&code::UNAVAILABLE, "this member has an empty folder, and takes no part yet".to_owned()))
+        }
+        false => Ok(()),
+    }
+}
+
+/// As [`remembers`], unless both sides know that it is new to the group.
+async fn may_learn(server: &Server, newcomer: bool, sender: &Option<message::Sender>) -> Result<(), Refused> {
+    if !(newcomer && server.log.is_blank() && server.view.waits() == Some(Waits::Stranger)) {
+        return remembers(server);
+    }
+    // Earlier entries may name a former self of it as a voter, even as the only one.
+    let added = read_id_if(&sender.as_ref().and_then(|sender| sender.membership)).map_err(bad)?;
+    server.log.owe(added.ok_or_else(|| bad(BadMessage::Missing("membership")))?).await.map_err(over)
 }
 
 /// The answer as bytes, or why there is none.
@@ -35,6 +58,7 @@ pub(super) async fn answer(
         message::VOTE => vote(server, peer, body).await,
         message::APPEND => append(server, peer, body).await,
         message::INSTALL => install(server, peer, head, body).await,
+        message::POLL => poll(server, peer, body).await,
         _ => elect(server, peer, body).await,
     }
 }
@@ -47,6 +71,10 @@ async fn vote(server: &Server, peer: &Peer, body: Bytes) -> Result<Vec<u8>, Refu
         return Err(bad(BadMessage::Decode("who asks for votes leads already".to_owned())));
     }
     let last_log_id = read_id_if(&request.last).map_err(bad)?;
+    remembers(server)?;
+    if last_log_id < server.log.owed() {
+        return Err((&code::UNAVAILABLE, "this member may have had more entries than who asks".to_owned()));
+    }
     let answer = server.raft.vote(VoteRequest { vote, last_log_id }).await.map_err(over)?;
     Ok(encode(&message::VoteAnswer {
         vote: Some(write_vote(&answer.vote)),
@@ -60,6 +88,7 @@ async fn append(server: &Server, peer: &Peer, body: Bytes) -> Result<Vec<u8>, Re
     let request = message::Append::decode(body).map_err(bad)?;
     let vote = read_vote(&request.vote).map_err(bad)?;
     server.admit(peer, &request.sender, &vote)?;
+    may_learn(server, request.to_learner, &request.sender).await?;
     let prev_log_id = read_id_if(&request.previous).map_err(bad)?;
     let leader_commit = read_id_if(&request.committed).map_err(bad)?;
     let entries = request.entries.into_iter().map(read_entry).collect::<Result<Vec<_>, _>>().map_err(bad)?;
@@ -88,6 +117,7 @@ async fn install(server: &Server, peer: &Peer, head: Bytes, body: Bytes) -> Resu
     let install = message::Install::decode(head).map_err(bad)?;
     let vote = read_vote(&install.vote).map_err(bad)?;
     server.admit(peer, &install.sender, &vote)?;
+    may_learn(server, install.to_learner, &install.sender).await?;
     let meta = read_meta(install.meta.as_ref().ok_or_else(|| bad(BadMessage::Missing("meta")))?);
     let meta = meta.map_err(bad)?;
     let answer =
@@ -113,6 +143,27 @@ async fn install(server: &Server, peer: &Peer, head: Bytes, body: Bytes) -> Resu
             Ok(answer(&installed.vote, false))
         }
     }
+}
+
+/// Also who is no member is told where this one stands: else it might take the group for new, and found another.
+async fn poll(server: &Server, peer: &Peer, body: Bytes) -> Result<Vec<u8>, Refused> {
+    let poll = message::Poll::decode(body).map_err(bad)?;
+    let (asks, last) = (member_id(&peer.node), read_id_if(&poll.last).map_err(bad)?);
+    let of_ours = |sender: &message::Sender| *sender.group == *server.view.group && sender.member == asks;
+    let is_member = match server.admit(peer, &poll.sender, &Vote::new(0, asks)) {
+        Ok(()) => true,
+        Err(_) if poll.sender.as_ref().is_some_and(of_ours) => false,
+        Err(refused) => return Err(refused),
+    };
+    let standing = server.standing().await.map_err(over)?;
+    let answer = Answer {
+        would_vote: is_member && standing.would_vote(last),
+        vote: standing.vote,
+        last: standing.last.max(standing.owed),
+        membership: standing.membership,
+        relies: server.view.matched(asks).is_some(),
+    };
+    Ok(encode(&answer.write()))
 }
 
 /// Stands for election, when who leads asks for it.

@@ -96,6 +96,7 @@ impl RaftNetwork<Types> for Client {
             previous: rpc.prev_log_id.as_ref().map(write_id),
             committed: rpc.leader_commit.as_ref().map(write_id),
             entries: rpc.entries.iter().map(write_entry).collect(),
+            to_learner: self.view.is_newcomer(self.id),
         };
         let body = append.encode_to_vec();
         let answer = self.call(message::APPEND, &[], &body, &option).await?;
@@ -114,6 +115,7 @@ impl RaftNetwork<Types> for Client {
             meta: Some(crate::types::write_meta(&rpc.meta, 0)),
             offset: rpc.offset,
             done: rpc.done,
+            to_learner: self.view.is_newcomer(self.id),
         };
         let head = install.encode_to_vec();
         let answer: message::InstallAnswer = self.call(message::INSTALL, &head, &rpc.data, &option).await?;

@@ -72,7 +72,7 @@ impl<N: NetIo> Lines<N> {
         if let Some(line) = lines.get(&id).filter(|line| line.member == *member) {
             return line.clone();
         }
-        let line = self.begin(member.clone());
+        let line = self.begin(member.clone(), CancellationToken::new());
         lines.insert(id, line.clone());
         line
     }
@@ -82,8 +82,13 @@ impl<N: NetIo> Lines<N> {
         self.0.lines.lock().retain(|id, _| keep(*id));
     }
 
-    fn begin(&self, member: Member) -> Arc<Line> {
+    /// A line to somebody who is no member yet, which ends with its guard.
+    pub fn visit(&self, member: Member) -> (Arc<Line>, DropGuard) {
         let cancel = CancellationToken::new();
+        (self.begin(member, cancel.clone()), cancel.drop_guard())
+    }
+
+    fn begin(&self, member: Member, cancel: CancellationToken) -> Arc<Line> {
         let line = Arc::new(Line {
             member: member.clone(),
             link: Mutex::default(),

@@ -10,7 +10,7 @@ mod serve;
 mod view;
 
 pub(crate) use client::Clients;
-pub(crate) use line::Lines;
+pub(crate) use line::{Line, Lines};
 pub(crate) use receive::Receiver;
 pub(crate) use serve::{Server, bind};
 pub(crate) use view::View;

@@ -16,6 +16,7 @@ use net::strangers::{Place, Strangers};
 use net::tls::HANDSHAKE_TIMEOUT;
 use net::{NetIo, Peer, Secured, Security};
 use openraft::Raft;
+use openraft::error::Fatal;
 use prost::Message;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::Mutex;
@@ -29,6 +30,8 @@ use super::admit::{Known, Refused};
 use super::answer;
 use super::receive::Receiver;
 use super::view::View;
+use crate::election::Standing;
+use crate::log::Log;
 use crate::room::Room;
 use crate::types::{Ballot, Types};
 
@@ -45,6 +48,7 @@ const TICK: Duration = Duration::from_secs(5);
 /// What all connections share.
 pub(crate) struct Server {
     pub raft: Raft<Types>,
+    pub log: Log,
     pub view: View,
     pub security: Security,
     pub ours: Ours,
@@ -56,6 +60,7 @@ pub(crate) struct Server {
 impl Server {
     pub fn new(
         raft: Raft<Types>,
+        log: Log,
         view: View,
         security: Security,
         ours: Ours,
@@ -63,7 +68,26 @@ impl Server {
         receiver: Receiver,
     ) -> Arc<Self> {
         let (receiver, connections) = (Mutex::new(receiver), AtomicU64::new(1));
-        Arc::new(Self { raft, view, security, ours, room, receiver, connections })
+        Arc::new(Self { raft, log, view, security, ours, room, receiver, connections })
+    }
+
+    /// Where the member stands now. Errors: it has stopped.
+    pub async fn standing(&self) -> Result<Standing, Fatal<u64>> {
+        let looked = self.raft.with_raft_state(|state| {
+            (*state.vote_ref(), state.vote_last_modified(), state.server_state.is_leader())
+        });
+        let (vote, heard, leads) = looked.await?;
+        Ok(Standing {
+            member: self.view.member,
+            vote,
+            quiet: heard.map_or(Duration::MAX, |heard| heard.elapsed()),
+            last: self.log.last(),
+            owed: self.log.owed(),
+            membership: self.view.membership(),
+            leads,
+            unanswered: self.raft.metrics().borrow().millis_since_quorum_ack.map(Duration::from_millis),
+            full: self.room.is_short(),
+        })
     }
 
     /// Whether what `peer` says is taken.
@@ -173,7 +197,7 @@ impl Drop for Running {
 impl Handler for Member {
     fn frame(&mut self, frame: Frame<'_>) -> Result<(), Closed> {
         let (kind, call) = (frame.meta.kind, frame.meta.call);
-        if !(message::VOTE..=message::ELECT).contains(&kind) {
+        if !(message::VOTE..=message::POLL).contains(&kind) {
             let text = format!("kind {} is not said to a member of a group", kind.0);
             return Err(Closed::Refused { code: &code::BAD_MESSAGE, text });
         }

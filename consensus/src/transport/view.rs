@@ -1,13 +1,16 @@
 //! What the ways in and out know of the member: whom it counts as members and whom it follows. There is nothing to know
 //! before it runs.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use openraft::RaftMetrics;
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use wire::raft::Sender;
 
-use crate::types::{Member, Members, write_id};
+use crate::election::Waits;
+use crate::types::{Id, Member, Members, write_id};
 
 type Metrics = RaftMetrics<u64, Member>;
 
@@ -17,11 +20,19 @@ pub(crate) struct View {
     pub group: Arc<str>,
     pub member: u64,
     metrics: Arc<OnceLock<watch::Receiver<Metrics>>>,
+    mute: Arc<AtomicBool>,
+    waits: Arc<Mutex<Option<Waits>>>,
 }
 
 impl View {
     pub fn new(group: &str, member: u64) -> Self {
-        Self { group: group.into(), member, metrics: Arc::default() }
+        Self {
+            group: group.into(),
+            member,
+            metrics: Arc::default(),
+            mute: Arc::default(),
+            waits: Arc::default(),
+        }
     }
 
     /// From now on it sees.
@@ -36,6 +47,42 @@ impl View {
 
     pub fn following(&self) -> Option<u64> {
         self.metrics.get()?.borrow().current_leader
+    }
+
+    /// Whether `member` is known to be one without a vote, and not known to have any entry.
+    pub fn is_newcomer(&self, member: u64) -> bool {
+        self.membership().membership().learner_ids().any(|learner| learner == member)
+            && self.matched(member).is_none()
+    }
+
+    /// The last entry that `member` is known to have; only whoever leads knows.
+    pub fn matched(&self, member: u64) -> Option<Id> {
+        *self.metrics.get()?.borrow().replication.as_ref()?.get(&member)?
+    }
+
+    /// While it is mute it does not say that it leads.
+    pub fn mute(&self, mute: bool) {
+        self.mute.store(mute, Ordering::Release);
+    }
+
+    pub fn is_mute(&self) -> bool {
+        self.mute.load(Ordering::Acquire)
+    }
+
+    /// Why it takes no part yet, for operators.
+    pub fn waits(&self) -> Option<Waits> {
+        self.waits.lock().clone()
+    }
+
+    /// Says what [`waits`](Self::waits) answers; each new reason is logged.
+    pub fn wait_for(&self, why: Option<Waits>) {
+        let mut waits = self.waits.lock();
+        if *waits != why
+            && let Some(why) = &why
+        {
+            tracing::info!(group = &*self.group, %why, "this member takes no part yet");
+        }
+        *waits = why;
     }
 
     /// How this member introduces what it says.

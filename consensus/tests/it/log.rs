@@ -42,6 +42,7 @@ async fn indexes(log: &mut Log) -> Vec<u64> {
     log.try_get_log_entries(..).await.unwrap().iter().map(|entry| entry.log_id.index).collect()
 }
 
+/// Holds: A67.
 #[tokio::test]
 async fn what_is_said_to_be_written_survives_a_power_cut() {
     let disk = Disk::new(Mood::Well);
@@ -125,6 +126,7 @@ async fn after_an_error_nothing_is_acknowledged_until_it_is_opened_again() {
     }
 }
 
+/// Holds: D57.
 #[tokio::test]
 async fn a_flipped_byte_or_a_missing_record_refuses_to_open_and_is_named() {
     let disk = Disk::new(Mood::Well);

@@ -82,6 +82,7 @@ async fn the_newest_snapshot_stays_the_newest() {
     assert_eq!((names(dir.path()).len(), open(dir.path()).unwrap().look(|ledger| ledger.sums["a"])), (1, 2));
 }
 
+/// Holds: D57.
 #[tokio::test]
 async fn a_damaged_snapshot_refuses_the_start_and_names_file_and_byte() {
     let dir = tempfile::tempdir().unwrap();

@@ -17,11 +17,11 @@ use tempfile::TempDir;
 use wire::code;
 use wire::node::{Frame, Meta};
 use wire::raft::{
-    Append, AppendAnswer, Commands, Entry, Install, InstallAnswer, LogId, Sender, SnapshotMeta, TERM_MAX,
-    Vote, VoteAnswer, VoteRequest, append_answer, entry,
+    Append, AppendAnswer, Commands, Entry, Install, InstallAnswer, LogId, Poll, PollAnswer, Sender,
+    SnapshotMeta, TERM_MAX, Vote, VoteAnswer, VoteRequest, append_answer, entry,
 };
 
-use crate::cluster::{SOON, leader, members, places, start_in};
+use crate::cluster::{SOON, leader, members, places, propose, start_in};
 use crate::ledger::{Ledger, add};
 
 /// Two members of three; the third is whoever says so.
@@ -39,12 +39,20 @@ async fn pair() -> Pair {
     let config = Config { snapshot_bytes_max: 200_000, ..Config::new("g") };
     let free = Arc::new(AtomicU64::new(1_000));
     let mut groups = Vec::new();
-    for place in &places[..2] {
+    for place in &places {
         let told = free.clone();
         let room = Room::told(move || Some(told.load(Ordering::Relaxed)), 500);
         groups.push(start_in(place, &members(&places), config.clone(), room).await.unwrap());
     }
-    leader(&groups).await.propose(add("x")).await.unwrap();
+    propose(&groups, &add("x")).await;
+    groups.pop().unwrap().stop().await;
+    for group in &groups {
+        group
+            .wait(SOON, |status| status.leader.as_ref().is_some_and(|leader| leader.node != "third"))
+            .await
+            .unwrap();
+    }
+    propose(&groups, &add("x")).await;
     Pair { dir, groups, address: places[0].member.address.clone(), free }
 }
 
@@ -113,8 +121,8 @@ fn code<A: std::fmt::Debug>(answer: Result<A, CallError>) -> i32 {
 
 /// The members are as they were, and go on.
 async fn unharmed(pair: &Pair) {
+    propose(&pair.groups, &add("x")).await;
     let leader = leader(&pair.groups).await;
-    leader.propose(add("x")).await.unwrap();
     assert!(leader.status().term < 100, "{:?}", leader.status());
     let names = fs::read_dir(pair.dir.path().join("a/snapshots")).unwrap().count();
     assert_eq!(names, 0, "a file was left");
@@ -152,6 +160,26 @@ async fn nobody_but_members_is_heard() {
     let group = Some(Sender { group: "h".into(), ..sender("third").unwrap() });
     let other = VoteRequest { sender: group, vote: vote("third", 50, false), last: None };
     assert_eq!(code(elect(&third, &other).await), code::NOT_MEMBER.number);
+    unharmed(&pair).await;
+}
+
+/// To ask where a member stands changes nothing, whoever asks and whatever he claims to have.
+/// Holds: BI-097, BI-098.
+#[tokio::test]
+async fn polls_change_nothing() {
+    let pair = pair().await;
+    let stranger = connect(&pair.address, "c", "stranger", Role::Arbiter).await.unwrap();
+    let poll = async |sender, term| {
+        let poll = Poll { sender, last: Some(LogId { term, member: 1, index: 9 }) };
+        ask::<PollAnswer>(&stranger, wire::raft::POLL, &poll, &[]).await
+    };
+    let answer = poll(sender("stranger"), 500).await.unwrap();
+    assert!(!answer.would_vote && answer.last.is_some(), "{answer:?}");
+    assert_eq!(code(poll(sender("stranger"), u64::MAX).await), code::BAD_MESSAGE.number);
+    assert_eq!(code(poll(None, 1).await), code::BAD_MESSAGE.number);
+    assert_eq!(code(poll(sender("third"), 1).await), code::IDENTITY_MISMATCH.number);
+    let other = Sender { group: "h".into(), ..sender("stranger").unwrap() };
+    assert_eq!(code(poll(Some(other), 1).await), code::NOT_MEMBER.number);
     unharmed(&pair).await;
 }
 
@@ -223,6 +251,7 @@ async fn snapshots_that_are_none_leave_the_state_and_no_file() {
             meta: Some(meta()),
             offset,
             done,
+            to_learner: false,
         };
         ask::<InstallAnswer>(&third, wire::raft::INSTALL, &install, bytes).await
     };

@@ -42,6 +42,17 @@ pub const FAULTS: &[Fault] = &[
         "a connection that answers nothing any more is kept",
         "a_connection_that_answers_nothing",
     ),
+    raft(
+        "raft_stands_unasked",
+        "a member raises its term though nobody would vote for it",
+        "cut_off_deposes_nobody",
+    ),
+    raft("raft_never_resigns", "a leader that can do nothing stays", "whose_disk_is_full_lets_another"),
+    raft(
+        "raft_trusts_empty_disks",
+        "a member that has forgotten everything votes",
+        "elects_nobody_who_knows_less",
+    ),
     raft("raft_fills_the_disk", "entries are taken until the disk is full", "little_room"),
     in_package(
         "lead_saves_when_it_is_over",

@@ -1,5 +1,6 @@
 //! Groups under simulated time, on a simulated network, with disks that forget what was not flushed.
 
+mod elections;
 mod net;
 mod runs;
 mod world;

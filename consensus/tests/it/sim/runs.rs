@@ -7,16 +7,16 @@ use consensus::Config;
 use super::world::{World, eager, member, name};
 use crate::disk::Trap;
 
-fn config() -> Config {
+pub(super) fn config() -> Config {
     Config::new("g")
 }
 
-fn all(members: usize) -> Vec<String> {
+pub(super) fn all(members: usize) -> Vec<String> {
     (0..members).map(name).collect()
 }
 
 /// Each seed twice, with the same outcome at the same times.
-fn twice(seeds: std::ops::Range<u64>, run: impl Fn(u64) -> String) {
+pub(super) fn twice(seeds: std::ops::Range<u64>, run: impl Fn(u64) -> String) {
     for seed in seeds {
         let (first, second) = (run(seed), run(seed));
         let at = first.bytes().zip(second.bytes()).take_while(|(one, other)| one == other).count();
@@ -91,6 +91,7 @@ fn a_connection_that_answers_nothing_is_dialled_anew() {
 
 /// A machine dies in the middle of each of its first durable writes: before it, after it and before anybody heard, and
 /// after that.
+/// Holds: A67.
 #[test]
 fn a_crash_at_any_durable_step_loses_nothing_that_was_answered() {
     for trap in [Trap::Lost, Trap::Kept, Trap::Told] {
@@ -130,6 +131,7 @@ fn crashes_of_any_machines_lose_nothing_that_was_answered() {
 }
 
 /// A member is taken in while snapshots are made, and whoever leads dies in the middle of it.
+/// Holds: D54.
 #[test]
 fn members_change_while_snapshots_are_made_and_the_leader_dies() {
     twice(40..44, |seed| {
@@ -167,6 +169,7 @@ fn members_change_while_snapshots_are_made_and_the_leader_dies() {
 }
 
 /// A member that comes back after the others have compacted their logs gets a snapshot, while they go on compacting.
+/// Holds: D55.
 #[test]
 fn a_member_that_was_away_gets_a_snapshot() {
     twice(50..53, |seed| {
@@ -238,6 +241,7 @@ fn the_lead_is_handed_over() {
 }
 
 /// Compacted, killed and started again a hundred times.
+/// Holds: D56.
 #[test]
 fn a_member_starts_again_after_every_compaction() {
     let mut world = World::new(80, 1, 1, eager(config()));

@@ -8,12 +8,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use base::NodeId;
-use consensus::machine::files::MemoryFiles;
+use consensus::machine::files::{Files, MemoryFiles};
 use consensus::{Config, Env, Error, Group, Member, Part, Room, Status, Storage};
 use net::Security;
 use net::hello::Role;
 use node::Home;
 use parking_lot::Mutex;
+use store::{Batch, Durability, Store};
 use turmoil::Sim;
 
 use super::net::Simulated;
@@ -41,6 +42,9 @@ pub struct Kept {
     pub disk: Arc<Disk>,
     pub files: MemoryFiles,
     pub net: Simulated,
+    pub full: Arc<AtomicBool>,
+    /// Its configuration names the founders.
+    pub founds: Arc<AtomicBool>,
 }
 
 pub struct World {
@@ -69,10 +73,11 @@ async fn run(
     founders: Vec<Member>,
     shared: Arc<Shared>,
 ) -> turmoil::Result {
+    let full = kept.full.clone();
     let storage = Storage {
         store: kept.disk.clone(),
         files: Arc::new(kept.files.clone()),
-        room: Room::endless(),
+        room: Room::told(move || Some(if full.load(Ordering::Relaxed) { 0 } else { 2 }), 1),
         path: "/simulated".into(),
     };
     let env = Env {
@@ -83,7 +88,7 @@ async fn run(
         role: Role::Arbiter,
         security: Security::Simulated,
         listen: SocketAddr::from((Ipv4Addr::UNSPECIFIED, PORT)),
-        founders,
+        founders: if kept.founds.load(Ordering::Relaxed) { founders } else { Vec::new() },
         storage,
     };
     let group = match Group::start(config, env, Ledger::default()).await {
@@ -134,9 +139,11 @@ impl World {
                 disk: Disk::new(Mood::Well),
                 files: MemoryFiles::default(),
                 net: Simulated::default(),
+                full: Arc::default(),
+                founds: Arc::new(AtomicBool::new(n < founders)),
             };
             world.kept.insert(name(n), kept.clone());
-            let founders = if n < founders { found.clone() } else { Vec::new() };
+            let founders = found.clone();
             let (config, shared) = (config.clone(), world.shared.clone());
             world.sim.host(name(n), move || {
                 run(name(n), kept.clone(), config.clone(), founders.clone(), shared.clone())
@@ -176,6 +183,19 @@ impl World {
         self.kept[node].disk.memory.crash();
         self.kept[node].files.crash();
         self.kept[node].disk.set(Mood::Well);
+    }
+
+    /// A machine dies, and gets a new disk.
+    pub fn wipe(&mut self, node: &str) {
+        self.crash(node);
+        let Kept { disk, files, .. } = &self.kept[node];
+        let mut batch = Batch::default();
+        store::range_prefix(&**disk, &[], |key, _| {
+            batch.remove(key);
+        })
+        .unwrap();
+        disk.write(&batch, Durability::Durable).unwrap();
+        files.list().unwrap().iter().for_each(|name| files.remove(name).unwrap());
     }
 
     pub fn restart(&mut self, node: &str) {

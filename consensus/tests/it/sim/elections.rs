@@ -1,0 +1,221 @@
+//! Who leads when members are lost, come back, forget or can't write: soon somebody, and nobody who lacks what was answered.
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use base::NodeId;
+use consensus::{Error, Part};
+
+use super::runs::{all, config, twice};
+use super::world::{World, eager, member};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// After a second of work: who leads, and then the others.
+fn cast<const N: usize>(world: &mut World) -> [String; N] {
+    world.pass(SECOND);
+    let (leader, mut names) = (world.leader(), all(N));
+    names.sort_by_key(|name| *name != leader);
+    names.try_into().unwrap()
+}
+
+/// How long it takes until more is answered than may have been under way.
+fn pause(world: &mut World) -> Duration {
+    let (began, before) = (world.sim.elapsed(), world.acknowledged());
+    world.until("something is answered", |shared| shared.acknowledged.lock().len() > before + 1);
+    world.sim.elapsed() - began
+}
+
+/// Also when the first to stand has the shorter log, and whatever earlier elections were like.
+/// Holds: D45.
+#[test]
+fn a_lost_leader_is_followed_within_a_second_every_time() {
+    let mut world = World::new(1, 3, 3, config());
+    for round in 0..6 {
+        let names: [String; 3] = cast(&mut world);
+        let (leader, behind) = (names[0].as_str(), names[1 + round % 2].as_str());
+        world.sim.partition(leader, behind);
+        world.pass(Duration::from_millis(60));
+        world.crash(leader);
+        let took = pause(&mut world);
+        assert!(took < SECOND, "round {round}: {took:?}");
+        world.heal(leader);
+        // The others notice that their connections to it are dead.
+        world.pass(10 * SECOND);
+        world.restart(leader);
+        world.pass(2 * SECOND);
+    }
+    world.settle(&all(3));
+}
+
+/// Holds: A66.
+#[test]
+fn a_member_that_was_cut_off_deposes_nobody() {
+    let mut world = World::new(2, 3, 3, config());
+    let [leader, away, _] = cast(&mut world);
+    let term = world.shared.status(&leader).unwrap().term;
+    world.cut(&away);
+    world.pass(4 * SECOND);
+    world.heal(&away);
+    world.settle(&all(3));
+    assert_eq!(world.shared.status(&leader).unwrap().term, term);
+}
+
+/// The one follower that still hears it would vote for nobody else, and without that one the others are too few.
+/// Holds: A9, D46.
+#[test]
+fn a_leader_that_reaches_a_minority_lets_go_of_it() {
+    let mut world = World::new(3, 5, 5, config());
+    let [leader, loyal, dead, _, _] = cast(&mut world);
+    world.crash(&dead);
+    for other in all(5).iter().filter(|other| ![&leader, &loyal].contains(other)) {
+        world.sim.partition(leader.as_str(), other.as_str());
+    }
+    let took = pause(&mut world);
+    assert!(took < 3 * SECOND, "{took:?}");
+    assert_ne!(world.shared.status(&leader).unwrap().part, Part::Leader);
+}
+
+/// Holds: D46, D49.
+#[test]
+fn when_each_is_alone_nothing_is_answered_and_nothing_is_lost() {
+    let mut world = World::new(4, 3, 3, config());
+    let names: [String; 3] = cast(&mut world);
+    names.iter().for_each(|name| world.cut(name));
+    let before = world.acknowledged();
+    world.pass(4 * SECOND);
+    assert!(world.acknowledged() <= before + 1, "more than what was under way");
+    names.iter().for_each(|name| world.heal(name));
+    pause(&mut world);
+    world.settle(&all(3));
+}
+
+#[test]
+fn a_leader_whose_disk_is_full_lets_another_lead() {
+    let mut world = World::new(5, 3, 3, config());
+    let [leader, _, _] = cast(&mut world);
+    world.kept[&leader].full.store(true, Ordering::Relaxed);
+    let took = pause(&mut world);
+    assert!(took < 2 * SECOND, "{took:?}");
+    world.pass(2 * SECOND);
+    world.kept[&leader].full.store(false, Ordering::Relaxed);
+    world.settle(&all(3));
+}
+
+/// Each message takes 50 ms, as between continents or with a slow disk.
+#[test]
+fn members_that_are_far_apart_agree() {
+    let mut world = World::new(6, 3, 3, config());
+    for (one, other) in [("n0", "n1"), ("n0", "n2"), ("n1", "n2")] {
+        world.sim.set_link_latency(one, other, Duration::from_millis(50));
+    }
+    world.until("much is answered", |shared| shared.acknowledged.lock().len() > 20);
+    world.settle(&all(3));
+}
+
+/// Leader or follower, from the log or from a snapshot.
+#[test]
+fn a_member_that_lost_its_disk_learns_everything_again() {
+    twice(10..14, |seed| {
+        let mut world = World::new(seed, 3, 3, if seed < 12 { config() } else { eager(config()) });
+        world.pass(SECOND);
+        let victim = cast::<3>(&mut world)[seed as usize % 2].clone();
+        world.wipe(&victim);
+        world.restart(&victim);
+        world.pass(3 * SECOND);
+        pause(&mut world);
+        world.settle(&all(3))
+    });
+}
+
+/// What only the leader and it had would be lost if it voted for the third. That holds before it has heard the leader again,
+/// and after that until it has the entries, also across a restart.
+/// Holds: Z-62.
+#[test]
+fn a_member_that_lost_its_disk_elects_nobody_who_knows_less() {
+    for has_asked in [false, true] {
+        let mut world = World::new(7, 3, 3, config());
+        let [leader, victim, behind] = cast(&mut world);
+        world.sim.partition(leader.as_str(), behind.as_str());
+        world.pass(SECOND);
+        world.wipe(&victim);
+        if has_asked {
+            world.restart(&victim);
+            world.until("it has a vote", |shared| {
+                shared.status(&victim).is_some_and(|status| status.term > 0)
+            });
+            world.pass(Duration::from_millis(20));
+            world.crash(&victim);
+        }
+        world.crash(&leader);
+        world.restart(&victim);
+        world.pass(5 * SECOND);
+        assert_eq!(world.shared.leader(), None, "has asked: {has_asked}");
+        world.heal(&leader);
+        world.restart(&leader);
+        pause(&mut world);
+        world.settle(&all(3));
+    }
+}
+
+/// What it proposed last was never answered; the log that held it is gone.
+/// Holds: S7, A28, A68.
+#[test]
+fn who_led_before_and_was_sent_a_snapshot_can_lead_again() {
+    let mut world = World::new(8, 3, 3, eager(config()));
+    let [old, _, _] = cast(&mut world);
+    world.cut(&old);
+    world.pass(6 * SECOND);
+    world.heal(&old);
+    world.pass(4 * SECOND);
+    let node = NodeId::new(&old).unwrap();
+    world.operate(move |group| async move { group.transfer(&node).await });
+    world.until("it leads again", |shared| shared.leader().as_ref() == Some(&old));
+    pause(&mut world);
+    world.settle(&all(3));
+}
+
+/// With a vote for it, one member that is alone would never have a majority again.
+#[test]
+fn who_is_not_there_is_not_added() {
+    let mut world = World::new(9, 2, 1, config());
+    world.crash("n1");
+    world.operate(|group| async move {
+        let refused = group.add(member("n1")).await;
+        assert!(
+            matches!(&refused, Err(Error::Refused(why)) if why.contains("start it first")),
+            "{refused:?}"
+        );
+        Ok(())
+    });
+    world.pass(4 * SECOND);
+    assert_eq!(world.shared.status("n0").unwrap().members.len(), 1);
+    pause(&mut world);
+}
+
+/// Its first entries say that it is the only voter, and its leader is lost before it has the later ones.
+#[test]
+fn a_founder_that_is_added_anew_does_not_lead_by_what_was_once_true() {
+    let mut world = World::new(15, 2, 1, config());
+    // More than one message carries.
+    world.until("the log is long", |shared| shared.acknowledged.lock().len() > 320);
+    world.operate(|group| async move {
+        group.add(member("n1")).await?;
+        group.remove(&NodeId::new("n0").unwrap()).await
+    });
+    world.until("the other one leads", |shared| shared.leader().as_deref() == Some("n1"));
+    world.wipe("n0");
+    world.kept["n0"].founds.store(false, Ordering::Relaxed);
+    world.restart("n0");
+    world.operate(|group| async move {
+        drop(group.add(member("n0")).await);
+        Ok(())
+    });
+    world.until("it has begun to learn", |shared| {
+        shared.status("n0").is_some_and(|status| status.last_entry.is_some())
+    });
+    world.cut("n0");
+    world.pass(2 * SECOND);
+    let status = world.shared.status("n0").unwrap();
+    assert_eq!((status.members.len(), status.part), (1, Part::Follower));
+}
