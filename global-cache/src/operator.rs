@@ -48,8 +48,8 @@ impl Operate for Operator {
         })
     }
 
-    async fn topology(&self) -> Value {
-        topology_json(&self.directory.nodes().await)
+    async fn topology(&self) -> Result<Value, OperateError> {
+        Ok(topology_json(&self.directory.nodes().await))
     }
 
     async fn locks(&self, count: usize) -> Result<Value, OperateError> {

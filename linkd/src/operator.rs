@@ -23,8 +23,8 @@ impl Operate for Operator {
         status
     }
 
-    async fn topology(&self) -> Value {
-        topology_json(&self.directory.nodes().await)
+    async fn topology(&self) -> Result<Value, OperateError> {
+        Ok(topology_json(&self.directory.nodes().await))
     }
 
     async fn kick(&self, kick: Kick) -> Result<u32, OperateError> {

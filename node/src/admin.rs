@@ -114,8 +114,8 @@ pub trait Operate: Send + Sync + 'static {
     fn status(&self) -> Value;
 
     /// Every node this node knows of; see [`topology_json`].
-    fn topology(&self) -> impl Future<Output = Value> + Send {
-        std::future::ready(Value::Array(Vec::new()))
+    fn topology(&self) -> impl Future<Output = Result<Value, OperateError>> + Send {
+        std::future::ready(Ok(Value::Array(Vec::new())))
     }
 
     /// Ends sessions and says how many.
@@ -232,7 +232,7 @@ impl<O: Operate> Admin for Server<O> {
     ) -> Result<Response<msg::TopologyReply>, Status> {
         from_loopback(&request)?;
         let json = match self.role.get() {
-            Some(role) => role.topology().await.to_string(),
+            Some(role) => role.topology().await.map_err(refused)?.to_string(),
             None => Value::Array(Vec::new()).to_string(),
         };
         Ok(Response::new(msg::TopologyReply { json }))

@@ -250,8 +250,8 @@ impl Operate for Operator {
         self.status.status()
     }
 
-    async fn topology(&self) -> Value {
-        topology_json(&self.directory.nodes().await)
+    async fn topology(&self) -> Result<Value, OperateError> {
+        Ok(topology_json(&self.directory.nodes().await))
     }
 
     async fn drain(&self, closed: bool) -> Result<Drained, OperateError> {

@@ -95,6 +95,7 @@ async fn epoch_by(members: &[Member]) -> u64 {
 }
 
 /// The lead is handed over, a lost machine is replaced, and when only one is left a new group begins with what that one knew.
+/// Holds: A61, A64.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_group_of_directories_is_kept_alive_by_hand() {
     let dir = tempfile::tempdir().unwrap();
@@ -112,6 +113,8 @@ async fn a_group_of_directories_is_kept_alive_by_hand() {
     let next = (first + 1) % 3;
     let (code, _, err) = raft(&["transfer", &members[next].name, "--ops", members[next].ops()]);
     assert!(code == 3 && err.contains(&members[first].name), "{err}");
+    let (code, _, err) = output(&["topology", "--ops", members[next].ops()]);
+    assert!(code == 3 && err.contains(&members[first].name), "an empty list would be a lie: {err}");
     let (code, _, err) = raft(&["transfer", &members[next].name, "--ops", members[first].ops()]);
     assert_eq!(code, 0, "{err}");
     assert_eq!(leader(&members).await, next);

@@ -66,14 +66,24 @@ impl Operate for Operator {
         })
     }
 
-    async fn topology(&self) -> Value {
+    async fn topology(&self) -> Result<Value, OperateError> {
         let (reply, nodes) = oneshot::channel();
         let asked = async {
             self.inputs.send(Input::Nodes { reply }).await.ok()?;
             nodes.await.ok()
         };
         let nodes = tokio::time::timeout(PATIENCE, asked).await.ok().flatten();
-        topology_json(&nodes.unwrap_or_default())
+        let leader = self.group.as_ref().and_then(|group| group.status().leader);
+        match (nodes, leader.filter(|leader| leader.node != self.node)) {
+            (Some(nodes), _) => Ok(topology_json(&nodes)),
+            (None, Some(leader)) => Err(OperateError::Refused(format!(
+                "{} leads the directories and has the list; give --ops of that one, or of any linkd, provider or arbiter",
+                leader.node
+            ))),
+            (None, None) => {
+                Err(OperateError::Busy("no directory answers now; try again in a moment".to_owned()))
+            }
+        }
     }
 
     async fn group(&self, change: Change) -> Result<Value, OperateError> {
