@@ -18,6 +18,7 @@ use global_cache::{Config, Env as ArbiterEnv, Server};
 use net::Security;
 use node::Clock;
 use node::config::{RaftConfig, Time};
+use servers::proxy::{Proxy, Way};
 use store::StoreId;
 use tables::arbiter::client::{Client, Env, Groups, Place};
 use tables::{Backend, Db, Error, Local, Record, Settings, Table};
@@ -32,6 +33,11 @@ const COUNTERS: u64 = 40;
 struct Counter {
     #[prost(uint64, tag = "1")]
     count: u64,
+}
+
+/// Free a moment ago; whoever binds it says if it is not.
+fn free() -> SocketAddr {
+    std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap()
 }
 
 /// One that is its whole group, so that it can be lost and come back.
@@ -120,12 +126,10 @@ async fn count(task: u64, (db, counters, _): Provider, sure: Arc<AtomicU64>, sto
     }
 }
 
-/// Holds: D21, I4, I7.
+/// Holds: S21, I4, I7.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_is_counted_outlives_every_move() {
     let dir = tempfile::tempdir().unwrap();
-    // Free a moment ago; whoever binds it says if it is not.
-    let free = || std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
     let (first_at, first_raft, b_at, b_raft) = (free(), free(), free(), free());
     let first = arbiter(dir.path(), FIRST, first_at, first_raft, 7).await;
     let b = arbiter(dir.path(), "b", b_at, b_raft, 8).await;
@@ -172,4 +176,30 @@ async fn what_is_counted_outlives_every_move() {
         Ok::<u64, Error>(counts.collect::<Result<Vec<_>, Error>>()?.into_iter().sum())
     });
     assert_eq!(sum.await.unwrap(), sure.load(Ordering::Relaxed));
+}
+
+/// Its connection stands, and nothing comes over it: a transaction that waits meanwhile is served by the next one, in its time.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_further_leader_that_falls_silent_is_left_for_the_next() {
+    let dir = tempfile::tempdir().unwrap();
+    let first = arbiter(dir.path(), FIRST, free(), free(), 7).await;
+    let b = arbiter(dir.path(), "b", free(), free(), 8).await;
+    let place = |group: &str, port: u16| (group.to_owned(), vec![format!("127.0.0.1:{port}")]);
+    for server in [&first, &b] {
+        server.meet([place(FIRST, first.addr.port()), place("b", b.addr.port())].into());
+    }
+    let proxy = Proxy::start(b.addr.port()).unwrap();
+    let mut routes = Routes::default();
+    move_all(&first, "b").await;
+    routes.learn("b", &"0-255@2".parse().unwrap());
+    let known = watch::Sender::new(Arc::new(Groups { routes, places: [place("b", proxy.port)].into() }));
+    let backend: Arc<dyn Backend> = Arc::new(Local::memory(StoreId(1)).unwrap());
+    let (db, counters, _client) = provider("game-1", first.addr, &known, &backend);
+    db.run(|tx| counters.get_or_default(tx, &1).map(drop)).await.unwrap();
+    proxy.set(Way::Deaf);
+    known.send_modify(|groups| Arc::make_mut(groups).places = [place("b", b.addr.port())].into());
+    // The connection itself would be given up after three of its beats.
+    let served =
+        tokio::time::timeout(2 * net::link::BEAT, db.run(|tx| counters.get_or_default(tx, &2).map(drop)));
+    served.await.expect("it waits for the silent one").unwrap();
 }

@@ -10,7 +10,7 @@ fn hold(setting: Setting) -> Tally {
     let planted = std::env::var_os(tests::planted::VARIABLE).is_some();
     let mut tally = Tally::default();
     // A run with calls is several times as long as one without.
-    let seeds = if setting >= Setting::Calls { 2 } else { 6 };
+    let seeds = if setting.has_calls() { 2 } else { 6 };
     for seed in 0..if planted { 60 } else { seeds } {
         let outcome = records::examine(setting, seed);
         assert!(outcome.violation.is_none(), "{outcome}");
@@ -53,47 +53,54 @@ fn records_hold_when_providers_stop() {
     hold(Setting::Stops);
 }
 
-/// Holds: I1, I2, I4, I5, I11.
+/// Holds: I1, I2, I4, I5, I11, Z-68, S6, D53.
 #[test]
 fn records_hold_when_the_arbiter_restarts_with_nothing() {
     let tally = hold(Setting::Restarts);
     assert!(tally.reasserted > 0, "{tally:?}");
 }
 
-/// Holds: I1, I2, I5, I9, Z-62, Z-64, D6, D7, D8.
+/// Holds: I1, I2, I5, I9, Z-62, Z-64, S7, S8, Z-68, A27, A28, A76, D45.
 #[test]
 fn records_hold_when_the_lead_of_several_arbiters_changes() {
     let tally = hold(Setting::Leads);
     assert!(tally.evicted > 0, "{tally:?}");
 }
 
-/// Holds: I1, I2, I4, I5, D7, D8.
+/// Holds: I1, I2, I4, I5, S7, S8, Z-68.
 #[test]
 fn records_hold_when_the_next_leader_asks_who_holds_what() {
     let tally = hold(Setting::Reclaims);
     assert!(tally.reasserted > 0 && tally.exile > 0, "{tally:?}");
 }
 
-/// Holds: I1, I2, I3, Z-57, Z-59.
+/// Holds: I1, I2, I4, I9, I12, S21, A33, D50, D51.
+#[test]
+fn records_hold_while_they_move_between_groups_of_arbiters() {
+    let tally = hold(Setting::Moves);
+    assert!(tally.moved > 100 && tally.evicted > 0, "{tally:?}");
+}
+
+/// Holds: I1, I2, I3, Z-57, Z-59, D42.
 #[test]
 fn records_hold_when_one_way_is_silent() {
     hold(Setting::OneWay);
 }
 
-/// Holds: I1, I2, I3, Z-57.
+/// Holds: I1, I2, I3, Z-57, D43.
 #[test]
 fn records_hold_with_clocks_at_different_rates() {
     let tally = hold(Setting::Clocks);
     assert!(tally.evicted > 0, "{tally:?}");
 }
 
-/// Holds: I5, Z-53, Z-54.
+/// Holds: I5, Z-53, Z-54, S11.
 #[test]
 fn records_hold_when_logins_are_said_twice_and_late() {
     hold(Setting::Doubles);
 }
 
-/// Holds: I10, I12.
+/// Holds: I10, I12, S12.
 #[test]
 fn records_hold_when_sessions_end_at_every_moment() {
     hold(Setting::Kills);

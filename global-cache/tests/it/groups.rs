@@ -92,6 +92,20 @@ async fn slots_go_only_to_a_group_that_is_there() {
     assert_eq!(alone.move_slots(&Slots::all(), "b").await, Err(NotMoved::Alone));
 }
 
+/// The operator hears of it, and what he asks for next is not held up.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_slot_whose_next_group_is_lost_is_named() {
+    let Groups { first, b, _dir } = Groups::start().await;
+    let lost = async {
+        within(b.slots().wait_for(|has| has.as_ref().is_some_and(|has| !has.0.is_empty()))).await.unwrap();
+        b.stop().await;
+    };
+    let all = Slots::all();
+    let (moved, ()) = tokio::join!(first.move_slots(&all, "b"), lost);
+    assert!(matches!(moved, Err(NotMoved::Stuck { .. })), "{moved:?}");
+    assert_eq!(first.move_slots(&all, FIRST).await, Err(NotMoved::Here));
+}
+
 /// What another group says wrongly is refused or ends its connection, and changes nothing; so does what a provider says that is
 /// for groups alone.
 #[tokio::test(flavor = "multi_thread")]

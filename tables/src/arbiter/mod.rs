@@ -2,6 +2,7 @@
 
 pub mod client;
 pub mod embedded;
+pub mod routing;
 pub mod said;
 pub mod session;
 

@@ -85,6 +85,12 @@ pub const FAULTS: &[Fault] = &[
         "a_grant_that_was_overtaken",
     ),
     in_package(
+        "routing_trusts_late_reduces",
+        "tables",
+        "a record is asked for for ever at the group that had it before",
+        "a_late_reduce_misleads",
+    ),
+    in_package(
         "arbiter_follows_nobody",
         "global-cache",
         "what the dead held in a further group of arbiters stays theirs",

@@ -59,10 +59,8 @@ impl Archive {
 
     /// The leader is dead. Some of what it had begun is there all the same, and nobody hears of any.
     pub fn dies(&mut self, rng: &mut Rng) {
-        let kept = rng.below(self.under_way.len() as u64 + 1) as usize;
-        for turn in std::mem::take(&mut self.under_way).into_iter().take(kept) {
-            self.keep(&turn.saves);
-        }
+        let saves: Vec<Save> = self.under_way.drain(..).flat_map(|turn| turn.saves).collect();
+        self.keep(&saves[..rng.below(saves.len() as u64 + 1) as usize]);
     }
 
     fn keep(&mut self, saves: &[Save]) {

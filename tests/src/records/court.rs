@@ -51,9 +51,9 @@ pub fn node(who: usize) -> NodeId {
 }
 
 impl Court {
-    pub fn new(epoch: u64, now: Mono, first: bool, archive: &Archive) -> Self {
-        let mut settings = Settings { saves: archive.saves, ..Settings::new(Epoch(epoch)) };
-        if first {
+    pub fn new(epoch: u64, now: Mono, follows: bool, archive: &Archive) -> Self {
+        let mut settings = Settings { saves: archive.saves, follows, ..Settings::new(Epoch(epoch)) };
+        if epoch == 1 {
             settings.grace = Span::ZERO;
         }
         let mut core = Arbiter::new(settings, now);
@@ -78,8 +78,9 @@ impl Court {
         }
     }
 
-    pub fn tick(&mut self, now: Mono, sends: &mut Sends) {
-        self.step(now, Event::Tick, None, sends);
+    /// Something that comes from no provider.
+    pub fn told(&mut self, now: Mono, event: Event, sends: &mut Sends) {
+        self.step(now, event, None, sends);
     }
 
     pub fn hear(&mut self, now: Mono, conn: ConnId, up: Up, sends: &mut Sends) {
@@ -90,6 +91,15 @@ impl Court {
                 let event =
                     Event::Login { conn: conn_name, node: node(place.who), epoch, storages: Vec::new() };
                 return self.step(now, event, Some((conn, Down::Renewed { sent })), sends);
+            }
+            (Up::Join { place, fence }, _) => {
+                let event = Event::Join {
+                    conn: Generation(conn),
+                    node: node(place.who),
+                    epoch: Epoch(place.life),
+                    fence,
+                };
+                return self.step(now, event, Some((conn, Down::Renewed { sent: Mono::ZERO })), sends);
             }
             (_, None) => return self.end(conn, code::NOT_LOGGED_IN.number, sends),
             (Up::Renew { sent }, Some(session)) => {

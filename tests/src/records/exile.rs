@@ -5,7 +5,7 @@ use global_cache::arbiter::Action;
 use global_cache::server::needs_the_lead;
 
 use super::court::{Court, Sends};
-use super::item::Item;
+use super::seat::Event;
 use super::talk::{ConnId, Up};
 use super::world::World;
 
@@ -19,25 +19,25 @@ pub struct Exile {
 
 impl World {
     /// He who led goes on, as he believes, with some of the providers; the others lose him at once.
-    pub(super) fn banish(&mut self, court: Court) {
+    pub(super) fn banish(&mut self, group: usize, court: Court) {
         self.say(|| "the arbiter that led is cut off from the others".to_owned());
         for who in 0..self.providers.len() {
             if self.rng.one_in(2) {
-                self.cut(who);
+                self.cut(who, group);
             }
         }
-        self.exile = Some(Exile { court, waits: false });
+        self.seats[group].exile = Some(Exile { court, waits: false });
         // A proposal waits two seconds; until one is made nobody tells him.
         let span = self.rng.millis(300, 9_000);
-        self.after(span, Item::ExileOver);
+        self.after(span, Event::ExileOver.at(group));
     }
 
     /// Hears a provider whose connection is his; false: it is not.
-    pub(super) fn ask_exile(&mut self, conn: ConnId, up: &Up) -> bool {
-        let Some(mut exile) = self.exile.take() else { return false };
+    pub(super) fn ask_exile(&mut self, group: usize, conn: ConnId, up: &Up) -> bool {
+        let Some(mut exile) = self.seats[group].exile.take() else { return false };
         let his = exile.court.has(conn);
         if his && !exile.waits {
-            let here = self.court_clock.here(self.now);
+            let here = self.seats[group].clock.here(self.now);
             let mut sends = Sends { epoch: exile.court.epoch, at: here, ..Sends::default() };
             exile.court.hear(here, conn, up.clone(), &mut sends);
             let actions = || sends.judged.iter().flat_map(|judged| &judged.actions);
@@ -50,16 +50,16 @@ impl World {
                 }
             }
         }
-        self.exile = Some(exile);
+        self.seats[group].exile = Some(exile);
         his
     }
 
     /// He has heard of the other leader, and lets go of everybody.
-    pub(super) fn end_exile(&mut self) {
-        let Some(exile) = self.exile.take() else { return };
+    pub(super) fn end_exile(&mut self, group: usize) {
+        let Some(exile) = self.seats[group].exile.take() else { return };
         for who in 0..self.providers.len() {
-            if self.conn(who).is_some_and(|conn| exile.court.has(conn)) {
-                self.cut(who);
+            if self.conn(who, group).is_some_and(|conn| exile.court.has(conn)) {
+                self.cut(who, group);
             }
         }
     }

@@ -8,6 +8,7 @@ use super::item::{Event, Item};
 use super::link::Way;
 use super::phase::Phase;
 use super::plan::Fault;
+use super::seat::{self, FIRST};
 use super::talk::{Place, Up};
 use super::world::World;
 
@@ -18,6 +19,7 @@ impl World {
         }
         self.say(|| format!("! {fault:?}"));
         self.watch.tally.faults += 1;
+        let group = if self.seats.len() > 1 { self.rng.below(2) as usize } else { FIRST };
         match fault {
             Fault::Pause { who, span } => {
                 self.providers[who].paused = true;
@@ -34,10 +36,10 @@ impl World {
                 let place = self.providers[who].place();
                 self.after(Span::ZERO, Item::In { place, event: Event::Stop });
             }
-            Fault::Cut { who } => self.cut(who),
+            Fault::Cut { who } => self.cut(who, group),
             Fault::Silence { who, up, down, span } => {
                 self.links.weather(who).shut = self.now + span;
-                if let Some(conn) = self.conn(who) {
+                if let Some(conn) = self.conn(who, group) {
                     for (way, silent) in [(Way::Up, up), (Way::Down, down)] {
                         if silent {
                             self.links.silence(conn, way);
@@ -49,11 +51,11 @@ impl World {
                 self.links.weather(who).slow = Some((most, self.now + span));
             }
             Fault::Ghost { who } => self.ghost(who),
-            Fault::ArbiterCrash { span } => self.court_crash(span),
+            Fault::ArbiterCrash { span } => self.court_crash(group, span),
             Fault::ArbiterPause { span } => {
-                self.court_paused = true;
-                let life = self.court_life;
-                self.after(span, Item::CourtResume { life });
+                self.seats[group].paused = true;
+                let life = self.seats[group].life;
+                self.after(span, seat::Event::Resume { life }.at(group));
             }
             Fault::Storage { trouble, span } => self.storage.trouble(trouble, self.now + span),
             Fault::Unlist { who, span } => {
@@ -80,18 +82,21 @@ impl World {
         }
     }
 
-    pub(super) fn conn(&self, who: usize) -> Option<u64> {
-        self.providers[who].body.as_ref().and_then(|body| body.conn)
+    pub(super) fn conn(&self, who: usize, group: usize) -> Option<u64> {
+        self.providers[who]
+            .body
+            .as_ref()
+            .and_then(|body| if group == FIRST { body.conn } else { body.further.conn })
     }
 
     /// Both ends learn of it, each in its time.
-    pub(super) fn cut(&mut self, who: usize) {
-        let Some(conn) = self.conn(who) else { return };
+    pub(super) fn cut(&mut self, who: usize, group: usize) {
+        let Some(conn) = self.conn(who, group) else { return };
         self.links.silence(conn, Way::Up);
         self.links.silence(conn, Way::Down);
         let place = self.providers[who].place();
         let (up, down) = (self.rng.millis(0, 400), self.rng.millis(0, 400));
-        self.after(up, Item::Hung { conn });
+        self.over(conn, up, seat::Event::Hung { conn });
         self.after(down, Item::In { place, event: Event::Closed { conn } });
     }
 
@@ -138,14 +143,14 @@ impl World {
         if provider.body.is_none() {
             return;
         }
-        let Some(court) = &mut self.court else { return };
-        let conn = self.links.open(place);
+        let Some(court) = &mut self.seats[FIRST].court else { return };
+        let conn = self.links.open(place, FIRST);
         court.opened(conn);
         self.links.silence(conn, Way::Down);
         let late = self.rng.millis(0, 1_500);
-        self.after(late, Item::Up { conn, up: Up::Login { place, sent } });
+        self.over(conn, late, seat::Event::Up { conn, up: Up::Login { place, sent } });
         let over = late + self.rng.millis(0, 800);
-        self.after(over, Item::Hung { conn });
+        self.over(conn, over, seat::Event::Hung { conn });
     }
 
     fn crash(&mut self, who: usize) {
@@ -160,29 +165,29 @@ impl World {
         self.drop_wires(place, said);
         let noticed = self.rng.millis(200, 6_000);
         self.after(noticed, Item::List { who, life: place.life, listed: false });
-        if let Some(conn) = body.conn {
+        for conn in body.conn.into_iter().chain(body.further.conn) {
             self.links.silence(conn, Way::Up);
             self.links.silence(conn, Way::Down);
             let wait = self.rng.millis(0, 300);
-            self.after(wait, Item::Hung { conn });
+            self.over(conn, wait, seat::Event::Hung { conn });
         }
     }
 
-    fn court_crash(&mut self, span: Span) {
-        let Some(court) = self.court.take() else { return };
-        self.archive.dies(&mut self.rng);
-        let several = self.archive.saves != Saves::Nothing;
-        if several && self.exile.is_none() && !self.court_paused && self.rng.one_in(2) {
-            self.banish(court);
+    fn court_crash(&mut self, group: usize, span: Span) {
+        let Some(court) = self.seats[group].court.take() else { return };
+        self.seats[group].archive.dies(&mut self.rng);
+        let several = self.seats[group].archive.saves != Saves::Nothing;
+        if several && self.seats[group].exile.is_none() && !self.seats[group].paused && self.rng.one_in(2) {
+            self.banish(group, court);
         } else {
             for who in 0..self.providers.len() {
-                if self.conn(who).is_some_and(|conn| court.has(conn)) {
-                    self.cut(who);
+                if self.conn(who, group).is_some_and(|conn| court.has(conn)) {
+                    self.cut(who, group);
                 }
             }
         }
-        let life = self.court_life;
-        self.after(span, Item::CourtStart { life });
+        let life = self.seats[group].life;
+        self.after(span, seat::Event::Start { life }.at(group));
     }
 
     /// A provider has written everything and is gone. It starts again, unless the run is about to end.
@@ -203,21 +208,21 @@ impl World {
         self.storage.heal();
         self.links.heal();
         self.wires.heal();
-        self.end_exile();
-        if self.court.is_none() {
-            self.court_start();
+        for group in 0..self.seats.len() {
+            self.end_exile(group);
+            self.court_start(group);
+            self.court_resume(group);
         }
-        self.court_resume();
         for who in 0..self.providers.len() {
             let (place, life) = (self.providers[who].place(), self.providers[who].life);
             if self.providers[who].body.is_none() {
                 self.after(Span::ZERO, Item::Start { who });
             }
-            if self.conn(who).is_some_and(|conn| {
-                !(self.links.carries(conn, Way::Up) && self.links.carries(conn, Way::Down))
-            }) {
-                let conn = self.conn(who).unwrap_or_default();
-                self.after(Span::ZERO, Item::In { place, event: Event::Closed { conn } });
+            for group in 0..self.seats.len() {
+                let whole = |conn| self.links.carries(conn, Way::Up) && self.links.carries(conn, Way::Down);
+                if let Some(conn) = self.conn(who, group).filter(|conn| !whole(*conn)) {
+                    self.after(Span::ZERO, Item::In { place, event: Event::Closed { conn } });
+                }
             }
             self.after(Span::ZERO, Item::Resume { who, life });
             if self.plan.calls {

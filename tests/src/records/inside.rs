@@ -12,6 +12,7 @@ use super::invariants::Seen;
 use super::item::{Event, Item};
 use super::link::Way;
 use super::provider::{Body, Writing};
+use super::seat::{FIRST, NAMES};
 use super::talk::{ConnId, Down, Place, Up};
 use super::world::World;
 
@@ -59,8 +60,11 @@ impl World {
         let place = body.place;
         match event {
             Event::Dial => self.dial(body),
+            Event::Down { conn, .. } if !self.links.carries(conn, Way::Down) => {}
+            Event::Down { conn, down } if body.further.conn == Some(conn) => self.hear_further(body, down),
+            Event::Closed { conn } if body.further.conn == Some(conn) => self.leave_further(body),
             Event::Down { conn, down } => {
-                if body.conn == Some(conn) && self.links.carries(conn, Way::Down) {
+                if body.conn == Some(conn) {
                     self.hear(body, conn, down);
                 }
             }
@@ -100,6 +104,7 @@ impl World {
             Event::Beat => {
                 body.cache.look();
                 body.cache.make_room();
+                self.keep_further(body);
                 self.later(place, BEAT, Event::Beat);
             }
             Event::Tick => {
@@ -125,14 +130,10 @@ impl World {
         if body.conn.is_some() {
             return;
         }
-        if self.court.is_none() || self.links.is_shut(place.who, self.now) {
+        let Some(conn) = self.connect(place, FIRST) else {
             let wait = self.rng.millis(30, 200);
             return self.after(wait, Item::In { place, event: Event::Dial });
-        }
-        let conn = self.links.open(place);
-        if let Some(court) = &mut self.court {
-            court.opened(conn);
-        }
+        };
         body.conn = Some(conn);
         self.session(body, session::Event::Connected);
     }
@@ -146,6 +147,7 @@ impl World {
             Down::Renewed { sent } => self.session(body, session::Event::Renewed { sent }),
             Down::Heard(heard) => {
                 let reasserted = matches!(heard, Heard::Reasserted { .. });
+                body.routing.heard(NAMES[FIRST], &heard);
                 body.cache.heard(&mut vec![heard]);
                 if reasserted {
                     body.asserting = body.asserting.saturating_sub(1);
@@ -196,10 +198,14 @@ impl World {
             Action::Release => body.cache.released(),
             Action::Lose => {
                 body.inside = false;
+                self.leave_further(body);
                 body.cache.lost();
             }
             Action::Redial { after, .. } => {
-                self.hang_up(body);
+                body.inside = false;
+                if let Some(conn) = body.conn.take() {
+                    self.hang_up(conn);
+                }
                 let wait = after + self.rng.millis(1, 30);
                 self.later(place, wait, Event::Dial);
             }
@@ -233,16 +239,6 @@ impl World {
         }
     }
 
-    /// The connection is cut; the arbiter learns of it sooner or later.
-    fn hang_up(&mut self, body: &mut Body) {
-        body.inside = false;
-        let Some(conn) = body.conn.take() else { return };
-        self.links.silence(conn, Way::Up);
-        self.links.silence(conn, Way::Down);
-        let wait = self.rng.millis(1, 400);
-        self.after(wait, Item::Hung { conn });
-    }
-
     /// What the cache has said is done, until it says nothing more.
     fn settle(&mut self, body: &mut Body) {
         let place = body.place;
@@ -257,9 +253,7 @@ impl World {
             for word in said.words {
                 quiet = false;
                 self.see(&Seen::Said { place, word: &word });
-                if body.inside {
-                    self.up(body, Up::Word(word));
-                }
+                self.route(body, word);
             }
             for load in said.loads {
                 let wait = if load.stale > 0 { STALE } else { Span::ZERO };

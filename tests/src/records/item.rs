@@ -5,27 +5,17 @@ use tables::arbiter::Evicted;
 use tables::backend::{Applied, BackendError, Batch, Stored};
 use tables::cache::Load;
 
-use super::talk::{ConnId, Down, Place, Up};
+use super::talk::{ConnId, Down, Place};
 
 /// One thing that happens.
 pub enum Item {
-    /// It reaches the arbiter.
-    Up {
-        conn: ConnId,
-        up: Up,
+    /// Something happens to a group of arbiters.
+    At {
+        group: usize,
+        event: super::seat::Event,
     },
-    /// The arbiter learns that a connection is over.
-    Hung {
-        conn: ConnId,
-    },
-    /// The arbiter looks at its clock.
-    CourtTick {
-        life: u64,
-    },
-    /// A majority of the arbiters has written down what theirs has decided.
-    Saved {
-        life: u64,
-    },
+    /// The groups look after each other.
+    Carry,
     /// A read reaches the storage.
     Load {
         place: Place,
@@ -54,14 +44,6 @@ pub enum Item {
     Start {
         who: usize,
     },
-    CourtStart {
-        life: u64,
-    },
-    CourtResume {
-        life: u64,
-    },
-    /// Whoever led and was cut off hears of it.
-    ExileOver,
     /// The directory lists a provider, or no longer does.
     List {
         who: usize,

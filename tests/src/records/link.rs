@@ -20,6 +20,8 @@ pub enum Way {
 #[derive(Debug)]
 pub struct Link {
     pub place: Place,
+    /// Of arbiters.
+    pub group: usize,
     /// Nothing passes any more.
     broken: [bool; 2],
     /// When the last message of each way arrives.
@@ -44,9 +46,9 @@ pub struct Links {
 }
 
 impl Links {
-    pub fn open(&mut self, place: Place) -> ConnId {
+    pub fn open(&mut self, place: Place, group: usize) -> ConnId {
         self.made += 1;
-        let link = Link { place, broken: [false; 2], last: [Mono::ZERO; 2] };
+        let link = Link { place, group, broken: [false; 2], last: [Mono::ZERO; 2] };
         self.links.insert(self.made, link);
         self.made
     }

@@ -7,7 +7,8 @@
 //!
 //! Reading order: `plan`, `world` (the loop), `inside` (one provider), `work` (its transactions), `ledger` (what is known
 //! from outside), then `invariants`. `calls` has the calls that providers make to each other, and the mesh between them, in the
-//! settings with that name.
+//! settings with that name. `seat` is one group of arbiters; `moves` and `further` are what a second one adds, between the groups
+//! and in a provider.
 //!
 //! Not simulated: bytes of the wire, what threads do to each other, the waits of `tables`' own runner of transactions.
 
@@ -16,6 +17,7 @@ mod calls;
 mod court;
 mod exile;
 mod faults;
+mod further;
 mod hands;
 mod inside;
 mod invariants;
@@ -23,9 +25,11 @@ mod item;
 mod keys;
 mod ledger;
 mod link;
+mod moves;
 mod phase;
 mod plan;
 mod provider;
+mod seat;
 mod steps;
 mod storage;
 mod talk;

@@ -68,7 +68,7 @@ impl World {
                 false
             }
             Phase::Leaving(until) if self.now >= until => {
-                if let Some(court) = &self.court {
+                for court in self.seats.iter().filter_map(|seat| seat.court.as_ref()) {
                     let status = court.core.status();
                     court.core.check();
                     self.watch.see(self.now, &Seen::Left { status });

@@ -18,35 +18,35 @@ pub const HEAL: Mono = Mono(30_000_000);
 /// What may go wrong.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Setting {
-    /// D1: nothing, but everybody wants the same.
+    /// S1: nothing, but everybody wants the same.
     Transfers,
-    /// D2: the network is slow.
+    /// S2: the network is slow.
     Delays,
-    /// D3: providers stand still for longer than their leases.
+    /// S3: providers stand still for longer than their leases.
     Pauses,
-    /// D4: providers crash and start again.
+    /// S4: providers crash and start again.
     Crashes,
-    /// D5: providers stop in the middle of it all.
+    /// S5: providers stop in the middle of it all.
     Stops,
-    /// D6: the arbiter crashes and starts with nothing.
+    /// S6: the arbiter crashes and starts with nothing.
     Restarts,
     /// Whoever leads several arbiters crashes, and the next one goes on with what a majority has written down.
     Leads,
     /// The same, and the next one has the holders say again what they hold.
     Reclaims,
-    /// D9: one way of a connection is silent.
+    /// S9: one way of a connection is silent.
     OneWay,
-    /// D10: clocks run at different rates, and leases end.
+    /// S10: clocks run at different rates, and leases end.
     Clocks,
-    /// D11: connections break, logins are said twice and arrive late.
+    /// S11: connections break, logins are said twice and arrive late.
     Doubles,
-    /// D12: sessions end at every moment.
+    /// S12: sessions end at every moment.
     Kills,
-    /// D13: the storage fails, is slow, and forgets to say what it did.
+    /// S13: the storage fails, is slow, and forgets to say what it did.
     Disk,
-    /// D15: memory is short.
+    /// S15: memory is short.
     Memory,
-    /// D18: one provider can't write, so what it has changed can't be had.
+    /// S18: one provider can't write, so what it has changed can't be had.
     Stuck,
     /// Any of these.
     All,
@@ -58,10 +58,12 @@ pub enum Setting {
     CallsKilled,
     /// And anything else.
     CallsAll,
+    /// S21: records move between two groups of arbiters all the time, while leads change and anything else goes wrong.
+    Moves,
 }
 
 impl Setting {
-    pub const EACH: [Self; 20] = [
+    pub const EACH: [Self; 21] = [
         Self::Transfers,
         Self::Delays,
         Self::Pauses,
@@ -82,6 +84,7 @@ impl Setting {
         Self::CallsApart,
         Self::CallsKilled,
         Self::CallsAll,
+        Self::Moves,
     ];
     /// What may go wrong without calls.
     const WRONG: [Self; 12] = [
@@ -107,6 +110,11 @@ impl Setting {
         Self::EACH.into_iter().find(|setting| setting.name() == name)
     }
 
+    /// Providers call each other in it.
+    pub fn has_calls(self) -> bool {
+        matches!(self, Self::Calls | Self::CallsApart | Self::CallsKilled | Self::CallsAll)
+    }
+
     /// One thing that goes wrong in it.
     fn fault(self, rng: &mut Rng, providers: usize) -> Fault {
         let who = rng.below(providers as u64) as usize;
@@ -129,7 +137,9 @@ impl Setting {
                 _ => Fault::ArbiterCrash { span: span(rng, 3_000) },
             },
             // Everything else that providers do and suffer goes on meanwhile.
-            Self::Leads | Self::Reclaims if rng.one_in(2) => Fault::ArbiterCrash { span: span(rng, 2_000) },
+            Self::Leads | Self::Reclaims | Self::Moves if rng.one_in(2) => {
+                Fault::ArbiterCrash { span: span(rng, 2_000) }
+            }
             Self::Leads | Self::Reclaims => {
                 let kinds = [Self::Pauses, Self::Crashes, Self::Stops, Self::Doubles, Self::Kills];
                 let kind = rng.pick(&kinds).unwrap_or(Self::Kills);
@@ -162,7 +172,7 @@ impl Setting {
                 _ => Fault::StorageCrash,
             },
             Self::Stuck => Fault::Storage { trouble: Trouble::Refuses(Some(who)), span: span(rng, 9_000) },
-            Self::All => {
+            Self::All | Self::Moves => {
                 let kind = rng.pick(&Self::WRONG).unwrap_or(Self::Pauses);
                 kind.fault(rng, providers)
             }
@@ -209,7 +219,7 @@ impl Setting {
             Self::Transfers => 0,
             Self::Memory | Self::Restarts => rng.between(1, 4),
             Self::Kills | Self::Doubles | Self::CallsApart => rng.between(8, 30),
-            Self::Leads | Self::Reclaims => rng.between(4, 16),
+            Self::Leads | Self::Reclaims | Self::Moves => rng.between(4, 16),
             _ => rng.between(2, 8),
         }
     }
@@ -300,6 +310,8 @@ pub struct Plan {
     pub calls: bool,
     /// What the arbiter has written down by others.
     pub saves: Saves,
+    /// Of arbiters.
+    pub groups: usize,
     pub faults: Vec<(Mono, Fault)>,
 }
 
@@ -307,9 +319,9 @@ impl Plan {
     pub fn draw(setting: Setting, seed: u64) -> Self {
         let mut rng = Rng::new(base::hash::mix(seed ^ 0x7265_636f_7264) ^ setting as u64);
         let rng = &mut rng;
-        let providers = rng.between(2, 3) as usize + usize::from(setting >= Setting::Calls);
+        let providers = rng.between(2, 3) as usize + usize::from(setting.has_calls());
         let crowded = setting == Setting::Transfers;
-        let calls = setting >= Setting::Calls;
+        let calls = setting.has_calls();
         let keys = match setting {
             Setting::Transfers => rng.between(2, 3),
             // As many that are called as there are hashes.
@@ -318,14 +330,18 @@ impl Plan {
         } as usize;
         let workers = rng.between(1, 3) as usize;
         let think = if crowded { Span::millis(20) } else { rng.millis(30, 250) };
-        let short = setting == Setting::Memory || (setting == Setting::All && rng.one_in(4));
+        let short =
+            setting == Setting::Memory || (matches!(setting, Setting::All | Setting::Moves) && rng.one_in(4));
         let cache_bytes = match short {
             true => rng.between(400, 1_600) as usize,
             // Results of calls are many, and looked at again only now and then.
             false if calls => rng.between(3_000, 9_000) as usize,
             false => 1 << 20,
         };
-        let skewed = matches!(setting, Setting::Clocks | Setting::All);
+        let skewed = matches!(
+            setting,
+            Setting::Clocks | Setting::All | Setting::Leads | Setting::Reclaims | Setting::Moves
+        );
         let mut rate = || if skewed { rng.between(900_000, 1_100_000) } else { 1_000_000 };
         let rates = (0..providers).map(|_| rate()).collect();
         let arbiter_rate = rate();
@@ -336,7 +352,7 @@ impl Plan {
         }
         faults.sort_by_key(|(at, _)| *at);
         let saves = match setting {
-            Setting::Leads => Saves::Grants,
+            Setting::Leads | Setting::Moves => Saves::Grants,
             Setting::Reclaims => Saves::Sessions,
             _ => Saves::Nothing,
         };
@@ -352,6 +368,7 @@ impl Plan {
             arbiter_rate,
             calls,
             saves,
+            groups: 1 + usize::from(setting == Setting::Moves),
             faults,
         }
     }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use base::{Mono, Span};
+use tables::arbiter::routing::Routing;
 use tables::arbiter::session::Session;
 use tables::backend::Batch;
 use tables::cache::Cache;
@@ -14,6 +15,7 @@ use tables::sim;
 
 use super::calls::Office;
 use super::court::node;
+use super::further::Further;
 use super::hands::Hands;
 use super::item::Item;
 use super::keys::{Keys, Shelves};
@@ -61,6 +63,8 @@ pub struct Body {
     pub conn: Option<ConnId>,
     /// It is logged in over the connection: what is said leaves.
     pub inside: bool,
+    pub further: Further,
+    pub routing: Routing,
     /// Reassertions without an answer.
     pub asserting: usize,
     /// When the session wants to look at the clock.
@@ -100,6 +104,8 @@ impl Body {
             session: Session::default(),
             conn: None,
             inside: false,
+            further: Further::default(),
+            routing: Routing::default(),
             asserting: 0,
             tick: None,
             workers: (0..workers).map(|_| Worker::new()).collect(),

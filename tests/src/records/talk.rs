@@ -28,6 +28,11 @@ pub enum Up {
         place: Place,
         sent: Mono,
     },
+    /// To a further group, under the session that the first has given.
+    Join {
+        place: Place,
+        fence: Fence,
+    },
     Renew {
         sent: Mono,
     },

@@ -3,17 +3,14 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use base::{Mono, Span};
-use global_cache::arbiter::Saves;
+use global_cache::slots::Routes;
 use tables::backend::{Applied, BackendError, Batch};
 
 use crate::sim::queue::Queue;
 use crate::sim::trace::Trace;
 use crate::sim::{Keep, Rng};
 
-use super::archive::Archive;
 use super::calls::{self, HASHES, Wires};
-use super::court::{Court, Sends};
-use super::exile::Exile;
 use super::invariants::{Seen, Watch};
 use super::item::{Event, Item, name};
 use super::keys::Keys;
@@ -22,10 +19,9 @@ use super::link::{Links, Way};
 use super::phase::Phase;
 use super::plan::{HEAL, Plan};
 use super::provider::{Body, Clock, Provider};
+use super::seat::{self, Seat};
 use super::storage::{Storage, failure};
 use super::talk::{ConnId, Down, Place, Up};
-
-const COURT_TICK: Span = Span::millis(50);
 
 pub struct World {
     pub plan: Plan,
@@ -36,15 +32,10 @@ pub struct World {
     pub trace: Trace,
     pub links: Links,
     pub storage: Storage,
-    pub court: Option<Court>,
-    /// Who led before, and does not know that he leads no more.
-    pub exile: Option<Exile>,
-    /// What outlives it, if it is one of several.
-    pub archive: Archive,
-    pub court_life: u64,
-    pub court_clock: Clock,
-    pub court_paused: bool,
-    court_backlog: VecDeque<Item>,
+    /// The groups of arbiters; the first keeps the sessions.
+    pub seats: Vec<Seat>,
+    /// Which of them has which records, as the directory says.
+    pub routes: Routes,
     pub providers: Vec<Provider>,
     pub watch: Watch,
     pub phase: Phase,
@@ -74,16 +65,10 @@ impl World {
             backlog: VecDeque::new(),
         };
         let providers: Vec<Provider> = plan.rates.iter().enumerate().map(provider).collect();
-        let court_clock = Clock { rate: plan.arbiter_rate, offset: 77 };
         let mut world = Self {
             storage: Storage::new(&keys),
-            court: None,
-            exile: None,
-            archive: Archive::new(plan.saves),
-            court_life: 0,
-            court_clock,
-            court_paused: false,
-            court_backlog: VecDeque::new(),
+            seats: (0..plan.groups).map(|_| Seat::new(&plan)).collect(),
+            routes: Routes::default(),
             watch: Watch::new(Ledger::new(&keys), &keys),
             changed: vec![vec![false; plan.keys]; plan.providers],
             called: vec![vec![!plan.calls; HASHES as usize]; plan.providers],
@@ -102,7 +87,10 @@ impl World {
             plan,
             rng: rng.clone(),
         };
-        world.court_start();
+        (0..world.seats.len()).for_each(|group| world.court_start(group));
+        if world.seats.len() > 1 {
+            world.after(Span::ZERO, Item::Carry);
+        }
         for who in 0..world.providers.len() {
             world.queue.push(Mono(rng.below(300_000)), Item::Start { who });
         }
@@ -140,32 +128,8 @@ impl World {
 
     fn happen(&mut self, item: Item) {
         match item {
-            Item::Up { .. } | Item::Hung { .. } | Item::CourtTick { .. } if self.court_paused => {
-                self.court_backlog.push_back(item);
-            }
-            Item::Up { conn, up } => {
-                if self.links.carries(conn, Way::Up) && !self.ask_exile(conn, &up) {
-                    self.judge(|court, now, sends| court.hear(now, conn, up, sends));
-                }
-            }
-            Item::Hung { conn } => {
-                if let Some(court) = &mut self.court {
-                    court.closed(conn);
-                }
-            }
-            Item::CourtTick { life } => {
-                if life == self.court_life && self.court.is_some() {
-                    self.judge(Court::tick);
-                    self.after(COURT_TICK, Item::CourtTick { life });
-                }
-            }
-            Item::Saved { life } => {
-                if life == self.court_life
-                    && let Some(turn) = self.archive.written()
-                {
-                    self.pronounce(turn.sends);
-                }
-            }
+            Item::At { group, event } => self.at_seat(group, event),
+            Item::Carry => self.carry(),
             Item::Load { place, load } => {
                 let stored = self.storage.get(load.table, &load.key).cloned();
                 self.answer(place, Event::Loaded { load, result: Ok(stored) });
@@ -180,17 +144,6 @@ impl World {
                 }
             }
             Item::Start { who } => self.start(who),
-            Item::CourtStart { life } => {
-                if life == self.court_life && self.court.is_none() {
-                    self.court_start();
-                }
-            }
-            Item::CourtResume { life } => {
-                if life == self.court_life {
-                    self.court_resume();
-                }
-            }
-            Item::ExileOver => self.end_exile(),
             Item::List { who, life, listed } => self.list(who, life, listed),
             Item::Heal => self.heal(),
         }
@@ -241,59 +194,20 @@ impl World {
         result
     }
 
-    /// Lets the arbiter judge something, and sends what it says, at once or when it is written down.
-    pub fn judge(&mut self, ask: impl FnOnce(&mut Court, Mono, &mut Sends)) {
-        let here = self.court_clock.here(self.now);
-        let Some(court) = &mut self.court else { return };
-        let warming = court.core.status().warming;
-        let mut sends = Sends { epoch: court.epoch, at: here, ..Sends::default() };
-        ask(court, here, &mut sends);
-        sends.opens = warming && !court.core.status().warming;
-        if self.steps.is_multiple_of(64) {
-            court.core.check();
-        }
-        let silent = sends.judged.iter().all(|judged| judged.actions.is_empty()) && !sends.opens;
-        if self.archive.saves == Saves::Nothing || silent {
-            return self.pronounce(sends);
-        }
-        let (at, life) = (self.archive.write(self.now, sends, &mut self.rng), self.court_life);
-        self.queue.push(at, Item::Saved { life });
+    /// A new connection to whoever leads a group, if somebody does and can be reached.
+    pub fn connect(&mut self, place: Place, group: usize) -> Option<ConnId> {
+        let court = self.seats[group].court.as_mut().filter(|_| !self.links.is_shut(place.who, self.now))?;
+        let conn = self.links.open(place, group);
+        court.opened(conn);
+        Some(conn)
     }
 
-    fn pronounce(&mut self, sends: Sends) {
-        let (epoch, here) = (sends.epoch, sends.at);
-        // One of several counts its sessions on, and those that it goes on with keep their fences.
-        let several = self.archive.saves != Saves::Nothing;
-        if sends.opens {
-            self.watch.ledger.evicted(|fence| fence.epoch < epoch);
-        }
-        for judged in &sends.judged {
-            for action in &judged.actions {
-                if let global_cache::arbiter::Action::Lost { session } = action {
-                    let number = session.number;
-                    self.watch
-                        .ledger
-                        .evicted(|fence| fence.session == number && (several || fence.epoch == epoch));
-                }
-            }
-            if self.trace.is_on() && !matches!(judged.event, global_cache::arbiter::Event::Tick) {
-                self.say(|| format!("arbiter: {:?}", judged.event));
-            }
-            if self.trace.is_on() {
-                for action in &judged.actions {
-                    self.say(|| format!("arbiter:   {action:?}"));
-                }
-            }
-            self.watch.see(self.now, &Seen::Judged { judged, epoch, here });
-        }
-        for (conn, down) in sends.down {
-            self.send_down(conn, down);
-        }
-        for conn in sends.closed {
-            if let Some(court) = &mut self.court {
-                court.closed(conn);
-            }
-        }
+    /// A provider cuts a connection; the arbiter learns of it sooner or later.
+    pub fn hang_up(&mut self, conn: ConnId) {
+        self.links.silence(conn, Way::Up);
+        self.links.silence(conn, Way::Down);
+        let wait = self.rng.millis(1, 400);
+        self.over(conn, wait, seat::Event::Hung { conn });
     }
 
     pub fn send_down(&mut self, conn: ConnId, down: Down) {
@@ -305,24 +219,14 @@ impl World {
 
     pub fn send_up(&mut self, conn: ConnId, up: Up) {
         if let Some(at) = self.links.arrives(conn, Way::Up, self.now, &mut self.rng) {
-            self.queue.push(at, Item::Up { conn, up });
+            self.over(conn, at.since(self.now), seat::Event::Up { conn, up });
         }
     }
 
-    pub fn court_start(&mut self) {
-        self.court_life += 1;
-        let (life, here) = (self.court_life, self.court_clock.here(self.now));
-        self.court = Some(Court::new(life, here, life == 1, &self.archive));
-        self.court_paused = false;
-        self.court_backlog.clear();
-        self.say(|| format!("the arbiter starts as {life}"));
-        self.after(COURT_TICK, Item::CourtTick { life });
-    }
-
-    pub fn court_resume(&mut self) {
-        self.court_paused = false;
-        for item in std::mem::take(&mut self.court_backlog) {
-            self.happen(item);
+    /// After so long something reaches the arbiter that this connection is to.
+    pub fn over(&mut self, conn: ConnId, span: Span, event: seat::Event) {
+        if let Some(group) = self.links.get(conn).map(|link| link.group) {
+            self.after(span, event.at(group));
         }
     }
 

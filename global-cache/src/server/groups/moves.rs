@@ -14,7 +14,7 @@ use super::{Company, parcel};
 use crate::arbiter::Event;
 use crate::server::hub::Hub;
 
-/// How long another group may take to say that it would have them, before anything is done.
+/// How long another group may take to say that it would have them, before anything is done; and then to take each.
 const PATIENCE: Duration = Duration::from_secs(5);
 
 /// What an operator asks for.
@@ -34,7 +34,7 @@ pub struct Moved {
     pub longest: Duration,
 }
 
-/// Nothing was moved.
+/// Why not all of them were moved.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum NotMoved {
     #[error("this arbiter is alone; slots move between groups with mode = \"raft\"")]
@@ -50,6 +50,10 @@ pub enum NotMoved {
     Here,
     #[error("{0}; nothing was moved")]
     Refused(String),
+    #[error(
+        "slot {slot} has left and has not arrived: {why}. It is offered until that group is back; later slots stay here"
+    )]
+    Stuck { slot: u8, why: String },
     #[error("too many moves wait already")]
     Busy,
 }
@@ -59,12 +63,18 @@ pub(super) async fn carry<N: NetIo>(hub: &Rc<Hub>, company: &Company<N>) -> Infa
     while hub.status().warming {
         tokio::time::sleep(AGAIN).await;
     }
-    for (slot, to) in hub.leaving() {
-        tracing::info!(slot, to, "a slot is still on its way to another group");
-        one(hub, &mut company.leader(&to), slot, &to).await;
-    }
     loop {
-        let Order { slots, to, answer } = hub.order().await;
+        for (slot, to) in hub.leaving() {
+            // It may have arrived and come back while another one was offered.
+            if hub.leaving().iter().any(|(leaving, _)| *leaving == slot)
+                && let Err(error) = one(hub, &mut company.leader(&to), slot, &to).await
+            {
+                tracing::warn!(%error, "the records of a slot can't be had");
+            }
+        }
+        // A slot that nobody takes is offered between the orders, each of which waits for one such try at most.
+        let rest = if hub.leaving().is_empty() { Duration::MAX } else { AGAIN };
+        let Ok(Order { slots, to, answer }) = tokio::time::timeout(rest, hub.order()).await else { continue };
         let moved = several(hub, company, &slots, &to).await;
         // Whoever asked may be gone.
         let _ = answer.send(moved);
@@ -85,12 +95,14 @@ async fn several<N: NetIo>(
         return Err(NotMoved::Refused(why));
     }
     let mut leader = company.leader(to);
-    would_take(&mut leader, to).await.map_err(|error| NotMoved::Refused(error.to_string()))?;
+    // Asked first: what leaves is nobody's until somebody takes it.
+    let would_take = message::Adopt { group: to.to_owned(), ..message::Adopt::default() };
+    offer(&mut leader, &[would_take]).await.map_err(|error| NotMoved::Refused(error.to_string()))?;
     let mut moved = Moved::default();
     let here = hub.slots().0;
     for slot in slots.iter().copied().filter(|slot| here.contains_key(slot)) {
         let began = Instant::now();
-        one(hub, &mut leader, slot, to).await;
+        one(hub, &mut leader, slot, to).await?;
         moved.slots += 1;
         moved.longest = moved.longest.max(began.elapsed());
     }
@@ -98,33 +110,25 @@ async fn several<N: NetIo>(
     Ok(moved)
 }
 
-/// Asks first: what leaves is nobody's until somebody takes it.
-async fn would_take<N: NetIo>(leader: &mut Leader<N>, to: &str) -> Result<(), NoAnswer> {
-    let until = Instant::now() + PATIENCE;
-    let asked = message::Adopt { group: to.to_owned(), ..message::Adopt::default() };
-    loop {
-        match leader.call::<message::Done>(cache::ADOPT, &asked).await {
-            Ok(_) => return Ok(()),
-            Err(error) if Instant::now() >= until => return Err(error),
-            Err(_) => tokio::time::sleep(AGAIN).await,
-        }
-    }
-}
-
-/// Until the other group has it, however long that takes: it may have it already when it does not answer.
-async fn one<N: NetIo>(hub: &Rc<Hub>, leader: &mut Leader<N>, slot: u8, to: &str) {
+/// Errors: it stays on its way. It can't be called back, since a group that does not answer may have it already.
+async fn one<N: NetIo>(hub: &Rc<Hub>, leader: &mut Leader<N>, slot: u8, to: &str) -> Result<(), NotMoved> {
     let parcel = hub.give(slot, to).await;
-    let messages = parcel::messages(to, &parcel);
-    let mut tries = 0_u32;
-    while let Err(error) = send(leader, &messages).await {
-        tries += 1;
-        if tries.is_power_of_two() {
-            tracing::warn!(slot, to, %error, tries, "a slot is on its way, and the other group does not take it");
-        }
-        tokio::time::sleep(AGAIN).await;
-    }
+    let taken = offer(leader, &parcel::messages(to, &parcel)).await;
+    taken.map_err(|error| NotMoved::Stuck { slot, why: error.to_string() })?;
     hub.step(Event::Given { slot, moves: parcel.moves });
     hub.flush();
+    Ok(())
+}
+
+/// Again and again, for as long as a change of that group's leader may take.
+async fn offer<N: NetIo>(leader: &mut Leader<N>, messages: &[message::Adopt]) -> Result<(), NoAnswer> {
+    let until = Instant::now() + PATIENCE;
+    loop {
+        match send(leader, messages).await {
+            Err(_) if Instant::now() < until => tokio::time::sleep(AGAIN).await,
+            sent => return sent,
+        }
+    }
 }
 
 async fn send<N: NetIo>(leader: &mut Leader<N>, messages: &[message::Adopt]) -> Result<(), NoAnswer> {

@@ -44,7 +44,7 @@ impl Hub {
         self.inner.borrow().arbiter.slots()
     }
 
-    /// What an earlier lead has begun to move.
+    /// The slots that have left and are not known to have arrived, and where they go.
     pub fn leaving(&self) -> Vec<(u8, String)> {
         self.inner.borrow().arbiter.leaving()
     }

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use base::{Fence, Generation};
-use global_cache::slots::{self, FIRST, Routes};
+use global_cache::slots::{FIRST, Routes};
 use net::NetIo;
 use net::inbox::SCRATCH_BYTES;
 use net::link::{self, Closed, Handler, Link};
@@ -20,14 +20,17 @@ use wire::cache::{self, message};
 use wire::code;
 use wire::node::Frame;
 
-use super::keeper::Keeper;
+use super::keeper::{Keeper, OVERDUE};
 use super::line::EARLY_WORDS_MAX;
 use super::words;
+use crate::arbiter::routing::Routing;
 use crate::arbiter::{Heard, Word};
 
 /// How long a dial with its hellos may take, and the answer to a join.
 const DIAL_TIMEOUT: Duration = Duration::from_secs(1);
 const JOIN_TIMEOUT: Duration = Duration::from_secs(3);
+/// How often a group is asked whether it is still there.
+const LOOK: Duration = Duration::from_millis(500);
 /// Between two tries.
 const AGAIN: Duration = Duration::from_millis(100);
 
@@ -49,9 +52,7 @@ pub(super) struct Others {
 
 #[derive(Debug, Default)]
 struct Open {
-    groups: Arc<Groups>,
-    /// Who has asked for a record of a slot since, and so has it, whatever the directory says.
-    asked_by: BTreeMap<u8, String>,
+    routing: Routing,
     links: BTreeMap<String, Link>,
 }
 
@@ -65,7 +66,7 @@ impl Others {
         let open = self.open.read();
         let mut split: BTreeMap<&str, Vec<Word>> = BTreeMap::new();
         for word in words.drain(..) {
-            split.entry(open.group(record(&word))).or_default().push(word);
+            split.entry(open.routing.group(&word)).or_default().push(word);
         }
         for (group, mut words) in split {
             match open.links.get(group) {
@@ -83,41 +84,19 @@ impl Others {
         }
     }
 
-    /// A group that asks for a record to be reduced decides over it: it is answered, though others may be listed.
+    /// See [`Routing::heard`].
     pub fn learn(&self, group: &str, heard: &[Heard]) {
-        if !self.are_there() {
-            return;
-        }
-        for word in heard {
-            let Heard::Reduce { record, .. } = word else { continue };
-            if self.open.read().group(*record) != group {
-                self.open.write().asked_by.insert(slots::of(*record), group.to_owned());
-            }
+        if self.are_there() {
+            let mut open = self.open.write();
+            heard.iter().for_each(|heard| open.routing.heard(group, heard));
         }
     }
 
-    fn know(&self, groups: Arc<Groups>) {
+    fn know(&self, groups: &Groups) {
         let mut open = self.open.write();
         open.links.retain(|group, _| groups.places.contains_key(group));
         self.several.store(!groups.places.is_empty(), Ordering::Release);
-        open.groups = groups;
-        open.asked_by.clear();
-    }
-}
-
-impl Open {
-    fn group(&self, record: u128) -> &str {
-        let asked_by = self.asked_by.get(&slots::of(record)).map(String::as_str);
-        asked_by.unwrap_or_else(|| self.groups.routes.group(record))
-    }
-}
-
-fn record(word: &Word) -> u128 {
-    match word {
-        Word::Ask { key, .. } => cache::record(key),
-        Word::Reduced { record, .. } | Word::Refused { record, .. } | Word::Reassert { record, .. } => {
-            *record
-        }
+        open.routing.listed(&groups.routes);
     }
 }
 
@@ -136,7 +115,7 @@ impl Keeper {
         let mut lines: BTreeMap<String, Line> = BTreeMap::new();
         loop {
             let groups = known.borrow_and_update().clone();
-            self.shared.others.know(groups.clone());
+            self.shared.others.know(&groups);
             lines.retain(|group, _| groups.places.contains_key(group));
             for group in groups.places.keys().filter(|group| !lines.contains_key(*group)).collect::<Vec<_>>()
             {
@@ -207,20 +186,20 @@ impl Keeper {
                     self.hear.resumed();
                     ear.joined.set(true);
                     ear.deliver();
+                    until_silent(&link).await;
                 }
                 Err(error) => {
                     tracing::debug!(%error, group, "not let in by a further group of arbiters");
-                    link.outbox.abandon();
                 }
             }
-            std::future::pending::<()>().await
         };
         let mut scratch = vec![0; SCRATCH_BYTES];
         let closed = tokio::select! {
             biased;
             closed = link::serve(&link, &mut read, &mut scratch, &mut inbound) => closed,
-            () = joining => Closed::ByPeer,
+            () = joining => Closed::Silent,
         };
+        link.outbox.abandon();
         match closed {
             Closed::Goodbye(refusal) if refusal.code == code::NOT_LEADER.number => {
                 Some(refusal.text).filter(|address| !address.is_empty())
@@ -230,6 +209,13 @@ impl Keeper {
                 None
             }
         }
+    }
+}
+
+/// No lease hangs on a further group, so nothing else would show that its leader is frozen, or gone with its machine.
+async fn until_silent(link: &Link) {
+    while link.call::<message::Done>(cache::RENEW, &message::Done {}, OVERDUE).await.is_ok() {
+        tokio::time::sleep(LOOK).await;
     }
 }
 

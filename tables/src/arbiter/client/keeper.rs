@@ -28,7 +28,7 @@ use crate::arbiter::{Hear, Heard, Word};
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(3);
 const RENEW_TIMEOUT: Duration = Duration::from_secs(4);
 /// Of several arbiters one that does not renew within this is left for the next, well before the lease is over.
-const OVERDUE: Duration = Duration::from_millis(1_500);
+pub(super) const OVERDUE: Duration = Duration::from_millis(1_500);
 /// How long the arbiter has to hear our goodbye.
 const BYE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Reassertions go on when less than this waits to be sent.

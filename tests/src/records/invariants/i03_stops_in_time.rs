@@ -51,7 +51,9 @@ impl Invariant for StopsInTime {
     fn see(&mut self, ledger: &Ledger, seen: &Seen<'_>) -> Verdict {
         match seen {
             Seen::Judged { judged, .. } => {
-                if let arbiter::Event::Login { conn, node, .. } = &judged.event {
+                if let arbiter::Event::Login { conn, node, .. } | arbiter::Event::Join { conn, node, .. } =
+                    &judged.event
+                {
                     self.joining.insert(*conn, node.clone());
                 }
                 for action in &judged.actions {

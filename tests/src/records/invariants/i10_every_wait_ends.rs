@@ -23,7 +23,7 @@ impl Invariant for EveryWaitEnds {
     }
 
     fn see(&mut self, _ledger: &Ledger, seen: &Seen<'_>) -> Verdict {
-        let Seen::Judged { judged, epoch, here } = seen else { return Ok(()) };
+        let Seen::Judged { judged, epoch, here, .. } = seen else { return Ok(()) };
         if self.epoch != *epoch {
             (self.epoch, self.asked) = (*epoch, BTreeMap::new());
         }

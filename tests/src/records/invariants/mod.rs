@@ -39,7 +39,7 @@ use super::work::Ended;
 #[derive(Debug)]
 pub enum Seen<'a> {
     /// The arbiter was told something, at this time of its clock, and said what must be done.
-    Judged { judged: &'a Judged, epoch: Epoch, here: Mono },
+    Judged { judged: &'a Judged, group: usize, epoch: Epoch, here: Mono },
     /// Something happened to a provider: what it believes may be something else.
     Minds,
     /// A provider says something.
@@ -75,6 +75,21 @@ pub trait Invariant: fmt::Debug {
     fn see(&mut self, ledger: &Ledger, seen: &Seen<'_>) -> Verdict;
 }
 
+/// A promise that each group of arbiters keeps by itself.
+#[derive(Debug, Default)]
+struct EachGroup<I>([I; 2]);
+
+impl<I: Invariant> Invariant for EachGroup<I> {
+    fn name(&self) -> &'static str {
+        self.0[0].name()
+    }
+
+    fn see(&mut self, ledger: &Ledger, seen: &Seen<'_>) -> Verdict {
+        let Seen::Judged { group, .. } = seen else { return Ok(()) };
+        self.0[*group].see(ledger, seen)
+    }
+}
+
 /// A promise that was broken.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Violation {
@@ -106,12 +121,15 @@ pub struct Tally {
     pub ignored: u64,
     /// What providers were told by one who led no more.
     pub exile: u64,
+    /// Slots that came to another group.
+    pub moved: u64,
 }
 
 impl Tally {
     pub fn add(&mut self, other: &Self) {
         self.commits += other.commits;
         self.exile += other.exile;
+        self.moved += other.moved;
         self.answered += other.answered;
         self.unknown += other.unknown;
         self.denied += other.denied;
@@ -148,12 +166,12 @@ impl Watch {
             Box::<i01_one_modifier::OneModifier>::default(),
             Box::<i02_modify_excludes::ModifyExcludes>::default(),
             Box::new(i03_stops_in_time::StopsInTime::new(records.clone())),
-            Box::<i05_numbers_grow::NumbersGrow>::default(),
+            Box::<EachGroup<i05_numbers_grow::NumbersGrow>>::default(),
             Box::<i06_reloads::Reloads>::default(),
             Box::new(i07_reduced_is_durable::ReducedIsDurable::new(records)),
             Box::<i08_reads_the_last::ReadsTheLast>::default(),
             Box::<i09_fences::Fences>::default(),
-            Box::<i10_every_wait_ends::EveryWaitEnds>::default(),
+            Box::<EachGroup<i10_every_wait_ends::EveryWaitEnds>>::default(),
             Box::<i11_prefix::Prefix>::default(),
             Box::<i12_nothing_left::NothingLeft>::default(),
             Box::<serializable::Serializable>::default(),
@@ -200,7 +218,7 @@ impl Watch {
     }
 
     fn note(&mut self, seen: &Seen<'_>) {
-        use global_cache::arbiter::Action;
+        use global_cache::arbiter::{Action, Place, Save};
         match seen {
             Seen::Applied { .. } => self.tally.batches += 1,
             Seen::Judged { judged, .. } => {
@@ -208,6 +226,7 @@ impl Watch {
                     match action {
                         Action::Grant { .. } => self.tally.granted += 1,
                         Action::Reduce { .. } => self.tally.reduced += 1,
+                        Action::Save(Save::Slot { place: Place::Here, .. }) => self.tally.moved += 1,
                         Action::Lost { .. } => self.tally.evicted += 1,
                         Action::Reasserted { seq: Some(_), .. } => self.tally.reasserted += 1,
                         _ => {}
