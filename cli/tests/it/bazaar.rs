@@ -38,7 +38,7 @@ fn traders_at_two_providers_lose_nothing_and_make_nothing() {
 
 /// Started again it has the same accounts, and nothing is granted to them again.
 ///
-/// Holds: D5.
+/// Holds: S5.
 #[test]
 fn with_a_folder_the_accounts_are_there_again() {
     let dir = tempfile::tempdir().unwrap();

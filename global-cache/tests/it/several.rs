@@ -57,7 +57,7 @@ impl Arbiters {
     }
 }
 
-/// Holds: Z-62, D7.
+/// Holds: Z-62, S7.
 #[tokio::test(flavor = "multi_thread")]
 async fn what_was_granted_outlives_the_arbiter_that_granted_it() {
     let mut arbiters = Arbiters::start(Grants::Replicated).await;
@@ -76,7 +76,7 @@ async fn what_was_granted_outlives_the_arbiter_that_granted_it() {
     assert!(granted.seq > held.seq && granted.version_min == 40, "{granted:?}");
 }
 
-/// Holds: I4, D7.
+/// Holds: I4, S7.
 #[tokio::test(flavor = "multi_thread")]
 async fn holders_say_again_what_they_hold_and_nobody_waits_for_a_grace() {
     let mut arbiters = Arbiters::start(Grants::Reclaim).await;

@@ -144,7 +144,7 @@ fn a_drain_that_never_ends_is_forced_and_still_saves() {
     );
 }
 
-/// Holds: G-06.
+/// Holds: G-06, D44.
 #[test]
 fn it_exits_within_the_sum_of_budgets_when_everything_hangs() {
     check(

@@ -66,7 +66,7 @@ fn ticket(value: &str) -> Claim {
 
 /// Nodes go on with the next directory as if nothing had happened, and nothing is given twice.
 ///
-/// Holds: Z-61, H-09, D7.
+/// Holds: Z-61, H-09, S7.
 #[tokio::test(flavor = "multi_thread")]
 async fn what_was_answered_outlives_the_directory_that_answered() {
     let mut directories = Directories::start().await;

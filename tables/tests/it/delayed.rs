@@ -61,7 +61,7 @@ async fn is_there(db: &Db, purses: &Table<u64, Purse>, key: u64) -> bool {
 }
 
 /// What waits longer stands before what is due, and keeps nothing: the order is that of the times.
-/// Holds: A53, D22.
+/// Holds: A53, S22.
 #[tokio::test]
 async fn each_is_removed_when_its_time_has_come_and_not_before() {
     let db = alone(&backend(), 1);

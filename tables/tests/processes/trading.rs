@@ -79,7 +79,7 @@ async fn a_frozen_provider_writes_nothing_late_and_goes_on() {
     freeze(World::new().await).await;
 }
 
-/// Holds: Z-52, Z-60, A3, A57.
+/// Holds: Z-52, Z-60, A3, A57, D47, D48.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_frozen_provider_writes_nothing_late_to_postgres() {
     freeze(World::on(Kind::Postgres)).await;

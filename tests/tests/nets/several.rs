@@ -1,7 +1,7 @@
 //! Three machines with a directory and an arbiter each, and two providers that count the same records: whoever leads is killed,
 //! frozen, cut off together with a provider, and replaced, and what was counted stays in order.
 
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
@@ -23,6 +23,10 @@ const DIRECTORIES: [&str; 3] = ["10.77.0.1:7720", "10.77.0.2:7720", "10.77.0.3:7
 const RECORDS: u64 = 3;
 /// How long nothing may be counted when whoever leads is lost: to be missed, elected, found, and on two busy cores.
 const PAUSE_MAX: Duration = Duration::from_secs(6);
+
+/// Debian's library that gives a process a wall clock of its own, and within what time it follows its file.
+const FAKETIME: &str = "/usr/$LIB/faketime/libfaketimeMT.so.1";
+const CLOCK_FOLLOWS: Duration = Duration::from_millis(2_500);
 
 /// What runs on each machine in the middle.
 const SERVICES: [Service; 2] = [
@@ -79,6 +83,7 @@ impl Several {
             data,
             net,
         };
+        world.set_clocks("+0");
         for service in 0..SERVICES.len() {
             for machine in 0..MACHINES.len() {
                 world.serve(machine, service, true);
@@ -116,6 +121,11 @@ impl Several {
             format!("{section}.raft.data_dir={}", self.data.path().join(name(machine)).display()),
             format!("{section}.raft.members={members:?}"),
         ]));
+        command.env("LD_PRELOAD", FAKETIME).env("FAKETIME_TIMESTAMP_FILE", self.data.path().join("clock"));
+        command.envs(
+            ["FAKETIME_DONT_FAKE_MONOTONIC", "FAKETIME_CACHE_DURATION", "NO_FAKE_STAT"]
+                .map(|name| (name, "1")),
+        );
         // Nobody has anything from before.
         command.args(flags(&[match service {
             0 => "service_manager.warming=0s".to_owned(),
@@ -149,13 +159,17 @@ impl Several {
         serde_json::from_str::<Value>(&status).unwrap_or_default()["raft"].take()
     }
 
-    /// Has an operator ask whoever leads a service.
-    fn operate(&self, service: usize, words: &[&str]) {
+    /// Has an operator ask whoever leads a service, while both providers count.
+    fn operate(&mut self, service: usize, words: &[&str]) {
         let deadline = Instant::now() + PATIENCE;
         loop {
             let mut command: Command = self.net.command(MACHINES[self.leader(service)].name, &linkstead());
             command.arg("raft").args(words).args(["--ops", &format!("127.0.0.1:{}", 7700 + service)]);
-            let done = command.output().unwrap();
+            let mut asking = command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
+            while asking.try_wait().unwrap().is_none() {
+                self.count();
+            }
+            let done = asking.wait_with_output().unwrap();
             if done.status.success() {
                 return;
             }
@@ -174,15 +188,33 @@ impl Several {
                 calls.push((at, began, provider.call(&format!("count {} {record}", at + 1))));
             }
             for (at, began, call) in calls {
-                let ended = self.providers[at].ended(call);
-                match ended.text.parse() {
-                    Ok(times) if ended.code == "ok" => {
-                        self.counted.push(Counted { record, times, began, ended: ended.at });
-                    }
-                    _ => self.unknown += 1,
-                }
+                self.note(at, record, began, call);
             }
         }
+    }
+
+    /// One provider counts the first record; whether it was told that it has.
+    fn count_at(&mut self, at: usize) -> bool {
+        let (began, call) = (Instant::now(), self.providers[at].call(&format!("count {} 0", at + 1)));
+        self.note(at, 0, began, call)
+    }
+
+    /// Waits for the end of a call and writes it into the history; whether it has counted for certain.
+    fn note(&mut self, at: usize, record: u64, began: Instant, call: u32) -> bool {
+        let ended = self.providers[at].ended(call);
+        let times = ended.text.parse().ok().filter(|_| ended.code == "ok");
+        match times {
+            Some(times) => self.counted.push(Counted { record, times, began, ended: ended.at }),
+            None => self.unknown += 1,
+        }
+        times.is_some()
+    }
+
+    /// Sets the wall clock of every directory and arbiter, such as to `+1h`.
+    fn set_clocks(&self, offset: &str) {
+        let next = self.data.path().join("next");
+        std::fs::write(&next, offset).unwrap();
+        std::fs::rename(next, self.data.path().join("clock")).unwrap();
     }
 
     /// Counts until both have counted again; how long that took.
@@ -224,7 +256,7 @@ impl Several {
     }
 }
 
-/// Holds: Z-61, Z-62, Z-63, D6, D7, D8, D11, D21.
+/// Holds: Z-61, Z-62, Z-63, S7, S8, A9, A76, D36, D37, D38, D39, D41, D46, D49, D52.
 #[test]
 fn what_is_counted_stays_in_order_whatever_becomes_of_whoever_leads() {
     let mut world = Several::start();
@@ -243,17 +275,27 @@ fn what_is_counted_stays_in_order_whatever_becomes_of_whoever_leads() {
     world.centres[leader][1].as_ref().unwrap().signal("CONT");
     world.recovers("it goes on, and believes that it leads");
 
+    // The first provider holds the record while an hour seems to pass, and then while two seem to be taken back.
+    for offset in ["+1h", "-1h", "+0"] {
+        let set = Instant::now();
+        world.set_clocks(offset);
+        while set.elapsed() < CLOCK_FOLLOWS {
+            assert!(world.count_at(0), "with clocks at {offset}");
+        }
+    }
+
     // A whole machine without a word, and one provider sees nobody else of the three.
     let leader = world.leader(1);
     let others: Vec<Host> = (0..MACHINES.len()).filter(|at| *at != leader).map(|at| MACHINES[at]).collect();
     world.net.cut_off_from(&MACHINES[leader], &[&others[..], &[B]].concat());
     world.net.cut_off_from(&A, &others);
-    let call = world.providers[1].call("count 2 0");
-    let ended = world.providers[1].ended(call);
-    println!("the leading machine is cut off with a provider: the other one has {ended:?}");
+    let cut = Instant::now();
+    while !world.count_at(1) {
+        assert!(cut.elapsed() < PATIENCE, "the majority never gives the record to its provider");
+    }
+    assert!(!world.count_at(0), "the provider at the minority goes on beside the other one");
     world.net.heal(&MACHINES[leader]);
     world.net.heal(&A);
-    world.unknown += 1;
     world.recovers("the line is healed");
 
     // A member is replaced while all goes on: it comes back with nothing.

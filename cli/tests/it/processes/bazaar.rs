@@ -220,7 +220,7 @@ fn start(data: &Path) -> (Process, String) {
     (up, addrs.join(","))
 }
 
-/// Holds: D5, BI-036.
+/// Holds: S5, BI-036.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn whoever_was_answered_has_what_he_was_told_after_every_kill() {
     let dir = tempfile::tempdir().unwrap();

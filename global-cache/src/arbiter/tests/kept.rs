@@ -11,10 +11,13 @@ pub struct Kept {
     evicted: BTreeMap<Option<NodeId>, Save>,
     slots: BTreeMap<u8, Save>,
     pub holds: BTreeMap<(Key, u64), Save>,
+    /// How often something was saved.
+    pub count: usize,
 }
 
 impl Kept {
     pub fn keep(&mut self, save: Save) {
+        self.count += 1;
         match &save {
             Save::Numbers { .. } => drop(self.single.insert(0, save)),
             Save::Opened { .. } => drop(self.single.insert(1, save)),

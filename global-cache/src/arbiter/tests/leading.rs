@@ -114,7 +114,7 @@ fn the_next_one_knows_every_grant_and_gives_no_number_twice() {
 
 /// Nobody is evicted before his time, and who is gone at most once his time late, however often the lead changes.
 ///
-/// Holds: Z-64, D8.
+/// Holds: Z-64, S8, A7, A8, D40.
 #[test]
 fn changes_of_the_lead_neither_shorten_a_lease_nor_renew_it_for_ever() {
     for quiet in [0, 2_400, 2_600, 9_900] {
@@ -152,7 +152,7 @@ fn who_is_heard_of_again_has_his_whole_time() {
     assert!(leads.wait(9_900).is_empty());
 }
 
-/// Holds: I4, D7.
+/// Holds: I4, S7.
 #[test]
 fn without_saved_grants_the_next_one_opens_when_all_have_said_what_they_hold() {
     let mut leads = Leads::new(Saves::Sessions);
@@ -199,4 +199,31 @@ fn who_does_not_come_back_is_waited_for_as_long_as_he_may_write() {
     }
     leads.wait(1_100);
     assert!(!leads.arbiter.status().warming);
+}
+
+/// What the earlier start held is free at once, and is taken out of the facts little by little.
+///
+/// Holds: S17, A29, A70, Z-61.
+#[test]
+fn a_new_start_writes_as_little_down_after_many_records_as_after_one() {
+    let saved_by_login = |held: u64| {
+        let mut leads = Leads::new(Saves::Grants);
+        leads.settings.held_max = usize::MAX;
+        leads.next();
+        let (session, ..) = leads.login("a");
+        let ask =
+            |number| Ask { request: RequestId(number), key: key(number), want: Mode::Modify, have: None };
+        leads.step(Event::AcquireMany { session, asks: (0..held).map(ask).collect() });
+        leads.next();
+        let (before, node) = (leads.kept.count, NodeId::new("a").unwrap());
+        leads.step(Event::Login { conn: Generation(9), node, epoch: Epoch(2), storages: Vec::new() });
+        let saved = leads.kept.count - before;
+        assert_eq!((leads.who(held - 1), leads.kept.holds.len() as u64), (0, held));
+        leads.wait(50);
+        assert_eq!(leads.kept.holds.len() as u64, held.saturating_sub(4_096));
+        leads.wait(500);
+        assert!(leads.kept.holds.is_empty());
+        saved
+    };
+    assert_eq!([1, 20_000].map(saved_by_login), [4, 4]);
 }

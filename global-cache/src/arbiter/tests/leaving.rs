@@ -54,7 +54,7 @@ fn the_silent_lose_everything_and_whoever_loads_next_hears_of_it() {
     );
 }
 
-/// Holds: Z-61, BI-082, BI-083, A32.
+/// Holds: Z-61, BI-082, BI-083, A32, A69.
 #[test]
 fn a_later_start_of_a_node_takes_its_place_and_an_earlier_one_does_not() {
     check(

@@ -80,7 +80,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
 }
 
 proptest! {
-    /// Holds: Z-62, D21, I4, I5.
+    /// Holds: Z-62, S21, I4, I5.
     #[test]
     fn a_record_has_one_holder_wherever_its_slot_is(steps in steps()) {
         let mut both = Both::new();
@@ -111,7 +111,7 @@ proptest! {
     }
 }
 
-/// Holds: D21, I6.
+/// Holds: S21, I6.
 #[test]
 fn what_is_held_moves_with_its_slot() {
     let mut both = Both::new();
@@ -141,7 +141,7 @@ fn what_is_held_moves_with_its_slot() {
 
 /// Who was evicted before the slot moved is named to whoever loads next, though the second group never met him.
 ///
-/// Holds: I9, D21.
+/// Holds: I9, S21.
 #[test]
 fn the_evicted_are_named_wherever_the_slot_is() {
     let mut both = Both::new();

@@ -119,7 +119,7 @@ proptest! {
 
     /// Providers stand still, crash, take over and come back: nothing is removed early, nothing is lost, and what is asked
     /// for when they are well is removed in time.
-    /// Holds: A53, D22.
+    /// Holds: A53, S22.
     #[test]
     fn nothing_is_lost_and_nothing_is_early(seed: u64, providers in 1..4usize) {
         let mut world = World::new(seed, providers);
@@ -169,7 +169,7 @@ proptest! {
 }
 
 /// Thirty days, in milliseconds, are more than 31 bits have; the head of what waits is not due, and stays.
-/// Holds: A53, D22.
+/// Holds: A53, S22.
 #[test]
 fn thirty_days_are_thirty_days() {
     let mut world = World::new(7, 2);
