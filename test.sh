@@ -4,13 +4,14 @@
 #
 #   ./test.sh          everything
 #   ./test.sh quick    without clippy and without what needs a release build
+#   ./test.sh long     only what gains by many rounds: kills, full disks, seeds, lost leaders
 
 set -euo pipefail
 cd "$(dirname "$0")"
 
 mode="${1:-all}"
-if [[ $mode != all && $mode != quick ]]; then
-    echo "usage: ./test.sh [quick]" >&2
+if [[ $mode != all && $mode != quick && $mode != long ]]; then
+    echo "usage: ./test.sh [quick|long]" >&2
     exit 2
 fi
 # rustup and Debian put programs where a bare PATH does not look.
@@ -120,6 +121,22 @@ browser() {
         npm --prefix clients/js run browser
 }
 
+# The tests whose names contain one of the further arguments, for so many rounds.
+rounds() {
+    LINKSTEAD_KILL_ROUNDS="$1" cargo test -q --workspace --tests -- "${@:2}"
+}
+
+long() {
+    local setting
+    stage kills rounds 1000 what_a_log_acknowledged_survives_kill_9
+    stage disks rounds 200 a_disk_that_fills_up a_full_disk_ends_a_member
+    for setting in leads reclaims moves; do
+        stage "$setting" target/debug/sim --records="$setting" --seeds 0..200
+    done
+    unset RUSTC_WORKSPACE_WRAPPER
+    stage failover cargo run -q --release -- bench failover --rounds 50
+}
+
 report() {
     local index passed=0 failed=0
     printf '\n'
@@ -140,6 +157,11 @@ fi
 stage fmt cargo fmt --all --check
 [[ $mode == quick ]] || export RUSTC_WORKSPACE_WRAPPER=clippy-driver
 stage build build
+if [[ $mode == long ]]; then
+    long
+    report
+    exit
+fi
 stage tests tests
 stage doctests cargo test --workspace --doc
 stage planted target/debug/planted --tested
