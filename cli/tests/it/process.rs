@@ -112,7 +112,8 @@ impl Process {
         let deadline = Instant::now() + PATIENCE;
         loop {
             if let Some(status) = self.child.try_wait().unwrap() {
-                self.seen.extend(self.lines.try_iter());
+                // Its last words may still be in the pipe, which ends with it unless a child of it lives on.
+                self.seen.extend(std::iter::from_fn(|| self.lines.recv_timeout(Duration::from_secs(2)).ok()));
                 return status;
             }
             assert!(Instant::now() < deadline, "still running; seen {:#?}", self.seen);
