@@ -167,7 +167,7 @@ impl Cell {
         self.stamp += 1;
     }
 
-    /// What was in memory is not true any more. The version is still the storage's.
+    /// What was in memory is not true any more. The version stays for what the arbiter is told in the same step.
     pub fn clear(&mut self) {
         (self.value, self.kept) = (None, None);
         self.stamp += 1;

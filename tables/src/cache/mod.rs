@@ -208,8 +208,14 @@ impl Cache {
         let mut actions = Vec::new();
         let facts = self.facts(locked);
         locked.step(facts, event, &mut actions);
+        let dropped = actions.iter().any(|action| matches!(action, Action::Drop));
         for action in actions {
             self.perform(cell, locked, action);
+        }
+        // From here on its version may not be the storage's: it may never have been written, or the next holder removes the record.
+        // Told to the arbiter under a later grant, it would have everybody wait for a version that does not come.
+        if dropped {
+            locked.version = 0;
         }
     }
 

@@ -404,7 +404,7 @@ impl Permit {
             actions.push(Action::Flush);
             return;
         }
-        self.reduce = None;
+        (self.reduce, self.told) = (None, self.told.max(self.seq));
         if to == Mode::Invalid {
             self.release(actions);
         }

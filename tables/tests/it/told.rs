@@ -190,6 +190,10 @@ async fn who_is_shut_out_drops_everything() {
     tokio::time::timeout(Duration::from_secs(10), arbiter.abandoned()).await.unwrap();
     let status = db.status();
     assert!(status.refused == 1 && !status.leased, "{status:?}");
+    // Nobody is promised the version that was refused.
+    let record = base::hash::wide(&[&1_u32.to_be_bytes()[..], &1_u64.to_be_bytes()].concat());
+    say(&hear, Heard::Reduce { record, seq: 1, to: Mode::Invalid, within: Span::secs(2) });
+    assert_eq!(arbiter.word().await, Word::Reduced { record, seq: 1, to: Mode::Invalid, flushed: 0 });
     assert_eq!(backend.load(tables::TableId(1), &1_u64.to_be_bytes()).await.unwrap().map(|_| ()), Some(()));
 }
 

@@ -109,3 +109,18 @@ fn show(action: Action) -> String {
         Action::Forget => "forget".to_owned(),
     }
 }
+
+/// A deposed leader of the group that had the record still believes in the grant as it was.
+///
+/// Holds: I2, Z-63, D51.
+#[test]
+fn a_grant_that_was_reduced_does_not_come_back_whole() {
+    let mut world = World::default();
+    for line in
+        ["modify 1", "granted 1 modify 7 reload", "loaded 7", "unpinned", "reduce 7 share", "modify 2"]
+    {
+        world.line(line);
+    }
+    let said: Vec<String> = world.line("granted 2 modify 7").into_iter().map(show).collect();
+    assert_eq!((said, world.permit.usable()), (vec!["ask for Modify as 2, has 0".to_owned()], Mode::Share));
+}
