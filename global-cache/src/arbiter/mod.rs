@@ -44,7 +44,7 @@ const SWEEP: u32 = 65_536;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Settings {
-    /// This start of the arbiter: the upper part of every fence.
+    /// This start of the arbiter: the upper part of every fence, unless it goes on with the grants of an earlier one.
     pub epoch: Epoch,
     pub terms: Terms,
     /// How long nothing is granted after a start: as long as somebody may use what an earlier life granted.

@@ -145,6 +145,13 @@ impl Arbiter {
         }
         if goes_on {
             (self.open, self.opens) = (true, now);
+            // Storages order the grants of a record by their holder's epoch first. Were later sessions given a later one, earlier
+            // sessions could never write again what one of those has written.
+            if let Some(opened) = self.sessions.below(&None)
+                && !base::planted::is("arbiter_fences_by_its_lead")
+            {
+                self.settings.epoch = opened.epoch;
+            }
         } else if self.taken.complete {
             // Those who had a session may use what they hold, whatever grace a first start was given.
             self.opens = now + self.settings.terms.eviction;

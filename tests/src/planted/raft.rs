@@ -73,6 +73,12 @@ pub const FAULTS: &[Fault] = &[
         "who_is_heard_of_again",
     ),
     in_package(
+        "arbiter_fences_by_its_lead",
+        "tests",
+        "after a change of the lead the storage refuses providers that were there before",
+        "records_hold_when_the_lead_of_several",
+    ),
+    in_package(
         "arbiter_adopts_again",
         "global-cache",
         "records that come twice from another group undo what happened since",

@@ -116,6 +116,11 @@ impl Ledger {
         self.lines.get(&place).is_some_and(|line| line.alive)
     }
 
+    /// Of the session that this provider has.
+    pub fn fence(&self, place: Place) -> Option<Fence> {
+        self.lines.get(&place)?.fence
+    }
+
     /// A session has begun, or goes on under this fence.
     pub fn opened(&mut self, place: Place, fence: Fence) {
         let line = self.lines.entry(place).or_default();

@@ -188,6 +188,9 @@ impl World {
             self.watch.ledger.applied(place, batch.first.0);
             self.see(&Seen::Stored);
         }
+        if let Err(why) = &result {
+            self.see(&Seen::Refused { place, fence: batch.fence, why });
+        }
         if result.is_ok() && self.storage.forgets(self.now) {
             return Err(failure());
         }

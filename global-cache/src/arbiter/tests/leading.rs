@@ -227,3 +227,12 @@ fn a_new_start_writes_as_little_down_after_many_records_as_after_one() {
     };
     assert_eq!([1, 20_000].map(saved_by_login), [4, 4]);
 }
+
+/// Holds: I5, Z-62.
+#[test]
+fn sessions_from_before_and_after_a_change_of_the_lead_write_under_one_epoch() {
+    let mut leads = Leads::new(Saves::Grants);
+    let (_, before, _) = leads.login("a");
+    leads.next();
+    assert_eq!(leads.login("b").1, before.next());
+}

@@ -7,6 +7,7 @@ mod calls_end;
 mod calls_one_owner;
 mod calls_views;
 mod coins;
+mod holders_write;
 mod i01_one_modifier;
 mod i02_modify_excludes;
 mod i03_stops_in_time;
@@ -26,7 +27,7 @@ use std::fmt;
 use base::{Epoch, Fence, Mono, NodeId};
 use global_cache::arbiter::Status;
 use tables::Word;
-use tables::backend::Batch;
+use tables::backend::{BackendError, Batch};
 
 use super::calls::Told;
 use super::court::Judged;
@@ -58,6 +59,8 @@ pub enum Seen<'a> {
     Applied { place: Place, batch: &'a Batch, contents: &'a BTreeMap<usize, Record> },
     /// And has made it: the ledger knows.
     Stored,
+    /// It will never make a batch.
+    Refused { place: Place, fence: Fence, why: &'a BackendError },
     /// A caller was told what became of its call.
     Told { call: u64 },
     /// Everything has come to rest.
@@ -176,6 +179,7 @@ impl Watch {
             Box::<i12_nothing_left::NothingLeft>::default(),
             Box::<serializable::Serializable>::default(),
             Box::new(acked::Acked::new(sync)),
+            Box::<holders_write::HoldersWrite>::default(),
             Box::<coins::Coins>::default(),
             Box::<calls_one_owner::OneOwner>::default(),
             Box::<calls_done_once::DoneOnce>::default(),
