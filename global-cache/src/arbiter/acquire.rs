@@ -62,8 +62,12 @@ impl Arbiter {
     fn serve(&mut self, at: u32, waiter: Waiter, actions: &mut Vec<Action>) -> bool {
         let Waiter { session, ask, .. } = waiter;
         let slot = session.slot;
-        let holders = &self.keys.at(at).holders;
+        let entry = self.keys.at(at);
+        let holders = &entry.holders;
         let mine = holders.get(slot);
+        // Who could change it since may have removed it, and its versions then begin again.
+        let outdated = holders.modifier().is_some() && !base::planted::is("arbiter_names_outdated_versions");
+        let version_min = if outdated { 0 } else { entry.flushed };
         // A provider that does not know of its grant may have let go of it, by a word that was lost or is still on its way: the
         // grant has another number then, so that this word is about one that is over.
         let known = |mine: Holder| {
@@ -88,7 +92,6 @@ impl Arbiter {
         let current = mine.is_some_and(|mine| ask.have == Some(mine.seq()));
         let must_reload = !current && !base::planted::is("arbiter_never_says_reload");
         self.counts.granted += 1;
-        let version_min = self.keys.at(at).flushed;
         let evicted = self.sessions.untold(slot);
         let grant = Grant { key: ask.key, mode, seq, must_reload, version_min, evicted };
         actions.push(Action::Grant { session, request: ask.request, grant });

@@ -85,6 +85,12 @@ pub const FAULTS: &[Fault] = &[
         "what_is_held_moves_with_its_slot",
     ),
     in_package(
+        "arbiter_names_outdated_versions",
+        "global-cache",
+        "a record that its holder has removed can't be loaded again",
+        "who_could_change_a_record",
+    ),
+    in_package(
         "cache_takes_void_grants",
         "tables",
         "a grant counts that comes after its record was said to be nobody's here",

@@ -175,7 +175,7 @@ fn what_is_late_or_doubled_changes_nothing() {
             > B reduced 1 3 invalid
               A has 1 Modify 4 at least 3
             > A modify 1 have 4
-              A has 1 Modify 4 at least 3
+              A has 1 Modify 4
             > who 1
               A Modify 4
             > status

@@ -357,3 +357,31 @@ fn what_is_granted_again_has_another_number() {
         "#]],
     );
 }
+
+/// B removes the record and lets go of it by a word that is lost: version 5 is in no storage any more.
+/// Holds: I8.
+#[test]
+fn who_could_change_a_record_is_told_no_version_from_before() {
+    check(
+        "A login
+         B login
+         A modify 1
+         B modify 1
+         A reduced 1 1 invalid 5
+         B share 1",
+        expect![[r#"
+            > A login
+              A welcome, fence 7/1
+            > B login
+              B welcome, fence 7/2
+            > A modify 1
+              A has 1 Modify 1, reload, all below 7/0
+            > B modify 1
+              A is to reduce 1 1 to Invalid
+            > A reduced 1 1 invalid 5
+              B has 1 Modify 2, reload at least 5, all below 7/0
+            > B share 1
+              B has 1 Modify 3, reload
+        "#]],
+    );
+}
