@@ -25,19 +25,30 @@ impl Routing {
         }
     }
 
+    /// Forgets what groups have asked that are no longer there: they will never say that a record has moved.
+    pub fn retain(&mut self, is_there: impl Fn(&str) -> bool) {
+        self.asked_by.retain(|_, group| is_there(group));
+    }
+
+    /// Whether [`heard`](Self::heard) may change anything; hardly ever.
+    pub fn is_news(&self, group: &str, heard: &Heard) -> bool {
+        match heard {
+            Heard::Reduce { record, .. } => self.of_record(*record) != group,
+            Heard::Denied { code, .. } => *code == code::MOVED.number,
+            _ => false,
+        }
+    }
+
     /// A group says something.
     pub fn heard(&mut self, group: &str, heard: &Heard) {
         match heard {
-            Heard::Reduce { record, .. } if self.of_record(*record) != group => {
+            _ if !self.is_news(group, heard) => {}
+            Heard::Reduce { record, .. } => {
                 self.asked_by.insert(slots::of(*record), group.to_owned());
             }
+            _ if base::planted::is("routing_trusts_late_reduces") => {}
             // What it had asked may have been overtaken by the list, which then never changes again.
-            Heard::Denied { code, .. }
-                if *code == code::MOVED.number && !base::planted::is("routing_trusts_late_reduces") =>
-            {
-                self.asked_by.retain(|_, asked_by| asked_by != group);
-            }
-            _ => {}
+            _ => self.retain(|asked_by| asked_by != group),
         }
     }
 

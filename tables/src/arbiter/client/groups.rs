@@ -86,7 +86,8 @@ impl Others {
 
     /// See [`Routing::heard`].
     pub fn learn(&self, group: &str, heard: &[Heard]) {
-        if self.are_there() {
+        let has_news = |open: &Open| heard.iter().any(|heard| open.routing.is_news(group, heard));
+        if self.are_there() && has_news(&self.open.read()) {
             let mut open = self.open.write();
             heard.iter().for_each(|heard| open.routing.heard(group, heard));
         }
@@ -97,6 +98,7 @@ impl Others {
         open.links.retain(|group, _| groups.places.contains_key(group));
         self.several.store(!groups.places.is_empty(), Ordering::Release);
         open.routing.listed(&groups.routes);
+        open.routing.retain(|group| group == FIRST || groups.places.contains_key(group));
     }
 }
 
@@ -259,5 +261,29 @@ impl Handler for Inbound {
 
     fn batch_end(&mut self) {
         self.0.deliver();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use base::Span;
+
+    use super::*;
+    use crate::arbiter::Mode;
+
+    /// Holds: S21.
+    #[test]
+    fn a_late_reduce_misleads_no_more_when_its_group_is_shut_down() {
+        let others = Others::default();
+        let list = |names: &[&str]| {
+            let places = names.iter().map(|name| ((*name).to_owned(), Vec::new())).collect();
+            others.know(&Groups { places, ..Groups::default() });
+        };
+        let word = Word::Reduced { record: 7, seq: 1, to: Mode::Invalid, flushed: 0 };
+        list(&["b", "c"]);
+        others.learn("b", &[Heard::Reduce { record: 7, seq: 1, to: Mode::Invalid, within: Span::ZERO }]);
+        assert_eq!(others.open.read().routing.group(&word), "b");
+        list(&["c"]);
+        assert_eq!(others.open.read().routing.group(&word), FIRST);
     }
 }
