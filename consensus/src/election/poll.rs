@@ -50,3 +50,27 @@ impl Answer {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A member with an empty disk would take their terms for its own.
+    /// Holds: BI-098.
+    #[test]
+    fn answers_that_are_not_whole_or_name_absurd_terms_count_as_none() {
+        let whole = || Answer::default().write();
+        assert!(Answer::read(&whole()).is_ok());
+        let term = message::TERM_MAX + 1;
+        let id = Some(message::LogId { term, member: 1, index: 1 });
+        for odd in [
+            message::PollAnswer { vote: None, ..whole() },
+            message::PollAnswer { vote: Some(message::Vote { term, member: 1, committed: true }), ..whole() },
+            message::PollAnswer { last: id, ..whole() },
+            message::PollAnswer { membership: None, ..whole() },
+            message::PollAnswer { membership_at: id, ..whole() },
+        ] {
+            assert!(Answer::read(&odd).is_err(), "{odd:?}");
+        }
+    }
+}

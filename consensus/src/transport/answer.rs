@@ -36,7 +36,7 @@ fn remembers(server: &Server) -> Result<(), Refused> {
     }
 }
 
-/// As [`remembers`], unless both sides know that it is new to the group.
+/// As [`remembers`], unless both sides know that it is new to the group. Writes to the disk, so the message is judged first.
 async fn may_learn(server: &Server, newcomer: bool, sender: &Option<message::Sender>) -> Result<(), Refused> {
     if !(newcomer && server.log.is_blank() && server.view.waits() == Some(Waits::Stranger)) {
         return remembers(server);
@@ -88,7 +88,6 @@ async fn append(server: &Server, peer: &Peer, body: Bytes) -> Result<Vec<u8>, Re
     let request = message::Append::decode(body).map_err(bad)?;
     let vote = read_vote(&request.vote).map_err(bad)?;
     server.admit(peer, &request.sender, &vote)?;
-    may_learn(server, request.to_learner, &request.sender).await?;
     let prev_log_id = read_id_if(&request.previous).map_err(bad)?;
     let leader_commit = read_id_if(&request.committed).map_err(bad)?;
     let entries = request.entries.into_iter().map(read_entry).collect::<Result<Vec<_>, _>>().map_err(bad)?;
@@ -101,6 +100,7 @@ async fn append(server: &Server, peer: &Peer, body: Bytes) -> Result<Vec<u8>, Re
     if !entries.is_empty() && server.room.is_short() {
         return Err((&code::NO_ROOM, server.room.text()));
     }
+    may_learn(server, request.to_learner, &request.sender).await?;
     let request = AppendEntriesRequest { vote, prev_log_id, entries, leader_commit };
     let outcome = match server.raft.append_entries(request).await.map_err(over)? {
         AppendEntriesResponse::Success => Outcome::Done(Done {}),
@@ -117,9 +117,12 @@ async fn install(server: &Server, peer: &Peer, head: Bytes, body: Bytes) -> Resu
     let install = message::Install::decode(head).map_err(bad)?;
     let vote = read_vote(&install.vote).map_err(bad)?;
     server.admit(peer, &install.sender, &vote)?;
-    may_learn(server, install.to_learner, &install.sender).await?;
     let meta = read_meta(install.meta.as_ref().ok_or_else(|| bad(BadMessage::Missing("meta")))?);
     let meta = meta.map_err(bad)?;
+    if !vote.committed || meta.last_log_id.is_some_and(|last| last.leader_id > vote.leader_id) {
+        return Err(bad(BadMessage::Decode("its snapshot can't be a leader's".to_owned())));
+    }
+    may_learn(server, install.to_learner, &install.sender).await?;
     let answer =
         |vote: &Vote<u64>, restart| encode(&message::InstallAnswer { vote: Some(write_vote(vote)), restart });
     let ours = server.raft.with_raft_state(|state| *state.vote_ref()).await.map_err(over)?;

@@ -21,7 +21,7 @@ use wire::raft::{
     SnapshotMeta, TERM_MAX, Vote, VoteAnswer, VoteRequest, append_answer, entry,
 };
 
-use crate::cluster::{SOON, leader, members, places, propose, start_in};
+use crate::cluster::{SOON, leader, members, places, propose, start, start_in};
 use crate::ledger::{Ledger, add};
 
 /// Two members of three; the third is whoever says so.
@@ -297,4 +297,31 @@ async fn with_little_room_a_follower_takes_no_entries() {
     assert_eq!(code(append(&third, &says).await), code::NO_ROOM.number);
     pair.free.store(1_000, Ordering::Relaxed);
     unharmed(&pair).await;
+}
+
+/// Had it taken any of these for its first lesson, it would answer for entries that nobody has.
+/// Holds: BI-098, BI-099.
+#[tokio::test]
+async fn a_newcomer_keeps_nothing_of_what_no_leader_can_have_said() {
+    let dir = tempfile::tempdir().unwrap();
+    let place = places(&dir, &["new"]).remove(0);
+    let group = start(&place, &[], Config::new("g")).await.unwrap();
+    let third = connect(&place.member.address, "c", "third", Role::Arbiter).await.unwrap();
+    let sender = Some(Sender { membership: meta().last, ..sender("third").unwrap() });
+    let poll = Poll { sender: sender.clone(), last: None };
+    let owed = async || ask::<PollAnswer>(&third, wire::raft::POLL, &poll, &[]).await.unwrap().last;
+    while group.json()["waits"].is_null() {
+        assert_eq!(owed().await, None);
+    }
+    let says = |vote| Append { sender: sender.clone(), vote, to_learner: true, ..Append::default() };
+    assert_eq!(code(append(&third, &says(vote("third", 50, false))).await), code::BAD_MESSAGE.number);
+    for (term, elected, meta) in [(50, true, None), (50, false, Some(meta())), (48, true, Some(meta()))] {
+        let (sender, vote) = (sender.clone(), vote("third", term, elected));
+        let head = Install { sender, vote, meta, to_learner: true, ..Install::default() };
+        let answer = ask::<InstallAnswer>(&third, wire::raft::INSTALL, &head, b"x").await;
+        assert_eq!(code(answer), code::BAD_MESSAGE.number);
+    }
+    assert_eq!(owed().await, None);
+    append(&third, &says(vote("third", 50, true))).await.unwrap();
+    assert_eq!(owed().await, meta().last);
 }
