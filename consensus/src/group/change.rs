@@ -47,13 +47,46 @@ impl<N: NetIo> Dialler for Lines<N> {
 
 impl<M: Machine> Group<M> {
     /// Takes a member in: first it learns what the others know, then it gets a vote. Its process runs already, without
-    /// founders. Takes as long as that takes; dropping the future leaves it a learner, and it can be asked for again.
+    /// founders. It has ten minutes to learn, during which other changes go on; after them, or when the future is dropped, it
+    /// stays a learner and can be asked for again.
     ///
-    /// Errors: [`Error::Refused`] when there are too many, the name is another's number or it does not answer; those of a proposal.
+    /// Errors: [`Error::Refused`] when there are too many, the name is another's number, it does not answer, does not catch up or
+    /// is removed meanwhile; those of a proposal.
     pub async fn add(&self, member: Member) -> Result<(), Error> {
         let node = NodeId::new(&member.node).map_err(|error| Error::Refused(error.to_string()))?;
         let id = member_id(&node);
+        let is_member = || self.0.view.membership().membership().get_node(&id) == Some(&member);
+        let alone = self.0.changes.lock().await;
+        self.has_seat(id, &member)?;
+        self.heard()?;
+        if self.greet(&member).await?.last.is_none() && is_member() && !self.0.view.is_newcomer(id) {
+            return Err(Error::Refused(format!(
+                "{node} is a member and has lost its folder; remove it first"
+            )));
+        }
+        // openraft's own wait is content with one that lags by a whole short log, and so with one that has nothing.
+        let added = Some(self.0.raft.add_learner(id, member.clone(), false).await?.log_id);
+        drop(alone);
+        let knows = || id == self.0.view.member || self.0.view.matched(id) >= added;
+        let removed = || *self.0.view.membership().log_id() > added && !is_member();
+        drop(self.wait(LEARNING, |status| knows() || removed() || status.part != Part::Leader).await);
         let _alone = self.0.changes.lock().await;
+        if removed() {
+            return Err(Error::Refused(format!("{node} was removed while it was learning")));
+        }
+        if !knows() {
+            self.heard()?;
+            return Err(Error::Refused(format!(
+                "{node} has not caught up and has no vote yet; add it again, or remove it"
+            )));
+        }
+        self.has_seat(id, &member)?;
+        self.0.raft.change_membership(ChangeMembers::AddVoterIds(BTreeSet::from([id])), false).await?;
+        Ok(())
+    }
+
+    /// Whether it can be a voter beside those who are members now.
+    fn has_seat(&self, id: u64, member: &Member) -> Result<(), Error> {
         let membership = self.0.view.membership();
         let known = membership.membership().get_node(&id);
         if let Some(other) = known.filter(|known| known.node != member.node) {
@@ -69,23 +102,6 @@ impl<M: Machine> Group<M> {
             let text = format!("{} is known elsewhere; remove it first", member.node);
             return Err(Error::Refused(text));
         }
-        self.heard()?;
-        if self.greet(&member).await?.last.is_none() && known.is_some() && !self.0.view.is_newcomer(id) {
-            return Err(Error::Refused(format!(
-                "{node} is a member and has lost its folder; remove it first"
-            )));
-        }
-        // openraft's own wait is content with one that lags by a whole short log, and so with one that has nothing.
-        let added = Some(self.0.raft.add_learner(id, member, false).await?.log_id);
-        let knows = || id == self.0.view.member || self.0.view.matched(id) >= added;
-        drop(self.wait(LEARNING, |status| knows() || status.part != Part::Leader).await);
-        if !knows() {
-            self.heard()?;
-            return Err(Error::Refused(format!(
-                "{node} has not caught up and has no vote yet; add it again, or remove it"
-            )));
-        }
-        self.0.raft.change_membership(ChangeMembers::AddVoterIds(BTreeSet::from([id])), false).await?;
         Ok(())
     }
 

@@ -150,3 +150,23 @@ async fn founders_that_can_not_be_are_refused() {
     let refused = start(&places[0], &twice, Config::new("g")).await.unwrap_err();
     assert!(refused.to_string().contains("have one number"), "{refused}");
 }
+
+/// Its disk is full, so it would be waited for for ten minutes.
+#[tokio::test]
+async fn who_does_not_catch_up_holds_up_no_other_change() {
+    let dir = tempfile::tempdir().unwrap();
+    let places = places(&dir, &["a", "full", "c"]);
+    let first = leader(&[start(&places[0], &members(&places[..1]), Config::new("g")).await.unwrap()]).await;
+    first.propose(add("x")).await.unwrap();
+    let _full = start_in(&places[1], &[], Config::new("g"), Room::told(|| Some(0), 500)).await.unwrap();
+    let _third = start(&places[2], &[], Config::new("g")).await.unwrap();
+    let meanwhile = async {
+        first.wait(SOON, |status| status.members.len() == 2).await.unwrap();
+        first.add(places[2].member.clone()).await.unwrap();
+        first.remove(&node("full")).await.unwrap();
+    };
+    let both = async { tokio::join!(first.add(places[1].member.clone()), meanwhile) };
+    let (added, ()) = tokio::time::timeout(SOON, both).await.unwrap();
+    assert!(matches!(&added, Err(Error::Refused(why)) if why.contains("was removed")), "{added:?}");
+    assert_eq!(first.status().members.iter().map(|seen| seen.voter).collect::<Vec<_>>(), [true, true]);
+}
