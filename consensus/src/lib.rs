@@ -15,7 +15,6 @@ mod lead;
 pub mod log;
 pub mod machine;
 mod room;
-mod runtime;
 mod transport;
 mod types;
 
@@ -24,5 +23,4 @@ pub use lead::{Facts, Lead, Lost, RestoreError, Said, restore};
 pub use log::{Log, LogError, Owner};
 pub use machine::{Machine, Replica, Shelf, SnapshotError, SnapshotFile, View};
 pub use room::Room;
-pub use runtime::seed;
 pub use types::{Commands, Member, Outputs, Types, member_id};

@@ -11,7 +11,6 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
 use wire::raft as message;
 
 use crate::machine::SnapshotFile;
-use crate::runtime::Runtime;
 
 /// The types of every group of ours.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -24,7 +23,7 @@ impl openraft::RaftTypeConfig for Types {
     type Node = Member;
     type Entry = Entry;
     type SnapshotData = SnapshotFile;
-    type AsyncRuntime = Runtime;
+    type AsyncRuntime = openraft::TokioRuntime;
     type Responder = OneshotResponder<Self>;
 }
 

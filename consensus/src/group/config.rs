@@ -63,6 +63,7 @@ impl Config {
             enable_elect: false,
             enable_heartbeat: false,
             heartbeat_interval: ms(CALL),
+            // One value to draw from, so that a simulated run repeats.
             election_timeout_min: ms(LEASE) - 1,
             election_timeout_max: ms(LEASE),
             // The last piece waits until the snapshot was read whole and is on the disk.

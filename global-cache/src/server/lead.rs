@@ -4,7 +4,6 @@ use std::cell::RefCell;
 use std::net::SocketAddr;
 use std::ops::ControlFlow;
 use std::rc::Rc;
-use std::time::Duration;
 
 use base::Epoch;
 use consensus::{Error, Facts, Group, Lead, Lost};
@@ -21,9 +20,6 @@ use super::hub::Hub;
 use crate::arbiter::{Arbiter, Status};
 use crate::config::Config;
 use crate::slots::Slots;
-
-/// How often a further group's leader asks whether it still leads.
-const LOOK: Duration = Duration::from_secs(1);
 
 /// What each member knows: the hub, while it leads.
 #[derive(Default)]
@@ -100,24 +96,12 @@ pub(super) async fn lead<N: NetIo>(
             lost = turns(&hub, &lead) => lost,
             () = lead.over() => Lost::Taken,
             never = groups::work(&hub, company) => match never {},
-            lost = look_around(&lead), if config.is_further() => lost,
         };
         post.hub.replace(None);
         tracing::warn!(epoch = %lead.epoch(), %lost, "this arbiter leads no more");
         hub.goodbye(&code::NOT_LEADER, &group.leads_at()).await;
         if let Lost::Group(Error::Stopped(why)) = lost {
             return why;
-        }
-    }
-}
-
-/// Asks now and then whether it still leads. In the first group each renewal does; here a provider might say nothing for long to
-/// one that was cut off from the others, who give its records away in vain.
-async fn look_around(lead: &Lead) -> Lost {
-    loop {
-        tokio::time::sleep(LOOK).await;
-        if let Err(lost) = lead.confirm().await {
-            return lost;
         }
     }
 }

@@ -123,7 +123,6 @@ async fn run(
 impl World {
     /// Machines of these numbers, of which the first `founders` found the group; the others wait to be added.
     pub fn new(seed: u64, machines: usize, founders: usize, config: Config) -> Self {
-        consensus::seed(seed);
         let sim = turmoil::Builder::new()
             .rng_seed(seed)
             .simulation_duration(Duration::from_secs(600))
