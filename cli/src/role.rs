@@ -36,12 +36,15 @@ pub async fn service_manager(given: &Given) -> Result<(), Failed> {
     parts.security = proven.security.clone();
     let _keeping = proven.keep(parts.readiness.clone());
     signal::take_over(parts.shutdown.clone()).context("signals")?;
-    println!("service-manager ready on {}", listener.local_addr().context("the directory's port")?);
-    let cancel = CancellationToken::new();
-    service_manager::run(&config.service_manager, listener, parts, cancel)
-        .await
-        .context("the directory failed")?;
-    Ok(())
+    let (addr, readiness) = (listener.local_addr().context("the directory's port")?, parts.readiness.clone());
+    let saying = tokio::spawn(async move {
+        readiness.ready().await;
+        println!("service-manager ready on {addr}");
+    });
+    let ended =
+        service_manager::run(&config.service_manager, listener, parts, CancellationToken::new()).await;
+    saying.abort();
+    Ok(ended.context("the directory failed")?)
 }
 
 /// Runs a gateway until it is told to stop.

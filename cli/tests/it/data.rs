@@ -61,7 +61,7 @@ fn refused(command: Command, says: &[&str]) {
     let ended = process.end();
     let said = process.said().join("\n");
     assert!(!ended.success(), "it ended well: {said}");
-    assert!(!said.contains("stack backtrace"), "{said}");
+    assert!(!said.contains("stack backtrace") && !said.contains("ready on"), "{said}");
     for word in says {
         assert!(said.contains(word), "{word:?} is not in {said}");
     }

@@ -41,6 +41,8 @@ pub use session::{Input, session};
 
 /// Messages of all sessions on their way to the core; when it is full, sessions are read no further.
 const INPUTS_MAX: usize = 1_024;
+/// The condition of readiness that is met when what earlier lives have saved is open.
+const STORE: &str = "store";
 /// How long open connections may hold up the end.
 const GOODBYE: std::time::Duration = std::time::Duration::from_millis(500);
 
@@ -75,7 +77,7 @@ impl Parts {
         let node = NodeId::new(id).map_err(|error| ServeError::NodeId(error.to_string()))?;
         let clock = Clock::start();
         let shutdown = Shutdown::new(config.budgets(), clock)?;
-        let readiness = Readiness::new(&[]);
+        let readiness = Readiness::new(&[STORE]);
         let (cluster, security) = (config.cluster.clone(), Security::Insecure);
         let epoch_start = node::clock::unix_micros();
         let home = Home::Threads;
@@ -147,6 +149,7 @@ pub async fn run_over<N: NetIo + std::fmt::Debug>(
         }
         None => Box::pin(seat.remember().await?.decide(receiver, over.clone())),
     };
+    parts.readiness.met(STORE);
     let dialling = dialer::run(net.clone(), to_dial, inputs.clone());
     let operator = Operator::new(&parts, config.store, status, group.clone(), inputs.clone());
     let operator = Arc::new(operator);
