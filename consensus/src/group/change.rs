@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use base::NodeId;
 use net::NetIo;
+use node::admin::Change;
 use openraft::ChangeMembers;
 use prost::Message;
 use tokio_util::sync::DropGuard;
@@ -20,9 +21,8 @@ use crate::types::{Member, member_id, write_vote};
 
 /// How long whoever leads waits for its successor.
 const SUCCESSION: Duration = Duration::from_secs(2);
-/// How long a new member has to answer at all, and then to learn everything.
+/// How long a new member has to answer at all.
 const GREETING: Duration = Duration::from_secs(3);
-const LEARNING: Duration = Duration::from_secs(600);
 /// As many members keep a group alive through the loss of three; more only make it slower.
 const VOTERS_MAX: usize = 7;
 
@@ -69,7 +69,8 @@ impl<M: Machine> Group<M> {
         drop(alone);
         let knows = || id == self.0.view.member || self.0.view.matched(id) >= added;
         let removed = || *self.0.view.membership().log_id() > added && !is_member();
-        drop(self.wait(LEARNING, |status| knows() || removed() || status.part != Part::Leader).await);
+        let over = |status: &super::Status| knows() || removed() || status.part != Part::Leader;
+        drop(self.wait(Change::LEARNING_MAX, over).await);
         let _alone = self.0.changes.lock().await;
         if removed() {
             return Err(Error::Refused(format!("{node} was removed while it was learning")));
@@ -95,7 +96,7 @@ impl<M: Machine> Group<M> {
         }
         let voters: BTreeSet<u64> = membership.voter_ids().collect();
         if !voters.contains(&id) && voters.len() >= VOTERS_MAX {
-            return Err(Error::Refused(format!("a group has at most {VOTERS_MAX} voters")));
+            return Err(Error::Refused(format!("a group has at most {VOTERS_MAX} voters; remove one first")));
         }
         // openraft would keep the address of before.
         if known.is_some_and(|known| known.address != member.address) {

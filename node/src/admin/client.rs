@@ -13,8 +13,8 @@ use crate::stub::admin::admin_client::AdminClient;
 
 /// How long an operator's call may take.
 const DEADLINE: Duration = Duration::from_secs(5);
-/// The same for a change of a group: a new member first learns all that the others know.
-const CHANGE_DEADLINE: Duration = Duration::from_secs(300);
+/// The same for a change of a group: a new member first learns all that the others know. The node gives up sooner, and says why.
+const CHANGE_DEADLINE: Duration = Change::LEARNING_MAX.saturating_add(Duration::from_secs(60));
 
 /// Why a call to a node failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

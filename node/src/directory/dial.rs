@@ -39,7 +39,13 @@ const SAID_AGAIN: Duration = Duration::from_secs(30);
 
 /// Dials `addr` (`host:port`) through `net` for a tonic client, in clear: for the ops port, which is loopback's.
 pub async fn channel(addr: &str) -> Result<Channel, tonic::transport::Error> {
+    // The port closes what is silent, also while an answer is waited for.
+    let ping = crate::ops::SILENCE_MAX / 3;
     let endpoint = Endpoint::from_shared(format!("http://{addr}"))?;
+    let endpoint = match base::planted::is("operators_wait_in_silence") {
+        true => endpoint,
+        false => endpoint.http2_keep_alive_interval(ping),
+    };
     let addr = addr.to_owned();
     let connector = tower::service_fn(move |_: Uri| {
         let addr = addr.clone();

@@ -35,7 +35,7 @@ pub use readiness::Readiness;
 /// Connections at once; more wait in the kernel's queue until one closes.
 const CONNECTIONS_MAX: usize = 256;
 /// A caller that says nothing for this long loses its place, so that probes always find one.
-const SILENCE_MAX: std::time::Duration = std::time::Duration::from_secs(10);
+pub(crate) const SILENCE_MAX: std::time::Duration = std::time::Duration::from_secs(10);
 /// How long open connections may hold up the end.
 const GOODBYE: std::time::Duration = std::time::Duration::from_millis(200);
 

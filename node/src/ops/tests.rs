@@ -6,7 +6,7 @@ use base::{Account, LinkSid};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::*;
-use crate::admin::{AdminError, Client, Kick, OperateError, Target};
+use crate::admin::{AdminError, Change, Client, Kick, OperateError, Target};
 use crate::clock::Clock;
 use crate::lifecycle::Budgets;
 
@@ -25,6 +25,12 @@ impl Operate for Role {
             Target::LinkSid(LinkSid(7)) => Err(OperateError::Busy("workers".to_owned())),
             _ => Ok(0),
         }
+    }
+
+    async fn group(&self, _change: Change) -> Result<Value, OperateError> {
+        // Sleep: the work that takes long; a paused clock would outrun the real socket.
+        tokio::time::sleep(SILENCE_MAX + Duration::from_secs(1)).await;
+        Ok(json!("at last"))
     }
 
     fn stop(&self, _now: bool) -> bool {
@@ -132,4 +138,11 @@ async fn a_node_that_waits_answers_that_it_does() {
     late.serve(Role { shutdown });
     assert_eq!(client.status().await.unwrap()["sessions"], 3);
     assert_eq!(client.stop(false).await, Ok(true));
+}
+
+#[tokio::test]
+async fn an_operator_is_answered_however_long_the_work_takes() {
+    let (addr, _ops, _cancel) = port(&[]).await;
+    let mut client = Client::connect(&addr).await.unwrap();
+    assert_eq!(client.group(Change::Snapshot).await, Ok(json!("at last")));
 }

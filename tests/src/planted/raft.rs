@@ -91,6 +91,12 @@ pub const FAULTS: &[Fault] = &[
         "who_could_change_a_record",
     ),
     in_package(
+        "operators_wait_in_silence",
+        "node",
+        "a change of members that takes more than ten seconds is broken off",
+        "an_operator_is_answered_however_long",
+    ),
+    in_package(
         "cache_takes_void_grants",
         "tables",
         "a grant counts that comes after its record was said to be nobody's here",

@@ -1,0 +1,193 @@
+//! A node's side: who may ask, and the way between tonic's messages and [`Operate`].
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::ConnectInfo;
+use base::{Account, LinkSid, NodeId};
+use serde_json::Value;
+use tonic::{Request, Response, Status};
+use wire::admin as msg;
+
+use super::{Call, CallFailure, Change, Drained, Kick, Operate, OperateError, Target};
+use crate::listen::Caller;
+use crate::ops::Late;
+use crate::stub::admin::admin_server::{Admin, AdminServer};
+
+pub(crate) fn service<O: Operate>(role: Arc<Late<O>>) -> AdminServer<Server<O>> {
+    AdminServer::new(Server { role })
+}
+
+pub(crate) struct Server<O> {
+    role: Arc<Late<O>>,
+}
+
+impl<O: Operate> Server<O> {
+    fn serving(&self) -> Result<&O, Status> {
+        self.role.get().ok_or_else(|| Status::failed_precondition("this node still waits for the directory"))
+    }
+}
+
+/// Only loopback is believed as long as nobody proves who they are.
+fn from_loopback<T>(request: &Request<T>) -> Result<(), Status> {
+    let caller = request.extensions().get::<ConnectInfo<Caller>>();
+    match caller.is_some_and(|info| info.0.is_loopback()) {
+        true => Ok(()),
+        false => Err(Status::permission_denied(wire::code::NOT_LOOPBACK.to_string())),
+    }
+}
+
+#[tonic::async_trait]
+impl<O: Operate> Admin for Server<O> {
+    async fn status(
+        &self,
+        request: Request<msg::StatusRequest>,
+    ) -> Result<Response<msg::StatusReply>, Status> {
+        from_loopback(&request)?;
+        Ok(Response::new(msg::StatusReply { json: self.role.status().to_string() }))
+    }
+
+    async fn topology(
+        &self,
+        request: Request<msg::TopologyRequest>,
+    ) -> Result<Response<msg::TopologyReply>, Status> {
+        from_loopback(&request)?;
+        let json = match self.role.get() {
+            Some(role) => role.topology().await.map_err(refused)?.to_string(),
+            None => Value::Array(Vec::new()).to_string(),
+        };
+        Ok(Response::new(msg::TopologyReply { json }))
+    }
+
+    async fn kick(&self, request: Request<msg::KickRequest>) -> Result<Response<msg::KickReply>, Status> {
+        from_loopback(&request)?;
+        let kick = kick(request.into_inner()).map_err(Status::invalid_argument)?;
+        let kicked = self.serving()?.kick(kick).await.map_err(refused)?;
+        Ok(Response::new(msg::KickReply { kicked }))
+    }
+
+    async fn drain(&self, request: Request<msg::DrainRequest>) -> Result<Response<msg::DrainReply>, Status> {
+        from_loopback(&request)?;
+        let Drained { acknowledged, failed } =
+            self.serving()?.drain(request.into_inner().closed).await.map_err(refused)?;
+        let failed = failed.into_iter().map(|(node, why)| msg::DrainFailure { node, why }).collect();
+        Ok(Response::new(msg::DrainReply { acknowledged, failed }))
+    }
+
+    async fn lookup(
+        &self,
+        request: Request<msg::LookupRequest>,
+    ) -> Result<Response<msg::LookupReply>, Status> {
+        from_loopback(&request)?;
+        let target = match request.into_inner().target {
+            Some(msg::lookup_request::Target::Account(account)) => account_of(&account),
+            Some(msg::lookup_request::Target::LinkSid(sid)) => Ok(Target::LinkSid(LinkSid(sid))),
+            None => Err("a lookup names an account or a session".to_owned()),
+        };
+        let target = target.map_err(Status::invalid_argument)?;
+        let json = self.serving()?.lookup(target).await.map_err(refused)?.to_string();
+        Ok(Response::new(msg::LookupReply { json }))
+    }
+
+    async fn stop(&self, request: Request<msg::StopRequest>) -> Result<Response<msg::StopReply>, Status> {
+        from_loopback(&request)?;
+        let already = self.role.stop(request.into_inner().now);
+        Ok(Response::new(msg::StopReply { already }))
+    }
+
+    async fn locks(&self, request: Request<msg::LocksRequest>) -> Result<Response<msg::LocksReply>, Status> {
+        from_loopback(&request)?;
+        let count = usize::try_from(request.into_inner().count).unwrap_or(usize::MAX);
+        let json = self.serving()?.locks(count).await.map_err(refused)?.to_string();
+        Ok(Response::new(msg::LocksReply { json }))
+    }
+
+    async fn record(
+        &self,
+        request: Request<msg::RecordRequest>,
+    ) -> Result<Response<msg::RecordReply>, Status> {
+        from_loopback(&request)?;
+        let key = request.into_inner().key.to_vec();
+        if !(1..=wire::cache::KEY_BYTES_MAX).contains(&key.len()) {
+            let why = format!("a record's key has 1 to {} bytes", wire::cache::KEY_BYTES_MAX);
+            return Err(Status::invalid_argument(why));
+        }
+        let json = self.serving()?.record(key).await.map_err(refused)?.to_string();
+        Ok(Response::new(msg::RecordReply { json }))
+    }
+
+    async fn call(&self, request: Request<msg::CallRequest>) -> Result<Response<msg::CallReply>, Status> {
+        from_loopback(&request)?;
+        let msg::CallRequest { service, method, json, timeout_ms } = request.into_inner();
+        let timeout = Duration::from_millis(timeout_ms.into());
+        let called = self.serving()?.call(Call { service, method, json, timeout }).await.map_err(refused)?;
+        let outcome = match called {
+            Ok(json) => msg::call_reply::Outcome::Json(json),
+            Err(CallFailure { code, text }) => {
+                msg::call_reply::Outcome::Failure(msg::CallFailure { code, text })
+            }
+        };
+        Ok(Response::new(msg::CallReply { outcome: Some(outcome) }))
+    }
+
+    async fn move_slots(
+        &self,
+        request: Request<msg::MoveSlotsRequest>,
+    ) -> Result<Response<msg::MoveSlotsReply>, Status> {
+        from_loopback(&request)?;
+        let msg::MoveSlotsRequest { slots, group } = request.into_inner();
+        let json = self.serving()?.move_slots(&slots, &group).await.map_err(refused)?.to_string();
+        Ok(Response::new(msg::MoveSlotsReply { json }))
+    }
+
+    async fn group(&self, request: Request<msg::GroupRequest>) -> Result<Response<msg::GroupReply>, Status> {
+        from_loopback(&request)?;
+        let change = change(request.into_inner()).map_err(Status::invalid_argument)?;
+        let json = self.serving()?.group(change).await.map_err(refused)?.to_string();
+        Ok(Response::new(msg::GroupReply { json }))
+    }
+}
+
+fn change(request: msg::GroupRequest) -> Result<Change, String> {
+    let node = |name: &str| NodeId::new(name).map_err(|error| error.to_string());
+    Ok(match request.change {
+        Some(msg::group_request::Change::Add(msg::GroupMember { node: name, address })) => {
+            let (node, address) = crate::config::member(&format!("{name}={address}"))?;
+            Change::Add { node, address }
+        }
+        Some(msg::group_request::Change::Remove(name)) => Change::Remove(node(&name)?),
+        Some(msg::group_request::Change::Transfer(name)) => Change::Transfer(node(&name)?),
+        Some(msg::group_request::Change::Snapshot(msg::GroupSnapshot {})) => Change::Snapshot,
+        None => return Err("a change of a group says what is to change".to_owned()),
+    })
+}
+
+fn refused(error: OperateError) -> Status {
+    match error {
+        OperateError::NotThisRole
+        | OperateError::NoProvider
+        | OperateError::NoArbiter
+        | OperateError::NoGroup
+        | OperateError::Refused(_)
+        | OperateError::NoServices => Status::failed_precondition(error.to_string()),
+        OperateError::Busy(_) => Status::unavailable(error.to_string()),
+    }
+}
+
+fn account_of(name: &str) -> Result<Target, String> {
+    Account::new(name).map(Target::Account).map_err(|error| error.to_string())
+}
+
+fn kick(request: msg::KickRequest) -> Result<Kick, String> {
+    let target = match request.target {
+        Some(msg::kick_request::Target::Account(account)) => account_of(&account)?,
+        Some(msg::kick_request::Target::LinkSid(link_sid)) => Target::LinkSid(LinkSid(link_sid)),
+        None => return Err("a kick names an account or a session".to_owned()),
+    };
+    let code = match request.code {
+        0 => wire::code::KICKED,
+        number => *wire::Code::find(number)
+            .ok_or_else(|| format!("{number} is no code; see the registry of codes"))?,
+    };
+    Ok(Kick { target, code, text: request.text })
+}
