@@ -310,9 +310,12 @@ async fn a_newcomer_keeps_nothing_of_what_no_leader_can_have_said() {
     let sender = Some(Sender { membership: meta().last, ..sender("third").unwrap() });
     let poll = Poll { sender: sender.clone(), last: None };
     let owed = async || ask::<PollAnswer>(&third, wire::raft::POLL, &poll, &[]).await.unwrap().last;
-    while group.json()["waits"].is_null() {
-        assert_eq!(owed().await, None);
-    }
+    let waits = async {
+        while group.json()["waits"].is_null() {
+            assert_eq!(owed().await, None);
+        }
+    };
+    tokio::time::timeout(SOON, waits).await.unwrap();
     let says = |vote| Append { sender: sender.clone(), vote, to_learner: true, ..Append::default() };
     assert_eq!(code(append(&third, &says(vote("third", 50, false))).await), code::BAD_MESSAGE.number);
     for (term, elected, meta) in [(50, true, None), (50, false, Some(meta())), (48, true, Some(meta()))] {

@@ -197,7 +197,8 @@ pub struct Grant {
     pub seq: Seq,
     /// What the provider has in memory may be old.
     pub must_reload: bool,
-    /// What it loads has at least this version; less is an old copy of the storage.
+    /// What it loads has at least this version; less is an old copy of the storage. 0 when the arbiter can't know: nobody held
+    /// the record, or the last one who could change it has not said what it left, be it the one who asks.
     pub version_min: u64,
     /// Its storages are told of these before the first load under this grant.
     pub evicted: Vec<Evicted>,

@@ -41,14 +41,18 @@ impl Routing {
 
     /// A group says something.
     pub fn heard(&mut self, group: &str, heard: &Heard) {
+        if !self.is_news(group, heard) {
+            return;
+        }
         match heard {
-            _ if !self.is_news(group, heard) => {}
             Heard::Reduce { record, .. } => {
                 self.asked_by.insert(slots::of(*record), group.to_owned());
             }
-            _ if base::planted::is("routing_trusts_late_reduces") => {}
             // What it had asked may have been overtaken by the list, which then never changes again.
-            _ => self.retain(|asked_by| asked_by != group),
+            Heard::Denied { .. } if !base::planted::is("routing_trusts_late_reduces") => {
+                self.retain(|asked_by| asked_by != group);
+            }
+            _ => {}
         }
     }
 

@@ -269,11 +269,17 @@ fn what_is_counted_stays_in_order_whatever_becomes_of_whoever_leads() {
         world.serve(leader, service, true);
     }
 
-    let leader = world.leader(1);
-    world.centres[leader][1].as_ref().unwrap().signal("STOP");
-    assert!(world.recovers("the leading arbiter is frozen") < PAUSE_MAX);
-    world.centres[leader][1].as_ref().unwrap().signal("CONT");
-    world.recovers("it goes on, and believes that it leads");
+    for (service, what) in [(1, "the leading arbiter is frozen"), (0, "the leading directory is frozen")] {
+        let leader = world.leader(service);
+        let frozen = world.centres[leader][service].take().unwrap();
+        frozen.signal("STOP");
+        assert!(world.recovers(what) < PAUSE_MAX);
+        // Counting needs no directory, so it does not show that another one has taken over.
+        world.leader(service);
+        frozen.signal("CONT");
+        world.centres[leader][service] = Some(frozen);
+        world.recovers("it goes on, and believes that it leads");
+    }
 
     // The first provider holds the record while an hour seems to pass, and then while two seem to be taken back.
     for offset in ["+1h", "-1h", "+0"] {

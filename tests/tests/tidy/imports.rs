@@ -65,7 +65,7 @@ const SERVICE: &[&str] = &["base", "wire", "net", "node", "store", "consensus", 
 /// Packages from outside that may stand in few manifests only. `cli` has the
 /// benches' baselines, `linkd` plays a browser in its tests.
 const DOORS: &[(&str, &[&str])] = &[
-    ("openraft", &["consensus", "tests", "cli"]),
+    ("openraft", &["consensus"]),
     ("sled", &["store", "tests", "cli"]),
     ("redb", &["store", "tests", "cli"]),
     ("tokio-postgres", &["tables", "tests", "cli"]),

@@ -5,9 +5,12 @@ use std::time::Duration;
 
 use cli::cert::{Authority, Issued};
 use client::{Client, Options};
+use consensus::{Facts, Group, Service};
 use net::hello::{self, HelloError, Role};
 use net::tls::{ClientTls, Identity, NODE_NAME, Secured, Security};
 use net::{Tcp, preface};
+use node::Home;
+use node::config::RaftConfig;
 use node::directory::JoinError;
 use rcgen::CertificateParams;
 use tavern::Tavern;
@@ -15,6 +18,7 @@ use tavern::messages::Login;
 use tokio::io::AsyncReadExt;
 
 use super::world::{ANY, SOON, World, authority, id, join, ours, security, within};
+use crate::process::free_addr;
 
 /// One kind of stranger.
 enum Shows {
@@ -154,13 +158,14 @@ async fn at_provider_port(world: &World, case: &Case) -> String {
     said(within(hello::offer(&mut stream, &proof, &ours(case.says), &[Role::Linkd])).await)
 }
 
-async fn at_arbiter(world: &World, case: &Case) -> String {
-    let stream = Tcp::dial(&world.arbiter.addr.to_string()).await.unwrap();
-    let (mut stream, proof) = match shake(&case.shows, &world.authority, stream).await {
+/// At a port where TLS and hello come first, of a node with this role.
+async fn at_node(addr: &str, role: Role, authority: &Authority, case: &Case) -> String {
+    let stream = Tcp::dial(addr).await.unwrap();
+    let (mut stream, proof) = match shake(&case.shows, authority, stream).await {
         Ok(shaken) => shaken,
         Err(label) => return label,
     };
-    said(within(hello::offer(&mut stream, &proof, &ours(case.says), &[Role::Arbiter])).await)
+    said(within(hello::offer(&mut stream, &proof, &ours(case.says), &[role])).await)
 }
 
 fn said(hello: Result<net::Peer, HelloError>) -> String {
@@ -219,7 +224,7 @@ async fn each_port_takes_exactly_those_who_belong_there() {
             at_directory(&world, &case).await,
             at_players_port(&world, &case).await,
         ];
-        let arbiter = at_arbiter(&world, &case).await;
+        let arbiter = at_node(&world.arbiter.addr.to_string(), Role::Arbiter, &world.authority, &case).await;
         println!("{:<52} {}, arbiter {arbiter}", case.name, found.join(", "));
         if arbiter != case.expected[0] {
             wrong.push(format!("{}: {arbiter} at the arbiter, not {}", case.name, case.expected[0]));
@@ -233,6 +238,23 @@ async fn each_port_takes_exactly_those_who_belong_there() {
     let ann = world.player("ann").await.unwrap();
     within(ann.request(Tavern::LOGIN, Login::default())).await.unwrap();
     assert!(world.game.is_ready());
+}
+
+/// A group takes nodes of its own role only. This one is of providers, so that the cases are the same.
+///
+/// Holds: BI-097.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_port_of_a_raft_group_takes_exactly_those_who_belong_there() {
+    let (authority, dir, addr) = (authority(), tempfile::tempdir().unwrap(), free_addr());
+    let (role, node) = (Role::Provider, id("game-1"));
+    let security = authority.security(role, &node).unwrap();
+    let service = Service { group: "g".into(), port: 0, role, cluster: "test".into(), node, security };
+    let config = RaftConfig { listen: addr.parse().ok(), data_dir: dir.path().into(), members: Vec::new() };
+    let group = Group::join(Tcp, Home::Threads, &config, service, Facts::default()).await.unwrap();
+    for case in cases(&authority) {
+        assert_eq!(at_node(&addr, role, &authority, &case).await, case.expected[0], "{}", case.name);
+    }
+    group.stop().await;
 }
 
 /// The players' port asks for no certificate, shows its own, and speaks nothing older than TLS 1.3.
