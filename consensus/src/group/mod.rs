@@ -22,9 +22,8 @@ use tokio_util::sync::CancellationToken;
 
 use crate::election::LEASE;
 use crate::machine::{Machine, Replica};
-use crate::room::Room;
 use crate::transport::View;
-use crate::types::{Member, Types};
+use crate::types::{Id, Member, Types};
 use change::Dialler;
 use proposer::Proposal;
 
@@ -42,7 +41,8 @@ struct Inner<M: Machine> {
     view: View,
     me: Member,
     config: Config,
-    room: Room,
+    /// The last entry when it started. Any up to this one may have been answered, whatever it remembers as committed.
+    inherited: Option<Id>,
     proposals: mpsc::Sender<Proposal<M::Output>>,
     /// Only one change of members or leaders goes on at a time.
     changes: tokio::sync::Mutex<()>,
@@ -92,9 +92,6 @@ impl<M: Machine> Group<M> {
         // Who was just elected may propose: what no majority takes is not answered.
         self.heard()?;
         self.speaks()?;
-        if inner.room.is_short() {
-            return Err(Error::NoRoom(inner.room.text()));
-        }
         let (outcome, answer) = oneshot::channel();
         let stopped = || Error::Stopped("it was told to".to_owned());
         match inner.proposals.try_send(Proposal { command, outcome }) {
@@ -148,8 +145,15 @@ impl<M: Machine> Group<M> {
     /// Errors: [`Error::NotLeader`], [`Error::NoQuorum`], [`Error::Busy`], [`Error::Stopped`].
     pub async fn read<T>(&self, look: impl FnOnce(&M) -> T) -> Result<T, Error> {
         self.speaks()?;
-        let asked = tokio::time::timeout(self.0.config.patience, self.0.raft.ensure_linearizable()).await;
-        asked.map_err(|_| Error::NoQuorum)??;
+        let current = async {
+            self.0.raft.ensure_linearizable().await?;
+            // openraft lets a leader that has restarted go on in its term, and waits only for the first entry of that.
+            let inherited = self.0.inherited.filter(|_| !base::planted::is("raft_reads_what_it_remembers"));
+            let mut metrics = self.0.raft.metrics();
+            let applied = metrics.wait_for(|metrics| metrics.last_applied >= inherited).await;
+            applied.map(drop).map_err(|_| Error::Stopped("it ended during a read".to_owned()))
+        };
+        tokio::time::timeout(self.0.config.patience, current).await.map_err(|_| Error::NoQuorum)??;
         Ok(self.0.replica.look(look))
     }
 

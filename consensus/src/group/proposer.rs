@@ -9,6 +9,7 @@ use tokio::time::Instant;
 
 use super::config::Config;
 use super::error::Error;
+use crate::room::Room;
 use crate::types::{Ballot, Commands, Outputs, Types};
 
 /// A command that waits, and who waits for its outcome.
@@ -20,6 +21,7 @@ pub(super) struct Proposal<O> {
 pub(super) struct Proposer<O> {
     raft: Raft<Types>,
     proposals: mpsc::Receiver<Proposal<O>>,
+    room: Room,
     commands_max: usize,
     bytes_max: usize,
     patience: Duration,
@@ -30,14 +32,24 @@ pub(super) struct Proposer<O> {
 }
 
 impl<O: Send + Sync + 'static> Proposer<O> {
-    pub fn new(raft: Raft<Types>, proposals: mpsc::Receiver<Proposal<O>>, config: &Config) -> Self {
+    pub fn new(
+        raft: Raft<Types>,
+        proposals: mpsc::Receiver<Proposal<O>>,
+        room: Room,
+        config: &Config,
+    ) -> Self {
         let (commands_max, bytes_max) = (config.commands_max.max(1), config.entry_bytes_max);
-        Self { raft, proposals, commands_max, bytes_max, patience: config.patience, left: None, last: None }
+        let patience = config.patience;
+        Self { raft, proposals, room, commands_max, bytes_max, patience, left: None, last: None }
     }
 
     /// Until nobody can propose any more.
     pub async fn run(mut self) {
         while let Some(group) = self.gather().await {
+            if self.room.is_short() {
+                tell(group, Err(Error::NoRoom(self.room.text())));
+                continue;
+            }
             let commands = group.iter().map(|proposal| proposal.command.clone()).collect();
             let commands = Commands { elapsed_ms: self.elapsed_ms(), commands };
             // openraft never answers for an entry that a snapshot of the next leader has replaced.

@@ -109,6 +109,7 @@ async fn begin<M: Machine, N: NetIo + std::fmt::Debug>(
     let shelf = Shelf::open(storage.files.clone(), config.snapshot_bytes_max)?;
     let log = Log::open(storage.store.clone(), &storage.path, &owner, env.home)?;
     one_piece(&log, &shelf, &env)?;
+    let inherited = log.last();
     let replica = Replica::open(machine, shelf.clone(), id, env.home)?;
     let (listener, addr) = bind(&env.net, env.listen).await.map_err(|e| StartError::Listen(e.to_string()))?;
     let ours = Ours {
@@ -130,14 +131,26 @@ async fn begin<M: Machine, N: NetIo + std::fmt::Debug>(
     let room = env.storage.room.clone();
     let server = Server::new(raft.clone(), log, view.clone(), env.security, ours, room.clone(), receiver);
     let (proposals, waiting) = mpsc::channel(config.waiting_max.max(1));
-    tokio::spawn(Proposer::new(raft.clone(), waiting, &config).run());
+    tokio::spawn(Proposer::new(raft.clone(), waiting, room, &config).run());
     tracing::info!(group = %config.group, node = %env.node, %addr, "a member of a group has started");
     let (changes, stop) = (tokio::sync::Mutex::new(()), CancellationToken::new());
     let silent = AtomicBool::new(false);
     let me = Member { node: env.node.to_string(), address: addr.to_string() };
     let dialler = Arc::new(lines.clone());
-    let inner =
-        Inner { raft, replica, view, me, config, room, proposals, changes, silent, dialler, stop, ended };
+    let inner = Inner {
+        raft,
+        replica,
+        view,
+        me,
+        config,
+        inherited,
+        proposals,
+        changes,
+        silent,
+        dialler,
+        stop,
+        ended,
+    };
     Ok((Group(Arc::new(inner)), Campaign { server, lines, founders }, listener))
 }
 

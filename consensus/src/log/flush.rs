@@ -33,8 +33,6 @@ pub(super) enum Job {
     Truncate(u64, Done),
     /// Up to this entry.
     Purge(Id, Done),
-    /// To be said of what is committed, with the next write or by itself; nobody waits.
-    Committed,
 }
 
 pub(super) enum Done {
@@ -45,7 +43,8 @@ pub(super) enum Done {
 /// What the flusher shares with the log.
 #[derive(Debug, Default)]
 pub(super) struct Progress {
-    /// The last entry known to be committed that is not written yet.
+    /// The last entry known to be committed that is not written yet. It goes with the next write: should it be lost, it is learnt
+    /// again from whoever leads.
     pub committed: Mutex<Option<Id>>,
     /// Entries before this one are durable.
     pub durable_below: Mutex<u64>,
@@ -91,12 +90,6 @@ impl Flusher {
         let over = || LogError::Failed("its writer has ended".to_owned());
         self.jobs.as_ref().ok_or_else(over)?.send(job).await.map_err(|_| over())
     }
-
-    /// Says what is committed some time, if nobody else has something to write.
-    pub fn committed(&self) {
-        // When it is full, the next write says it too.
-        let _ = self.jobs.as_ref().map(|jobs| jobs.try_send(Job::Committed));
-    }
 }
 
 impl Drop for Flusher {
@@ -126,7 +119,6 @@ impl Work {
                     batch.append(changes);
                     done.push(waiter);
                 }
-                Job::Committed => {}
                 // What is removed is looked up in the store, so what came before is written first.
                 Job::Truncate(from, waiter) => {
                     self.flush(std::mem::take(&mut batch), std::mem::take(&mut done));
@@ -153,8 +145,7 @@ impl Work {
         if batch.is_empty() && done.is_empty() {
             return;
         }
-        // What is committed alone may be lost: it is learnt again from whoever leads.
-        let durable = !done.is_empty() && !base::planted::is("raft_acknowledges_before_flush");
+        let durable = !base::planted::is("raft_acknowledges_before_flush");
         let durability = if durable { Durability::Durable } else { Durability::Buffered };
         let written = self.attempt(|store| store.write(&batch, durability));
         self.tell(written, done);

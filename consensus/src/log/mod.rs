@@ -232,7 +232,6 @@ impl RaftLogStorage<Types> for Log {
     async fn save_committed(&mut self, committed: Option<Id>) -> Result<(), StorageError<u64>> {
         self.0.state.lock().committed = committed;
         *self.0.progress.committed.lock() = committed;
-        self.0.flusher.committed();
         Ok(())
     }
 

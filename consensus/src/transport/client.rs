@@ -90,6 +90,11 @@ impl RaftNetwork<Types> for Client {
         rpc: AppendEntriesRequest<Types>,
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<u64>, Failed> {
+        if rpc.entries.is_empty() {
+            // News of a commit is in no hurry; to apply the entry and to answer who proposed it is, and shares this thread.
+            tokio::task::yield_now().await;
+            tokio::task::yield_now().await;
+        }
         let append = message::Append {
             sender: Some(self.view.sender()),
             vote: Some(write_vote(&rpc.vote)),

@@ -245,23 +245,17 @@ async fn what_a_crash_leaves_of_a_purge_is_removed() {
 }
 
 #[tokio::test]
-async fn what_is_committed_is_written_by_itself_and_kept() {
+async fn what_is_committed_is_written_with_the_next_entry() {
     let disk = Disk::new(Mood::Well);
     let mut log = open(&disk).unwrap();
     append(&log, 0..3).await.unwrap();
     log.save_committed(Some(id(1))).await.unwrap();
     assert_eq!(log.read_committed().await.unwrap(), Some(id(1)));
-    // By itself: behind it nothing waits.
-    while !disk.records().iter().any(|(key, _)| key == b"raft/c") {
-        tokio::task::yield_now().await;
-    }
-    let known = disk.records();
+    append(&log, 3..4).await.unwrap();
+    log.save_committed(Some(id(3))).await.unwrap();
     drop(log);
-    // It was not worth a flush of its own.
     disk.memory.crash();
-    assert_eq!(open(&disk).unwrap().read_committed().await.unwrap(), None);
-    let killed = open(&Disk::with(&known)).unwrap().read_committed().await.unwrap();
-    assert_eq!(killed, Some(id(1)));
+    assert_eq!(open(&disk).unwrap().read_committed().await.unwrap(), Some(id(1)));
 }
 
 #[tokio::test]

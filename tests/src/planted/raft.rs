@@ -91,6 +91,12 @@ pub const FAULTS: &[Fault] = &[
         "who_could_change_a_record",
     ),
     in_package(
+        "raft_reads_what_it_remembers",
+        "consensus",
+        "a leader that has restarted reads a state from before its last answer",
+        "a_leader_that_restarts_reads",
+    ),
+    in_package(
         "operators_wait_in_silence",
         "node",
         "a change of members that takes more than ten seconds is broken off",

@@ -219,3 +219,27 @@ fn a_founder_that_is_added_anew_does_not_lead_by_what_was_once_true() {
     let status = world.shared.status("n0").unwrap();
     assert_eq!((status.members.len(), status.part), (1, Part::Follower));
 }
+
+/// It has forgotten that its last entry was committed, and the one follower that is left says who leads but lacks that entry.
+/// Holds: Z-62.
+#[test]
+fn a_leader_that_restarts_reads_nothing_older_than_it_has_answered() {
+    let mut world = World::new(16, 3, 3, config());
+    let [leader, full, gone] = cast(&mut world);
+    world.kept[&full].full.store(true, Ordering::Relaxed);
+    pause(&mut world);
+    world.shared.quiet.store(true, Ordering::Relaxed);
+    world.pass(SECOND);
+    world.crash(&gone);
+    world.crash(&leader);
+    world.restart(&leader);
+    world.pass(SECOND / 2);
+    let group = world.shared.groups.lock()[&leader].clone();
+    let answered = world.acknowledged() as u64;
+    world.sim.client("reader", async move {
+        let read = group.read(|ledger| ledger.count).await;
+        assert!(matches!(read, Err(Error::NoQuorum)), "{read:?}, and {answered} were answered");
+        Ok(())
+    });
+    world.pass(6 * SECOND);
+}
