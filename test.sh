@@ -4,7 +4,7 @@
 #
 #   ./test.sh          everything
 #   ./test.sh quick    without clippy and without what needs a release build
-#   ./test.sh long     only what gains by many rounds: kills, full disks, seeds, lost leaders
+#   ./test.sh long     only what gains by many rounds: kills, power cuts, full disks, seeds, lost leaders
 
 set -euo pipefail
 cd "$(dirname "$0")"
@@ -37,12 +37,13 @@ stage() {
 # `bench acquire`, `bench redirect` and `bench raft`, valgrind for `bench txn --callgrind`,
 # PostgreSQL and MariaDB for records, with setpriv, unshare and pkill to run, confine and kill them,
 # node and Chromium for the JavaScript client and the page, faketime for a clock that stands wrong,
-# ip and nft for machines of their own and lines between them that lose what they are told to: those tests run as root.
+# ip and nft for machines of their own and lines between them that lose what they are told to,
+# mkfs.ext4 and xfs_io for a disk whose power is cut: those tests run as root.
 packages() {
     local missing=() pair
     for pair in build-essential:cc git:git curl:curl python3:python3 haproxy:haproxy redis-server:redis-server nats-server:nats-server etcd-server:etcd valgrind:valgrind nodejs:node npm:npm chromium:chromium faketime:faketime \
         postgresql:postgres mariadb-server:mariadbd mariadb-client:mariadb util-linux:setpriv procps:pkill \
-        iproute2:ip nftables:nft; do
+        iproute2:ip nftables:nft e2fsprogs:mkfs.ext4 xfsprogs:xfs_io; do
         command -v "${pair#*:}" > /dev/null || missing+=("${pair%:*}")
     done
     [[ ${#missing[@]} -eq 0 ]] && return 0
@@ -129,6 +130,7 @@ rounds() {
 long() {
     local setting
     stage kills rounds 1000 what_a_log_acknowledged_survives_kill_9
+    stage power rounds 100 survives_a_power_cut
     stage disks rounds 200 a_disk_that_fills_up a_full_disk_ends_a_member
     for setting in leads reclaims moves; do
         stage "$setting" target/debug/sim --records="$setting" --seeds 0..200

@@ -162,7 +162,8 @@ async fn snapshot(to: Option<PathBuf>, ask: &Ask) -> Result<(), Failed> {
     let at = match to {
         // The ops port is this machine's, and so is the member's folder.
         Some(to) => {
-            std::fs::copy(&from, &to)
+            // The backup before stays until this one is whole.
+            store::home::replace(&to, |copy| std::io::copy(&mut std::fs::File::open(&from)?, copy).map(drop))
                 .with_context(|| format!("copying {} to {}", from.display(), to.display()))?;
             to
         }

@@ -255,11 +255,10 @@ impl Label {
     }
 }
 
-/// Writes a file that is there whole or not at all, whatever happens.
-pub(crate) fn replace(
-    path: &Path,
-    write: impl FnOnce(&mut File) -> io::Result<()>,
-) -> Result<(), StoreError> {
+/// Writes a file that is there whole or not at all, whatever happens, and on the disk when this returns.
+///
+/// Errors: those of `write` and the disk's.
+pub fn replace(path: &Path, write: impl FnOnce(&mut File) -> io::Result<()>) -> Result<(), StoreError> {
     let part = path.with_extension("part");
     let written = || {
         let mut file = File::create(&part)?;

@@ -1,9 +1,10 @@
-//! `kill -9` in the middle of writing: what was acknowledged is there, and no batch is there by half.
+//! `kill -9` or a power cut in the middle of writing: what was acknowledged is there, and no batch is there by half.
 
 // A failed unwrap is a failed test.
 #![allow(clippy::unwrap_used)]
 
 use std::io::{BufRead, BufReader, Write};
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use store::{Batch, Durability, Kind, Options};
@@ -11,7 +12,8 @@ use store::{Batch, Durability, Kind, Options};
 /// Tells a child of this test where to write; without it the child's test does nothing.
 const DIR: &str = "LINKSTEAD_STORE_TEST_DIR";
 const KIND: &str = "LINKSTEAD_STORE_TEST_KIND";
-const ROUNDS: u64 = 8;
+/// More rounds than the usual 8, for the long lane.
+const ROUNDS: &str = "LINKSTEAD_KILL_ROUNDS";
 /// Records of one batch, all with the batch's number.
 const WIDTH: u8 = 16;
 
@@ -28,6 +30,8 @@ fn child() {
             batch.put([key], number.to_be_bytes());
         }
         batch.put([&[255][..], &number.to_be_bytes()].concat(), vec![0; 100]);
+        // So that journals come round, room is used again, and sled gives some values a file of their own.
+        batch.put([254, number as u8 % 32], vec![1; if number.is_multiple_of(9) { 150_000 } else { 20_000 }]);
         opened.store.write(&batch, Durability::Durable).unwrap();
         // Its parent may be gone.
         if writeln!(out, "acknowledged {number}").and_then(|()| out.flush()).is_err() {
@@ -50,16 +54,19 @@ fn last(store: &dyn store::Store) -> u64 {
     })
     .unwrap();
     assert_eq!(logged, values[0]);
+    let mut large = 0;
+    store::range_prefix(store, &[254], |_, _| large += 1).unwrap();
+    assert_eq!(large, logged.min(32));
     values[0]
 }
 
-fn killed(kind: Kind) {
-    let dir = tempfile::tempdir().unwrap();
+/// `after`: what else happens when the writer is dead.
+fn killed(kind: Kind, dir: &Path, after: impl Fn()) {
     let mut total = 0;
-    for round in 0..ROUNDS {
+    for round in 0..std::env::var(ROUNDS).map_or(8, |rounds| rounds.parse().unwrap()) {
         let mut child = Command::new(std::env::current_exe().unwrap())
             .args(["child", "--exact", "--nocapture"])
-            .env(DIR, dir.path())
+            .env(DIR, dir)
             .env(KIND, kind.as_str())
             .stdout(Stdio::piped())
             .stderr(Stdio::null())
@@ -69,11 +76,12 @@ fn killed(kind: Kind) {
         let number =
             |line: String| line.rsplit_once("acknowledged ").and_then(|(_, n)| n.parse::<u64>().ok());
         // A different moment each round.
-        let mut acknowledged = lines.by_ref().filter_map(number).nth(3 + 7 * round as usize).unwrap();
+        let mut acknowledged = lines.by_ref().filter_map(number).nth(3 + 17 * round % 127).unwrap();
         child.kill().unwrap();
         acknowledged = lines.filter_map(number).last().unwrap_or(acknowledged);
         child.wait().unwrap();
-        let opened = store::open(dir.path(), kind, &Options::default()).unwrap();
+        after();
+        let opened = store::open(dir, kind, &Options::default()).unwrap();
         let found = last(&*opened.store);
         assert!(found >= acknowledged, "round {round}: {acknowledged} was acknowledged, {found} is there");
         assert!(found > total, "round {round} wrote nothing");
@@ -81,12 +89,62 @@ fn killed(kind: Kind) {
     }
 }
 
+/// An ext4 of its own, in a file. It needs root.
+struct Disk(tempfile::TempDir);
+
+impl Disk {
+    /// So seldom that it saves nothing unasked.
+    const MOUNT: &str = "mount -o loop,commit=600 image mounted";
+
+    fn new() -> Self {
+        let disk = Self(tempfile::tempdir().unwrap());
+        disk.run("truncate -s 2G image && /sbin/mkfs.ext4 -q -E lazy_journal_init image && mkdir mounted");
+        disk.run(Self::MOUNT);
+        disk
+    }
+
+    fn path(&self) -> PathBuf {
+        self.0.path().join("mounted/data")
+    }
+
+    /// The file system stops without writing its caches or its journal, and recovers.
+    fn cut_power(&self) {
+        self.run("/usr/sbin/xfs_io -x -c shutdown mounted");
+        // A store of this process that was dropped may hold its file a moment longer.
+        self.run("timeout 20 sh -c 'until umount mounted; do :; done'");
+        self.run(Self::MOUNT);
+    }
+
+    fn run(&self, script: &str) {
+        let ran = Command::new("sh").args(["-c", script]).current_dir(self.0.path()).output().unwrap();
+        assert!(ran.status.success() || std::thread::panicking(), "{script}: {ran:?}");
+    }
+}
+
+impl Drop for Disk {
+    fn drop(&mut self) {
+        self.run("umount -l mounted");
+    }
+}
+
 #[test]
 fn what_sled_acknowledged_survives_kill_9() {
-    killed(Kind::Sled);
+    killed(Kind::Sled, tempfile::tempdir().unwrap().path(), || {});
+}
+
+#[test]
+fn what_sled_acknowledged_survives_a_power_cut() {
+    let disk = Disk::new();
+    killed(Kind::Sled, &disk.path(), || disk.cut_power());
 }
 
 #[test]
 fn what_redb_acknowledged_survives_kill_9() {
-    killed(Kind::Redb);
+    killed(Kind::Redb, tempfile::tempdir().unwrap().path(), || {});
+}
+
+#[test]
+fn what_redb_acknowledged_survives_a_power_cut() {
+    let disk = Disk::new();
+    killed(Kind::Redb, &disk.path(), || disk.cut_power());
 }

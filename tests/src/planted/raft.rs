@@ -8,6 +8,12 @@ const fn raft(name: &'static str, breaks: &'static str, filter: &'static str) ->
 }
 
 pub const FAULTS: &[Fault] = &[
+    in_package(
+        "store_believes_sled",
+        "store",
+        "what sled calls flushed is taken to be on the disk",
+        "what_sled_acknowledged_survives_a_power_cut",
+    ),
     raft(
         "raft_acknowledges_before_flush",
         "an entry is called durable before it is on the disk",

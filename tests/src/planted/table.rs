@@ -96,7 +96,7 @@ pub const FAULTS: &[Fault] = &[
         name: "store_acknowledges_before_flush",
         package: "store",
         breaks: "a batch is acknowledged before it is on the disk",
-        filter: "what_sled_acknowledged_survives_kill_9",
+        filter: "what_sled_acknowledged_survives_a_power_cut",
     },
     Fault {
         name: "store_forgets_silently",

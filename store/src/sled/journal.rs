@@ -1,0 +1,180 @@
+//! The batches that sled may not have on the disk yet. One write and one `fdatasync` make a batch durable; the file is written
+//! over lap after lap, so that the file system has nothing of its own to note.
+//!
+//! | part | is, in little endian |
+//! |---|---|
+//! | file | the salt of the lap u32, then records, then zeroes or what is left of earlier laps |
+//! | record | CRC-32 of the rest, begun with the salt; the batch's number u64; its changes as a field |
+//! | change | 1, key and value as fields; or 0 and the key, which is removed |
+//! | field | length u64, bytes |
+//!
+//! The salt is random, so that nothing in a value of an earlier lap can pass for a record.
+
+use std::fs::File;
+use std::io::{self, Read};
+use std::os::unix::fs::FileExt;
+use std::path::Path;
+
+use crate::{Batch, Change};
+
+/// A lap is over when it has so many bytes: that and one batch are done again after a crash.
+const LAP_BYTES: u64 = 1 << 20;
+/// The file grows by so many bytes at a time.
+const GROWTH_BYTES: u64 = 64 << 10;
+
+const PUT: u8 = 1;
+const REMOVE: u8 = 0;
+
+/// See the module.
+#[derive(Debug)]
+pub(super) struct Journal {
+    file: File,
+    file_bytes: u64,
+    /// Of this lap.
+    used_bytes: u64,
+    salt: u32,
+}
+
+impl Journal {
+    /// With the batches of the last lap and their numbers, up to the first that is not whole. The next one begins a new lap.
+    pub fn open(path: &Path) -> io::Result<(Self, Vec<(u64, Batch)>)> {
+        let mut file = File::options().create(true).truncate(false).read(true).write(true).open(path)?;
+        // Who was killed may have left a batch in the system's memory only, and sled gets none that a power cut could take.
+        file.sync_all()?;
+        crate::home::sync_dir(path)?;
+        let mut bytes = Vec::new();
+        let file_bytes = file.read_to_end(&mut bytes)? as u64;
+        Ok((Self { file, file_bytes, used_bytes: 0, salt: 0 }, read_lap(&bytes)))
+    }
+
+    /// Returns when the batch is on the disk.
+    pub fn append(&mut self, number: u64, batch: &Batch) -> io::Result<()> {
+        let mut bytes = Vec::new();
+        if self.used_bytes == 0 {
+            self.salt = getrandom::u32().map_err(|error| io::Error::other(error.to_string()))?;
+            bytes.extend(self.salt.to_le_bytes());
+        }
+        write_record(&mut bytes, self.salt, number, batch);
+        let end = self.used_bytes + bytes.len() as u64;
+        if end > self.file_bytes {
+            self.file_bytes = end.next_multiple_of(GROWTH_BYTES);
+            bytes.resize((self.file_bytes - self.used_bytes) as usize, 0);
+        }
+        self.file.write_all_at(&bytes, self.used_bytes)?;
+        self.used_bytes = end;
+        if base::planted::is("store_acknowledges_before_flush") { Ok(()) } else { self.file.sync_data() }
+    }
+
+    pub fn is_full(&self) -> bool {
+        self.used_bytes >= LAP_BYTES
+    }
+
+    /// Begins a new lap: all that it holds is durable elsewhere.
+    pub fn rewind(&mut self) {
+        self.used_bytes = 0;
+    }
+
+    /// The same, and gives its room back.
+    pub fn clear(&mut self) -> io::Result<()> {
+        (self.used_bytes, self.file_bytes) = (0, 0);
+        self.file.set_len(0)
+    }
+}
+
+fn checksum(salt: u32, bytes: &[u8]) -> [u8; 4] {
+    let mut hasher = crc32fast::Hasher::new_with_initial(salt);
+    hasher.update(bytes);
+    hasher.finalize().to_le_bytes()
+}
+
+fn write_record(out: &mut Vec<u8>, salt: u32, number: u64, batch: &Batch) {
+    let mut changes = Vec::new();
+    for change in batch.changes() {
+        changes.push(if matches!(change, Change::Put { .. }) { PUT } else { REMOVE });
+        write_field(&mut changes, change.key());
+        if let Change::Put { value, .. } = change {
+            write_field(&mut changes, value);
+        }
+    }
+    let mut record = number.to_le_bytes().to_vec();
+    write_field(&mut record, &changes);
+    out.extend(checksum(salt, &record));
+    out.extend(record);
+}
+
+fn write_field(out: &mut Vec<u8>, field: &[u8]) {
+    out.extend((field.len() as u64).to_le_bytes());
+    out.extend(field);
+}
+
+fn read_lap(mut bytes: &[u8]) -> Vec<(u64, Batch)> {
+    let Some(salt) = take(&mut bytes).map(u32::from_le_bytes) else { return Vec::new() };
+    std::iter::from_fn(|| read_record(&mut bytes, salt)).collect()
+}
+
+fn read_record(bytes: &mut &[u8], salt: u32) -> Option<(u64, Batch)> {
+    let (sum, record) = (take(bytes)?, *bytes);
+    let (number, mut changes) = (u64::from_le_bytes(take(bytes)?), read_field(bytes)?);
+    if sum != checksum(salt, &record[..record.len() - bytes.len()]) {
+        return None;
+    }
+    let mut batch = Batch::default();
+    while let Some([kind]) = take(&mut changes) {
+        let key = read_field(&mut changes)?;
+        match kind {
+            PUT => batch.put(key, read_field(&mut changes)?),
+            REMOVE => batch.remove(key),
+            _ => return None,
+        };
+    }
+    Some((number, batch))
+}
+
+fn read_field<'a>(bytes: &mut &'a [u8]) -> Option<&'a [u8]> {
+    let length = usize::try_from(u64::from_le_bytes(take(bytes)?)).ok()?;
+    bytes.split_off(..length)
+}
+
+fn take<const N: usize>(bytes: &mut &[u8]) -> Option<[u8; N]> {
+    bytes.split_off(..N)?.try_into().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn numbered(number: u64) -> (u64, Batch) {
+        let mut batch = Batch::default();
+        batch.put("key", number.to_string()).remove("other").put("empty", "");
+        (number, batch)
+    }
+
+    #[test]
+    fn it_ends_before_the_first_batch_that_is_torn_or_damaged() {
+        let (written, mut bytes) = ([1, 2, 3].map(numbered), 7u32.to_le_bytes().to_vec());
+        let ends = written.each_ref().map(|(number, batch)| {
+            write_record(&mut bytes, 7, *number, batch);
+            bytes.len()
+        });
+        assert_eq!(read_lap(&bytes), written);
+        for at in 0..bytes.len() {
+            let whole = &written[..ends.partition_point(|end| *end <= at)];
+            assert_eq!(read_lap(&bytes[..at]), whole, "cut at {at}");
+            for bit in 0..8 {
+                let mut damaged = bytes.clone();
+                damaged[at] ^= 1 << bit;
+                assert_eq!(read_lap(&damaged), whole, "bit {bit} of byte {at}");
+            }
+        }
+    }
+
+    #[test]
+    fn nothing_of_an_earlier_lap_comes_back() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        for lap in [&[1, 2, 3].map(numbered)[..], &[numbered(1)]] {
+            let (mut journal, _) = Journal::open(file.path()).unwrap();
+            lap.iter().for_each(|(number, batch)| journal.append(*number, batch).unwrap());
+            assert_eq!(Journal::open(file.path()).unwrap().1, lap);
+        }
+    }
+}
