@@ -259,8 +259,12 @@ impl Label {
 ///
 /// Errors: those of `write` and the disk's.
 pub fn replace(path: &Path, write: impl FnOnce(&mut File) -> io::Result<()>) -> Result<(), StoreError> {
-    let part = path.with_extension("part");
+    let mut part = path.as_os_str().to_owned();
+    part.push(".part");
     let written = || {
+        if fs::symlink_metadata(path).is_ok_and(|there| !there.is_file()) {
+            return Err(io::Error::other("it is there and is no plain file; name another"));
+        }
         let mut file = File::create(&part)?;
         write(&mut file)?;
         file.sync_all()?;

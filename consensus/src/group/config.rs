@@ -111,7 +111,7 @@ pub struct Storage {
 /// Bytes that a log leaves free on its disk.
 const RESERVE_BYTES: u64 = 64 << 20;
 /// Bytes that must be free before a log is opened.
-const OPENING_BYTES: u64 = 4 << 20;
+const OPENING_BYTES: u64 = 32 << 20;
 
 impl Storage {
     /// In a data directory, which is made if it is not there: the log in a store of `kind`, snapshots beside it. This blocks.

@@ -52,6 +52,13 @@ impl Files {
     }
 }
 
+/// Removes what an opening has left that was cut short: sled would take it for its newest snapshot, and call that damaged.
+pub(super) fn remove_drafts(dir: &Path) -> io::Result<()> {
+    fs::create_dir_all(dir)?;
+    let is_draft = |path: &PathBuf| path.extension().is_some_and(|end| end == "generating");
+    list(dir)?.into_iter().filter(is_draft).try_for_each(fs::remove_file)
+}
+
 fn list(dir: &Path) -> io::Result<BTreeSet<PathBuf>> {
     fs::read_dir(dir)?.map(|entry| Ok(entry?.path())).collect()
 }

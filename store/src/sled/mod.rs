@@ -14,6 +14,7 @@ mod journal;
 use std::fs::File;
 use std::ops::{Bound, ControlFlow};
 use std::path::Path;
+use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -40,7 +41,9 @@ const LOCK_RETRY: Duration = Duration::from_millis(5);
 /// See the module. One tree holds everything; callers keep apart by prefixes.
 #[derive(Debug)]
 pub struct Sled {
-    db: ::sled::Db,
+    db: Arc<::sled::Db>,
+    /// Dropped after `db`, which tells the thread that closes a failed sled that it is the last to hold it.
+    closing: Option<mpsc::Sender<()>>,
     guard: Guard,
     writing: Mutex<Writing>,
     /// Held while a batch goes in change by change. sled's own batches cost two more writes to the disk each.
@@ -67,14 +70,16 @@ impl Sled {
             .cache_capacity(options.cache_bytes)
             // Only our own flush counts.
             .flush_every_ms(None);
+        let io = |error| StoreError::io(dir, &error);
+        files::remove_drafts(&path).map_err(io)?;
         // A panic in here is the opener's to catch.
         let db = open_when_let_go(&config, options.open_timeout).map_err(|error| judge(&path, error))?;
-        let io = |error| StoreError::io(dir, &error);
         let files = Files::open(&path).map_err(io)?;
         let (flushed, least) = Flushed::open(&dir.join(FLUSHED))?;
         let (journal, lap) = Journal::open(&dir.join(JOURNAL)).map_err(io)?;
         let writing = Mutex::new(Writing { number: 0, checkpointed: 0, journal, flushed, files });
-        let store = Self { db, guard: Guard::new(path), writing, applying: RwLock::new(()), _lock: lock };
+        let (db, guard) = (Arc::new(db), Guard::new(path));
+        let store = Self { db, closing: None, guard, writing, applying: RwLock::new(()), _lock: lock };
         // Any trouble fails the store, so that its end leaves the journal as it is.
         let fatal = |(Trouble::Store(error) | Trouble::Record(error))| Trouble::Store(error);
         store.guard.run(|| store.recover(lap, least).map_err(fatal))?;
@@ -132,10 +137,19 @@ impl Drop for Sled {
     fn drop(&mut self) {
         let mut writing = self.writing.lock();
         // The guard tells of a failure; the next start then finds everything in the journal.
-        let _ = self.guard.run(|| {
+        let closed = self.guard.run(|| {
             self.checkpoint(&mut writing)?;
             self.at(writing.journal.clear())
         });
+        if closed.is_err() {
+            // When it could not write a large value, sled's last flush never returns.
+            let (db, (closing, last)) = (self.db.clone(), mpsc::channel());
+            self.closing = Some(closing);
+            // Without a thread it is closed here after all.
+            drop(
+                std::thread::Builder::new().name("store-close".into()).spawn(move || drop((last.recv(), db))),
+            );
+        }
     }
 }
 
@@ -212,5 +226,36 @@ impl Store for Sled {
 
     fn size_bytes(&self) -> Result<u64, StoreError> {
         self.guard.run(|| self.at(self.db.size_on_disk()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn open(dir: &Path) -> Arc<dyn Store> {
+        crate::open(dir, crate::Kind::Sled, &Options::default()).unwrap().store
+    }
+
+    #[test]
+    fn an_opening_that_was_cut_short_does_not_hinder_the_next() {
+        let dir = tempfile::tempdir().unwrap();
+        open(dir.path()).write(Batch::default().put("key", "value"), Durability::Durable).unwrap();
+        std::fs::write(dir.path().join("sled/snap.7FFFFFFFFFFFFFFF.generating"), [7; 40]).unwrap();
+        assert_eq!(open(dir.path()).get(b"key").unwrap().unwrap(), "value");
+    }
+
+    #[test]
+    fn a_store_that_could_not_write_a_large_value_ends() {
+        let dir = tempfile::tempdir().unwrap();
+        let store = open(dir.path());
+        std::fs::remove_dir(dir.path().join("sled/blobs")).unwrap();
+        let (end, ended) = mpsc::channel();
+        std::thread::spawn(move || {
+            let written = store.write(Batch::default().put("key", vec![1; 200_000]), Durability::Durable);
+            drop(store);
+            end.send(written)
+        });
+        assert!(ended.recv_timeout(Duration::from_secs(20)).unwrap().is_err());
     }
 }
