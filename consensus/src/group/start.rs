@@ -109,6 +109,7 @@ async fn begin<M: Machine, N: NetIo + std::fmt::Debug>(
     let shelf = Shelf::open(storage.files.clone(), config.snapshot_bytes_max)?;
     let log = Log::open(storage.store.clone(), &storage.path, &owner, env.home)?;
     one_piece(&log, &shelf, &env)?;
+    log.purge_behind(&shelf);
     let inherited = log.last();
     let replica = Replica::open(machine, shelf.clone(), id, env.home)?;
     let (listener, addr) = bind(&env.net, env.listen).await.map_err(|e| StartError::Listen(e.to_string()))?;

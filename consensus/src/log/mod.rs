@@ -12,7 +12,7 @@ mod records;
 use std::fmt::Debug;
 use std::ops::{ControlFlow, RangeBounds};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use node::Home;
 use openraft::storage::{LogFlushed, RaftLogStorage};
@@ -22,6 +22,7 @@ use prost::Message;
 use store::{Batch, Store};
 use tokio::sync::oneshot;
 
+use crate::machine::Shelf;
 use crate::types::{Ballot, Entry, Id, Types, write_id, write_vote};
 use flush::{Done, Flusher, Job, Progress};
 use read::Recent;
@@ -53,6 +54,7 @@ struct Inner {
     state: Mutex<State>,
     progress: Arc<Progress>,
     flusher: Flusher,
+    shelf: OnceLock<Shelf>,
 }
 
 /// What is known without reading.
@@ -85,8 +87,16 @@ impl Log {
         *progress.durable_below.lock() = state.last().map_or(0, |id| id.index + 1);
         let flusher = Flusher::start(home, store.clone(), progress.clone());
         let flusher = flusher.map_err(|error| LogError::Thread(error.to_string()))?;
-        let path = path.to_owned();
-        Ok(Self(Arc::new(Inner { store, path, home, starts, state: Mutex::new(state), progress, flusher })))
+        let (path, state, shelf) = (path.to_owned(), Mutex::new(state), OnceLock::new());
+        Ok(Self(Arc::new(Inner { store, path, home, starts, state, progress, flusher, shelf })))
+    }
+
+    /// From now on no entry is given up before a snapshot on this shelf contains it. openraft asks for that while it is still
+    /// installing the snapshot, and a crash then would leave neither.
+    pub(crate) fn purge_behind(&self, shelf: &Shelf) {
+        if !base::planted::is("raft_purges_before_the_snapshot") {
+            self.0.shelf.get_or_init(|| shelf.clone());
+        }
     }
 
     /// Why nothing is written any more; `None`: it works.
@@ -256,6 +266,12 @@ impl RaftLogStorage<Types> for Log {
     }
 
     async fn purge(&mut self, log_id: Id) -> Result<(), StorageError<u64>> {
+        if let Some(shelf) = self.0.shelf.get()
+            && !shelf.covers(log_id.index).await
+        {
+            let error = LogError::Failed("the snapshot that was to replace it can't be taken".to_owned());
+            return Err(error.of(ErrorSubject::Log(log_id), ErrorVerb::Delete));
+        }
         {
             // Before it is gone: whoever reads meanwhile is told so.
             let mut state = self.0.state.lock();

@@ -104,7 +104,11 @@ impl Log {
         }
         let mut entries = Vec::new();
         if start < stored_end {
-            entries = self.stored(start, stored_end, bytes_max).await?;
+            entries = match self.stored(start, stored_end, bytes_max).await {
+                // Pieces were swept away under the reader.
+                Err(_) if self.purged().is_some_and(|purged| purged.index >= start) => return Ok(Vec::new()),
+                read => read?,
+            };
         }
         let bytes: usize = entries.iter().map(weight).sum();
         let next = entries.last().map_or(start, |entry| entry.log_id.index + 1);

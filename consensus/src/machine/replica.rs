@@ -189,7 +189,10 @@ impl<M: Machine> RaftStateMachine<Types> for Replica<M> {
     ) -> Result<(), StorageError<u64>> {
         let (replica, wanted) = (self.clone(), meta.clone());
         let work = move || replica.install(&wanted, *snapshot);
-        blocking(self.0.home, work, ErrorVerb::Write).await
+        blocking(self.0.home, work, ErrorVerb::Write).await.inspect_err(|error| {
+            tracing::error!(%error, "a snapshot that was sent can't be taken");
+            self.0.shelf.fail();
+        })
     }
 
     async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot<Types>>, StorageError<u64>> {

@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use base::{Blame, Retry};
 use openraft::{AnyError, ErrorSubject, ErrorVerb, StorageError, StorageIOError};
 use parking_lot::Mutex;
+use tokio::sync::watch;
 
 use super::file::{DRAFT, SnapshotFile};
 use super::files::Files;
@@ -76,6 +77,10 @@ pub struct Shelf {
     files: Arc<dyn Files>,
     bytes_max: u64,
     newest: Arc<Mutex<Option<Kept>>>,
+    /// Held while one is published: one that is made here and one that was sent may end at once.
+    publishing: Arc<Mutex<()>>,
+    /// Whether one that was sent could not be taken; it also tells of each new one.
+    failed: watch::Sender<bool>,
     /// Counts drafts: the late end of one removes no other.
     drafts: Arc<AtomicU64>,
 }
@@ -97,13 +102,28 @@ impl Shelf {
             }
         }
         let (newest, drafts) = (Arc::new(Mutex::new(newest)), Arc::default());
-        let shelf = Self { files, bytes_max, newest, drafts };
+        let (publishing, failed) = (Arc::default(), watch::Sender::new(false));
+        let shelf = Self { files, bytes_max, newest, publishing, failed, drafts };
         shelf.tidy(true);
         Ok(shelf)
     }
 
     pub(crate) fn newest(&self) -> Option<Kept> {
         self.newest.lock().clone()
+    }
+
+    /// Waits until a snapshot on the disk contains the entry at `index`; false: none will.
+    pub(crate) async fn covers(&self, index: u64) -> bool {
+        let covers =
+            || self.newest().and_then(|kept| kept.meta.last_log_id).is_some_and(|last| last.index >= index);
+        // Ends only with the sender, which lives in self.
+        drop(self.failed.subscribe().wait_for(|failed| *failed || covers()).await);
+        covers()
+    }
+
+    /// A snapshot that was sent could not be taken, which ends the member.
+    pub(super) fn fail(&self) {
+        self.failed.send_replace(true);
     }
 
     /// Where the newest snapshot is.
@@ -141,6 +161,7 @@ impl Shelf {
 
     /// Makes a whole draft the newest, unless there is a newer one.
     pub(super) fn publish(&self, draft: SnapshotFile, meta: &Meta, log_ms: u64) -> Result<(), SnapshotError> {
+        let _alone = self.publishing.lock();
         if self.newest().is_some_and(|newest| newest.meta.last_log_id > meta.last_log_id) {
             return Ok(());
         }
@@ -149,6 +170,7 @@ impl Shelf {
         let path = draft.path();
         draft.publish(&name).map_err(|error| SnapshotError::io(path, &error))?;
         *self.newest.lock() = Some(Kept { meta: meta.clone(), log_ms, name });
+        self.failed.send_modify(|_| {});
         self.tidy(false);
         Ok(())
     }

@@ -170,3 +170,30 @@ async fn who_does_not_catch_up_holds_up_no_other_change() {
     assert!(matches!(&added, Err(Error::Refused(why)) if why.contains("was removed")), "{added:?}");
     assert_eq!(first.status().members.iter().map(|seen| seen.voter).collect::<Vec<_>>(), [true, true]);
 }
+
+/// A folder stands where the snapshot is to be, so it never gets there: as after a crash at that moment.
+/// Holds: D55.
+#[tokio::test]
+async fn no_log_is_given_up_for_a_snapshot_that_is_not_on_the_disk() {
+    let dir = tempfile::tempdir().unwrap();
+    let places = places(&dir, &["a", "b"]);
+    let config = Config { kept_after_snapshot: 0, ..Config::new("g") };
+    let first = leader(&[start(&places[0], &members(&places[..1]), config.clone()).await.unwrap()]).await;
+    first.propose(add("x")).await.unwrap();
+    first.snapshot().await.unwrap();
+    first.wait(SOON, |status| status.purged.is_some()).await.unwrap();
+    let second = start(&places[1], &[], config.clone()).await.unwrap();
+    let name = fs::read_dir(places[0].dir.join("snapshots")).unwrap().next().unwrap().unwrap().file_name();
+    let obstacle = places[1].dir.join("snapshots").join(name);
+    fs::create_dir(&obstacle).unwrap();
+    tokio::select! {
+        biased;
+        stopped = second.wait(SOON, |status| status.part == Part::Stopped) => drop(stopped.unwrap()),
+        added = first.add(places[1].member.clone()) => panic!("{added:?}"),
+    }
+    second.stop().await;
+    drop(second);
+    fs::remove_dir(obstacle).unwrap();
+    let second = start(&places[1], &[], config).await.unwrap();
+    second.wait(SOON, |status| status.applied >= first.status().last_entry).await.unwrap();
+}

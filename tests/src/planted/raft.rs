@@ -102,6 +102,11 @@ pub const FAULTS: &[Fault] = &[
         "a leader that has restarted reads a state from before its last answer",
         "a_leader_that_restarts_reads",
     ),
+    raft(
+        "raft_purges_before_the_snapshot",
+        "a member that dies while it takes a snapshot has neither that nor its log",
+        "no_log_is_given_up",
+    ),
     in_package(
         "operators_wait_in_silence",
         "node",
