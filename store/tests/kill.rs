@@ -31,7 +31,8 @@ fn child() {
         }
         batch.put([&[255][..], &number.to_be_bytes()].concat(), vec![0; 100]);
         // So that journals come round, room is used again, and sled gives some values a file of their own.
-        batch.put([254, number as u8 % 32], vec![1; if number.is_multiple_of(9) { 150_000 } else { 20_000 }]);
+        let times = if number.is_multiple_of(9) { 20_000 } else { 2_500 };
+        batch.put([254, number as u8 % 32], number.to_be_bytes().repeat(times));
         opened.store.write(&batch, Durability::Durable).unwrap();
         // Its parent may be gone.
         if writeln!(out, "acknowledged {number}").and_then(|()| out.flush()).is_err() {
@@ -55,7 +56,11 @@ fn last(store: &dyn store::Store) -> u64 {
     .unwrap();
     assert_eq!(logged, values[0]);
     let mut large = 0;
-    store::range_prefix(store, &[254], |_, _| large += 1).unwrap();
+    store::range_prefix(store, &[254], |_, value| {
+        large += 1;
+        assert!(u64::from_be_bytes(*value.first_chunk().unwrap()) + 32 > logged, "a large value is old");
+    })
+    .unwrap();
     assert_eq!(large, logged.min(32));
     values[0]
 }
@@ -93,8 +98,9 @@ fn killed(kind: Kind, dir: &Path, after: impl Fn()) {
 struct Disk(tempfile::TempDir);
 
 impl Disk {
-    /// So seldom that it saves nothing unasked.
-    const MOUNT: &str = "mount -o loop,commit=600 image mounted";
+    /// It saves nothing unasked. Each time on a new device: another test's mount namespace may keep the one before.
+    const MOUNT: &str = "device=$(/sbin/losetup --find --show image) && mount -o commit=600 $device mounted \
+                         && /sbin/losetup --detach $device";
 
     fn new() -> Self {
         let disk = Self(tempfile::tempdir().unwrap());
