@@ -28,6 +28,7 @@ use node::{Clock, Home, Shutdown};
 use store::StoreError;
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
+use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use crate::config::{ServiceManagerConfig, StoreKind};
@@ -157,12 +158,10 @@ pub async fn run_over<N: NetIo + std::fmt::Debug>(
     let incoming = Bounded::over(net, listener, config.sessions_max, config.hello.0.max(config.ttl.0));
     let sessions = serve(config, incoming.incoming(parts.security), inputs, over.clone());
     let ops = Ops { shutdown: parts.shutdown.clone(), readiness: parts.readiness, metrics: parts.metrics };
-    let ops = async {
-        match parts.ops {
-            Some(listener) => ops::serve(listener, ops, operator, over.clone()).await,
-            None => std::future::pending().await,
-        }
-    };
+    let mut ops_port = JoinSet::new();
+    if let Some(listener) = parts.ops {
+        ops_port.spawn(ops::serve(listener, ops, operator, over.clone()));
+    }
     let stop = async {
         // Nothing is in flight here that a drain would wait for, and everything that was answered is saved.
         if let Err(error) = parts.shutdown.run(|| async {}, || async { Ok(()) }).await {
@@ -176,8 +175,11 @@ pub async fn run_over<N: NetIo + std::fmt::Debug>(
         ended = deciding => ended,
         () = dialling => Ok(()),
         served = sessions => served,
-        served = ops => served.map_err(ServeError::from),
+        Some(served) = ops_port.join_next() => served.unwrap_or_else(|panic| Err(panic.into())).map_err(ServeError::from),
     };
+    // Whoever asked for this stop is answered before the process ends.
+    over.cancel();
+    ops_port.join_next().await;
     if let Some(group) = group {
         group.stop().await;
     }
