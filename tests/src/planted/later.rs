@@ -67,7 +67,7 @@ pub const FAULTS: &[Fault] = &[
         "clock_counts_what_nobody_saw",
         "tables",
         "who stood still adds all of its absence at once",
-        "sweeper::tests::nothing_is_lost_and_nothing_is_early",
+        "sweeper::tests::who_counts_adds_what_has_passed",
     ),
     in_package(
         "clock_is_taken_over_at_once",
