@@ -184,7 +184,8 @@ async fn a_disk_that_fills_up_refuses_commands_and_takes_them_again() {
 /// again with all that it had answered.
 #[tokio::test]
 async fn a_full_disk_ends_a_member_which_loses_nothing_that_it_answered() {
-    let disk = SmallDisk::new("24m");
+    // More than an opening asks for, or that would be refused on an empty one too.
+    let disk = SmallDisk::new("64m");
     let dir = tempfile::tempdir().unwrap();
     let mut places = places(&dir, &["a"]);
     places[0].dir = disk.path().join("a");
