@@ -4,6 +4,7 @@
 //! | module | is |
 //! |---|---|
 //! | [`io`] | the seam: bind, accept, connect |
+//! | [`port`] | a port that is kept for who listens later |
 //! | [`outbox`] | the sending half: gathers frames, bounded by bytes |
 //! | [`inbox`] | the receiving half: a buffer that frames are read from in place |
 //! | [`tls`] | a stream, plain or inside TLS, and what certificates prove |
@@ -23,6 +24,7 @@ pub mod inbox;
 pub mod io;
 pub mod link;
 pub mod outbox;
+pub mod port;
 pub mod preface;
 pub mod proxy;
 pub mod strangers;

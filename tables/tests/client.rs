@@ -31,7 +31,7 @@ async fn within<F: Future>(future: F) -> F::Output {
 /// Any port, no grace, and a lease of a second.
 fn config() -> Config {
     Config {
-        listen: ([127, 0, 0, 1], 0).into(),
+        listen: net::port::reserve().unwrap(),
         grace: Some(Time::secs(0)),
         renew: Time::millis(100),
         self_release: Time::millis(1_000),
@@ -44,7 +44,7 @@ fn config() -> Config {
 
 /// The default lease, for what must not end by chance on a busy machine.
 fn patient() -> Config {
-    Config { listen: ([127, 0, 0, 1], 0).into(), grace: Some(Time::secs(0)), ..Config::default() }
+    Config { listen: net::port::reserve().unwrap(), grace: Some(Time::secs(0)), ..Config::default() }
 }
 
 async fn arbiter(config: &Config, epoch: u64) -> Server {

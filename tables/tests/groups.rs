@@ -16,6 +16,7 @@ use global_cache::server::NotMoved;
 use global_cache::slots::{FIRST, Routes, Slots};
 use global_cache::{Config, Env as ArbiterEnv, Server};
 use net::Security;
+use net::port::reserve;
 use node::Clock;
 use node::config::{RaftConfig, Time};
 use servers::proxy::{Proxy, Way};
@@ -33,11 +34,6 @@ const COUNTERS: u64 = 40;
 struct Counter {
     #[prost(uint64, tag = "1")]
     count: u64,
-}
-
-/// Free a moment ago; whoever binds it says if it is not.
-fn free() -> SocketAddr {
-    std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap()
 }
 
 /// One that is its whole group, so that it can be lost and come back.
@@ -130,7 +126,8 @@ async fn count(task: u64, (db, counters, _): Provider, sure: Arc<AtomicU64>, sto
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_is_counted_outlives_every_move() {
     let dir = tempfile::tempdir().unwrap();
-    let (first_at, first_raft, b_at, b_raft) = (free(), free(), free(), free());
+    let (first_at, first_raft, b_at, b_raft) =
+        (reserve().unwrap(), reserve().unwrap(), reserve().unwrap(), reserve().unwrap());
     let first = arbiter(dir.path(), FIRST, first_at, first_raft, 7).await;
     let b = arbiter(dir.path(), "b", b_at, b_raft, 8).await;
     let places = BTreeMap::from([
@@ -182,8 +179,8 @@ async fn what_is_counted_outlives_every_move() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_further_leader_that_falls_silent_is_left_for_the_next() {
     let dir = tempfile::tempdir().unwrap();
-    let first = arbiter(dir.path(), FIRST, free(), free(), 7).await;
-    let b = arbiter(dir.path(), "b", free(), free(), 8).await;
+    let first = arbiter(dir.path(), FIRST, reserve().unwrap(), reserve().unwrap(), 7).await;
+    let b = arbiter(dir.path(), "b", reserve().unwrap(), reserve().unwrap(), 8).await;
     let place = |group: &str, port: u16| (group.to_owned(), vec![format!("127.0.0.1:{port}")]);
     for server in [&first, &b] {
         server.meet([place(FIRST, first.addr.port()), place("b", b.addr.port())].into());

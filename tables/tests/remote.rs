@@ -58,7 +58,7 @@ async fn count_up(db: &Db, counters: &Table<String, Counter>) -> Result<u64, Err
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_is_acknowledged_outlives_a_restart_of_the_arbiter() {
     let config = Config {
-        listen: ([127, 0, 0, 1], 0).into(),
+        listen: net::port::reserve().unwrap(),
         renew: Time::millis(100),
         self_release: Time::millis(1_000),
         flush: Time::millis(500),

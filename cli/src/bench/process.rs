@@ -95,7 +95,7 @@ pub async fn start_silent(mut command: Command, addr: &str) -> Result<Part> {
     bail!("{:?} does not answer on {addr}", command.get_program())
 }
 
-/// A port that is free now.
+/// A port that stays free for the program that is told of it.
 pub fn free_port() -> Result<u16> {
-    Ok(net::Tcp::listen(([127, 0, 0, 1], 0).into())?.local_addr()?.port())
+    Ok(net::port::reserve().context("a free port")?.port())
 }

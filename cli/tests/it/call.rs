@@ -36,7 +36,7 @@ fn room() -> Service {
 
 impl World {
     async fn start() -> Self {
-        let directory = Directory::start(ANY);
+        let directory = Directory::start();
         let listener = net::Tcp::listen(ANY).unwrap();
         let ops = listener.local_addr().unwrap().to_string();
         let (node, membership, cancel) = join_with_ops(directory.addr, "game-1", "provider", ops.clone());

@@ -26,9 +26,13 @@ pub struct Directory {
 }
 
 impl Directory {
-    pub fn start(addr: SocketAddr) -> Self {
+    /// On a port that it can come back to.
+    pub fn start() -> Self {
+        Self::start_at(net::port::reserve().unwrap())
+    }
+
+    pub fn start_at(addr: SocketAddr) -> Self {
         let listener = Tcp::listen(addr).unwrap();
-        let addr = listener.local_addr().unwrap();
         let parts = service_manager::server::Parts::new(
             &NodeConfig { cluster: "test".into(), ..NodeConfig::default() },
             None,
@@ -166,7 +170,7 @@ async fn plays(client: &Client, room: &str) {
 /// Holds: Q30, Z-20, Z-23, H-13, H-15, Z-19.
 #[tokio::test(flavor = "multi_thread")]
 async fn losing_the_directory_cuts_nobody_off() {
-    let directory = Directory::start(ANY);
+    let directory = Directory::start();
     let addr = directory.addr;
     let first = linkd(addr, "linkd-1").await;
     let (one, _one) = provider(addr, "game-1", 1).await;
@@ -185,7 +189,7 @@ async fn losing_the_directory_cuts_nobody_off() {
     let bob = player(&first, "bob").await;
     plays(&bob, "cellar").await;
 
-    let _directory = Directory::start(addr);
+    let _directory = Directory::start_at(addr);
     let second = linkd(addr, "linkd-2").await;
     let started = Instant::now();
     let cid = player(&second, "cid").await;
@@ -201,7 +205,7 @@ async fn losing_the_directory_cuts_nobody_off() {
 /// Holds: Z-08, H-09, Z-24.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_lost_provider_is_told_and_its_next_start_serves_again() {
-    let directory = Directory::start(ANY);
+    let directory = Directory::start();
     let linkd = linkd(directory.addr, "linkd-1").await;
     let (game, kill) = provider(directory.addr, "game-1", 1).await;
     let ann = player(&linkd, "ann").await;
@@ -229,7 +233,7 @@ async fn a_lost_provider_is_told_and_its_next_start_serves_again() {
 /// Holds: Z-12, Z-05.
 #[tokio::test(flavor = "multi_thread")]
 async fn every_room_is_one_room_whichever_linkd_its_guests_came_through() {
-    let directory = Directory::start(ANY);
+    let directory = Directory::start();
     let linkds = [linkd(directory.addr, "linkd-1").await, linkd(directory.addr, "linkd-2").await];
     let _games = [provider(directory.addr, "game-1", 1).await, provider(directory.addr, "game-2", 2).await];
     let mut players = Vec::new();
@@ -250,7 +254,7 @@ async fn every_room_is_one_room_whichever_linkd_its_guests_came_through() {
 /// Holds: Q54.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_workers_of_a_linkd_share_its_sessions() {
-    let directory = Directory::start(ANY);
+    let directory = Directory::start();
     let linkd = linkd(directory.addr, "linkd-1").await;
     let _game = provider(directory.addr, "game-1", 1).await;
     let (mut players, mut sessions) = (Vec::new(), [0; 2]);
@@ -270,7 +274,7 @@ async fn the_workers_of_a_linkd_share_its_sessions() {
 /// once, whatever number of workers has refused it.
 #[tokio::test(flavor = "multi_thread")]
 async fn two_providers_that_differ_about_a_choice_are_shown_to_the_operator() {
-    let directory = Directory::start(ANY);
+    let directory = Directory::start();
     let linkd = linkd(directory.addr, "linkd-1").await;
     let _first = provider(directory.addr, "game-1", 1).await;
     assert_eq!(linkd.status()["clashes"], serde_json::json!([]));

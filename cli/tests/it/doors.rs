@@ -65,7 +65,7 @@ where
 /// Holds: Q42, Q57.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_player_comes_by_websocket_inside_tls() {
-    let (directory, authority) = (Directory::start(ANY), authority());
+    let (directory, authority) = (Directory::start(), authority());
     let linkd = linkd(&directory, Some(&authority), |_| {}).await;
     let (_game, _membership) = provider(directory.addr, "game-1", 1).await;
     let addr = linkd.ws_addr.unwrap().to_string();
@@ -89,7 +89,7 @@ async fn a_player_comes_by_websocket_inside_tls() {
 /// Holds: Q12.
 #[tokio::test(flavor = "multi_thread")]
 async fn who_comes_around_the_balancer_is_closed_and_counted() {
-    let directory = Directory::start(ANY);
+    let directory = Directory::start();
     let behind = |config: &mut linkd::Config| {
         config.proxy_protocol = ProxyProtocol::Required;
         config.proxy_from = vec!["10.0.0.0/8".to_owned().try_into().unwrap()];
@@ -108,7 +108,7 @@ async fn who_comes_around_the_balancer_is_closed_and_counted() {
 /// Holds: Q12.
 #[tokio::test(flavor = "multi_thread")]
 async fn who_is_too_many_is_told_so() {
-    let directory = Directory::start(ANY);
+    let directory = Directory::start();
     let caps = |config: &mut linkd::Config| (config.connections_max, config.unauthed_max) = (3, 2);
     let linkd = linkd(&directory, None, caps).await;
     let addr = linkd.client_addr.to_string();

@@ -2,7 +2,6 @@
 
 use std::io::{BufRead, BufReader, Read};
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::atomic::{AtomicU16, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
 use std::time::{Duration, Instant};
 
@@ -137,18 +136,9 @@ fn lines(from: impl Read + Send + 'static) -> Receiver<String> {
     lines
 }
 
-/// An address that is free now, for a process that must come back to it. Below the ports that the system gives to
-/// whoever dials: one of those could be taken while the process is away.
+/// An address that stays free for a process that comes later, or must come back to it.
 pub fn free_addr() -> String {
-    static NEXT: AtomicU16 = AtomicU16::new(0);
-    // Tests run side by side, each in a process of its own.
-    let first = std::process::id().wrapping_mul(61) as u16;
-    loop {
-        let port = 10_000 + first.wrapping_add(NEXT.fetch_add(1, Ordering::Relaxed)) % 20_000;
-        if net::Tcp::listen(([127, 0, 0, 1], port).into()).is_ok() {
-            return format!("127.0.0.1:{port}");
-        }
-    }
+    net::port::reserve().unwrap().to_string()
 }
 
 /// A word of the form `127.0.0.1:PORT` after `label` in a line.

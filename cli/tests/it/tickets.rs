@@ -10,7 +10,7 @@ use serde_json::Value;
 use wire::code;
 use wire::ticket::{Signer, Ticket};
 
-use crate::cluster::{ANY, Directory, guarded_linkd, join, within};
+use crate::cluster::{Directory, guarded_linkd, join, within};
 use crate::process::output;
 
 pub fn signer() -> Signer {
@@ -65,7 +65,7 @@ async fn patiently(linkd: &linkd::Linkd, account: &str, token: &str) -> &'static
 /// Holds: BI-022, Q37.
 #[tokio::test(flavor = "multi_thread")]
 async fn two_gateways_that_race_with_one_ticket_let_one_session_in() {
-    let directory = Directory::start(ANY);
+    let directory = Directory::start();
     let keys = || vec![signer().public()];
     let one = guarded_linkd(directory.addr, "linkd-1", Auth::Ticket, keys()).await;
     let two = guarded_linkd(directory.addr, "linkd-2", Auth::Ticket, keys()).await;
@@ -92,7 +92,7 @@ async fn two_gateways_that_race_with_one_ticket_let_one_session_in() {
 /// Holds: BI-022.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_used_ticket_stays_used_when_the_directory_forgets() {
-    let directory = Directory::start(ANY);
+    let directory = Directory::start();
     let addr = directory.addr;
     let one = guarded_linkd(addr, "linkd-1", Auth::Ticket, vec![signer().public()]).await;
     let two = guarded_linkd(addr, "linkd-2", Auth::Ticket, vec![signer().public()]).await;
@@ -105,7 +105,7 @@ async fn a_used_ticket_stays_used_when_the_directory_forgets() {
         assert_eq!(error.code(), Some(&code::BUSY));
         assert!(matches!(error.retry(), Retry::After(_)), "{error}");
     }
-    let _directory = Directory::start(addr);
+    let _directory = Directory::start_at(addr);
     assert_eq!(patiently(&two, "ann", &used).await, "TICKET_REPLAYED");
     assert_eq!(patiently(&one, "ann", &used).await, "TICKET_REPLAYED");
     assert_eq!(patiently(&two, "bob", &new).await, "in");
@@ -124,7 +124,7 @@ impl Authenticator for Word {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_games_own_judge_lets_players_in() {
-    let directory = Directory::start(ANY);
+    let directory = Directory::start();
     let linkd = guarded_linkd(directory.addr, "linkd-1", Auth::Module, Vec::new()).await;
     let (name, _) = log_in(&linkd, "ann", "mellon").await;
     assert_eq!(name, "NO_PROVIDER");

@@ -4,8 +4,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
-import { createServer as createHttpServer } from "node:http";
-import { createServer } from "node:net";
+import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { createInterface } from "node:readline";
@@ -109,9 +108,8 @@ export class Cluster {
 
   /** Two gateways of one cluster, each a process of its own. @param {number} count */
   async gateways(count) {
-    const addr = await free();
-    const directory = `node.directory=["${addr}"]`;
-    await this.#part(LINKSTEAD, ["service-manager"], [`service_manager.listen=${addr}`]).line("service-manager ready");
+    const manager = this.#part(LINKSTEAD, ["service-manager"], ["service_manager.listen=127.0.0.1:0"]);
+    const directory = `node.directory=["${after(await manager.line("service-manager ready"), "ready on ")}"]`;
     const ready = Array.from({ length: count }, async (_, index) => {
       const ports = ["listen", "ws_listen", "provider_listen"].map((port) => `linkd.${port}=127.0.0.1:0`);
       const process = this.#part(LINKSTEAD, ["linkd"], [`node.id=linkd-${index + 1}`, directory, ...ports]);
@@ -128,7 +126,7 @@ export class Cluster {
    */
   async pageOf(gateways) {
     const urls = gateways.map((addr) => `ws://${addr}`);
-    const server = createHttpServer(async (request, response) => {
+    const server = createServer(async (request, response) => {
       const path = new URL(request.url ?? "/", this.page).pathname;
       const from = await fetch(this.page + path);
       const policy = from.headers.get("content-security-policy") ?? "";
@@ -148,15 +146,6 @@ export class Cluster {
     }
     await Promise.all(this.#processes.map((process) => process.end("SIGKILL")));
   }
-}
-
-/** An address that nobody listens at. @returns {Promise<string>} */
-async function free() {
-  const server = createServer().listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const { port } = /** @type {import("node:net").AddressInfo} */ (server.address());
-  server.close();
-  return `127.0.0.1:${port}`;
 }
 
 /** Chromium with a fresh profile, that calls nobody. */

@@ -29,8 +29,7 @@ pub struct Place {
 /// Places of members of these names, on free ports.
 pub fn places(dir: &TempDir, names: &[&str]) -> Vec<Place> {
     let place = |name: &&str| {
-        // Free a moment ago; whoever binds it says if it is not.
-        let listen = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+        let listen = net::port::reserve().unwrap();
         let member = Member { node: (*name).to_owned(), address: listen.to_string() };
         Place { member, dir: dir.path().join(name), listen }
     };

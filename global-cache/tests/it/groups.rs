@@ -26,7 +26,7 @@ impl Groups {
     async fn start() -> Self {
         let dir = tempfile::tempdir().unwrap();
         let member = async |group: &str| {
-            let at = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+            let at = net::port::reserve().unwrap();
             let node = format!("{group}-1");
             let raft = RaftConfig {
                 listen: Some(at),

@@ -20,8 +20,7 @@ struct Arbiters {
 impl Arbiters {
     async fn start(grants: Grants) -> Self {
         let dir = tempfile::tempdir().unwrap();
-        // Free a moment ago; whoever binds it says if it is not.
-        let free = || std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+        let free = || net::port::reserve().unwrap();
         let places: Vec<_> = (1..=3).map(|number| (format!("arbiter-{number}"), free())).collect();
         let members: Vec<String> = places.iter().map(|(node, at)| format!("{node}={at}")).collect();
         let mut all = Vec::new();

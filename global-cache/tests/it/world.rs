@@ -24,7 +24,7 @@ pub async fn within<F: Future>(future: F) -> F::Output {
 
 /// Any port, no grace.
 pub fn config() -> Config {
-    Config { listen: ([127, 0, 0, 1], 0).into(), grace: Some(Time::secs(0)), ..Config::default() }
+    Config { listen: net::port::reserve().unwrap(), grace: Some(Time::secs(0)), ..Config::default() }
 }
 
 pub async fn arbiter(config: &Config) -> Server {

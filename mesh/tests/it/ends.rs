@@ -15,7 +15,7 @@ use crate::nodes::{here, start, until};
 /// A mesh on threads and real sockets.
 async fn threaded(name: &str, peers: Vec<SocketAddr>) -> Mesh {
     let peers = peers.iter().map(ToString::to_string).collect();
-    let config = Config { peers, ..config(0, &[]) };
+    let config = Config { peers, ..config(net::port::reserve().unwrap().port(), &[]) };
     let env = Env { security: Security::Insecure, ..env(name, 1) };
     Mesh::start(Tcp, Home::Threads, &config, env, ()).await.unwrap()
 }

@@ -12,7 +12,7 @@ const TTL: Duration = Duration::from_millis(600);
 /// Holds: H-13.
 #[tokio::test]
 async fn nodes_see_each_other_come_and_go() {
-    let server = Server::start("127.0.0.1:0", config(TTL)).await;
+    let server = Server::start(config(TTL)).await;
     let (game, linkd) = (server.join("game-1", "hostA"), server.join("linkd-1", "hostB"));
     let mut modules = linkd.directory.subscribe("m/");
     let mut exact = linkd.directory.subscribe("m/8");
@@ -42,7 +42,7 @@ async fn nodes_see_each_other_come_and_go() {
 /// Holds: H-11, Q43.
 #[tokio::test]
 async fn a_node_that_died_is_gone_when_its_lease_ran_out() {
-    let server = Server::start("127.0.0.1:0", config(TTL)).await;
+    let server = Server::start(config(TTL)).await;
     let (game, linkd) = (server.join("game-1", "hostA"), server.join("linkd-1", "hostB"));
     let mut modules = linkd.directory.subscribe("m/");
     game.offer(&["m/7"]);
@@ -57,7 +57,7 @@ async fn a_node_that_died_is_gone_when_its_lease_ran_out() {
 /// Holds: H-10, BI-112, Q43.
 #[tokio::test]
 async fn a_second_start_is_refused_naming_both_hosts_and_admitted_after_the_first() {
-    let server = Server::start("127.0.0.1:0", config(Duration::from_secs(15))).await;
+    let server = Server::start(config(Duration::from_secs(15))).await;
     let first = server.join("game-1", "hostA");
     let before = first.directory.epoch().await.unwrap();
     let second = server.join("game-1", "hostB");
@@ -75,7 +75,7 @@ async fn a_second_start_is_refused_naming_both_hosts_and_admitted_after_the_firs
 /// Holds: H-09.
 #[tokio::test]
 async fn epochs_grow_however_close_two_starts_are() {
-    let server = Server::start("127.0.0.1:0", config(TTL)).await;
+    let server = Server::start(config(TTL)).await;
     let mut last = base::Epoch::NONE;
     for _ in 0..5 {
         let node = server.join("game-1", "hostA");
@@ -89,7 +89,7 @@ async fn epochs_grow_however_close_two_starts_are() {
 /// Holds: BI-112.
 #[tokio::test]
 async fn a_node_of_another_cluster_is_told_both_names() {
-    let server = Server::start("127.0.0.1:0", config(TTL)).await;
+    let server = Server::start(config(TTL)).await;
     let refused =
         server.join_cluster("game-1", "hostA", "elsewhere").directory.epoch().await.unwrap_err().to_string();
     assert!(refused.contains("\"linkstead\"") && refused.contains("\"elsewhere\""), "{refused}");
@@ -97,7 +97,7 @@ async fn a_node_of_another_cluster_is_told_both_names() {
 
 #[tokio::test]
 async fn a_stop_asked_for_by_an_operator_ends_the_directory() {
-    let server = Server::start("127.0.0.1:0", config(TTL)).await;
+    let server = Server::start(config(TTL)).await;
     let mut operator = Client::connect(&server.ops.to_string()).await.unwrap();
     assert!(!operator.stop(false).await.unwrap());
     server.ended().await;

@@ -15,15 +15,15 @@ use crate::world::{LIMIT, Server, config};
 /// Holds: Q25.
 #[tokio::test]
 async fn loads_follow_the_subscription_across_restarts() {
-    let server = Server::start("127.0.0.1:0", config(Duration::from_secs(1))).await;
+    let server = Server::start(config(Duration::from_secs(1))).await;
     let (game, linkd) = (server.join("game-1", "hostA"), server.join("linkd-1", "hostB"));
     let mut loads = linkd.directory.observe("m/");
     let online = |online| Load { online, ..Load::default() };
     game.offer(&["m/7"]);
     game.directory.report_load(online(5));
     loads_are(&mut loads, &[("game-1", 5)]).await;
-    let addr = server.kill().await.to_string();
-    let server = Server::start(&addr, config(Duration::from_secs(1))).await;
+    let addr = server.kill().await;
+    let server = Server::start_as("", addr, config(Duration::from_secs(1))).await;
     let late = server.join("game-2", "hostC");
     late.directory.report_load(online(7));
     late.offer(&["m/8"]);
@@ -50,7 +50,7 @@ async fn loads_are(loads: &mut watch::Receiver<Arc<Loads>>, expected: &[(&str, u
 async fn what_a_node_leaves_behind_is_offered_until_somebody_takes_it() {
     let offline_linger = Time(Duration::from_millis(300));
     let config = ServiceManagerConfig { offline_linger, ..config(Duration::from_secs(1)) };
-    let server = Server::start("127.0.0.1:0", config).await;
+    let server = Server::start(config).await;
     let dying = server.join("game-1", "hostA");
     let epoch = dying.directory.epoch().await.unwrap();
     let _timers = dying.directory.name_offline("timers");
@@ -71,11 +71,9 @@ async fn what_a_node_leaves_behind_is_offered_until_somebody_takes_it() {
 /// Holds: H-17.
 #[tokio::test]
 async fn an_address_that_cannot_be_dialled_is_listed_as_unreachable() {
-    let server = Server::start("127.0.0.1:0", config(Duration::from_secs(30))).await;
+    let server = Server::start(config(Duration::from_secs(30))).await;
     let (game, linkd) = (server.join("game-1", "hostA"), server.join("linkd-1", "hostB"));
-    let taken = net::Tcp::listen("127.0.0.1:0".parse().unwrap()).unwrap();
-    let addr = taken.local_addr().unwrap();
-    drop(taken);
+    let addr = net::port::reserve().unwrap();
     let mut services = linkd.directory.subscribe("m/");
     let service = Service { name: "m/7".to_owned(), address: addr.to_string(), ..Service::default() };
     game.directory.register(vec![service]);

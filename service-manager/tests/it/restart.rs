@@ -15,7 +15,7 @@ use crate::world::{Server, config, until};
 #[tokio::test]
 async fn a_restart_loses_nobody_who_is_still_there() {
     let ttl = Duration::from_secs(1);
-    let server = Server::start("127.0.0.1:0", config(ttl)).await;
+    let server = Server::start(config(ttl)).await;
     let (game, dying) = (server.join("game-1", "hostA"), server.join("game-2", "hostB"));
     let linkd = server.join("linkd-1", "hostC");
     let mut modules = linkd.directory.subscribe("m/");
@@ -24,9 +24,9 @@ async fn a_restart_loses_nobody_who_is_still_there() {
     until(&mut modules, &["m/7@game-1", "m/7@game-2"]).await;
     let epochs = (game.directory.epoch().await.unwrap(), linkd.directory.epoch().await.unwrap());
 
-    let addr = server.kill().await.to_string();
+    let addr = server.kill().await;
     dying.kill();
-    let server = Server::start(&addr, config(ttl)).await;
+    let server = Server::start_as("", addr, config(ttl)).await;
     let late = server.join("game-3", "hostD");
     late.offer(&["m/7"]);
 
@@ -44,15 +44,15 @@ async fn a_restart_loses_nobody_who_is_still_there() {
 /// What is offered and followed while the directory is away is said as soon as it is back.
 #[tokio::test]
 async fn what_is_said_in_between_is_not_lost() {
-    let server = Server::start("127.0.0.1:0", config(Duration::from_secs(1))).await;
+    let server = Server::start(config(Duration::from_secs(1))).await;
     let (game, linkd) = (server.join("game-1", "hostA"), server.join("linkd-1", "hostC"));
     game.directory.epoch().await.unwrap();
     linkd.directory.epoch().await.unwrap();
-    let addr = server.kill().await.to_string();
+    let addr = server.kill().await;
     game.offer(&["m/7"]);
     game.offer(&["m/8"]);
     let mut modules = linkd.directory.subscribe("m/");
-    let _server = Server::start(&addr, config(Duration::from_secs(1))).await;
+    let _server = Server::start_as("", addr, config(Duration::from_secs(1))).await;
     until(&mut modules, &["m/8@game-1"]).await;
 }
 
@@ -67,7 +67,7 @@ async fn with_a_store_a_restart_forgets_nothing_that_was_answered() {
         data_dir: dir.path().to_owned(),
         ..config(Duration::from_secs(1))
     };
-    let server = Server::start("127.0.0.1:0", stored()).await;
+    let server = Server::start(stored()).await;
     let game = server.join("game-1", "hostA");
     let first = game.directory.epoch().await.unwrap();
     let ticket = |value: &str| Claim {
@@ -79,9 +79,9 @@ async fn with_a_store_a_restart_forgets_nothing_that_was_answered() {
     game.directory.claim(ticket("game-1"), patience).await.unwrap();
     let ids = game.directory.allocate_ids("guild", 10, patience).await.unwrap();
     game.kill();
-    let addr = server.kill().await.to_string();
+    let addr = server.kill().await;
 
-    let server = Server::start(&addr, stored()).await;
+    let server = Server::start_as("", addr, stored()).await;
     let other = server.join("game-2", "hostB");
     assert!(other.directory.epoch().await.unwrap() > first);
     let second = other.directory.claim(ticket("game-2"), patience).await;

@@ -17,8 +17,7 @@ struct Directories {
 impl Directories {
     async fn start() -> Self {
         let dir = tempfile::tempdir().unwrap();
-        // Free a moment ago; whoever binds it says if it is not.
-        let free = || std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+        let free = || net::port::reserve().unwrap();
         let places: Vec<_> = (1..=3).map(|number| (format!("directory-{number}"), free())).collect();
         let members: Vec<String> = places.iter().map(|(node, at)| format!("{node}={at}")).collect();
         let mut all = Vec::new();
@@ -27,7 +26,7 @@ impl Directories {
                 RaftConfig { listen: Some(at), data_dir: dir.path().join(&node), members: members.clone() };
             let config =
                 ServiceManagerConfig { store: StoreKind::Raft, raft, ..config(Duration::from_secs(2)) };
-            all.push(Some(Server::start_as(&node, "127.0.0.1:0", config).await));
+            all.push(Some(Server::start_as(&node, free(), config).await));
         }
         Self { all, _dir: dir }
     }

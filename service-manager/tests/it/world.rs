@@ -31,16 +31,16 @@ pub fn config(ttl: Duration) -> ServiceManagerConfig {
 }
 
 impl Server {
-    pub async fn start(addr: &str, config: ServiceManagerConfig) -> Self {
-        Self::start_as("", addr, config).await
+    /// On a port that it can come back to.
+    pub async fn start(config: ServiceManagerConfig) -> Self {
+        Self::start_as("", net::port::reserve().unwrap(), config).await
     }
 
     /// Under a name, which one of several needs.
-    pub async fn start_as(name: &str, addr: &str, config: ServiceManagerConfig) -> Self {
-        let addr: SocketAddr = addr.parse().unwrap();
+    pub async fn start_as(name: &str, addr: SocketAddr, config: ServiceManagerConfig) -> Self {
         let listener = net::Tcp::listen(addr).unwrap();
         let ops = net::Tcp::listen("127.0.0.1:0".parse().unwrap()).unwrap();
-        let (addr, ops_addr) = (listener.local_addr().unwrap(), ops.local_addr().unwrap());
+        let ops_addr = ops.local_addr().unwrap();
         let mut node = NodeConfig { id: name.to_owned(), ..NodeConfig::default() };
         node.stop.propagation = Time::secs(0);
         let parts = Parts::new(&node, Some(ops), None).unwrap();

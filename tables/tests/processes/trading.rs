@@ -31,7 +31,7 @@ impl World {
     }
 
     fn over(storage: String, server: Option<Server>) -> Self {
-        let mut arbiter = Part::start("arbiter 127.0.0.1:0 1");
+        let mut arbiter = Part::start(&format!("arbiter {} 1", net::port::reserve().unwrap()));
         let addr = arbiter.wait_for("arbiter ");
         Self { storage, server, arbiter, addr }
     }

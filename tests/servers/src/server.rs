@@ -1,7 +1,6 @@
 //! A server that runs, on a port and in a folder of its own.
 
 use std::io::{BufRead, BufReader};
-use std::net::TcpListener;
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
@@ -131,7 +130,7 @@ impl Server {
     /// A folder and a port, and nothing in them.
     fn reserved(kind: Kind, disk_mib: Option<u32>) -> Result<Self> {
         let dir = tempfile::Builder::new().prefix(&format!("linkstead-{}-", kind.name())).tempdir()?;
-        let port = TcpListener::bind("127.0.0.1:0")?.local_addr()?.port();
+        let port = net::port::reserve()?.port();
         let server = Self { kind, port, dir, proven: false, disk_mib, place: None, child: None };
         // Its user walks through it.
         run(Command::new("chmod").arg("755").arg(server.dir.path()))?;

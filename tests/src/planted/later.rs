@@ -58,6 +58,12 @@ pub const FAULTS: &[Fault] = &[
         "scans::own_commits_are_seen",
     ),
     in_package(
+        "port_is_let_go",
+        "net",
+        "a port that is listened on later is only free at the moment",
+        "port::tests::a_reserved_port_goes_to_nobody_by_chance",
+    ),
+    in_package(
         "removal_trusts_stale_clock",
         "tables",
         "a removal is due by what was known of the time a while ago, without what has passed since",

@@ -55,7 +55,7 @@ const TABLE: &[(&str, Option<&[&str]>)] = &[
     ("fuzz", None),
     ("tests", None),
     // Other programs of the machine; whoever tests or measures against them has it.
-    ("servers", Some(&[])),
+    ("servers", Some(&["net"])),
     // Features of libraries, for tests.
     ("alike", Some(&["base"])),
 ];

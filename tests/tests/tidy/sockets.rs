@@ -61,3 +61,26 @@ fn fires_on_bind_connect_and_tonics_shortcuts() {
     assert!(rule(&planted("net/src/tcp.rs", text)).is_empty());
     assert!(rule(&planted("cli/src/bench/echo.rs", text)).is_empty());
 }
+
+/// A listener that is made only to be asked for its address. Tests and benches are not exempt: they are who does it.
+fn port_let_go(file: &Rust) -> Vec<Complaint> {
+    let asked = file.find(". local_addr (");
+    let bound = ["TcpListener :: bind", "Tcp :: listen"].into_iter().flat_map(|opener| file.find(opener));
+    let (what, todo) = ("a port is let go of, and anybody may get it", "take it from `net::port::reserve`");
+    bound
+        .filter(|line| asked.contains(line))
+        .map(|line| Complaint::new(&file.path, line, what, todo))
+        .collect()
+}
+
+#[test]
+fn the_tree_keeps_the_ports_that_it_needs_later() {
+    judge(port_let_go);
+}
+
+#[test]
+fn fires_on_a_listener_that_is_only_asked_for_its_port() {
+    let text = "//! x\nfn a() { TcpListener::bind(x)?.local_addr(); }\n\
+                fn b() { let kept = Tcp::listen(x)?;\nkept.local_addr(); }\n";
+    assert_eq!(lines(&port_let_go(&planted("linkd/tests/it/world.rs", text))), [2]);
+}

@@ -18,8 +18,11 @@ impl Cluster {
         }
         let mut places = Vec::new();
         for (node, at) in members {
-            // The others must know a free port too: it is let go of again at once.
-            let (_, at) = listen(at)?;
+            let at = match at.port() {
+                0 => net::port::reserve().context("a port for a member of a group")?,
+                // One that is taken is named before any member starts.
+                _ => listen(at)?.1,
+            };
             places.push((node, at));
         }
         let members: Vec<String> = places.iter().map(|(node, at)| format!("{node}={at}")).collect();

@@ -9,7 +9,7 @@ use tempfile::TempDir;
 use wire::ticket::Signer;
 
 use super::client::Client;
-use crate::cluster::{ANY, Directory, join};
+use crate::cluster::{Directory, join};
 use crate::process::{Process, addr_after, linkstead};
 
 pub use crate::cluster::within;
@@ -93,7 +93,7 @@ fn gateway(directory: std::net::SocketAddr, name: &str, set: &[String], log: &Pa
 
 impl World {
     pub async fn start() -> Self {
-        let directory = Directory::start(ANY);
+        let directory = Directory::start();
         let addr = directory.addr;
         let dir = tempfile::tempdir().unwrap();
         let (signer, retired) = (Signer::new(1, &[8; 32]), Signer::new(2, &[7; 32]));
