@@ -67,7 +67,7 @@ pub const FAULTS: &[Fault] = &[
         "removal_trusts_stale_clock",
         "tables",
         "a removal is due by what was known of the time a while ago, without what has passed since",
-        "sweeper::tests::nothing_is_lost_and_nothing_is_early",
+        "sweeper::tests::a_delay_begins_at_the_latest_time_that_it_may_be",
     ),
     in_package(
         "clock_counts_what_nobody_saw",

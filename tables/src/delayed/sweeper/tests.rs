@@ -101,6 +101,13 @@ fn what_is_not_known_here_is_left_and_counted() {
     assert_eq!(one.totals(), Totals { removed: 2, late: 1, failed: 0, left: 3 });
 }
 
+/// What was read, what has passed since, and an interval that who counts may not have added yet.
+#[test]
+fn a_delay_begins_at_the_latest_time_that_it_may_be() {
+    let known = Known { elapsed_ms: 5_000, at: at(100) };
+    assert_eq!(due(known, at(130), INTERVAL, 60_000), 5_000 + 30_000 + 10_000 + 60_000);
+}
+
 /// Whatever is asked for is at most never.
 #[test]
 fn a_huge_delay_never_comes() {
