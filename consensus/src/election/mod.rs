@@ -16,4 +16,4 @@ mod standing;
 pub(crate) use blank::Waits;
 pub(crate) use campaign::Campaign;
 pub(crate) use poll::{Answer, ask};
-pub(crate) use standing::{CALL, ELECTION, LEASE, Standing};
+pub(crate) use standing::{CALL, ELECTION, LEASE, Standing, for_nobody_after};

@@ -57,17 +57,15 @@ pub(super) enum Next {
 impl Standing {
     pub(super) fn next(&self) -> Next {
         let alone = self.is_majority(&BTreeSet::new());
-        let slot = self.membership.voter_ids().position(|voter| voter == self.member);
         if self.leads {
             return match self.unanswered.unwrap_or(self.quiet) {
                 _ if alone || base::planted::is("raft_never_resigns") => Next::Beat,
-                // It is removing itself, could not stand again, and may be the only one who knows that.
-                _ if slot.is_none() => Next::Beat,
                 _ if self.full => Next::Resign,
                 unanswered if unanswered >= 2 * ELECTION => Next::Doubt,
                 _ => Next::Beat,
             };
         }
+        let slot = self.membership.voter_ids().position(|voter| voter == self.member);
         let fit = self.last >= self.owed && (alone || !self.full);
         let Some(slot) = slot.filter(|_| fit) else { return Next::Wait(HEARTBEAT) };
         let patience = match self.vote {
@@ -100,7 +98,7 @@ impl Standing {
 }
 
 /// A vote that ends every lead up to that of `vote`, and yields to whoever stands next.
-pub(super) fn for_nobody_after(vote: &Ballot) -> Ballot {
+pub(crate) fn for_nobody_after(vote: &Ballot) -> Ballot {
     Ballot::new(vote.leader_id.term + 1, NOBODY)
 }
 
@@ -170,9 +168,9 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_leader_that_is_not_answered_doubts_unless_it_is_removing_itself() {
-        let next = |member| Standing { leads: true, ..follower(member, 1_200) }.next();
-        assert_eq!((next(1), next(4)), (Next::Doubt, Next::Beat));
+    fn a_leader_that_is_not_answered_doubts() {
+        let next = |ms| Standing { leads: true, ..follower(1, ms) }.next();
+        assert_eq!((next(1_199), next(1_200)), (Next::Beat, Next::Doubt));
     }
 
     #[test]

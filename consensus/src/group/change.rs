@@ -58,7 +58,7 @@ impl<M: Machine> Group<M> {
         let is_member = || self.0.view.membership().membership().get_node(&id) == Some(&member);
         let alone = self.0.changes.lock().await;
         self.has_seat(id, &member)?;
-        self.heard()?;
+        self.stays(None)?;
         if self.greet(&member).await?.last.is_none() && is_member() && !self.0.view.is_newcomer(id) {
             return Err(Error::Refused(format!(
                 "{node} is a member and has lost its folder; remove it first"
@@ -82,6 +82,7 @@ impl<M: Machine> Group<M> {
             )));
         }
         self.has_seat(id, &member)?;
+        self.stays(None)?;
         self.0.raft.change_membership(ChangeMembers::AddVoterIds(BTreeSet::from([id])), false).await?;
         Ok(())
     }
@@ -118,9 +119,9 @@ impl<M: Machine> Group<M> {
         })
     }
 
-    /// Removes a member. It may be this one, which then leads no more.
+    /// Removes another member.
     ///
-    /// Errors: [`Error::Refused`] when it is none or the last one; those of a proposal.
+    /// Errors: [`Error::Refused`] when it is none, or this one, which must [hand over](Self::transfer) first; those of a proposal.
     pub async fn remove(&self, node: &NodeId) -> Result<(), Error> {
         let id = member_id(node);
         let _alone = self.0.changes.lock().await;
@@ -132,8 +133,26 @@ impl<M: Machine> Group<M> {
             true => ChangeMembers::RemoveVoters(BTreeSet::from([id])),
             false => ChangeMembers::RemoveNodes(BTreeSet::from([id])),
         };
+        self.stays(Some(id))?;
         self.0.raft.change_membership(changes, false).await?;
         Ok(())
+    }
+
+    /// Whether this member leads, and still has a vote when `leaving` is gone and a change that was broken off is completed.
+    ///
+    /// Were it to write itself out and die before the others had that entry, it could not stand, and they might need its vote
+    /// and not get it for their shorter logs: nobody would ever lead again.
+    fn stays(&self, leaving: Option<u64>) -> Result<(), Error> {
+        self.heard()?;
+        let (me, membership) = (self.0.view.member, self.0.view.membership());
+        let votes = membership.membership().get_joint_config().last().is_some_and(|next| next.contains(&me));
+        if (votes && leaving != Some(me)) || base::planted::is("raft_leader_removes_itself") {
+            return Ok(());
+        }
+        Err(Error::Refused(format!(
+            "this would remove {}, which leads; let another member lead (`raft transfer`) and ask that one",
+            self.0.me.node
+        )))
     }
 
     /// Hands the lead over: this member falls silent until nobody's vote is bound to it any more, and has `node` stand for

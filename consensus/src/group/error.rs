@@ -110,7 +110,8 @@ impl From<Fatal<u64>> for Error {
 impl From<RaftError<u64, ClientWriteError<u64, Member>>> for Error {
     fn from(error: RaftError<u64, ClientWriteError<u64, Member>>) -> Self {
         match error {
-            RaftError::APIError(ClientWriteError::ForwardToLeader(forward)) => forward.into(),
+            // openraft says this also of an entry that was cut off here, which another member may have and still commit.
+            RaftError::APIError(ClientWriteError::ForwardToLeader(_)) => Error::Unknown,
             RaftError::APIError(ClientWriteError::ChangeMembershipError(error)) => match error {
                 ChangeMembershipError::InProgress(_) => Error::Busy,
                 other => Error::Refused(other.to_string()),

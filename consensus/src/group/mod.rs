@@ -23,7 +23,7 @@ use tokio_util::sync::CancellationToken;
 use crate::election::LEASE;
 use crate::machine::{Machine, Replica};
 use crate::transport::View;
-use crate::types::{Id, Member, Types};
+use crate::types::{Member, Types};
 use change::Dialler;
 use proposer::Proposal;
 
@@ -41,8 +41,6 @@ struct Inner<M: Machine> {
     view: View,
     me: Member,
     config: Config,
-    /// The last entry when it started. Any up to this one may have been answered, whatever it remembers as committed.
-    inherited: Option<Id>,
     proposals: mpsc::Sender<Proposal<M::Output>>,
     /// Only one change of members or leaders goes on at a time.
     changes: tokio::sync::Mutex<()>,
@@ -145,14 +143,8 @@ impl<M: Machine> Group<M> {
     /// Errors: [`Error::NotLeader`], [`Error::NoQuorum`], [`Error::Busy`], [`Error::Stopped`].
     pub async fn read<T>(&self, look: impl FnOnce(&M) -> T) -> Result<T, Error> {
         self.speaks()?;
-        let current = async {
-            self.0.raft.ensure_linearizable().await?;
-            // openraft lets a leader that has restarted go on in its term, and waits only for the first entry of that.
-            let inherited = self.0.inherited.filter(|_| !base::planted::is("raft_reads_what_it_remembers"));
-            let mut metrics = self.0.raft.metrics();
-            let applied = metrics.wait_for(|metrics| metrics.last_applied >= inherited).await;
-            applied.map(drop).map_err(|_| Error::Stopped("it ended during a read".to_owned()))
-        };
+        // It knows of all that was committed in this term, since no term outlasts its leader's process.
+        let current = self.0.raft.ensure_linearizable();
         tokio::time::timeout(self.0.config.patience, current).await.map_err(|_| Error::NoQuorum)??;
         Ok(self.0.replica.look(look))
     }

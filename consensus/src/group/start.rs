@@ -17,7 +17,7 @@ use super::{Config, Env, Group, Inner, StartError};
 use crate::election::Campaign;
 use crate::log::{Log, Owner};
 use crate::machine::{Machine, Replica, Shelf};
-use crate::transport::{Clients, Lines, Receiver, Server, View, bind};
+use crate::transport::{Clients, Lines, Receiver, Server, View, ahead, bind};
 use crate::types::{Member, Types, member_id};
 
 pub(super) async fn start<M: Machine, N: NetIo + std::fmt::Debug>(
@@ -107,10 +107,9 @@ async fn begin<M: Machine, N: NetIo + std::fmt::Debug>(
     let owner = Owner { group: config.group.clone(), node: env.node.to_string() };
     let storage = &env.storage;
     let shelf = Shelf::open(storage.files.clone(), config.snapshot_bytes_max)?;
-    let log = Log::open(storage.store.clone(), &storage.path, &owner, env.home)?;
+    let mut log = Log::open(storage.store.clone(), &storage.path, &owner, env.home)?;
     one_piece(&log, &shelf, &env)?;
     log.purge_behind(&shelf);
-    let inherited = log.last();
     let replica = Replica::open(machine, shelf.clone(), id, env.home)?;
     let (listener, addr) = bind(&env.net, env.listen).await.map_err(|e| StartError::Listen(e.to_string()))?;
     let ours = Ours {
@@ -125,6 +124,9 @@ async fn begin<M: Machine, N: NetIo + std::fmt::Debug>(
     let founders = founders(&env)?;
     let settings = config.raft().map_err(StartError::Setting)?;
     let clients = Clients { lines: lines.clone(), view: view.clone() };
+    let demoted = ahead::end_former_lead(&mut log, id).await;
+    demoted.map_err(|error| StartError::Raft(error.to_string()))?;
+    tokio::spawn(ahead::run(clients.clone(), log.unwritten(id)));
     let raft = Raft::<Types>::new(id, Arc::new(settings), clients, log.clone(), replica.clone());
     let raft = raft.await.map_err(|error| StartError::Raft(error.to_string()))?;
     view.see(raft.metrics());
@@ -138,20 +140,7 @@ async fn begin<M: Machine, N: NetIo + std::fmt::Debug>(
     let silent = AtomicBool::new(false);
     let me = Member { node: env.node.to_string(), address: addr.to_string() };
     let dialler = Arc::new(lines.clone());
-    let inner = Inner {
-        raft,
-        replica,
-        view,
-        me,
-        config,
-        inherited,
-        proposals,
-        changes,
-        silent,
-        dialler,
-        stop,
-        ended,
-    };
+    let inner = Inner { raft, replica, view, me, config, proposals, changes, silent, dialler, stop, ended };
     Ok((Group(Arc::new(inner)), Campaign { server, lines, founders }, listener))
 }
 

@@ -1,5 +1,5 @@
 //! The log of one member, and its vote: what openraft is told to be written is on the disk, in the order in which it was
-//! given, before anybody hears of it. A log that is not exactly what was written does not open.
+//! given, before openraft hears of it. A log that is not exactly what was written does not open.
 //!
 //! It never blocks who asks: a flusher writes (`flush`), and reads that memory can't answer go to a thread for blocking work.
 
@@ -16,11 +16,11 @@ use std::sync::{Arc, OnceLock};
 
 use node::Home;
 use openraft::storage::{LogFlushed, RaftLogStorage};
-use openraft::{ErrorSubject, ErrorVerb, LogState, OptionalSend, RaftLogReader, StorageError};
+use openraft::{EntryPayload, ErrorSubject, ErrorVerb, LogState, OptionalSend, RaftLogReader, StorageError};
 use parking_lot::Mutex;
 use prost::Message;
 use store::{Batch, Store};
-use tokio::sync::oneshot;
+use tokio::sync::{oneshot, watch};
 
 use crate::machine::Shelf;
 use crate::types::{Ballot, Entry, Id, Types, write_id, write_vote};
@@ -40,6 +40,14 @@ pub struct Owner {
     pub node: String,
 }
 
+/// Commands that the log's member has taken as the leader under `vote`, and has begun to write.
+#[derive(Debug)]
+pub(crate) struct Unwritten {
+    pub vote: Ballot,
+    pub previous: Id,
+    pub entry: Entry,
+}
+
 /// See the module. A clone is the same log.
 #[derive(Debug, Clone)]
 pub struct Log(Arc<Inner>);
@@ -55,6 +63,8 @@ struct Inner {
     progress: Arc<Progress>,
     flusher: Flusher,
     shelf: OnceLock<Shelf>,
+    /// The number of its member, and who hears of that one's own entries.
+    herald: OnceLock<(u64, watch::Sender<Option<Unwritten>>)>,
 }
 
 /// What is known without reading.
@@ -88,7 +98,8 @@ impl Log {
         let flusher = Flusher::start(home, store.clone(), progress.clone());
         let flusher = flusher.map_err(|error| LogError::Thread(error.to_string()))?;
         let (path, state, shelf) = (path.to_owned(), Mutex::new(state), OnceLock::new());
-        Ok(Self(Arc::new(Inner { store, path, home, starts, state, progress, flusher, shelf })))
+        let herald = OnceLock::new();
+        Ok(Self(Arc::new(Inner { store, path, home, starts, state, progress, flusher, shelf, herald })))
     }
 
     /// From now on no entry is given up before a snapshot on this shelf contains it. openraft asks for that while it is still
@@ -97,6 +108,11 @@ impl Log {
         if !base::planted::is("raft_purges_before_the_snapshot") {
             self.0.shelf.get_or_init(|| shelf.clone());
         }
+    }
+
+    /// Tells from now on what `member`, whose log this is, has last begun to write as the leader.
+    pub(crate) fn unwritten(&self, member: u64) -> watch::Receiver<Option<Unwritten>> {
+        self.0.herald.get_or_init(|| (member, watch::Sender::new(None))).1.subscribe()
     }
 
     /// Why nothing is written any more; `None`: it works.
@@ -168,12 +184,24 @@ impl Log {
             if !records::put_entry(&mut batch, &entry) {
                 return Err(LogError::TooLarge { bytes: crate::types::weight(&entry) });
             }
+            self.announce(&state, &entry);
             upto = found;
             state.last = Some(entry.log_id);
             state.recent.push(entry);
         }
         state.recent.trim(*self.0.progress.durable_below.lock());
         Ok((batch, upto))
+    }
+
+    /// Tells of the entry that comes next, if it is an [`Unwritten`].
+    fn announce(&self, state: &State, entry: &Entry) {
+        if let (Some((member, herald)), Some(vote), Some(previous)) =
+            (self.0.herald.get(), state.vote, state.last())
+            && vote == Ballot::new_committed(entry.log_id.leader_id.term, *member)
+            && matches!(entry.payload, EntryPayload::Normal(_))
+        {
+            herald.send_replace(Some(Unwritten { vote, previous, entry: entry.clone() }));
+        }
     }
 }
 

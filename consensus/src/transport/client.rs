@@ -27,7 +27,7 @@ use crate::types::{BadMessage, Member, Types, read_id_if, read_vote, write_entry
 const REST: Duration = Duration::from_millis(200);
 
 /// See the module.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Clients<N> {
     pub lines: Lines<N>,
     pub view: View,

@@ -2,6 +2,7 @@
 //! and pieces of snapshots on it. What they say is judged before openraft hears of it.
 
 mod admit;
+pub(crate) mod ahead;
 mod answer;
 mod client;
 mod line;

@@ -96,11 +96,15 @@ pub const FAULTS: &[Fault] = &[
         "a record that its holder has removed can't be loaded again",
         "who_could_change_a_record",
     ),
-    in_package(
-        "raft_reads_what_it_remembers",
-        "consensus",
-        "a leader that has restarted reads a state from before its last answer",
-        "a_leader_that_restarts_reads",
+    raft(
+        "raft_resumes_its_term",
+        "a leader that has lost what it sent ahead gives the same id to another entry",
+        "a_leader_that_lost_what_it_sent_ahead",
+    ),
+    raft(
+        "raft_leader_removes_itself",
+        "a leader writes itself out of its group, which its death can leave without any leader",
+        "a_leader_does_not_write_itself_out",
     ),
     raft(
         "raft_purges_before_the_snapshot",

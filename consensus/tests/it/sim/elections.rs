@@ -4,15 +4,16 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use base::NodeId;
-use consensus::{Error, Part};
+use consensus::{Config, Error, Part};
 
 use super::runs::{all, config, twice};
 use super::world::{World, eager, member};
+use crate::ledger::add;
 
-const SECOND: Duration = Duration::from_secs(1);
+pub(super) const SECOND: Duration = Duration::from_secs(1);
 
 /// After a second of work: who leads, and then the others.
-fn cast<const N: usize>(world: &mut World) -> [String; N] {
+pub(super) fn cast<const N: usize>(world: &mut World) -> [String; N] {
     world.pass(SECOND);
     let (leader, mut names) = (world.leader(), all(N));
     names.sort_by_key(|name| *name != leader);
@@ -20,7 +21,7 @@ fn cast<const N: usize>(world: &mut World) -> [String; N] {
 }
 
 /// How long it takes until more is answered than may have been under way.
-fn pause(world: &mut World) -> Duration {
+pub(super) fn pause(world: &mut World) -> Duration {
     let (began, before) = (world.sim.elapsed(), world.acknowledged());
     world.until("something is answered", |shared| shared.acknowledged.lock().len() > before + 1);
     world.sim.elapsed() - began
@@ -201,9 +202,11 @@ fn a_founder_that_is_added_anew_does_not_lead_by_what_was_once_true() {
     world.until("the log is long", |shared| shared.acknowledged.lock().len() > 320);
     world.operate(|group| async move {
         group.add(member("n1")).await?;
-        group.remove(&NodeId::new("n0").unwrap()).await
+        group.transfer(&NodeId::new("n1").unwrap()).await
     });
     world.until("the other one leads", |shared| shared.leader().as_deref() == Some("n1"));
+    world.operate(|group| async move { group.remove(&NodeId::new("n0").unwrap()).await });
+    world.pass(SECOND);
     world.wipe("n0");
     world.kept["n0"].founds.store(false, Ordering::Relaxed);
     world.restart("n0");
@@ -220,26 +223,47 @@ fn a_founder_that_is_added_anew_does_not_lead_by_what_was_once_true() {
     assert_eq!((status.members.len(), status.part), (1, Part::Follower));
 }
 
-/// It has forgotten that its last entry was committed, and the one follower that is left says who leads but lacks that entry.
-/// Holds: Z-62.
+/// Neither when it is asked to, nor by completing a removal that a leader before it had begun.
 #[test]
-fn a_leader_that_restarts_reads_nothing_older_than_it_has_answered() {
-    let mut world = World::new(16, 3, 3, config());
-    let [leader, full, gone] = cast(&mut world);
-    world.kept[&full].full.store(true, Ordering::Relaxed);
-    pause(&mut world);
+fn a_leader_does_not_write_itself_out() {
+    let mut world = World::new(17, 3, 3, config());
+    let [first, leaving, _] = cast(&mut world);
+    let id = |node: &str| NodeId::new(node).unwrap();
+    let refuses = |world: &mut World, node: NodeId| {
+        world.operate(|group| async move {
+            let refused = group.remove(&node).await;
+            assert!(matches!(&refused, Err(Error::Refused(why)) if why.contains("transfer")), "{refused:?}");
+            Ok(())
+        });
+        world.sim.run().unwrap();
+    };
+    refuses(&mut world, id(&first));
+    let node = id(&leaving);
+    world.operate(|group| async move {
+        // Broken off between its two entries.
+        tokio::time::timeout(Duration::from_millis(1), group.remove(&node)).await.unwrap_err();
+        group.propose(add("after the first entry")).await?;
+        group.transfer(&node).await
+    });
+    world.until("who was to leave leads", |shared| shared.leader().as_ref() == Some(&leaving));
+    refuses(&mut world, id(&first));
+    world.settle(&all(3));
+}
+
+/// Among five, a member that has the entry can be elected even then.
+#[test]
+fn an_entry_that_the_next_leader_cuts_off_has_an_unknown_outcome() {
+    let mut world = World::new(18, 3, 3, Config { patience: 60 * SECOND, ..config() });
+    let [old, _, _] = cast(&mut world);
     world.shared.quiet.store(true, Ordering::Relaxed);
     world.pass(SECOND);
-    world.crash(&gone);
-    world.crash(&leader);
-    world.restart(&leader);
-    world.pass(SECOND / 2);
-    let group = world.shared.groups.lock()[&leader].clone();
-    let answered = world.acknowledged() as u64;
-    world.sim.client("reader", async move {
-        let read = group.read(|ledger| ledger.count).await;
-        assert!(matches!(read, Err(Error::NoQuorum)), "{read:?}, and {answered} were answered");
+    world.cut(&old);
+    world.operate(|group| async move {
+        assert_eq!(group.propose(add("cut off")).await, Err(Error::Unknown));
         Ok(())
     });
-    world.pass(6 * SECOND);
+    world.pass(2 * SECOND);
+    world.heal(&old);
+    world.sim.run().unwrap();
+    assert!(world.sim.elapsed() < 30 * SECOND, "it only ran out of patience");
 }

@@ -2,6 +2,7 @@
 
 mod elections;
 mod net;
+mod restarts;
 mod runs;
 mod world;
 
