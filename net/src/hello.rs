@@ -383,6 +383,23 @@ mod tests {
         assert_eq!(refused(a), code::BAD_HELLO.number);
     }
 
+    /// Holds: BI-066.
+    #[test]
+    fn a_wire_version_that_is_too_far_is_told_ours() {
+        let judge = |proto| {
+            let hello = Hello { proto, ..ours("game-1", Role::Provider).message() };
+            let proof = Proof::Loopback("127.0.0.1:9".parse().unwrap());
+            ours("game-2", Role::Provider).judge(hello, &proof, &[Role::Provider])
+        };
+        assert!(judge(node::PROTO + 1).is_ok());
+        for proto in [0, node::PROTO + 2, u32::MAX] {
+            let Err(HelloError::Refused { code, text }) = judge(proto) else {
+                panic!("{proto} is not refused")
+            };
+            assert!(code == &code::BAD_HELLO && text.ends_with(&format!("ours, {}", node::PROTO)), "{text}");
+        }
+    }
+
     #[tokio::test]
     async fn a_web_browser_is_no_peer() {
         let (mut near, mut far) = tokio::io::duplex(4096);

@@ -44,7 +44,7 @@ async fn port(conditions: &[&'static str]) -> (String, Ops, CancellationToken) {
     let shutdown = Shutdown::new(Budgets::NONE, Clock::start()).unwrap();
     let metrics = Some(crate::telemetry::metrics().unwrap());
     let ops = Ops { shutdown: shutdown.clone(), readiness: Readiness::new(conditions), metrics };
-    let listener = net::Tcp::listen("127.0.0.1:0".parse().unwrap()).unwrap();
+    let listener = net::Tcp::listen(net::port::reserve().unwrap()).unwrap();
     let addr = listener.local_addr().unwrap().to_string();
     let cancel = CancellationToken::new();
     tokio::spawn(serve(listener, ops.clone(), Arc::new(Role { shutdown }), cancel.clone()));
