@@ -257,7 +257,7 @@ impl Label {
 
 /// Writes a file that is there whole or not at all, whatever happens, and on the disk when this returns.
 ///
-/// Errors: those of `write` and the disk's.
+/// Errors: those of `write` and the disk's; `path` is a link, a device or a folder.
 pub fn replace(path: &Path, write: impl FnOnce(&mut File) -> io::Result<()>) -> Result<(), StoreError> {
     let mut part = path.as_os_str().to_owned();
     part.push(".part");
@@ -310,6 +310,18 @@ mod tests {
         }
         fs::write(dir.path().join(LABEL), [0xff, 0xfe]).unwrap();
         assert!(matches!(Label::read(dir.path()), Err(StoreError::Damaged { .. })));
+    }
+
+    #[test]
+    fn a_file_is_replaced_whole_or_not_at_all_and_a_link_never() {
+        let dir = tempfile::tempdir().unwrap();
+        let (file, link) = (dir.path().join("file"), dir.path().join("link"));
+        replace(&file, |out| out.write_all(b"old")).unwrap();
+        std::os::unix::fs::symlink(&file, &link).unwrap();
+        replace(&file, |out| out.write_all(b"ne").and(Err(io::ErrorKind::StorageFull.into()))).unwrap_err();
+        replace(&link, |out| out.write_all(b"new")).unwrap_err();
+        assert_eq!((fs::read(&file).unwrap(), link.is_symlink()), (b"old".to_vec(), true));
+        assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 2, "a draft is left");
     }
 
     #[test]

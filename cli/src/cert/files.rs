@@ -38,6 +38,10 @@ pub fn write(dir: &Path, name: &str, cert: &str, key: &str, replace: bool) -> Re
     // The key first: a process that looks in between finds a pair that does not fit, keeps its old one and looks again.
     put(&key_path, key, KEY_MODE)?;
     put(&cert_path, cert, CERT_MODE)?;
+    // Else a power cut could take an authority whose certificates are out already.
+    fs::File::open(dir)
+        .and_then(|dir| dir.sync_all())
+        .with_context(|| format!("saving {}", dir.display()))?;
     Ok([cert_path, key_path])
 }
 
