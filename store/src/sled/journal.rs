@@ -88,18 +88,23 @@ fn checksum(salt: u32, bytes: &[u8]) -> [u8; 4] {
 }
 
 fn write_record(out: &mut Vec<u8>, salt: u32, number: u64, batch: &Batch) {
-    let mut changes = Vec::new();
+    // The checksum and the length of the changes are filled in when they are known.
+    let start = out.len();
+    out.extend([0; 4]);
+    out.extend(number.to_le_bytes());
+    out.extend([0; 8]);
+    let changes = out.len();
     for change in batch.changes() {
-        changes.push(if matches!(change, Change::Put { .. }) { PUT } else { REMOVE });
-        write_field(&mut changes, change.key());
+        out.push(if matches!(change, Change::Put { .. }) { PUT } else { REMOVE });
+        write_field(out, change.key());
         if let Change::Put { value, .. } = change {
-            write_field(&mut changes, value);
+            write_field(out, value);
         }
     }
-    let mut record = number.to_le_bytes().to_vec();
-    write_field(&mut record, &changes);
-    out.extend(checksum(salt, &record));
-    out.extend(record);
+    let length = (out.len() - changes) as u64;
+    out[changes - 8..changes].copy_from_slice(&length.to_le_bytes());
+    let (sum, record) = out[start..].split_at_mut(4);
+    sum.copy_from_slice(&checksum(salt, record));
 }
 
 fn write_field(out: &mut Vec<u8>, field: &[u8]) {
