@@ -23,7 +23,7 @@ use store::{Batch, Store};
 use tokio::sync::{oneshot, watch};
 
 use crate::machine::Shelf;
-use crate::types::{Ballot, Entry, Id, Types, write_id, write_vote};
+use crate::types::{Ballot, Entry, Id, Types, weight, write_id, write_vote};
 use flush::{Done, Flusher, Job, Progress};
 use read::Recent;
 
@@ -32,6 +32,8 @@ pub(crate) use records::begun_behind;
 
 /// Bytes of entries after which a read for a follower ends: what one message carries.
 pub const READ_BYTES_MAX: usize = 512 * 1024;
+/// A larger entry is no [`Unwritten`]: sent ahead it would cross the network twice, and many commands share its wait.
+const UNWRITTEN_BYTES_MAX: usize = 4 << 10;
 
 /// Whose log it is.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -182,7 +184,7 @@ impl Log {
                 return Err(LogError::Gap { found, wanted });
             }
             if !records::put_entry(&mut batch, &entry) {
-                return Err(LogError::TooLarge { bytes: crate::types::weight(&entry) });
+                return Err(LogError::TooLarge { bytes: weight(&entry) });
             }
             self.announce(&state, &entry);
             upto = found;
@@ -199,6 +201,7 @@ impl Log {
             (self.0.herald.get(), state.vote, state.last())
             && vote == Ballot::new_committed(entry.log_id.leader_id.term, *member)
             && matches!(entry.payload, EntryPayload::Normal(_))
+            && weight(entry) <= UNWRITTEN_BYTES_MAX
         {
             herald.send_replace(Some(Unwritten { vote, previous, entry: entry.clone() }));
         }

@@ -1,4 +1,4 @@
-//! A leader's entry goes to the followers while it is still being written here, so that the disks work side by side
+//! A leader's small entry goes to the followers while it is still being written here, so that the disks work side by side
 //! (Ongaro's dissertation, 10.2.1).
 //!
 //! openraft 0.9 writes first and sends then, and is left to do so. What goes ahead is one more copy of its message, whose answer
@@ -7,6 +7,7 @@
 //! The price is that a leader can die without an entry that others have. It must never give that entry's id to another, so its
 //! term ends with it: [`end_former_lead`].
 
+use bytes::Bytes;
 use net::NetIo;
 use openraft::StorageError;
 use openraft::storage::RaftLogStorage;
@@ -17,17 +18,12 @@ use wire::raft as message;
 use super::Clients;
 use crate::election::{CALL, for_nobody_after};
 use crate::log::{Log, Unwritten};
-use crate::types::{voters, weight, write_entry, write_id, write_vote};
-
-/// A larger entry does not go ahead: it would cross the network twice, and many commands share its wait.
-const ENTRY_BYTES_MAX: usize = 4 << 10;
+use crate::types::{voters, write_entry, write_id, write_vote};
 
 /// Sends until the log is closed.
 pub(crate) async fn run<N: NetIo>(clients: Clients<N>, mut unwritten: watch::Receiver<Option<Unwritten>>) {
     while unwritten.changed().await.is_ok() {
-        if let Some(unwritten) = &*unwritten.borrow_and_update()
-            && weight(&unwritten.entry) <= ENTRY_BYTES_MAX
-        {
+        if let Some(unwritten) = &*unwritten.borrow_and_update() {
             send(&clients, unwritten);
         }
     }
@@ -41,10 +37,11 @@ fn send<N: NetIo>(Clients { lines, view }: &Clients<N>, Unwritten { vote, previo
         entries: vec![write_entry(entry)],
         ..message::Append::default()
     };
+    let body = Bytes::from(append.encode_to_vec());
     for (id, member) in voters(&view.membership()) {
         // Who is behind could not take it; so no more than one copy is under way to who does not answer.
         if id != view.member && view.matched(id) == Some(*previous) {
-            let (line, body) = (lines.to(id, &member), append.encode_to_vec());
+            let (line, body) = (lines.to(id, &member), body.clone());
             // Whatever goes wrong with it, openraft's own call meets and reports.
             tokio::spawn(async move {
                 line.call::<message::AppendAnswer>(message::APPEND, &[], &body, CALL).await

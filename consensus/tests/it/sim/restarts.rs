@@ -49,10 +49,7 @@ fn a_leader_that_restarts_reads_nothing_older_than_it_has_answered() {
     let answered = world.acknowledged() as u64;
     world.sim.client("reader", async move {
         let read = group.read(|ledger| ledger.count).await;
-        assert!(
-            matches!(read, Err(Error::NoQuorum | Error::NotLeader { .. })),
-            "{read:?}, and {answered} were answered"
-        );
+        assert!(matches!(read, Err(Error::NoQuorum)), "{read:?}, and {answered} were answered");
         Ok(())
     });
     world.pass(6 * SECOND);
