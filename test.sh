@@ -20,13 +20,16 @@ export PATH="$PATH:$HOME/.cargo/bin:/usr/sbin:$(echo /usr/lib/postgresql/*/bin |
 names=()
 seconds=()
 verdicts=()
+said="$(mktemp -d)"
+trap 'rm -rf "$said"' EXIT
 
-# Runs one stage and notes how long it took and how it ended.
+# Runs one stage and notes what it said, how long it took and how it ended.
 stage() {
     local name="$1" start=$SECONDS verdict=ok
     shift
     printf '\n=== %s: %s\n' "$name" "$*"
-    "$@" || verdict=FAILED
+    # Not a pipeline, which would wait for whatever a failed stage has left running.
+    "$@" > >(tee "$said/$name") 2>&1 || verdict=FAILED
     names+=("$name")
     seconds+=($((SECONDS - start)))
     verdicts+=("$verdict")
@@ -58,8 +61,7 @@ packages() {
 
 # Clippy compiles our own packages, so that nothing is built a second time only to be looked at. What it finds, and what the
 # compiler does, is gathered here; the stage `clippy` fails when there is anything.
-found="$(mktemp)"
-trap 'rm -f "$found"' EXIT
+found="$said/lints"
 linted() {
     "$@" 2>&1 | tee -a "$found"
 }
@@ -141,6 +143,12 @@ long() {
 
 report() {
     local index passed=0 failed=0
+    # Once more, for who sees only the end of a long run.
+    for index in "${!names[@]}"; do
+        [[ ${verdicts[index]} == ok ]] && continue
+        printf '\n=== %s FAILED, and ended with:\n' "${names[index]}"
+        tail -n 30 "$said/${names[index]}"
+    done
     printf '\n'
     for index in "${!names[@]}"; do
         printf '%-10s %5d s  %s\n' "${names[index]}" "${seconds[index]}" "${verdicts[index]}"

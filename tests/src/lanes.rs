@@ -4,15 +4,17 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use anyhow::{Result, bail};
 
-/// Does `work` with each of `items` and answers how many failed, which is those with which it answered false.
+/// Does `work` with each of `items` and answers those that failed, which is those with which it answered false.
 ///
 /// Errors: the first that `work` had; its lane ends there, the others go on to the end.
-pub fn failures<T: Sync>(items: &[T], work: impl Fn(&T) -> Result<bool> + Sync) -> Result<usize> {
+pub fn failures<T: Sync>(items: &[T], work: impl Fn(&T) -> Result<bool> + Sync) -> Result<Vec<&T>> {
     let (next, work) = (AtomicUsize::new(0), &work);
-    let lane = || -> Result<usize> {
-        let mut failed = 0;
+    let lane = || -> Result<Vec<&T>> {
+        let mut failed = Vec::new();
         while let Some(item) = items.get(next.fetch_add(1, Ordering::Relaxed)) {
-            failed += usize::from(!work(item)?);
+            if !work(item)? {
+                failed.push(item);
+            }
         }
         Ok(failed)
     };
@@ -20,7 +22,7 @@ pub fn failures<T: Sync>(items: &[T], work: impl Fn(&T) -> Result<bool> + Sync) 
     std::thread::scope(|scope| {
         let running: Vec<_> = (0..lanes).map(|_| scope.spawn(lane)).collect();
         let ended = running.into_iter().map(|lane| lane.join().unwrap_or_else(|_| bail!("a lane panicked")));
-        ended.sum::<Result<usize>>()
+        Ok(ended.collect::<Result<Vec<_>>>()?.concat())
     })
 }
 
@@ -29,14 +31,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_item_is_done_once_and_failures_are_counted() {
+    fn each_item_is_done_once_and_failures_are_named() {
         let items: Vec<usize> = (0..100).collect();
         let done = AtomicUsize::new(0);
         let failed = failures(&items, |item| {
             done.fetch_add(*item, Ordering::Relaxed);
-            Ok(item % 10 != 0)
+            Ok(*item != 70)
         });
-        assert_eq!((failed.unwrap(), done.into_inner()), (10, 4_950));
+        assert_eq!((failed.unwrap(), done.into_inner()), (vec![&70], 4_950));
         assert!(failures(&items, |item| if *item == 50 { bail!("no") } else { Ok(true) }).is_err());
     }
 }

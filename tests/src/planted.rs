@@ -5,7 +5,7 @@
 //! Production code asks `if base::planted::is("bind_twice") { … }`. Without the
 //! feature that is a constant `false` and nothing is left of it. With the feature
 //! it is true when the variable `LINKSTEAD_PLANTED` holds that name. Every name
-//! has a row in `table`; `cargo planted` runs them.
+//! has a row in one of the modules; `cargo planted` runs them.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -16,21 +16,20 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail};
 use serde_json::Value;
 
-mod later;
+mod calls;
+mod cluster;
 mod raft;
+mod records;
 mod row;
-mod table;
 
-pub use table::Fault;
-
-/// All of them.
-pub const FAULTS: &[Fault] = &row::joined::<{ EARLIER.len() + raft::FAULTS.len() }>(EARLIER, raft::FAULTS);
-
-const EARLIER: &[Fault] =
-    &row::joined::<{ table::FAULTS.len() + later::FAULTS.len() }>(table::FAULTS, later::FAULTS);
+pub use row::Fault;
 
 /// The variable that chooses the fault.
 pub const VARIABLE: &str = "LINKSTEAD_PLANTED";
+
+/// Property tests try the same cases each time, so that chance has no say in a verdict, and write none of them into the tree.
+const SAME_CASES: [(&str, &str); 2] =
+    [("PROPTEST_RNG_SEED", "1"), ("PROPTEST_DISABLE_FAILURE_PERSISTENCE", "1")];
 
 /// A test that hangs has noticed the fault too, yet must not hold up the rest.
 const RUN_TIME_MAX: Duration = Duration::from_secs(60);
@@ -67,13 +66,18 @@ impl Verdict {
     }
 }
 
+/// Every planted fault.
+pub fn all() -> Vec<Fault> {
+    [cluster::FAULTS, records::FAULTS, calls::FAULTS, raft::FAULTS].concat()
+}
+
 /// The rows to run: all, or the named ones.
 pub fn choose(names: &[String]) -> Result<Vec<Fault>> {
     let pick = |name: &String| {
-        let row = FAULTS.iter().find(|fault| fault.name == name).copied();
+        let row = all().into_iter().find(|fault| fault.name == name);
         row.with_context(|| format!("no planted fault is called `{name}`; see `cargo planted --list`"))
     };
-    if names.is_empty() { Ok(FAULTS.to_vec()) } else { names.iter().map(pick).collect() }
+    if names.is_empty() { Ok(all()) } else { names.iter().map(pick).collect() }
 }
 
 /// The test programs of each package, with all faults in them.
@@ -127,7 +131,7 @@ impl Programs {
         let mut sum = Outcome::default();
         for program in self.of.get(fault.package).into_iter().flatten() {
             let mut command = Command::new(&program.path);
-            command.arg(fault.filter).current_dir(&program.folder).env_remove(VARIABLE);
+            command.arg(fault.filter).current_dir(&program.folder).env_remove(VARIABLE).envs(SAME_CASES);
             if let Some(name) = planted {
                 command.env(VARIABLE, name);
             }
@@ -221,9 +225,9 @@ mod tests {
 
     #[test]
     fn names_are_unique_and_can_be_chosen() {
-        let names: BTreeSet<&str> = FAULTS.iter().map(|fault| fault.name).collect();
-        assert_eq!(names.len(), FAULTS.len());
-        assert_eq!(choose(&[]).unwrap().len(), FAULTS.len());
+        let names: BTreeSet<&str> = all().iter().map(|fault| fault.name).collect();
+        assert_eq!(names.len(), all().len());
+        assert_eq!(choose(&[]).unwrap().len(), all().len());
         assert!(choose(&["no-such-fault".to_owned()]).is_err());
     }
 

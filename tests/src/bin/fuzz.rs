@@ -37,7 +37,9 @@ fn main() -> Result<ExitCode> {
     }
     let all = options.targets.is_empty();
     let targets = if all { known } else { options.targets };
-    let mut failed = lanes::failures(&targets, |target| target_holds(&fuzzer, target, options.seconds))?;
+    let failed = lanes::failures(&targets, |target| target_holds(&fuzzer, target, options.seconds))?;
+    failed.iter().for_each(|target| println!("FAILED: cargo fuzz {target}"));
+    let mut failed = failed.len();
     if all {
         let (target, fault) = PLANTED;
         let ran = fuzzer.run(target, PLANTED_SECONDS_MAX, Some(fault))?;

@@ -6,7 +6,7 @@ use std::time::Instant;
 use anyhow::Result;
 use clap::Parser;
 use tests::lanes;
-use tests::planted::{self, FAULTS, Programs};
+use tests::planted::{self, Programs};
 
 #[derive(Parser)]
 #[command(name = "cargo planted", about = "Plants faults and demands that tests notice")]
@@ -17,6 +17,9 @@ struct Options {
     /// The tests have just passed without faults, and are not run so again.
     #[arg(long)]
     tested: bool,
+    /// Each fault must be caught so many times in a row: this finds tests that catch it by chance.
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
+    times: u32,
     /// Only these faults.
     names: Vec<String>,
 }
@@ -24,7 +27,7 @@ struct Options {
 fn main() -> Result<ExitCode> {
     let options = Options::parse();
     if options.list {
-        for fault in FAULTS {
+        for fault in planted::all() {
             println!("{:<24} {:<16} {:<40} {}", fault.name, fault.package, fault.filter, fault.breaks);
         }
         return Ok(ExitCode::SUCCESS);
@@ -33,12 +36,17 @@ fn main() -> Result<ExitCode> {
     let programs = Programs::build()?;
     let failed = lanes::failures(&faults, |fault| {
         let began = Instant::now();
-        let verdict = programs.judge(fault, options.tested)?;
+        let mut verdict = programs.judge(fault, options.tested)?;
+        for _ in 1..options.times {
+            if verdict.passed() {
+                verdict = programs.judge(fault, true)?;
+            }
+        }
         let (name, package, took) = (fault.name, fault.package, began.elapsed().as_secs_f64());
         println!("{name:<32} {package:<16} {took:>5.1} s  {:<38} {}", verdict.text(), fault.breaks);
         Ok(verdict.passed())
     })?;
-    let passed = faults.len() - failed;
-    println!("{passed} passed, {failed} failed");
-    Ok(if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    failed.iter().for_each(|fault| println!("FAILED: cargo planted {}", fault.name));
+    println!("{} passed, {} failed", faults.len() - failed.len(), failed.len());
+    Ok(if failed.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }

@@ -1,7 +1,6 @@
 //! Planted faults in what a replicated group writes down, believes and answers.
 
-use super::row::in_package;
-use super::table::Fault;
+use super::row::{Fault, in_package};
 
 const fn raft(name: &'static str, breaks: &'static str, filter: &'static str) -> Fault {
     in_package(name, "consensus", breaks, filter)

@@ -1,6 +1,16 @@
 //! A row of the table, by whom its fault must be seen.
 
-use super::Fault;
+/// One planted fault, and the test that must see it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Fault {
+    /// What production code asks for, and `cargo planted NAME`.
+    pub name: &'static str,
+    /// The package whose tests must notice.
+    pub package: &'static str,
+    pub breaks: &'static str,
+    /// Part of the names of the tests of which at least one must fail.
+    pub filter: &'static str,
+}
 
 /// A fault that the simulator of records must see, in a test of this name.
 pub const fn of_records(name: &'static str, breaks: &'static str, filter: &'static str) -> Fault {
@@ -30,15 +40,4 @@ pub const fn in_package(
     filter: &'static str,
 ) -> Fault {
     Fault { name, package, breaks, filter }
-}
-
-/// The rows of two tables, of `N` together.
-pub const fn joined<const N: usize>(one: &[Fault], other: &[Fault]) -> [Fault; N] {
-    let mut all = [one[0]; N];
-    let mut at = 0;
-    while at < N {
-        all[at] = if at < one.len() { one[at] } else { other[at - one.len()] };
-        at += 1;
-    }
-    all
 }

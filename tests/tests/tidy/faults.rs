@@ -1,13 +1,11 @@
 //! Planted faults and their table agree: a fault that the runner does not know
 //! proves nothing, and a row whose fault is gone would never be missed.
 
-use tests::planted::FAULTS;
-
 use crate::complaint::{Complaint, demand_none};
 use crate::rust::Rust;
 use crate::tree::{parsed, planted};
 
-const TABLE: &str = "tests/src/planted/table.rs";
+const TABLE: &str = "tests/src/planted";
 
 /// The names that a file asks for, with their lines.
 fn asked(file: &Rust) -> Vec<(String, usize)> {
@@ -41,7 +39,7 @@ fn rule(names: &[&str], files: &[Rust]) -> Vec<Complaint> {
 
 #[test]
 fn the_tree_and_the_table_know_the_same_faults() {
-    let names: Vec<&str> = FAULTS.iter().map(|fault| fault.name).collect();
+    let names: Vec<&str> = tests::planted::all().iter().map(|fault| fault.name).collect();
     demand_none(rule(&names, &parsed()));
 }
 

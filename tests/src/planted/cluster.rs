@@ -1,133 +1,62 @@
-//! Every planted fault, and the test that must see it.
+//! Planted faults on the road of a request: clients, gateways, providers, the directory, and what every node has.
 
-use super::row::{in_package, in_turmoil, of_records, simulated};
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Fault {
-    /// What production code asks for, and `cargo planted NAME`.
-    pub name: &'static str,
-    /// The package whose tests must notice; it has a feature `planted`.
-    pub package: &'static str,
-    pub breaks: &'static str,
-    /// Part of the names of the tests of which at least one must fail.
-    pub filter: &'static str,
-}
+use super::row::{Fault, in_package, in_turmoil, simulated};
 
 pub const FAULTS: &[Fault] = &[
-    Fault {
-        name: "sample",
-        package: "tests",
-        breaks: "nothing real: shows that the runner itself works",
-        filter: "planted::tests::the_sample_is_whole",
-    },
-    Fault {
-        name: "late_close_removes_new",
-        package: "base",
-        breaks: "a late close removes the newer connection's entry",
-        filter: "generation::",
-    },
-    Fault {
-        name: "certificate_not_required",
-        package: "net",
-        breaks: "a node that shows no certificate is let in",
-        filter: "tls::tests::who_shows_no_certificate_is_nobody",
-    },
-    Fault {
-        name: "identity_not_compared",
-        package: "net",
-        breaks: "a hello may say something else than the certificate",
-        filter: "hello::tests::a_node_speaks_only_for_itself",
-    },
-    Fault {
-        name: "renewal_ignored",
-        package: "node",
-        breaks: "new certificate files are read and not used",
-        filter: "tls::tests::changed_files_are_used",
-    },
-    Fault {
-        name: "backend_ignores_fences",
-        package: "tables",
-        breaks: "a provider that was evicted writes late",
-        filter: "who_was_evicted_writes_nothing",
-    },
-    Fault {
-        name: "backend_forgets_grants",
-        package: "tables",
-        breaks: "a record is overwritten under an earlier grant than the one it has",
-        filter: "a_record_that_was_granted_since",
-    },
-    Fault {
-        name: "arbiter_ignores_seq",
-        package: "global-cache",
-        breaks: "a late word about an earlier grant ends the present one",
-        filter: "arbiter::tests::acquiring::what_is_late_or_doubled",
-    },
-    Fault {
-        name: "arbiter_grants_twice_by_one_number",
-        package: "global-cache",
-        breaks: "who asks again for what it has let go of loses it by the word that let go of the first",
-        filter: "arbiter::tests::leaving::what_is_granted_again",
-    },
-    Fault {
-        name: "arbiter_never_says_reload",
-        package: "global-cache",
-        breaks: "a provider goes on with what it had before others changed it",
-        filter: "arbiter::tests::acquiring::",
-    },
-    Fault {
-        name: "arbiter_forgets_the_evicted",
-        package: "global-cache",
-        breaks: "who loads next does not hear whose late writes to refuse",
-        filter: "arbiter::tests::leaving::the_silent_lose_everything",
-    },
-    Fault {
-        name: "hot_records_unbounded",
-        package: "global-cache",
-        breaks: "each record that was ever waited for is counted, whatever that takes",
-        filter: "hot::tests::the_hottest_is_found",
-    },
-    Fault {
-        name: "store_skips_checksums",
-        package: "store",
-        breaks: "a damaged record is handed out",
-        filter: "seal::",
-    },
-    Fault {
-        name: "store_acknowledges_before_flush",
-        package: "store",
-        breaks: "a batch is acknowledged before it is on the disk",
-        filter: "what_sled_acknowledged_survives_a_power_cut",
-    },
-    Fault {
-        name: "store_forgets_silently",
-        package: "store",
-        breaks: "a store opens that has lost what it had flushed",
-        filter: "damage_is_an_error",
-    },
-    Fault {
-        name: "directory_answers_before_saving",
-        package: "service-manager",
-        breaks: "a directory answers what it has not saved",
-        filter: "with_a_store_a_restart_forgets_nothing",
-    },
-    Fault {
-        name: "directory_drops_offline_notices",
-        package: "service-manager",
-        breaks: "what a node leaves behind is forgotten when the first one declines it",
-        filter: "others_are_asked_in_turn",
-    },
-    Fault {
-        name: "directory_tells_each_flap",
-        package: "service-manager",
-        breaks: "followers hear of every change of a name that flaps",
-        filter: "a_flapping_name_is_told_of_about_ten_times_a_second",
-    },
-    Fault {
-        name: "directory_repeats_ids",
-        package: "service-manager",
-        breaks: "a block of ids is given twice",
-        filter: "ids_are_given_once",
-    },
+    in_package(
+        "sample",
+        "tests",
+        "nothing real: shows that the runner itself works",
+        "planted::tests::the_sample_is_whole",
+    ),
+    in_package(
+        "late_close_removes_new",
+        "base",
+        "a late close removes the newer connection's entry",
+        "generation::",
+    ),
+    in_package(
+        "certificate_not_required",
+        "net",
+        "a node that shows no certificate is let in",
+        "tls::tests::who_shows_no_certificate_is_nobody",
+    ),
+    in_package(
+        "identity_not_compared",
+        "net",
+        "a hello may say something else than the certificate",
+        "hello::tests::a_node_speaks_only_for_itself",
+    ),
+    in_package(
+        "renewal_ignored",
+        "node",
+        "new certificate files are read and not used",
+        "tls::tests::changed_files_are_used",
+    ),
+    in_package(
+        "directory_answers_before_saving",
+        "service-manager",
+        "a directory answers what it has not saved",
+        "with_a_store_a_restart_forgets_nothing",
+    ),
+    in_package(
+        "directory_drops_offline_notices",
+        "service-manager",
+        "what a node leaves behind is forgotten when the first one declines it",
+        "others_are_asked_in_turn",
+    ),
+    in_package(
+        "directory_tells_each_flap",
+        "service-manager",
+        "followers hear of every change of a name that flaps",
+        "a_flapping_name_is_told_of_about_ten_times_a_second",
+    ),
+    in_package(
+        "directory_repeats_ids",
+        "service-manager",
+        "a block of ids is given twice",
+        "ids_are_given_once",
+    ),
     simulated("link_sid_reused", "a linkd gives a closed session's number to the next one"),
     simulated("static_bind_overwrites", "a first request rebinds static modules that are bound already"),
     simulated("not_sent_is_silent", "a request that a full outbox refuses is not answered"),
@@ -322,67 +251,6 @@ pub const FAULTS: &[Fault] = &[
         "events::a_thousand",
     ),
     in_package(
-        "cache_skips_raise_fence",
-        "tables",
-        "a record is read before who was evicted can't write it any more",
-        "the_evicted_write_nothing",
-    ),
-    in_package(
-        "cache_keeps_stale_copies",
-        "tables",
-        "what is in memory is used though the grant says to read it again",
-        "a_grant_that_says_so_is_read_again",
-    ),
-    of_records(
-        "cache_reduces_before_the_flush",
-        "a record is handed over before what was changed in it is written",
-        "records_hold_while_everybody_wants_the_same",
-    ),
-    of_records(
-        "commit_skips_validation",
-        "a commit does not look whether what it read has changed",
-        "records_hold_while_everybody_wants_the_same",
-    ),
-    of_records(
-        "commit_ignores_the_lease",
-        "a commit is made after the lease has run out",
-        "records_hold_when_providers_stand_still",
-    ),
-    of_records(
-        "flush_outlives_the_session",
-        "what was committed in a lost session is written under the fence of the next one",
-        "records_hold_when_providers_stand_still",
-    ),
-    of_records(
-        "arbiter_grants_before_reduced",
-        "a record is granted while those who hold it are still asked to reduce",
-        "records_hold_while_everybody_wants_the_same",
-    ),
-    in_package(
-        "schema_forgets_unknown_fields",
-        "tables",
-        "an earlier version drops the fields that only a later one knows",
-        "what_a_later_version_has_written",
-    ),
-    in_package(
-        "schema_reuses_tags",
-        "tables",
-        "a tag is taken for something else",
-        "a_tag_is_not_taken_again",
-    ),
-    in_package(
-        "schema_overwrites_others",
-        "tables",
-        "a schema is registered over one that somebody else has registered meanwhile",
-        "of_two_schemas_at_once",
-    ),
-    in_package(
-        "cache_ignores_seq",
-        "tables",
-        "what was read under an earlier grant is taken for the present one",
-        "permit::tests::ends::what_was_read_under_an_earlier_grant",
-    ),
-    in_package(
         "client_counts_no_late_answers",
         "client",
         "an answer nobody waits for leaves no trace",
@@ -393,5 +261,11 @@ pub const FAULTS: &[Fault] = &[
         "client",
         "requests in flight outlive their connection",
         "requests::the_end_of_the_connection",
+    ),
+    in_package(
+        "port_is_let_go",
+        "net",
+        "a port that is listened on later is only free at the moment",
+        "port::tests::a_reserved_port_goes_to_nobody_by_chance",
     ),
 ];

@@ -1,0 +1,206 @@
+//! Planted faults in records: cache, transactions, storage, and what a database does by itself.
+
+use super::row::{Fault, in_package, of_records};
+
+pub const FAULTS: &[Fault] = &[
+    in_package(
+        "backend_ignores_fences",
+        "tables",
+        "a provider that was evicted writes late",
+        "who_was_evicted_writes_nothing",
+    ),
+    in_package(
+        "backend_forgets_grants",
+        "tables",
+        "a record is overwritten under an earlier grant than the one it has",
+        "a_record_that_was_granted_since",
+    ),
+    in_package(
+        "arbiter_ignores_seq",
+        "global-cache",
+        "a late word about an earlier grant ends the present one",
+        "arbiter::tests::acquiring::what_is_late_or_doubled",
+    ),
+    in_package(
+        "arbiter_grants_twice_by_one_number",
+        "global-cache",
+        "who asks again for what it has let go of loses it by the word that let go of the first",
+        "arbiter::tests::leaving::what_is_granted_again",
+    ),
+    in_package(
+        "arbiter_never_says_reload",
+        "global-cache",
+        "a provider goes on with what it had before others changed it",
+        "arbiter::tests::acquiring::",
+    ),
+    in_package(
+        "arbiter_forgets_the_evicted",
+        "global-cache",
+        "who loads next does not hear whose late writes to refuse",
+        "arbiter::tests::leaving::the_silent_lose_everything",
+    ),
+    in_package(
+        "hot_records_unbounded",
+        "global-cache",
+        "each record that was ever waited for is counted, whatever that takes",
+        "hot::tests::the_hottest_is_found",
+    ),
+    in_package("store_skips_checksums", "store", "a damaged record is handed out", "seal::"),
+    in_package(
+        "store_acknowledges_before_flush",
+        "store",
+        "a batch is acknowledged before it is on the disk",
+        "what_sled_acknowledged_survives_a_power_cut",
+    ),
+    in_package(
+        "store_forgets_silently",
+        "store",
+        "a store opens that has lost what it had flushed",
+        "damage_is_an_error",
+    ),
+    in_package(
+        "cache_skips_raise_fence",
+        "tables",
+        "a record is read before who was evicted can't write it any more",
+        "the_evicted_write_nothing",
+    ),
+    in_package(
+        "cache_keeps_stale_copies",
+        "tables",
+        "what is in memory is used though the grant says to read it again",
+        "a_grant_that_says_so_is_read_again",
+    ),
+    of_records(
+        "cache_reduces_before_the_flush",
+        "a record is handed over before what was changed in it is written",
+        "records_hold_while_everybody_wants_the_same",
+    ),
+    of_records(
+        "commit_skips_validation",
+        "a commit does not look whether what it read has changed",
+        "records_hold_while_everybody_wants_the_same",
+    ),
+    of_records(
+        "commit_ignores_the_lease",
+        "a commit is made after the lease has run out",
+        "records_hold_when_providers_stand_still",
+    ),
+    of_records(
+        "flush_outlives_the_session",
+        "what was committed in a lost session is written under the fence of the next one",
+        "records_hold_when_providers_stand_still",
+    ),
+    of_records(
+        "arbiter_grants_before_reduced",
+        "a record is granted while those who hold it are still asked to reduce",
+        "records_hold_while_everybody_wants_the_same",
+    ),
+    in_package(
+        "schema_forgets_unknown_fields",
+        "tables",
+        "an earlier version drops the fields that only a later one knows",
+        "what_a_later_version_has_written",
+    ),
+    in_package(
+        "schema_reuses_tags",
+        "tables",
+        "a tag is taken for something else",
+        "a_tag_is_not_taken_again",
+    ),
+    in_package(
+        "schema_overwrites_others",
+        "tables",
+        "a schema is registered over one that somebody else has registered meanwhile",
+        "of_two_schemas_at_once",
+    ),
+    in_package(
+        "cache_ignores_seq",
+        "tables",
+        "what was read under an earlier grant is taken for the present one",
+        "permit::tests::ends::what_was_read_under_an_earlier_grant",
+    ),
+    in_package(
+        "scan_waits_for_no_flush",
+        "tables",
+        "a scan does not see what its own provider has just committed",
+        "scans::own_commits_are_seen",
+    ),
+    in_package(
+        "removal_trusts_stale_clock",
+        "tables",
+        "a removal is due by what was known of the time a while ago, without what has passed since",
+        "sweeper::tests::a_delay_begins_at_the_latest_time_that_it_may_be",
+    ),
+    in_package(
+        "clock_counts_what_nobody_saw",
+        "tables",
+        "who stood still adds all of its absence at once",
+        "sweeper::tests::who_counts_adds_what_has_passed",
+    ),
+    in_package(
+        "clock_is_taken_over_at_once",
+        "tables",
+        "a provider counts the time beside another one that has only just added to it",
+        "sweeper::tests::",
+    ),
+    in_package(
+        "removal_does_not_look_again",
+        "tables",
+        "a record that is kept at the last moment is removed all the same",
+        "delayed::who_is_kept_at_the_last_moment_stays",
+    ),
+    in_package(
+        "outbox_forgets_after_crash",
+        "tables",
+        "an entry ends before what it is to do outside is done",
+        "outboxes::who_dies_at_any_step",
+    ),
+    in_package(
+        "outbox_keeps_what_it_delivered",
+        "tables",
+        "what an entry does to records is not one transaction with its end",
+        "outboxes::what_is_aborted_never_goes_out",
+    ),
+    in_package(
+        "groups_unchecked",
+        "tables",
+        "a provider with another number of groups looks for everybody in the wrong place",
+        "rank::another_number_of_groups_is_refused",
+    ),
+    in_package(
+        "rank_tail_wrong",
+        "tables",
+        "who falls behind those that are not kept stands where they belong",
+        "rank::merge::tests::the_groups_together_are_the_whole_ranking",
+    ),
+    in_package(
+        "regroup_removes_first",
+        "tables",
+        "the old groups go before the new number of groups stands",
+        "regroup::who_is_stopped_leaves_the_old_number_or_the_new_one",
+    ),
+    in_package(
+        "database_ignores_fences",
+        "tables",
+        "a provider that was evicted writes late to a database server",
+        "keeps_the_contract",
+    ),
+    in_package(
+        "history_is_forgotten",
+        "tables",
+        "a transaction changes a table and leaves no row in its history",
+        "replayed_it_is_what_the_tables_hold",
+    ),
+    in_package(
+        "history_takes_the_last_row",
+        "tables",
+        "a replay takes the row that it reads last for the latest",
+        "replayed_it_is_what_the_tables_hold",
+    ),
+    in_package(
+        "reduce_ignores_holds",
+        "tables",
+        "the arbiter is told that a record is given up while somebody here holds it",
+        "hold",
+    ),
+];
