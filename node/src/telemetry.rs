@@ -3,6 +3,7 @@
 //! Metric names begin with `linkstead_` and are in base units; no label ever holds an account, a role or a node.
 
 use std::sync::OnceLock;
+use std::time::Duration;
 
 use metrics_exporter_prometheus::{Matcher, PrometheusBuilder, PrometheusHandle};
 use tracing_subscriber::EnvFilter;
@@ -14,6 +15,9 @@ const SECONDS: &[f64] = &[
     0.000_05, 0.000_1, 0.000_25, 0.000_5, 0.001, 0.002_5, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5,
     5.0, 10.0,
 ];
+
+/// How often the samples of histograms are counted into their buckets. Until then each is kept.
+const UPKEEP: Duration = Duration::from_secs(1);
 
 /// Logs or metrics that could not be set up.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -47,7 +51,6 @@ pub struct Metrics(PrometheusHandle);
 impl Metrics {
     /// Everything recorded, in Prometheus' text form.
     pub fn render(&self) -> String {
-        self.0.run_upkeep();
         self.0.render()
     }
 }
@@ -93,7 +96,18 @@ fn install() -> Result<Metrics, TelemetryError> {
     ::metrics::set_global_recorder(recorder).map_err(|error| refused(&error))?;
     ::metrics::gauge!("linkstead_build_info", "version" => BUILD.version, "profile" => BUILD.profile)
         .set(1.0);
+    let kept = handle.clone();
+    let upkeep = std::thread::Builder::new().name("metrics".into()).spawn(move || keep_up(&kept));
+    upkeep.map_err(|error| refused(&error))?;
     Ok(Metrics(handle))
+}
+
+/// For as long as the process lives. On a thread, since the recorder outlives every runtime.
+fn keep_up(metrics: &PrometheusHandle) {
+    while !base::planted::is("metrics_keep_every_sample") {
+        std::thread::park_timeout(UPKEEP);
+        metrics.run_upkeep();
+    }
 }
 
 #[cfg(test)]

@@ -227,6 +227,12 @@ pub const FAULTS: &[Fault] = &[
         "what_matters_is_told_at_once",
     ),
     in_package(
+        "metrics_keep_every_sample",
+        "node",
+        "a process that nobody scrapes grows for ever",
+        "samples_that_nobody_asks_for",
+    ),
+    in_package(
         "lifecycle_counts_while_draining",
         "node",
         "a draining node counts what it refuses as in flight",
