@@ -135,9 +135,14 @@ fn show(ask: &Ask, raft: &Value) {
     if let Some(why) = raft["waits"].as_str() {
         println!("this member takes no part yet: {why}");
     }
+    if raft["disk_full"] == true {
+        println!("this member takes no entries: its disk is full");
+    }
     for member in raft["members"].as_array().into_iter().flatten() {
         let votes = if member["votes"] == true { "votes" } else { "learns" };
+        let silent = raft["silent"].as_array().is_some_and(|silent| silent.contains(&member["node"]));
         let far = match member["matched"].as_u64() {
+            _ if silent => "SILENT: it does not answer, or refuses".to_owned(),
             Some(entry) => format!("has entry {entry} of {}", raft["last_entry"]),
             None => String::new(),
         };

@@ -18,7 +18,7 @@ mod room;
 mod transport;
 mod types;
 
-pub use group::{Config, Env, Error, Group, Part, Seen, Service, StartError, Status, Storage};
+pub use group::{Config, Env, Error, Group, Health, Part, Seen, Service, StartError, Status, Storage};
 pub use lead::{Facts, Lead, Lost, RestoreError, Said, restore};
 pub use log::{Log, LogError, Owner};
 pub use machine::{Machine, Replica, Shelf, SnapshotError, SnapshotFile, View};

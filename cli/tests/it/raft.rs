@@ -74,6 +74,14 @@ async fn leader(members: &[Member]) -> usize {
     tokio::time::timeout(PATIENCE, leads).await.expect("nobody leads")
 }
 
+/// Asks a member for its metrics until they have this line.
+async fn shows(member: &Member, line: &str) {
+    let shown = async { while !super::up::get(member.ops(), "/metrics").await.1.contains(line) {} };
+    tokio::time::timeout(PATIENCE, shown)
+        .await
+        .unwrap_or_else(|_| panic!("{} never says {line}", member.name));
+}
+
 /// A node that joins by any of these, and leaves again: its epoch.
 async fn epoch_by(members: &[Member]) -> u64 {
     let config = node::config::NodeConfig::default();
@@ -124,6 +132,10 @@ async fn a_group_of_directories_is_kept_alive_by_hand() {
     let name = lost.name.clone();
     lost.kill();
     let at = leader(&members).await;
+    shows(&members[at], "linkstead_raft_members_silent{group=\"directory\"} 1").await;
+    let (_, out, _) = output(&["raft", "status", "--ops", members[at].ops()]);
+    let silent: Vec<&str> = out.lines().filter(|line| line.contains("SILENT")).collect();
+    assert!(matches!(silent[..], [line] if line.starts_with(&name)), "{out}");
     members.push(Member::start(dir.path(), "directory-4", self::places(), ""));
     let place = members[2].place();
     let (code, status, err) = raft(&["add", &place, "--ops", members[at].ops()]);
@@ -140,8 +152,11 @@ async fn a_group_of_directories_is_kept_alive_by_hand() {
     assert!(code == 0 && written["file"] == copy.to_str().unwrap(), "{err}");
     let left = members.remove(0);
     let old = dir.path().join(&left.name);
-    left.kill();
     members.drain(..).for_each(Member::kill);
+    shows(&left, "linkstead_raft_leaderless{group=\"directory\"} 1").await;
+    let (_, out, _) = output(&["raft", "status", "--ops", left.ops()]);
+    assert!(out.contains("nobody leads"), "{out}");
+    left.kill();
     for (from, name) in [(old, "directory-5"), (copy, "directory-6")] {
         let at = self::places();
         let (to, place) = (dir.path().join(name), format!("{name}={}", at[1]));

@@ -37,6 +37,7 @@ impl<N: NetIo> Campaign<N> {
             sleep(wait).await;
             wait = HEARTBEAT;
             let standing = self.server.standing().await?;
+            self.server.view.lapse(standing.lapsed_vote());
             match standing.next() {
                 Next::Wait(span) => wait = span,
                 Next::Stand => self.stand(&standing).await?,

@@ -78,6 +78,11 @@ impl Standing {
         if alone || self.quiet >= due { Next::Stand } else { Next::Wait(HEARTBEAT.min(due - self.quiet)) }
     }
 
+    /// Its vote, if it has not heard of whom that makes the leader for as long as it takes to elect another.
+    pub(super) fn lapsed_vote(&self) -> Option<Ballot> {
+        Some(self.vote).filter(|_| !self.leads && self.quiet >= ELECTION)
+    }
+
     /// Whether it would vote now for a member whose log ends with `last`.
     pub fn would_vote(&self, last: Option<Id>) -> bool {
         let follows = self.vote.committed && self.quiet <= LEASE;

@@ -33,6 +33,9 @@ pub(super) trait Dialler: Send + Sync {
 
     /// See [`Lines::to`].
     fn to(&self, id: u64, member: &Member) -> Arc<Line>;
+
+    /// See [`Lines::is_silent`].
+    fn is_silent(&self, id: u64) -> bool;
 }
 
 impl<N: NetIo> Dialler for Lines<N> {
@@ -42,6 +45,10 @@ impl<N: NetIo> Dialler for Lines<N> {
 
     fn to(&self, id: u64, member: &Member) -> Arc<Line> {
         Lines::to(self, id, member)
+    }
+
+    fn is_silent(&self, id: u64) -> bool {
+        Lines::is_silent(self, id)
     }
 }
 

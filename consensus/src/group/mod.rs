@@ -3,6 +3,7 @@
 mod change;
 mod config;
 mod error;
+mod health;
 mod join;
 mod operate;
 mod proposer;
@@ -22,6 +23,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::election::LEASE;
 use crate::machine::{Machine, Replica};
+use crate::room::Room;
 use crate::transport::View;
 use crate::types::{Member, Types};
 use change::Dialler;
@@ -29,6 +31,7 @@ use proposer::Proposal;
 
 pub use config::{Config, Env, Storage};
 pub use error::{Error, StartError};
+pub use health::Health;
 pub use join::Service;
 pub use status::{Part, Seen, Status};
 
@@ -41,6 +44,7 @@ struct Inner<M: Machine> {
     view: View,
     me: Member,
     config: Config,
+    room: Room,
     proposals: mpsc::Sender<Proposal<M::Output>>,
     /// Only one change of members or leaders goes on at a time.
     changes: tokio::sync::Mutex<()>,
@@ -126,9 +130,7 @@ impl<M: Machine> Group<M> {
             return Err(Error::Stopped(fatal.to_string()));
         }
         if metrics.current_leader != Some(self.0.view.member) {
-            let membership = metrics.membership_config.membership();
-            let leader = metrics.current_leader.and_then(|id| membership.get_node(&id).cloned());
-            return Err(Error::NotLeader { leader });
+            return Err(Error::NotLeader { leader: self.0.view.leader(&metrics) });
         }
         let lease = u64::try_from(LEASE.as_millis()).unwrap_or(u64::MAX);
         match metrics.millis_since_quorum_ack {
@@ -166,7 +168,7 @@ impl<M: Machine> Group<M> {
     /// What this member knows of the group.
     pub fn status(&self) -> Status {
         let metrics = self.0.raft.metrics();
-        Status::of(&self.0.view.group, &self.0.me.node, &metrics.borrow())
+        Status::of(&self.0.view, &self.0.me.node, &metrics.borrow())
     }
 
     /// Waits until `is` holds of what this member knows, looking whenever that changes. Errors: the time is over.

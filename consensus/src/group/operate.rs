@@ -18,6 +18,9 @@ impl<M: Machine> Group<M> {
         let mut shown = self.status().json();
         shown["snapshot_file"] = json!(self.0.replica.snapshot_path());
         shown["waits"] = json!(self.0.view.waits().map(|why| why.to_string()));
+        let health = self.health();
+        shown["silent"] = json!(health.silent);
+        shown["disk_full"] = json!(health.disk_full);
         shown
     }
 

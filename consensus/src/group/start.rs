@@ -13,7 +13,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
 use super::proposer::Proposer;
-use super::{Config, Env, Group, Inner, StartError};
+use super::{Config, Env, Group, Inner, StartError, health};
 use crate::election::Campaign;
 use crate::log::{Log, Owner};
 use crate::machine::{Machine, Replica, Shelf};
@@ -54,6 +54,7 @@ async fn run<M: Machine, N: NetIo + std::fmt::Debug>(
     };
     let (stop, raft) = (group.0.stop.clone(), group.0.raft.clone());
     let mut metrics = raft.metrics();
+    tokio::spawn(stop.clone().run_until_cancelled_owned(health::report(Arc::downgrade(&group.0))));
     if told.send(Ok(group)).is_err() {
         stop.cancel();
     }
@@ -134,13 +135,14 @@ async fn begin<M: Machine, N: NetIo + std::fmt::Debug>(
     let room = env.storage.room.clone();
     let server = Server::new(raft.clone(), log, view.clone(), env.security, ours, room.clone(), receiver);
     let (proposals, waiting) = mpsc::channel(config.waiting_max.max(1));
-    tokio::spawn(Proposer::new(raft.clone(), waiting, room, &config).run());
+    tokio::spawn(Proposer::new(raft.clone(), waiting, room.clone(), &config).run());
     tracing::info!(group = %config.group, node = %env.node, %addr, "a member of a group has started");
     let (changes, stop) = (tokio::sync::Mutex::new(()), CancellationToken::new());
     let silent = AtomicBool::new(false);
     let me = Member { node: env.node.to_string(), address: addr.to_string() };
     let dialler = Arc::new(lines.clone());
-    let inner = Inner { raft, replica, view, me, config, proposals, changes, silent, dialler, stop, ended };
+    let inner =
+        Inner { raft, replica, view, me, config, room, proposals, changes, silent, dialler, stop, ended };
     Ok((Group(Arc::new(inner)), Campaign { server, lines, founders }, listener))
 }
 

@@ -3,6 +3,7 @@
 use openraft::{RaftMetrics, ServerState};
 use serde_json::{Value, json};
 
+use crate::transport::View;
 use crate::types::Member;
 
 /// What a member is at the moment.
@@ -33,6 +34,7 @@ pub struct Status {
     pub node: String,
     pub part: Part,
     pub term: u64,
+    /// `None` also when the last one has fallen silent.
     pub leader: Option<Member>,
     pub last_entry: Option<u64>,
     pub applied: Option<u64>,
@@ -46,7 +48,7 @@ pub struct Status {
 }
 
 impl Status {
-    pub(super) fn of(group: &str, node: &str, metrics: &RaftMetrics<u64, Member>) -> Self {
+    pub(super) fn of(view: &View, node: &str, metrics: &RaftMetrics<u64, Member>) -> Self {
         let membership = metrics.membership_config.membership();
         let voters: Vec<u64> = membership.voter_ids().collect();
         let seen = |(id, member): (&u64, &Member)| Seen {
@@ -64,11 +66,11 @@ impl Status {
             ServerState::Shutdown => Part::Stopped,
         };
         Self {
-            group: group.to_owned(),
+            group: view.group.to_string(),
             node: node.to_owned(),
             part,
             term: metrics.current_term,
-            leader: metrics.current_leader.and_then(|id| membership.get_node(&id).cloned()),
+            leader: view.leader(metrics),
             last_entry: metrics.last_log_index,
             applied: metrics.last_applied.map(|id| id.index),
             snapshot: metrics.snapshot.map(|id| id.index),

@@ -5,7 +5,7 @@ use std::io;
 use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
 use std::thread::JoinHandle;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use node::Home;
 use openraft::storage::LogFlushed;
@@ -147,8 +147,11 @@ impl Work {
         }
         let durable = !base::planted::is("raft_acknowledges_before_flush");
         let durability = if durable { Durability::Durable } else { Durability::Buffered };
+        let began = Instant::now();
         let written = self.attempt(|store| store.write(&batch, durability));
+        let took = began.elapsed();
         self.tell(written, done);
+        metrics::histogram!("linkstead_raft_write_seconds").record(took.as_secs_f64());
     }
 
     /// The first error is the last thing that is tried.

@@ -50,6 +50,8 @@ pub(crate) struct Line {
     linked: Notify,
     /// Since when calls are unanswered of which none was answered.
     unanswered: Mutex<Option<Instant>>,
+    /// When the first and the latest of the calls began of which none has succeeded, with or without a connection.
+    failing: Mutex<Option<(Instant, Instant)>>,
     retire: Notify,
     _keeper: DropGuard,
 }
@@ -77,6 +79,12 @@ impl<N: NetIo> Lines<N> {
         line
     }
 
+    /// Whether that member has not answered, or only refused, for as long as a connection may be silent.
+    pub fn is_silent(&self, id: u64) -> bool {
+        let failing = self.0.lines.lock().get(&id).and_then(|line| *line.failing.lock());
+        failing.is_some_and(|(first, latest)| latest - first >= SILENCE)
+    }
+
     /// Lets go of all but these.
     pub fn retain(&self, keep: impl Fn(u64) -> bool) {
         self.0.lines.lock().retain(|id, _| keep(*id));
@@ -94,6 +102,7 @@ impl<N: NetIo> Lines<N> {
             link: Mutex::default(),
             linked: Notify::new(),
             unanswered: Mutex::default(),
+            failing: Mutex::default(),
             retire: Notify::new(),
             _keeper: cancel.clone().drop_guard(),
         });
@@ -175,6 +184,8 @@ impl Line {
         body: &[u8],
         timeout: Duration,
     ) -> Result<A, CallError> {
+        let now = Instant::now();
+        self.failing.lock().get_or_insert((now, now)).1 = now;
         let called = async {
             let link = self.linked().await;
             let waiting = Waiting::begin(self);
@@ -182,7 +193,7 @@ impl Line {
             if !matches!(answer, Err(CallError::Timeout | CallError::Broken)) {
                 waiting.answered();
             }
-            answer
+            answer.inspect(|_| *self.failing.lock() = None)
         };
         tokio::time::timeout(timeout, called).await.unwrap_or(Err(CallError::Timeout))
     }

@@ -10,7 +10,7 @@ use tokio::sync::watch;
 use wire::raft::Sender;
 
 use crate::election::Waits;
-use crate::types::{Id, Member, Members, write_id};
+use crate::types::{Ballot, Id, Member, Members, write_id};
 
 type Metrics = RaftMetrics<u64, Member>;
 
@@ -22,6 +22,7 @@ pub(crate) struct View {
     metrics: Arc<OnceLock<watch::Receiver<Metrics>>>,
     mute: Arc<AtomicBool>,
     waits: Arc<Mutex<Option<Waits>>>,
+    lapsed: Arc<Mutex<Option<Ballot>>>,
 }
 
 impl View {
@@ -32,6 +33,7 @@ impl View {
             metrics: Arc::default(),
             mute: Arc::default(),
             waits: Arc::default(),
+            lapsed: Arc::default(),
         }
     }
 
@@ -47,6 +49,18 @@ impl View {
 
     pub fn following(&self) -> Option<u64> {
         self.metrics.get()?.borrow().current_leader
+    }
+
+    /// Says under which vote a leader has fallen silent, if one has.
+    pub fn lapse(&self, vote: Option<Ballot>) {
+        *self.lapsed.lock() = vote;
+    }
+
+    /// Who leads, as others are told. openraft names the last one until the term changes, which without a majority is never.
+    pub fn leader(&self, metrics: &Metrics) -> Option<Member> {
+        let lapsed = *self.lapsed.lock() == Some(metrics.vote) && !base::planted::is("raft_names_the_dead");
+        let leader = metrics.current_leader.filter(|_| !lapsed)?;
+        metrics.membership_config.membership().get_node(&leader).cloned()
     }
 
     /// Whether `member` is known to be one without a vote, and not known to have any entry.

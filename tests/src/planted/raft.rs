@@ -58,6 +58,7 @@ pub const FAULTS: &[Fault] = &[
         "a member that has forgotten everything votes",
         "elects_nobody_who_knows_less",
     ),
+    raft("raft_names_the_dead", "the last member left says that a dead one leads", "who_hears_no_leader"),
     raft("raft_fills_the_disk", "entries are taken until the disk is full", "little_room"),
     in_package(
         "lead_saves_when_it_is_over",

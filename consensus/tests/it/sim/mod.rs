@@ -1,6 +1,7 @@
 //! Groups under simulated time, on a simulated network, with disks that forget what was not flushed.
 
 mod elections;
+mod health;
 mod net;
 mod restarts;
 mod runs;
