@@ -72,9 +72,11 @@ pub const FAULTS: &[Fault] = &[
     simulated("kicked_session_executes", "a kicked session goes on executing"),
     simulated("in_flight_unbounded", "a session may have any number of requests waiting"),
     simulated("directory_repeats_epochs", "a new start gets the epoch of the one before"),
-    simulated(
+    in_package(
         "directory_keeps_low_epochs",
+        "service-manager",
         "after its clock was set back the directory gives epochs it gave before",
+        "an_epoch_given_below_one_that_was_seen",
     ),
     simulated("directory_forgets_its_epochs", "a directory with a store gives epochs again after a restart"),
     simulated("directory_forgets_its_ids", "a directory with a store gives ids again after a restart"),
@@ -94,7 +96,12 @@ pub const FAULTS: &[Fault] = &[
         "binds::whoever_only_had",
     ),
     simulated("owed_is_forgotten", "the requests at a lost provider are never answered"),
-    simulated("kick_not_repeated", "a kick whose linkd can't be reached at once is forgotten"),
+    in_package(
+        "kick_not_repeated",
+        "linkstead",
+        "a kick whose linkd can't be reached at once is forgotten",
+        "kicks::tests::",
+    ),
     in_package(
         "kicked_session_returns",
         "linkstead",
