@@ -133,8 +133,11 @@ async fn work<N: NetIo, I: Inbound>(
     let strangers = Strangers::new(STRANGERS_MAX, STRANGERS_PER_ADDRESS_MAX);
     let mut offered = hub.services.changes();
     // Whoever started the mesh may have registered something before this thread came to look.
-    if !base::planted::is("mesh_first_names_are_lost") {
-        offered.mark_changed();
+    offered.mark_changed();
+    if base::planted::is("mesh_first_names_are_lost") {
+        // It comes late, as on a busy machine, and takes what is there by then for told.
+        tokio::time::sleep(std::time::Duration::from_millis(20)).await;
+        offered.mark_unchanged();
     }
     loop {
         for (slot, address) in shell.take_dials() {
