@@ -101,7 +101,7 @@ pub enum OperateError {
     #[error("only one of several directories or arbiters is in a group; this node is in none")]
     NoGroup,
     /// Nothing was done; try again.
-    #[error("too much is under way: {0}; try again")]
+    #[error("it can't be done now: {0}; try again")]
     Busy(String),
     /// It is not done, or can't be known to be.
     #[error("{0}")]

@@ -2,6 +2,7 @@
 //!
 //! Metric names begin with `linkstead_` and are in base units; no label ever holds an account, a role or a node.
 
+use std::io::IsTerminal;
 use std::sync::OnceLock;
 use std::time::Duration;
 
@@ -63,6 +64,8 @@ pub fn logs(log: &Log) -> Result<(), TelemetryError> {
     };
     let filter = EnvFilter::builder().parse(level(&log.level)).map_err(bad)?;
     let lines = tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr);
+    // Left alone it colours unless NO_COLOR is set, also what goes to a file.
+    let lines = if std::io::stderr().is_terminal() { lines } else { lines.with_ansi(false) };
     // Refused only when somebody logs already, which is the rule above.
     let _ = match log.format {
         LogFormat::Text => lines.try_init(),

@@ -142,6 +142,8 @@ async fn a_group_of_directories_is_kept_alive_by_hand() {
     assert_eq!((code, status["members"].as_array().map(Vec::len)), (0, Some(4)), "{err}");
     let (code, status, err) = raft(&["remove", &name, "--ops", members[at].ops()]);
     assert_eq!((code, status["members"].as_array().map(Vec::len)), (0, Some(3)), "{err}");
+    let listed = status["members"].as_array().unwrap().iter().map(|member| member["node"].as_str());
+    assert!(listed.is_sorted(), "{status}");
     let second = epoch_by(&members).await;
     assert!(second > epoch);
 

@@ -91,6 +91,8 @@ impl Status {
                 "matched": seen.matched,
             })
         };
+        let mut members: Vec<&Seen> = self.members.iter().collect();
+        members.sort_by_key(|seen| &seen.member.node);
         json!({
             "group": self.group,
             "part": format!("{:?}", self.part).to_lowercase(),
@@ -100,7 +102,7 @@ impl Status {
             "applied": self.applied,
             "snapshot": self.snapshot,
             "millis_since_quorum_ack": self.millis_since_quorum_ack,
-            "members": self.members.iter().map(member).collect::<Vec<_>>(),
+            "members": members.into_iter().map(member).collect::<Vec<_>>(),
             "failed": self.failed,
         })
     }

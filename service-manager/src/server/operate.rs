@@ -80,9 +80,7 @@ impl Operate for Operator {
                 "{} leads the directories and has the list; give --ops of that one, or of any linkd, provider or arbiter",
                 leader.node
             ))),
-            (None, None) => {
-                Err(OperateError::Busy("no directory answers now; try again in a moment".to_owned()))
-            }
+            (None, None) => Err(OperateError::Busy("no directory answers now".to_owned())),
         }
     }
 

@@ -203,6 +203,8 @@ async fn an_arbiter_has_one_living_process_and_says_goodbye() {
     let mut second = Process::spawn_with_log(world.beside(ARBITER));
     assert_eq!(second.end().code(), Some(1), "{:#?}", second.seen);
     assert!(second.said().iter().any(|line| line.contains("already running")), "{:#?}", second.seen);
+    let log = second.said().join("\n");
+    assert!(!log.contains('\u{1b}'), "a log that goes to no terminal has colours: {log:?}");
     let (a, _) = logged_in(&world, "game-1").await;
     arbiter.signal("TERM");
     let ended = tokio::time::timeout(PATIENCE, a.ended).await.unwrap().unwrap();
