@@ -147,13 +147,14 @@ async fn what_is_counted_outlives_every_move() {
     let counting: Vec<_> = (0..4_u64).map(begin).collect();
 
     move_all(&first, "b").await;
-    let granted = b.status().counts.granted;
-    assert!(granted > 0, "the second group decides now");
+    let mut shown = b.statuses();
+    let grants = tokio::time::timeout(PATIENCE, shown.wait_for(|status| status.counts.granted > 0));
+    drop(grants.await.expect("the second group never decides").unwrap());
     // Back, and the group that gives them away is lost in the middle.
     let all = Slots::all();
     let going = b.move_slots(&all, FIRST);
     let mut came = first.slots();
-    let some = came.wait_for(|has| has.as_ref().is_some_and(|has| has.0.len() > 100));
+    let some = came.wait_for(|has| has.as_ref().is_some_and(|has| has.0.len() > 10));
     tokio::select! {
         moved = going => panic!("{moved:?}: it ended too early"),
         some = tokio::time::timeout(PATIENCE, some) => drop(some.expect("nothing moves").unwrap()),

@@ -126,13 +126,17 @@ async fn a_linkd_that_is_listed_no_longer_keeps_its_healthy_connection() {
     let mut linkd = gateway.accept().await;
     linkd.introduce().await;
     linkd.open(1, "alice", None);
-    list.send_replace(Arc::default());
+    // That another one is dialled shows that the provider has heeded the list.
+    let other = Gateway::new("linkd-2", 4).await;
+    list.send_replace(Arc::new(vec![other.listed(1)]));
+    let mut listed = other.accept().await;
+    listed.introduce().await;
     for request in 0..3 {
         linkd.request(1, Hall::ECHO, request, &word("x"));
         assert_eq!(linkd.sent().await.result(request), 0);
     }
     linkd.link.outbox.close();
-    until(&running, "ended", |status| status["links"].as_array().is_some_and(Vec::is_empty)).await;
+    until(&running, "ended", |status| status["links"].as_array().is_some_and(|links| links.len() == 1)).await;
     let expected = format!("gone alice Some({})", code::UNAVAILABLE.number);
     until(&running, "gone", |_| stage.lines().last() == Some(&expected)).await;
     // Listed anew it is dialled anew.
