@@ -36,9 +36,11 @@ mod tests {
         let done = AtomicUsize::new(0);
         let failed = failures(&items, |item| {
             done.fetch_add(*item, Ordering::Relaxed);
-            Ok(*item != 70)
+            Ok(item % 10 != 0)
         });
-        assert_eq!((failed.unwrap(), done.into_inner()), (vec![&70], 4_950));
+        let mut failed: Vec<usize> = failed.unwrap().into_iter().copied().collect();
+        failed.sort_unstable();
+        assert_eq!((failed, done.into_inner()), ((0..100).step_by(10).collect(), 4_950));
         assert!(failures(&items, |item| if *item == 50 { bail!("no") } else { Ok(true) }).is_err());
     }
 }
