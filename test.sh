@@ -174,7 +174,6 @@ if [[ $mode == long ]]; then
 fi
 stage tests tests
 stage doctests cargo test --workspace --doc
-stage planted target/debug/planted --tested
 stage fuzz target/debug/fuzz --seconds 2
 stage alone alone
 if [[ $mode == all ]]; then

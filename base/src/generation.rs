@@ -45,7 +45,7 @@ impl<K: Ord, V> Owned<K, V> {
 
     /// Removes the entry only if `owner` still owns it.
     pub fn remove(&mut self, key: &K, owner: Generation) -> Option<V> {
-        if self.entries.get(key)?.0 != owner && !crate::planted::is("late_close_removes_new") {
+        if self.entries.get(key)?.0 != owner {
             return None;
         }
         self.entries.remove(key).map(|(_, value)| value)

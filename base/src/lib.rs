@@ -18,7 +18,6 @@ pub mod hash;
 pub mod id;
 pub mod lease;
 pub mod mono;
-pub mod planted;
 pub mod request;
 pub mod ring;
 pub mod secret;

@@ -72,9 +72,6 @@ impl Calls {
     pub fn close(&self, cause: &Cause) {
         let mut table = self.0.lock();
         table.closed.get_or_insert_with(|| cause.clone());
-        if base::planted::is("client_leaves_requests_waiting") {
-            return;
-        }
         let waiting = std::mem::take(&mut table.waiting);
         drop(table);
         for (_, (_, sender)) in waiting {

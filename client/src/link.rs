@@ -247,9 +247,6 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection<S> {
     /// server; its silence doesn't count against it, for we don't listen.
     async fn deliver(&mut self, events: &Outgoing) {
         let mut gathered = std::mem::take(&mut self.reader.events);
-        if base::planted::is("client_reverses_pushes") {
-            gathered.reverse();
-        }
         for event in gathered {
             let Some(event) = events.offer(event) else { continue };
             let mut waiting = std::pin::pin!(events.put(event));
@@ -316,7 +313,7 @@ impl Outgoing {
                     let bound = sender.max_capacity();
                     tracing::warn!(bound, "events wait to be taken; the connection is not read until one is");
                 }
-                (!base::planted::is("client_drops_when_full")).then_some(event)
+                Some(event)
             }
             Err(mpsc::error::TrySendError::Closed(_)) => {
                 self.counters.ignored.fetch_add(1, Ordering::Relaxed);

@@ -70,9 +70,7 @@ impl Reader {
         {
             return;
         }
-        if !base::planted::is("client_counts_no_late_answers") {
-            self.counters.late_replies.fetch_add(1, Ordering::Relaxed);
-        }
+        self.counters.late_replies.fetch_add(1, Ordering::Relaxed);
         tracing::debug!(%type_id, session = head.session, "an answer nobody waits for");
     }
 

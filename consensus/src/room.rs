@@ -43,7 +43,6 @@ impl Room {
 
     pub fn is_short(&self) -> bool {
         (self.free)().is_some_and(|free| free < self.reserve_bytes)
-            && !base::planted::is("raft_fills_the_disk")
     }
 
     pub(crate) fn text(&self) -> String {

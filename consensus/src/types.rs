@@ -109,7 +109,7 @@ impl From<prost::DecodeError> for BadMessage {
 }
 
 fn term(term: u64) -> Result<u64, BadMessage> {
-    let believed = term <= message::TERM_MAX || base::planted::is("raft_believes_any_term");
+    let believed = term <= message::TERM_MAX;
     believed.then_some(term).ok_or(BadMessage::Term(term))
 }
 

@@ -68,7 +68,7 @@ impl Target {
     }
 
     pub fn find(name: &str) -> Option<&'static Self> {
-        TARGETS.iter().find(|target| target.name == name)
+        TARGETS.iter().chain([&CANARY]).find(|target| target.name == name)
     }
 
     /// Panics when a promise about `input` is broken, or when reading it took too much memory.
@@ -90,6 +90,12 @@ impl Target {
         HEAP.peak_usage().saturating_sub(before)
     }
 }
+
+/// A deliberate bug that only a fuzzer with working instrumentation can find: one input in 2^64 triggers it.
+pub const CANARY: Target = target("canary", |input| {
+    let first = input.first_chunk().copied().map(u64::from_le_bytes);
+    assert_ne!(first, Some(0x5eed_c0de_1234_abcd), "the canary was found");
+});
 
 /// Every target.
 pub const TARGETS: &[Target] = &[

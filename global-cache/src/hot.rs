@@ -75,7 +75,7 @@ impl Hot {
     /// A counter for a record that has none: a new one, or the least of all.
     fn enter(&mut self, key: &[u8], slice: usize) -> usize {
         let mut new = Counter { key: key.into(), seen: [0; SLICES], others: [0; SLICES] };
-        let full = self.counters.len() >= COUNTERS && !base::planted::is("hot_records_unbounded");
+        let full = self.counters.len() >= COUNTERS;
         let least = if full { self.order.pop_first() } else { None };
         let at = match least {
             Some((weight, at)) => {

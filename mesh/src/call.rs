@@ -141,13 +141,6 @@ impl Mesh {
                 }
             }
         };
-        if base::planted::is("mesh_resumes_too_early") {
-            std::future::poll_fn(|cx| {
-                cx.waker().wake_by_ref();
-                std::task::Poll::Ready(())
-            })
-            .await;
-        }
         // A stop wakes all who wait, wherever they do.
         tokio::select! {
             biased;

@@ -73,7 +73,6 @@ impl Proof {
             Proof::Loopback(from) => {
                 Err((&code::NOT_LOOPBACK, format!("node {node:?} came from {from} without TLS")))
             }
-            Proof::Certificate(_) if base::planted::is("identity_not_compared") => Ok(()),
             Proof::Certificate(is) if is.role.as_str() != role => {
                 Err((&code::ROLE_VIOLATION, format!("{} says, and its certificate is {is}", said())))
             }

@@ -376,7 +376,7 @@ where
                     let _ = link.notice_call(Kind::CANCEL, call);
                 }
                 silent_beats += 1;
-                if silent_beats > 2 && !base::planted::is("silence_unnoticed") {
+                if silent_beats > 2 {
                     return Closed::Silent;
                 }
                 let _ = link.notice_call(Kind::PING, 0);

@@ -19,7 +19,7 @@ pub fn reserve() -> io::Result<SocketAddr> {
     socket.set_reuseaddr(true)?;
     socket.bind((Ipv4Addr::LOCALHOST, 0).into())?;
     let addr = socket.local_addr()?;
-    if cfg!(target_os = "linux") && !base::planted::is("port_is_let_go") {
+    if cfg!(target_os = "linux") {
         // Bound and not listening: it keeps the port, and is in no listener's way.
         std::mem::forget(socket);
     }

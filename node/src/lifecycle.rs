@@ -171,7 +171,7 @@ impl Lifecycle {
     /// see zero in flight between the look and the count.
     #[must_use]
     pub fn begin(&mut self) -> bool {
-        if self.state() != State::Running && !base::planted::is("lifecycle_counts_while_draining") {
+        if self.state() != State::Running {
             self.rejected += 1;
             return false;
         }
@@ -284,10 +284,6 @@ impl Lifecycle {
         match stage {
             Stage::Propagate => self.enter(now, Stage::Close, actions),
             Stage::Close => self.enter(now, Stage::Drain, actions),
-            Stage::Drain if self.hurry && base::planted::is("lifecycle_hurry_skips_save") => {
-                self.closed = true;
-                actions.push(Action::Exit(self.outcome.clone()));
-            }
             Stage::Drain => self.enter(now, Stage::Save, actions),
             Stage::Save => {
                 self.closed = true;

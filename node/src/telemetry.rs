@@ -107,7 +107,7 @@ fn install() -> Result<Metrics, TelemetryError> {
 
 /// For as long as the process lives. On a thread, since the recorder outlives every runtime.
 fn keep_up(metrics: &PrometheusHandle) {
-    while !base::planted::is("metrics_keep_every_sample") {
+    loop {
         std::thread::park_timeout(UPKEEP);
         metrics.run_upkeep();
     }

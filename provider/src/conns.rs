@@ -64,10 +64,6 @@ impl Conns {
     pub fn find(&self, link: &LinkRef) -> Result<Arc<Conn>> {
         let map = self.map.load();
         let key = Key { node: link.linkd.clone(), epoch: link.epoch, worker: link.sid.worker() };
-        if base::planted::is("link_ref_ignores_epoch") {
-            let other = map.values().find(|conn| conn.key().node == key.node && conn.is_announced());
-            return other.cloned().ok_or_else(|| Error::framework(&code::UNAVAILABLE, "planted"));
-        }
         // A linkd cuts off whoever speaks before it has announced itself.
         if let Some(conn) = map.get(&key).filter(|conn| conn.is_announced()) {
             return Ok(conn.clone());

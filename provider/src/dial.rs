@@ -96,7 +96,7 @@ async fn connection<N: NetIo>(
         biased;
         closed = net::link::run(&link, &mut read, &mut scratch, &mut intake) => closed,
         closed = writing(&conn) => closed,
-        closed = until_goodbye(&conn, &target.redial) => closed,
+        closed = until_goodbye(&conn) => closed,
     };
     introduction.abort();
     hub.conns.remove(&conn);
@@ -138,13 +138,8 @@ async fn writing(conn: &Arc<Conn>) -> Closed {
 }
 
 /// Says goodbye when this provider stops, and ends when the linkd had time to close.
-async fn until_goodbye(conn: &Arc<Conn>, redial: &CancellationToken) -> Closed {
-    let goodbye = conn.hub.goodbye.clone();
-    tokio::select! {
-        biased;
-        () = goodbye.cancelled() => {}
-        () = redial.cancelled(), if base::planted::is("directory_removal_cuts") => {}
-    }
+async fn until_goodbye(conn: &Arc<Conn>) -> Closed {
+    conn.hub.goodbye.cancelled().await;
     conn.link.goodbye(&wire::code::SHUTTING_DOWN, "the provider stops");
     tokio::time::sleep(FAREWELL).await;
     Closed::ByPeer
@@ -157,9 +152,6 @@ async fn introduce(conn: Arc<Conn>) {
     let (dynamic, fixed): (Vec<_>, Vec<_>) = described.partition(|module| module.dynamic);
     let mut backoff = Backoff::new(REFUSED_FIRST, REFUSED_MAX, conn.link.generation.0);
     let bind = message::Bind { modules: fixed, link_sids: Vec::new() };
-    if base::planted::is("bind_before_announce") {
-        insist(&conn, &mut backoff, "Bind", link::BIND, || bind.clone()).await;
-    }
     let announced = Cell::new(false);
     let announce = || {
         announced.set(hub.is_disabled());

@@ -105,7 +105,7 @@ impl Kicks {
 
     /// Whether nothing of this session may run.
     pub fn contains(&self, link: &LinkRef) -> bool {
-        self.kicks.contains_key(link) && !base::planted::is("kicked_session_returns")
+        self.kicks.contains_key(link)
     }
 
     pub fn is_empty(&self) -> bool {
@@ -136,9 +136,6 @@ impl Kicks {
     }
 
     fn failed(&mut self, now: Mono, link: &LinkRef, reached: bool) {
-        if base::planted::is("kick_not_repeated") {
-            self.kicks.remove(link);
-        }
         let listed = self.listed.contains_key(&link.linkd);
         let Some(kick) = self.kicks.get_mut(link) else { return };
         kick.next = Some(now + kick.wait);

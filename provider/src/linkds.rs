@@ -67,9 +67,7 @@ impl Linkds {
                 }
             }
             Event::Ended(key) => {
-                if !base::planted::is("linkds_never_redials") {
-                    self.diallers.remove(&key);
-                }
+                self.diallers.remove(&key);
             }
         }
         // One that is listed again while its old connection still lives waits for the end of that.

@@ -91,7 +91,7 @@ impl Load {
         if changed {
             self.interval = self.min;
         }
-        if self.matters(&last, &report) && !base::planted::is("overload_told_late") {
+        if self.matters(&last, &report) {
             self.interval = self.min;
             self.report(now, report, actions);
         } else if elapsed >= self.interval {

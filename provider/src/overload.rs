@@ -110,7 +110,7 @@ impl Gauge {
     /// Up at once, down after a while.
     fn settle(&self, now: Mono, measured: Pressure) -> Pressure {
         let present = self.pressure();
-        if measured >= present || base::planted::is("overload_flaps") {
+        if measured >= present {
             self.calm.store(0, Ordering::Relaxed);
             return measured;
         }

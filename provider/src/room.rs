@@ -26,7 +26,7 @@ pub(crate) async fn retry(
 ) -> Result<(), NotQueued> {
     loop {
         match push() {
-            Err(NotQueued::Full { .. }) if !base::planted::is("full_outbox_loses_replies") => {
+            Err(NotQueued::Full { .. }) => {
                 outbox.wake();
                 outbox.below(RESUME_BYTES).await;
             }

@@ -21,7 +21,7 @@ pub fn seal(key: &[u8], value: &[u8]) -> Vec<u8> {
 /// The value of a stored one; `None`: it is damaged, or another key's.
 pub fn unseal<'a>(key: &[u8], sealed: &'a [u8]) -> Option<&'a [u8]> {
     let (sum, value) = sealed.split_first_chunk::<SEAL_BYTES>()?;
-    (*sum == checksum(key, value) || base::planted::is("store_skips_checksums")).then_some(value)
+    (*sum == checksum(key, value)).then_some(value)
 }
 
 #[cfg(test)]

@@ -196,7 +196,7 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
 async fn settled(cache: &Cache) {
     loop {
         let (cut, losses) = cache.pipeline.latest();
-        if cut <= cache.pipeline.durable() || base::planted::is("scan_waits_for_no_flush") {
+        if cut <= cache.pipeline.durable() {
             return;
         }
         cache.flush(true);

@@ -1,5 +1,4 @@
-//! Builds the fuzz program and drives it: each target for a while from its committed corpus, and one of them with a
-//! planted fault, which it must find.
+//! Builds the fuzz program and runs each target from its committed corpus.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -8,13 +7,12 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 use serde_json::Value;
 
-use crate::planted::VARIABLE;
 use crate::repo;
 
 /// The variable that chooses the target.
 const TARGET: &str = "LINKSTEAD_FUZZ";
-/// A fault that a target must find, so that a fuzzer which finds nothing is not taken for clean code.
-pub const PLANTED: (&str, &str) = ("node_frames", "node_head_believed");
+/// A target with a deliberate bug. The fuzzer must find it, or its instrumentation is broken.
+pub const CANARY: &str = "canary";
 /// Longer inputs find nothing that shorter ones don't; `fuzz::INPUT_BYTES_MAX`.
 const INPUT_BYTES_MAX: usize = 4_096;
 /// No input takes more memory; each target has a much closer bound of its own.
@@ -72,24 +70,23 @@ impl Fuzzer {
         Ok(names)
     }
 
-    /// Tries inputs for some seconds, in `planted`'s presence if there is one.
-    pub fn run(&self, target: &str, seconds: u64, planted: Option<&str>) -> Result<Ran> {
+    /// Fuzzes `target` for `seconds`.
+    pub fn run(&self, target: &str, seconds: u64) -> Result<Ran> {
         let folder = self.scratch.join(target);
-        // What a planted fault leads to must not be kept.
-        let found = folder.join(planted.unwrap_or("found"));
+        let found = folder.join("found");
         std::fs::create_dir_all(&found).with_context(|| format!("cannot make {}", found.display()))?;
         let mut command = Command::new(&self.program);
-        command.arg(&found).arg(self.corpus.join(target));
+        command.arg(&found);
+        if target != CANARY {
+            command.arg(self.corpus.join(target));
+        }
         command.arg(format!("-max_total_time={seconds}"));
         command.arg(format!("-max_len={INPUT_BYTES_MAX}"));
         command.arg(format!("-rss_limit_mb={RSS_MIB_MAX}"));
         command.arg(format!("-timeout={INPUT_SECONDS_MAX}"));
         command.arg(format!("-artifact_prefix={}/", folder.display()));
         command.arg("-print_final_stats=1");
-        command.env(TARGET, target).env_remove(VARIABLE).stdin(Stdio::null());
-        if let Some(fault) = planted {
-            command.env(VARIABLE, fault);
-        }
+        command.env(TARGET, target).stdin(Stdio::null());
         let began = Instant::now();
         let out = command.output().context("cannot start the fuzz program")?;
         let text = String::from_utf8_lossy(&out.stderr);
@@ -130,10 +127,5 @@ mod tests {
         let text = "#2 INITED\nstat::number_of_executed_units: 512\nstat::peak_rss_mb: 9\n";
         assert_eq!(number(text, "stat::number_of_executed_units:"), Some(512));
         assert_eq!(number("", "stat::number_of_executed_units:"), None);
-    }
-
-    #[test]
-    fn the_planted_fault_has_a_row() {
-        assert!(crate::planted::choose(&[PLANTED.1.to_owned()]).is_ok());
     }
 }

@@ -122,7 +122,7 @@ pub fn decode(buf: &[u8], frame_bytes_max: usize) -> Result<Decoded<'_>, BadFram
     let trace_len = if flags & TRACED != 0 { 16 } else { 0 };
     let head_at = HEADER_BYTES + trace_len;
     let body_at = head_at + usize::from(u16::from_le_bytes([h0, h1]));
-    if size < body_at && !base::planted::is("node_head_believed") {
+    if size < body_at {
         return Err(BadFrame::Short);
     }
     let Some(whole) = buf.get(..size) else {

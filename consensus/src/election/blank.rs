@@ -56,7 +56,7 @@ impl Blank {
         others.remove(&self.member).ok_or(Waits::Stranger)?;
         let silent = others.iter().filter(|(id, _)| !self.answers.contains_key(id));
         let silent: Vec<String> = silent.map(|(_, member)| member.node.clone()).collect();
-        if !silent.is_empty() && (self.answers.is_empty() || !base::planted::is("raft_trusts_empty_disks")) {
+        if !silent.is_empty() {
             return Err(Waits::Witnesses(silent));
         }
         let answers = || self.answers.values();

@@ -87,8 +87,7 @@ impl<N: NetIo> Campaign<N> {
     }
 
     async fn stand(&self, standing: &Standing) -> Result<(), Stopped> {
-        let wanted = base::planted::is("raft_stands_unasked")
-            || self.majority(standing, |answer| answer.would_vote).await;
+        let wanted = self.majority(standing, |answer| answer.would_vote).await;
         // Somebody else may have been quicker meanwhile.
         if wanted && self.server.standing().await?.next() == Next::Stand {
             tracing::info!(quiet = ?standing.quiet, "nobody leads the group; this member stands for election");

@@ -59,7 +59,7 @@ impl Standing {
         let alone = self.is_majority(&BTreeSet::new());
         if self.leads {
             return match self.unanswered.unwrap_or(self.quiet) {
-                _ if alone || base::planted::is("raft_never_resigns") => Next::Beat,
+                _ if alone => Next::Beat,
                 _ if self.full => Next::Resign,
                 unanswered if unanswered >= 2 * ELECTION => Next::Doubt,
                 _ => Next::Beat,

@@ -153,7 +153,7 @@ impl<M: Machine> Group<M> {
         self.heard()?;
         let (me, membership) = (self.0.view.member, self.0.view.membership());
         let votes = membership.membership().get_joint_config().last().is_some_and(|next| next.contains(&me));
-        if (votes && leaving != Some(me)) || base::planted::is("raft_leader_removes_itself") {
+        if votes && leaving != Some(me) {
             return Ok(());
         }
         Err(Error::Refused(format!(

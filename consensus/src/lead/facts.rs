@@ -113,9 +113,7 @@ impl Machine for Facts {
                 self.epoch = self.epoch.next().max(least);
                 place.clone_into(&mut self.place);
             }
-            Some(Command::Save { epoch, changes })
-                if epoch == self.epoch || base::planted::is("lead_saves_when_it_is_over") =>
-            {
+            Some(Command::Save { epoch, changes }) if epoch == self.epoch => {
                 for (key, value) in changes {
                     match value {
                         Some(value) => self.put(key, value),

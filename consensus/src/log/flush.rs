@@ -145,10 +145,8 @@ impl Work {
         if batch.is_empty() && done.is_empty() {
             return;
         }
-        let durable = !base::planted::is("raft_acknowledges_before_flush");
-        let durability = if durable { Durability::Durable } else { Durability::Buffered };
         let began = Instant::now();
-        let written = self.attempt(|store| store.write(&batch, durability));
+        let written = self.attempt(|store| store.write(&batch, Durability::Durable));
         let took = began.elapsed();
         self.tell(written, done);
         metrics::histogram!("linkstead_raft_write_seconds").record(took.as_secs_f64());
@@ -164,9 +162,7 @@ impl Work {
             Err(error) => LogError::from(error),
         };
         tracing::error!(%error, "a raft log can't be written any more");
-        if !base::planted::is("raft_writes_after_an_error") {
-            *self.progress.failed.lock() = Some(error.clone());
-        }
+        *self.progress.failed.lock() = Some(error.clone());
         Err(error)
     }
 
@@ -212,9 +208,7 @@ fn truncate(store: &dyn Store, from: u64) -> Result<(), StoreError> {
 /// First it is known that the entries are gone, then they go: what a crash leaves of them is removed at the next start.
 fn purge(store: &dyn Store, upto: Id) -> Result<(), StoreError> {
     let mut batch = Batch::default();
-    if !base::planted::is("raft_forgets_what_was_purged") {
-        put(&mut batch, PURGED, &prost::Message::encode_to_vec(&write_id(&upto)));
-    }
+    put(&mut batch, PURGED, &prost::Message::encode_to_vec(&write_id(&upto)));
     store.write(&batch, Durability::Durable)?;
     sweep(store, upto.index)
 }

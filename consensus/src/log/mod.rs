@@ -107,9 +107,7 @@ impl Log {
     /// From now on no entry is given up before a snapshot on this shelf contains it. openraft asks for that while it is still
     /// installing the snapshot, and a crash then would leave neither.
     pub(crate) fn purge_behind(&self, shelf: &Shelf) {
-        if !base::planted::is("raft_purges_before_the_snapshot") {
-            self.0.shelf.get_or_init(|| shelf.clone());
-        }
+        self.0.shelf.get_or_init(|| shelf.clone());
     }
 
     /// Tells from now on what `member`, whose log this is, has last begun to write as the leader.
@@ -257,10 +255,7 @@ impl RaftLogStorage<Types> for Log {
     async fn save_vote(&mut self, vote: &Ballot) -> Result<(), StorageError<u64>> {
         let mut batch = Batch::default();
         records::put(&mut batch, records::VOTE, &write_vote(vote).encode_to_vec());
-        let saved = match base::planted::is("raft_votes_before_flush") {
-            true => self.0.flusher.give(Job::Write(batch, Done::Waiter(oneshot::channel().0))).await,
-            false => self.have(|done| Job::Write(batch, done)).await,
-        };
+        let saved = self.have(|done| Job::Write(batch, done)).await;
         saved.map_err(|error| error.of(ErrorSubject::Vote, ErrorVerb::Write))?;
         self.0.state.lock().vote = Some(*vote);
         Ok(())

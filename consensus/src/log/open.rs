@@ -84,7 +84,7 @@ fn scan(store: &dyn Store, purged: Option<Id>) -> Result<Option<Id>, ReadError> 
     each(store, 0, u64::MAX, |entry, key| {
         let wanted = last.map_or(0, |last: Id| last.index + 1);
         let id = entry.log_id;
-        if id.index != wanted && !base::planted::is("raft_opens_with_holes") {
+        if id.index != wanted {
             let key = records::key(wanted, 0);
             damage = Some(Damage::new(&key, format!("entry {wanted} is missing, {} is there", id.index)));
             return ControlFlow::Break(());

@@ -79,7 +79,6 @@ impl SnapshotFile {
 impl Drop for SnapshotFile {
     fn drop(&mut self) {
         if self.draft
-            && !base::planted::is("raft_leaves_drafts")
             && let Err(error) = self.files.remove(&self.name)
         {
             tracing::warn!(%error, path = %self.path().display(), "a draft of a snapshot can't be removed");

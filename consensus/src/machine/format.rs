@@ -147,7 +147,7 @@ impl<R: Read> Reader<R> {
         self.fill(&mut piece[NUMBER_BYTES..])?;
         let right = hash::wide(&piece) == u128::from_le_bytes(sum);
         self.piece = piece;
-        if !right && !base::planted::is("raft_believes_any_snapshot") {
+        if !right {
             return Err(self.damage("the checksum of a piece is wrong"));
         }
         if len == 0 {

@@ -25,9 +25,6 @@ pub(super) type Refused = (&'static Code, String);
 impl Known<'_> {
     /// Whether a message of `sender` with this vote is taken from `peer`, who has proved to be that node.
     pub fn admit(&self, peer: &NodeId, sender: &Sender, vote: &Ballot) -> Result<(), Refused> {
-        if base::planted::is("raft_takes_anybody") {
-            return Ok(());
-        }
         if sender.group != self.group {
             let text = format!("it is for the group {:?}, and this is {:?}", sender.group, self.group);
             return Err((&code::NOT_MEMBER, text));

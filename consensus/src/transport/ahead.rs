@@ -56,9 +56,7 @@ fn send<N: NetIo>(Clients { lines, view }: &Clients<N>, Unwritten { vote, previo
 pub(crate) async fn end_former_lead(log: &mut Log, member: u64) -> Result<(), StorageError<u64>> {
     let led = log.read_vote().await?.filter(|vote| vote.committed && vote.leader_id.node_id == member);
     match led {
-        Some(vote) if !base::planted::is("raft_resumes_its_term") => {
-            log.save_vote(&for_nobody_after(&vote)).await
-        }
+        Some(vote) => log.save_vote(&for_nobody_after(&vote)).await,
         _ => Ok(()),
     }
 }

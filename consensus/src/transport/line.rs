@@ -231,7 +231,7 @@ impl<'a> Waiting<'a> {
 impl Drop for Waiting<'_> {
     fn drop(&mut self) {
         let silent = self.0.unanswered.lock().is_some_and(|since| since.elapsed() >= SILENCE);
-        if silent && self.0.link.lock().is_some() && !base::planted::is("raft_keeps_dead_lines") {
+        if silent && self.0.link.lock().is_some() {
             self.0.retire.notify_one();
         }
     }

@@ -106,7 +106,7 @@ impl Receiver {
             Home::Here => check()?,
             Home::Threads => tokio::task::spawn_blocking(check).await.map_err(std::io::Error::other)??,
         };
-        if found != *meta && !base::planted::is("raft_believes_any_snapshot") {
+        if found != *meta {
             return Err(Rejected::Other);
         }
         Ok(Step::Whole(draft))

@@ -58,7 +58,7 @@ impl View {
 
     /// Who leads, as others are told. openraft names the last one until the term changes, which without a majority is never.
     pub fn leader(&self, metrics: &Metrics) -> Option<Member> {
-        let lapsed = *self.lapsed.lock() == Some(metrics.vote) && !base::planted::is("raft_names_the_dead");
+        let lapsed = *self.lapsed.lock() == Some(metrics.vote);
         let leader = metrics.current_leader.filter(|_| !lapsed)?;
         metrics.membership_config.membership().get_node(&leader).cloned()
     }

@@ -66,13 +66,12 @@ impl Arbiter {
         let holders = &entry.holders;
         let mine = holders.get(slot);
         // Who could change it since may have removed it, and its versions then begin again.
-        let outdated = holders.modifier().is_some() && !base::planted::is("arbiter_names_outdated_versions");
+        let outdated = holders.modifier().is_some();
         let version_min = if outdated { 0 } else { entry.flushed };
         // A provider that does not know of its grant may have let go of it, by a word that was lost or is still on its way: the
         // grant has another number then, so that this word is about one that is over.
         let known = |mine: Holder| {
-            let same =
-                ask.have == Some(mine.seq()) || base::planted::is("arbiter_grants_twice_by_one_number");
+            let same = ask.have == Some(mine.seq());
             same.then_some(mine.seq())
         };
         let (mode, seq) = match (ask.want, mine, holders) {
@@ -90,7 +89,7 @@ impl Arbiter {
         };
         // A reader that was never asked to let go has what the storage has.
         let current = mine.is_some_and(|mine| ask.have == Some(mine.seq()));
-        let must_reload = !current && !base::planted::is("arbiter_never_says_reload");
+        let must_reload = !current;
         self.counts.granted += 1;
         let evicted = self.sessions.untold(slot);
         let grant = Grant { key: ask.key, mode, seq, must_reload, version_min, evicted };
@@ -141,12 +140,6 @@ impl Arbiter {
         let targets = self.in_the_way(at, &serving);
         for target in &targets {
             self.ask_to_reduce(at, *target, actions);
-        }
-        if base::planted::is("arbiter_grants_before_reduced") {
-            let own = serving.session.slot;
-            self.keys.at_mut(at).holders.retain(|holder| holder.slot() == own);
-            self.serve(at, serving, actions);
-            return;
         }
         let name = self.ops.begin(Op { entry: at, serving, targets, waiting: VecDeque::new() });
         self.keys.at_mut(at).op = name;

@@ -55,7 +55,7 @@ impl Arbiter {
         }
         for slot in self.sessions.slots() {
             let number = self.sessions.living(slot).map_or(0, |session| session.number);
-            if number <= last && !living.contains(&number) && !base::planted::is("arbiter_follows_nobody") {
+            if number <= last && !living.contains(&number) {
                 // Whether it has left or was lost makes no difference to who comes next: its late writes are refused.
                 self.evict(slot, actions);
             }

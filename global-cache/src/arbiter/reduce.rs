@@ -22,8 +22,7 @@ impl Arbiter {
         // What leaves stays as it is: its next group asks again.
         let at = self.keys.find(key).filter(|_| self.slots.has(key));
         let current = at.and_then(|at| self.keys.at(at).holders.get(session.slot));
-        let known =
-            current.is_some_and(|holder| holder.seq() == seq || base::planted::is("arbiter_ignores_seq"));
+        let known = current.is_some_and(|holder| holder.seq() == seq);
         let (Some(at), true) = (at, known) else {
             self.counts.late += 1;
             return;

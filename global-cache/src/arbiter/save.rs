@@ -147,9 +147,7 @@ impl Arbiter {
             (self.open, self.opens) = (true, now);
             // Storages order the grants of a record by their holder's epoch first. Were later sessions given a later one, earlier
             // sessions could never write again what one of those has written.
-            if let Some(opened) = self.sessions.below(&None)
-                && !base::planted::is("arbiter_fences_by_its_lead")
-            {
+            if let Some(opened) = self.sessions.below(&None) {
                 self.settings.epoch = opened.epoch;
             }
         } else if self.taken.complete {

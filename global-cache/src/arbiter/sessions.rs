@@ -212,7 +212,7 @@ impl Sessions {
         let evictions = self.evictions;
         let Some(session) = self.living_mut(slot) else { return Vec::new() };
         let told = std::mem::replace(&mut session.told, evictions);
-        if told == evictions || base::planted::is("arbiter_forgets_the_evicted") {
+        if told == evictions {
             return Vec::new();
         }
         let new = self.evicted.iter().filter(|(_, (number, _))| *number > told);
@@ -374,9 +374,7 @@ impl Arbiter {
         };
         session.silent = 0;
         let known = session.known();
-        if !base::planted::is("arbiter_forgets_who_was_heard") {
-            self.save(Save::Session(known), actions);
-        }
+        self.save(Save::Session(known), actions);
     }
 
     pub(super) fn mark_the_silent(&mut self, now: Mono, actions: &mut Vec<Action>) {

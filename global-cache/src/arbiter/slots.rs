@@ -194,7 +194,7 @@ impl Arbiter {
     /// Goes on with a slot as another group has left it.
     pub(super) fn adopt(&mut self, now: Mono, parcel: Parcel, actions: &mut Vec<Action>) {
         let Parcel { slot, moves, seq, facts } = parcel;
-        if moves > self.slots.at(slot).0 || base::planted::is("arbiter_adopts_again") {
+        if moves > self.slots.at(slot).0 {
             if seq > self.seq {
                 self.count_on(seq, actions);
             }

@@ -10,11 +10,7 @@ pub(super) const TURN_MAX: usize = 1 << 18;
 /// Whether an action is only true as long as nobody else leads. To be asked to reduce without need, or denied, harms nobody; nor
 /// does a grant whose holder's lease nobody renews, which is what a grant that is not saved is worth.
 pub fn needs_the_lead(action: &Action) -> bool {
-    match action {
-        Action::Reduce { .. } | Action::Deny { .. } | Action::Grant { .. } => false,
-        Action::Renewed { .. } if base::planted::is("deposed_arbiter_renews") => false,
-        _ => true,
-    }
+    !matches!(action, Action::Reduce { .. } | Action::Deny { .. } | Action::Grant { .. })
 }
 
 /// See the module.

@@ -69,9 +69,6 @@ impl Used {
 impl Replay {
     /// Consumes what is called `key`, once. A session that asks again for itself is not refused.
     pub fn consume(&self, sid: LinkSid, key: String, now_unix: u64, seconds: u64) -> Consumed {
-        if base::planted::is("ticket_not_consumed") {
-            return Consumed::Here(Ok(()));
-        }
         match self {
             Self::Local(used) => Consumed::Here(used.first(now_unix, key, seconds)),
             Self::Directory { directory, node } => {

@@ -51,9 +51,7 @@ impl<T> Mailbox<T> {
 
     /// Of a poster and the one who closes, at least one sees what the other has written before this.
     fn discard_if_closed(&self) {
-        if !base::planted::is("mailbox_keeps_late_letters") {
-            fence(Ordering::SeqCst);
-        }
+        fence(Ordering::SeqCst);
         if self.0.closed.load(Ordering::Acquire) {
             // Nobody else takes letters out, and few come in: whoever sees the box closed puts none in.
             std::iter::from_fn(|| self.0.queue.pop()).for_each(drop);

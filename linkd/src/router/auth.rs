@@ -51,7 +51,7 @@ impl Router {
         if frame.head.family != Family::Request {
             return self.close(frame.sid, &code::BAD_FRAME, actions);
         }
-        if session.account.is_some() && !base::planted::is("account_changes") {
+        if session.account.is_some() {
             return self.refuse(frame, &code::ALREADY_AUTHED, actions);
         }
         if session.authing.is_some() {

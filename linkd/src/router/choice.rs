@@ -64,12 +64,11 @@ struct View<'a> {
 
 impl<'a> View<'a> {
     fn admits(&self, provider: &Provider) -> bool {
-        let admitted = provider.announced
+        provider.announced
             && !provider.disabled
             && provider.load.overload < OVERLOAD
             && self.player.app_version.matches(provider.app_version)
-            && (self.purpose == For::Request || provider.takes_logins());
-        admitted || (base::planted::is("choice_ignores_overload") && provider.announced)
+            && (self.purpose == For::Request || provider.takes_logins())
     }
 
     /// The eligible of our own region, or all eligible when it has none.

@@ -124,7 +124,7 @@ impl Router {
             }
             // The answer to a keep-alive of ours; hearing it was the point.
             KEEP_ALIVE if frame.head.family == Family::Response => {}
-            CHANDSHAKE_DONE if !session.handshake_done || base::planted::is("handshake_twice") => {
+            CHANDSHAKE_DONE if !session.handshake_done => {
                 session.handshake_done = true;
             }
             CHANDSHAKE if !is_plain(frame.body) => self.close(sid, &code::ENCRYPTION_UNSUPPORTED, actions),
@@ -219,9 +219,6 @@ impl Router {
         provider.bound_since_load = provider.bound_since_load.saturating_add(1);
         let Some(session) = self.sessions.get_mut(sid) else { return };
         for &module in &provider.static_modules {
-            if base::planted::is("static_bind_overwrites") {
-                session.binds.retain(|(m, _)| *m != module);
-            }
             if session.bound(module).is_none() {
                 session.binds.push((module, to));
             }
@@ -318,7 +315,7 @@ impl Router {
         }
         let gone = self.providers.get(to).is_none();
         let code = if gone { &code::NO_PROVIDER } else { &code::BUSY };
-        if head.family == Family::Request && !base::planted::is("not_sent_is_silent") {
+        if head.family == Family::Request {
             self.refuse(inbound, code, actions);
         } else {
             actions.push(Action::Dropped(why));
@@ -368,9 +365,7 @@ impl Router {
                 None => {}
             }
         }
-        if !base::planted::is("idle_never_closes") {
-            self.close_silent(now, actions);
-        }
+        self.close_silent(now, actions);
     }
 
     /// Closes who was not heard for too long. Signs of life move nobody in the order, which would cost each frame

@@ -193,9 +193,7 @@ impl Router {
         if let Some(old) = self.nodes.owner(&node) {
             let text = format!("{node} connected anew");
             actions.push(Action::CloseProvider { conn: old, code: &code::SUPERSEDED, text });
-            if !base::planted::is("old_connection_stays") {
-                self.provider_closed(old, actions);
-            }
+            self.provider_closed(old, actions);
         }
         self.nodes.insert(node.clone(), conn, ());
         self.providers.open(conn, node);
@@ -373,11 +371,7 @@ impl Router {
 
     fn rebuild_ring(&mut self, id: ModuleId) {
         let Some(module) = self.modules.get_mut(&id) else { return };
-        let name = |provider: &Provider| match base::planted::is("ring_by_connection") {
-            true => provider.conn.to_string(),
-            false => provider.node.to_string(),
-        };
-        let member = |&p: &ProviderRef| self.providers.get(p).map(|provider| (name(provider), p));
+        let member = |&p: &ProviderRef| self.providers.get(p).map(|provider| (provider.node.to_string(), p));
         module.ring = Ring::new(module.providers.iter().filter_map(member));
     }
 
@@ -550,11 +544,9 @@ impl Router {
             session.opened.retain(|&to| to != provider);
             let (sid, result) = (session.sid, code::PROVIDER_BROKEN.result());
             for Asked { type_id, session } in session.owed.lose(conn) {
-                if !base::planted::is("owed_is_forgotten") {
-                    actions.push(Action::Refuse { sid, type_id, session, result });
-                }
+                actions.push(Action::Refuse { sid, type_id, session, result });
             }
-            if knew && !base::planted::is("unbound_are_not_told") {
+            if knew {
                 let code = &code::PROVIDER_BROKEN;
                 let text = code.name.to_string();
                 actions.push(Action::Report { sid: session.sid, from: From::Link, code: code.number, text });

@@ -212,7 +212,7 @@ impl Router {
         let (number, to) = (under.number, under.to);
         let Some(session) = self.sessions.get_mut(sid).filter(|s| s.broadcast < number) else { return };
         session.broadcast = number;
-        let meant = to.version.matches(session.app_version) || base::planted::is("broadcast_ignores_version");
+        let meant = to.version.matches(session.app_version);
         if session.account.is_none() || !meant {
             return;
         }

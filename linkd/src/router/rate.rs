@@ -52,7 +52,7 @@ impl Rate {
 impl Bucket {
     /// Takes `amount`, which counts whether it was allowed or not: who goes on in spite of refusals floods.
     pub fn take(&mut self, now: Mono, rate: Rate, amount: u64) -> Taken {
-        if rate == Rate::OFF || base::planted::is("rate_not_enforced") {
+        if rate == Rate::OFF {
             return Taken::Within;
         }
         let ahead = self.ahead(now, rate, amount);

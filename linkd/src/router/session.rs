@@ -147,8 +147,7 @@ impl Sessions {
         });
         let slot = &mut self.slots[index as usize];
         slot.uses += 1;
-        let uses = if base::planted::is("link_sid_reused") { 1 } else { slot.uses };
-        let sid = LinkSid::new(self.worker, uses << SLOT_BITS | u64::from(index));
+        let sid = LinkSid::new(self.worker, slot.uses << SLOT_BITS | u64::from(index));
         slot.session = Some(Box::new(Session {
             sid,
             addr,
@@ -211,9 +210,7 @@ impl Sessions {
     /// one.
     fn give_back(&mut self) {
         while let Some(last) = self.slots.pop_if(|slot| slot.session.is_none()) {
-            if !base::planted::is("slots_forget_their_uses") {
-                self.uses_given_back = self.uses_given_back.max(last.uses);
-            }
+            self.uses_given_back = self.uses_given_back.max(last.uses);
         }
         let used = self.slots.len();
         if give_back_room(&mut self.slots) {

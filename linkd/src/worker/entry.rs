@@ -58,7 +58,7 @@ async fn climb<S: Stream>(worker: &Rc<Worker>, mut stream: S, mut arrival: Arriv
     let layers = &worker.settings.layers;
     if layers.proxy {
         let named = proxy::read(&mut stream).await.map_err(|error| proxy_failed(&error))?;
-        if let Some(client) = named.filter(|_| !base::planted::is("proxy_address_ignored")) {
+        if let Some(client) = named {
             arrival.addr = client;
         }
         if let Err(why) = arrival.admission.comes_from(arrival.addr.ip()) {

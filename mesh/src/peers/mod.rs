@@ -321,7 +321,7 @@ impl Peers {
         let Some(node) = self.dialled.remove(&generation) else { return };
         let Some(peer) = self.nodes.get_mut(&node) else { return };
         let its_own = peer.conn.as_ref().is_some_and(|conn| conn.generation == generation);
-        if its_own || base::planted::is("mesh_close_removes_newer") {
+        if its_own {
             peer.lose(&node, actions);
         }
     }
@@ -391,7 +391,7 @@ impl Peers {
             return actions.push(Action::Ignored(Ignored::Connection));
         };
         let node = node.clone();
-        if table.epoch != peer.epoch.0 && !base::planted::is("mesh_old_epoch_routes") {
+        if table.epoch != peer.epoch.0 {
             actions.push(Action::Ignored(Ignored::Epoch));
         } else if table.version <= peer.version && table.epoch == peer.epoch.0 {
             actions.push(Action::Ignored(Ignored::OldTable));
@@ -417,9 +417,6 @@ impl Peers {
         let heartbeat = self.rules.heartbeat;
         for (node, peer) in &mut self.nodes {
             let Some(conn) = &mut peer.conn else { continue };
-            if base::planted::is("mesh_silence_unnoticed") {
-                conn.answered = now;
-            }
             let (silent, generation) = (peer.silence(now), peer.generation());
             if silent >= heartbeat.times(SUSPECT_BEATS) {
                 peer.enter(node, State::Suspect, actions);

@@ -69,9 +69,8 @@ impl Conn {
 
 impl Default for Peer {
     fn default() -> Self {
-        let state = if base::planted::is("mesh_false_online") { State::Online } else { State::Connecting };
         Self {
-            state,
+            state: State::Connecting,
             epoch: Epoch::NONE,
             conn: None,
             version: 0,

@@ -75,15 +75,11 @@ where
     let env = &shell.hub.env;
     let secured = env.security.accept(stream, addr, HANDSHAKE_TIMEOUT).await;
     let (mut stream, proof) = secured.map_err(HelloError::Tls)?;
-    let peer = hello::accept(&mut stream, &proof, &dial::ours(shell), roles(&env.role)).await?;
+    // Only nodes with the same role may join the mesh.
+    let peer =
+        hello::accept(&mut stream, &proof, &dial::ours(shell), std::slice::from_ref(&env.role)).await?;
     if let Some(directory) = &env.directory {
         directory.met(peer.epoch);
     }
     Ok((stream, peer))
-}
-
-/// Who may be in this mesh: nodes of this one's kind.
-fn roles(own: &Role) -> &[Role] {
-    const ALL: &[Role] = &[Role::Linkd, Role::Provider, Role::Arbiter, Role::Directory, Role::Control];
-    if base::planted::is("mesh_takes_every_role") { ALL } else { std::slice::from_ref(own) }
 }

@@ -134,11 +134,6 @@ async fn work<N: NetIo, I: Inbound>(
     let mut offered = hub.services.changes();
     // Whoever started the mesh may have registered something before this thread came to look.
     offered.mark_changed();
-    if base::planted::is("mesh_first_names_are_lost") {
-        // It comes late, as on a busy machine, and takes what is there by then for told.
-        tokio::time::sleep(std::time::Duration::from_millis(20)).await;
-        offered.mark_unchanged();
-    }
     loop {
         for (slot, address) in shell.take_dials() {
             connections.spawn_local(dial::connect(net.clone(), shell.clone(), slot, address));

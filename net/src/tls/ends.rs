@@ -118,13 +118,8 @@ fn players(material: &Material) -> Result<Arc<ServerConfig>, MaterialError> {
 
 fn nodes(material: &Material) -> Result<Arc<ServerConfig>, MaterialError> {
     let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(material.roots.clone()), provider());
-    let verifier = if base::planted::is("certificate_not_required") {
-        verifier.allow_unauthenticated().build()
-    } else {
-        verifier.build()
-    };
     let config = builder(ServerConfig::builder_with_provider(provider()))?
-        .with_client_cert_verifier(verifier.map_err(unusable)?)
+        .with_client_cert_verifier(verifier.build().map_err(unusable)?)
         .with_single_cert(material.chain.clone(), material.key.clone_key());
     Ok(lean(config.map_err(unusable)?))
 }

@@ -83,14 +83,8 @@ impl Security {
         };
         let server = tls.0.load().server.clone();
         let secured = server.accept(stream, deadline).await?;
-        match secured.identity() {
-            Err(error)
-                if error.cause == Cause::NoCertificate && base::planted::is("certificate_not_required") =>
-            {
-                Ok((secured, Proof::Loopback(from)))
-            }
-            identity => Ok((secured, Proof::Certificate(identity?))),
-        }
+        let identity = secured.identity()?;
+        Ok((secured, Proof::Certificate(identity)))
     }
 
     /// The dialling side, on a stream to `addr` (`host:port`).

@@ -100,7 +100,7 @@ fn later_sources_win() {
         ("LINKSTEAD_LINKD__MAX_CONNECTIONS", "4"),
         ("LINKSTEAD_NODE__HOST", "7"),
         ("LINKSTEAD_LINKD__PORTS", "[1, 2]"),
-        ("LINKSTEAD_PLANTED", "not configuration"),
+        ("LINKSTEAD_LOCK", "not configuration"),
         ("PATH", "x"),
     ]);
     sources.set = vec!["linkd.handshake=5s".to_owned(), "modules.chat.queue=9".to_owned()];

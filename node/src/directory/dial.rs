@@ -41,11 +41,7 @@ const SAID_AGAIN: Duration = Duration::from_secs(30);
 pub async fn channel(addr: &str) -> Result<Channel, tonic::transport::Error> {
     // The port closes what is silent, also while an answer is waited for.
     let ping = crate::ops::SILENCE_MAX / 3;
-    let endpoint = Endpoint::from_shared(format!("http://{addr}"))?;
-    let endpoint = match base::planted::is("operators_wait_in_silence") {
-        true => endpoint,
-        false => endpoint.http2_keep_alive_interval(ping),
-    };
+    let endpoint = Endpoint::from_shared(format!("http://{addr}"))?.http2_keep_alive_interval(ping);
     let addr = addr.to_owned();
     let connector = tower::service_fn(move |_: Uri| {
         let addr = addr.clone();
@@ -119,7 +115,6 @@ pub(super) async fn keep<N: NetIo>(net: N, directory: Directory, cancel: Cancell
                 refuse(shared, error);
                 return;
             }
-            _ if base::planted::is("directory_never_rejoined") => return,
             End::Elsewhere(leader) => {
                 tracing::debug!(node = %shared.join.node, directory = %addr, ?leader, "another directory leads");
                 if round.told(leader) { Duration::ZERO } else { round.election(&shared.join.node) }

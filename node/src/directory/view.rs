@@ -150,13 +150,10 @@ impl Follow {
         let new = std::mem::take(&mut self.pages);
         let mut missing: BTreeSet<Key> =
             self.entries.keys().filter(|key| !new.contains_key(*key)).cloned().collect();
-        if warming && !base::planted::is("view_drops_while_warming") {
+        if warming {
             self.unconfirmed = std::mem::take(&mut missing);
         } else {
             self.unconfirmed.clear();
-        }
-        if base::planted::is("view_forgets_removals") {
-            missing.clear();
         }
         let first = !self.listed;
         self.listed = true;
@@ -182,7 +179,7 @@ impl Follow {
         if revision <= expected {
             return;
         }
-        if previous != expected && !base::planted::is("view_ignores_gaps") {
+        if previous != expected {
             // Asked for once: the deltas until the snapshot comes are not looked at.
             self.revision = None;
             self.pages.clear();

@@ -148,7 +148,6 @@ impl Asking {
         }
         if let Some(held) = method.held(module.id, *place)
             && within.chain.contains(held)
-            && !base::planted::is("calls_wait_for_themselves")
         {
             let text = format!("{} of {place} is called within a call that has it", method.name);
             return Err(Error::framework(&code::REENTRANT, text));

@@ -100,9 +100,7 @@ impl Within {
     /// How long a call may take that is made now.
     pub fn left(&self, timeout: Duration) -> Duration {
         match self.until {
-            Some(until) if !base::planted::is("calls_take_a_new_deadline") => {
-                timeout.min(until.saturating_duration_since(Instant::now()))
-            }
+            Some(until) => timeout.min(until.saturating_duration_since(Instant::now())),
             _ => timeout,
         }
     }

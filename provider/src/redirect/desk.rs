@@ -195,7 +195,6 @@ impl<J, R: Clone> Desk<J, R> {
         let seen = if numbered { known.done.look(now, request, digest) } else { Seen::New };
         match seen {
             Seen::New => {}
-            _ if base::planted::is("calls_are_done_twice") => {}
             Seen::Before(result) => {
                 return actions.push(Action::Answer { origin, result: result.clone() });
             }
@@ -206,7 +205,7 @@ impl<J, R: Clone> Desk<J, R> {
         if self.calls.len() >= CALLS_MAX || waiting.is_some_and(|waiting| waiting.len() >= LANE_MAX) {
             return actions.push(refuse(&code::BUSY));
         }
-        let waits = waiting.is_some() && !base::planted::is("lanes_overlap");
+        let waits = waiting.is_some();
         let ticket = self.tickets;
         self.tickets += 1;
         if numbered {
@@ -263,9 +262,7 @@ impl<J, R: Clone> Desk<J, R> {
         let Some(call) = self.calls.get_mut(&ticket) else { return };
         call.unwanted = true;
         if call.job.is_none() {
-            if !base::planted::is("abandoned_calls_run_on") {
-                actions.push(Action::Stop { ticket });
-            }
+            actions.push(Action::Stop { ticket });
             return;
         }
         // It has not begun: nothing was done, and nobody hears of it.

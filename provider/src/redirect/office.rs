@@ -256,15 +256,11 @@ impl Office {
         }
         if let Some(held) = method.held(job.ask.module, job.ask.place)
             && job.within.chain.contains(held)
-            && !base::planted::is("calls_wait_for_themselves")
         {
             return Err(refusal(&code::REENTRANT, format!("{} would wait for its caller", method.name)));
         }
         if !hub.gauge.pressure().admits(wire::Level::Normal) {
             return Err(refusal(&code::BUSY, "the provider is overloaded"));
-        }
-        if base::planted::is("strangers_calls_run") {
-            return Ok(method);
         }
         let Some(place) = method.owned(job.ask.module, job.ask.place) else {
             let ours = hub.identity.server_id.0;
@@ -328,7 +324,7 @@ impl Office {
         };
         hub.meters.calls_served.add(1);
         let owned = entry.method.owned(job.ask.module, job.ask.place);
-        let held = self.owners.get().is_some() && !base::planted::is("groups_are_not_held");
+        let held = self.owners.get().is_some();
         let owned = owned.filter(|_| held);
         let hold = owned.and_then(|place| self.owners.get()?.try_hold(place));
         let waits = owned.filter(|_| hold.is_none());

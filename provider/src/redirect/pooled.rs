@@ -132,7 +132,7 @@ impl Guarded {
         std::future::poll_fn(move |cx| {
             if let Some(hold) = &self.hold {
                 while Pin::new(&mut look).poll_tick(cx).is_ready() {}
-                if !hold.stands() && !base::planted::is("calls_outlive_their_lease") {
+                if !hold.stands() {
                     let text = "the lease on its group ran out while it ran; the outcome is unknown";
                     return Poll::Ready(Err(Error::framework(&code::TIMEOUT, text)));
                 }

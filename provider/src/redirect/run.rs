@@ -83,8 +83,7 @@ where
     A: Serialize,
     F: Future<Output = Result<A>>,
 {
-    let kept = ask.once > 0 && !base::planted::is("called_transactions_are_forgotten");
-    let table = cx.hub().once.get().filter(|_| kept);
+    let table = cx.hub().once.get().filter(|_| ask.once > 0);
     let once = table.map(|table| {
         let group = method.group(ask.place).unwrap_or(ask.place);
         let (node, epoch) = (&ask.caller.0, ask.caller.1);

@@ -54,10 +54,7 @@ impl Tries {
     /// Whether this start of a node may have it: after a connection that broke only one that can't do it twice.
     pub fn may_go(&self, node: &NodeId, epoch: Epoch) -> bool {
         let same = |(first, start): &(NodeId, Epoch)| first == node && *start == epoch;
-        !self.broke
-            || self.kept
-            || self.first.as_ref().is_some_and(same)
-            || base::planted::is("calls_go_anywhere_again")
+        !self.broke || self.kept || self.first.as_ref().is_some_and(same)
     }
 
     /// It has left.

@@ -170,22 +170,22 @@ impl<S, J> Sessions<S, J> {
             return actions.push(Action::Drop { sid, job, why: Dropped::NotOpen });
         };
         let session = &mut self.slots[slot];
-        if session.end.is_some() && !base::planted::is("late_dispatch_runs") {
+        if session.end.is_some() {
             return actions.push(Action::Drop { sid, job, why: Dropped::Late });
         }
-        if session.kicked && !base::planted::is("kicked_session_executes") {
+        if session.kicked {
             return actions.push(Action::Drop { sid, job, why: Dropped::Kicked });
         }
         if self.draining {
             return actions.push(Action::Refuse { sid, job, why: Refused::ShuttingDown });
         }
-        if session.in_flight() >= self.in_flight_max && !base::planted::is("in_flight_unbounded") {
+        if session.in_flight() >= self.in_flight_max {
             return actions.push(Action::Refuse { sid, job, why: Refused::Busy });
         }
         self.in_flight += 1;
         if parallel {
             session.overlapping += 1;
-        } else if session.running && !base::planted::is("session_requests_overlap") {
+        } else if session.running {
             return session.waiting.push_back((now, job));
         } else {
             session.running = true;
@@ -218,9 +218,6 @@ impl<S, J> Sessions<S, J> {
         let Some(slot) = self.index.get(sid) else { return };
         let session = &mut self.slots[slot];
         session.kicked = true;
-        if base::planted::is("kicked_session_executes") {
-            return;
-        }
         self.drop_waiting(slot, Dropped::Kicked, actions);
         self.say_idle(actions);
     }
@@ -234,12 +231,6 @@ impl<S, J> Sessions<S, J> {
             return actions.push(Action::Ignored { sid });
         }
         session.end = Some(cause);
-        if base::planted::is("link_broken_overtakes") {
-            self.index.remove(sid);
-            let session = self.slots.remove(slot);
-            self.in_flight -= session.in_flight();
-            return actions.push(Action::Gone { sid, state: session.state, cause });
-        }
         self.settle(slot, actions);
     }
 

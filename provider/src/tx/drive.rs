@@ -118,11 +118,7 @@ where
         (Some(End::Over(_)), Ok(Err(error))) => Run::Over(Ended::Ran(Err(error))),
         (Some(End::Over(committed)), Ok(Ok(reply))) => {
             let leaving = Leaving { cx, committed, effects: Some(effects) };
-            let durable = match base::planted::is("commits_speak_too_early") {
-                true => Ok(()),
-                false => attempt.durable(committed).await,
-            };
-            match durable {
+            match attempt.durable(committed).await {
                 Ok(()) => {
                     leaving.leave();
                     Run::Over(Ended::Ran(Ok(reply)))

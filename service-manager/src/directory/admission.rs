@@ -41,9 +41,7 @@ impl Directory {
         let Some(holder) = self.nodes.get(&node) else {
             return self.admit(now, session, node, hello, actions);
         };
-        let alive = holder.connected
-            && !holder.heard.expired(now)
-            && !base::planted::is("directory_admits_duplicates");
+        let alive = holder.connected && !holder.heard.expired(now);
         // Its own next session, or a newer start than the one that a directory without memory let in first.
         let newer = claimed.is_given() && claimed >= holder.epoch;
         if newer || !alive {
@@ -69,7 +67,7 @@ impl Directory {
         let unseen = UNSEEN + self.settings.epoch_start % UNSEEN;
         self.epoch_max = seen.saturating_add(unseen).min(EPOCH_MAX);
         actions.push(Action::save(Save::EpochMax { epoch: self.epoch_max }));
-        if self.warm_at.is_none() || base::planted::is("directory_keeps_low_epochs") {
+        if self.warm_at.is_none() {
             return;
         }
         let mut doubtful = Vec::new();
@@ -214,13 +212,7 @@ impl Directory {
     fn give_epoch(&mut self, node: &NodeId, claimed: u64, actions: &mut Vec<Action>) -> Epoch {
         let last = self.epochs.get(node).map_or(0, |last| last.epoch);
         let known = claimed > 0 && claimed >= last;
-        let epoch = if known {
-            claimed
-        } else if base::planted::is("directory_repeats_epochs") {
-            self.epoch_max.max(1)
-        } else {
-            self.epoch_max + 1
-        };
+        let epoch = if known { claimed } else { self.epoch_max + 1 };
         self.epoch_max = self.epoch_max.max(epoch);
         // An epoch that comes back is as trustworthy as it was when it was given.
         let given_here = match self.epochs.get(node) {
@@ -249,9 +241,7 @@ impl Directory {
             actions.push(Action::Count(Cause::Superseded));
             let text = format!("another session of node {node} has taken this one's place");
             close(owner, &Refusal::new(code::STALE_EPOCH, text), actions);
-            if !base::planted::is("directory_closes_by_key") {
-                self.forget_session(owner);
-            }
+            self.forget_session(owner);
         }
     }
 }

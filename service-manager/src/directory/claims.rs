@@ -56,10 +56,7 @@ impl Claims {
         let owner = (!claim.outlives_node).then(|| node.clone());
         let same = match self.held.get(claim.key.as_str()) {
             Some(held) if held.until > now && *held.value != claim.value[..] => {
-                if !base::planted::is("directory_claims_twice") {
-                    return Err(Refusal::new(code::TAKEN, "the key is held for another value"));
-                }
-                None
+                return Err(Refusal::new(code::TAKEN, "the key is held for another value"));
             }
             Some(held) if held.until > now => Some((held.until, held.saved, held.node.clone())),
             Some(_) | None => None,
@@ -129,9 +126,6 @@ impl Claims {
 
     /// The node's lease ended, or another start took its place. Calls `save` with each change on the disk.
     pub fn node_gone(&mut self, node: &NodeId, mut save: impl FnMut(Save)) {
-        if base::planted::is("claims_outlive_their_node") {
-            return;
-        }
         for key in self.of_node.remove(node).unwrap_or_default() {
             self.remove(&key);
             save(Save::Unclaim { key: key.as_ref().to_owned() });

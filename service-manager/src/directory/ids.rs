@@ -40,9 +40,7 @@ impl Ids {
         if next > LAST {
             return Err(Refusal::new(code::LIMIT, format!("the ids of {name:?} are used up")));
         }
-        if !base::planted::is("directory_repeats_ids") {
-            self.next.insert(name.to_owned(), next);
-        }
+        self.next.insert(name.to_owned(), next);
         Ok(first)
     }
 

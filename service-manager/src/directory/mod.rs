@@ -279,9 +279,7 @@ impl Directory {
         actions: &mut Vec<Action>,
     ) {
         // What a session says that lost its node to another one counts no more.
-        let forgot = self.warm_at.is_some()
-            && !self.settings.remembers
-            && !base::planted::is("claims_given_while_warming");
+        let forgot = self.warm_at.is_some() && !self.settings.remembers;
         let claimed = match self.nodes.owner(node) == Some(session) {
             true => self.claims.claim(now, node, &claim, forgot, &self.settings.limits),
             false => Err(Refusal::new(code::STALE_EPOCH, "another session speaks for this node")),
@@ -372,8 +370,7 @@ impl Directory {
                 }
             }
             Stage::Admitted { node } => {
-                let owns =
-                    self.nodes.owner(&node) == Some(session) || base::planted::is("directory_closes_by_key");
+                let owns = self.nodes.owner(&node) == Some(session);
                 if let Some(holder) = self.nodes.get_mut(&node).filter(|_| owns) {
                     holder.connected = false;
                     if holder.probe.is_some() {
@@ -462,7 +459,7 @@ impl Directory {
         let terms = self.settings.terms;
         let paused = now.since(self.ticked) >= Span(terms.ttl.0 / PAUSES_PER_TTL);
         self.ticked = now;
-        if !paused || base::planted::is("directory_blames_after_a_pause") {
+        if !paused {
             return;
         }
         self.warm_at = self.warm_at.map(|_| now + terms.warming);

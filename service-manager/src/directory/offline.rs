@@ -126,7 +126,7 @@ impl Directory {
     /// The node is gone; it may come back until `offline_linger` is over.
     pub(super) fn gone_offline(&mut self, now: Mono, node: &NodeId, epoch: Epoch, actions: &mut Vec<Action>) {
         let linger = self.settings.terms.offline_linger;
-        let due = if base::planted::is("directory_hands_over_at_once") { now } else { now + linger };
+        let due = now + linger;
         // What this start named before a restart of this directory, and had no time to name again, is gone only now.
         for (_, left) in
             self.offline.left.iter_mut().filter(|((of, _), left)| of == node && left.epoch == epoch)
@@ -164,7 +164,7 @@ impl Directory {
             questions.remove(&seq);
             node
         });
-        if back && !base::planted::is("directory_hands_over_at_once") {
+        if back {
             waiting.due = now + self.settings.terms.offline_linger;
             return;
         }
@@ -201,11 +201,8 @@ impl Directory {
         if asked.is_none_or(|(who, _)| who != node) {
             return;
         }
-        if answer.taken || base::planted::is("directory_drops_offline_notices") {
+        if answer.taken {
             actions.push(Action::Count(Cause::TakenOver));
-            if base::planted::is("directory_asks_again") {
-                return self.ask_next(now, key, actions);
-            }
             self.offline.forget(&key);
             self.save_offline(&key.0, actions);
         } else {

@@ -27,7 +27,7 @@ impl Pace {
     /// Whether a change can be told now. If not, [`owe`](Self::owe) it.
     pub fn allows(&mut self, now: Mono) -> bool {
         let calm = self.owed.is_empty() && self.calm_at.since(now) <= INTERVAL.times(AT_ONCE - 1);
-        if calm || base::planted::is("directory_tells_each_flap") {
+        if calm {
             self.told(now);
             return true;
         }

@@ -55,9 +55,6 @@ impl Directory {
         let mut left = Vec::new();
         for save in saved {
             match save {
-                Save::Epoch { .. } | Save::EpochMax { .. }
-                    if base::planted::is("directory_forgets_its_epochs") => {}
-                Save::Ids { .. } if base::planted::is("directory_forgets_its_ids") => {}
                 Save::Epoch { node, epoch } => {
                     self.epoch_max = self.epoch_max.max(epoch);
                     // It was given by us, and we remember giving it: nothing about it is doubtful.

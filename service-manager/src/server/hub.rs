@@ -189,13 +189,10 @@ impl Hub {
         // Each further turn is the end of a session that did not read, so this ends.
         while !self.saves.is_empty() || !self.said.is_empty() {
             let saves = std::mem::take(&mut self.saves);
-            if !base::planted::is("directory_answers_before_saving") {
-                let (began, writes) = (std::time::Instant::now(), !saves.is_empty());
-                self.keeper.keep(saves).await?;
-                if writes {
-                    metrics::histogram!("linkstead_directory_save_seconds")
-                        .record(began.elapsed().as_secs_f64());
-                }
+            let (began, writes) = (std::time::Instant::now(), !saves.is_empty());
+            self.keeper.keep(saves).await?;
+            if writes {
+                metrics::histogram!("linkstead_directory_save_seconds").record(began.elapsed().as_secs_f64());
             }
             self.said_bytes = 0;
             for said in std::mem::take(&mut self.said) {

@@ -65,7 +65,6 @@ fn list(dir: &Path) -> io::Result<BTreeSet<PathBuf>> {
 
 fn sync(path: &Path) -> io::Result<()> {
     match File::open(path) {
-        _ if base::planted::is("store_believes_sled") => Ok(()),
         // sled has let go of it meanwhile.
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         opened => opened?.sync_all(),
@@ -76,9 +75,6 @@ fn sync(path: &Path) -> io::Result<()> {
 #[cfg(target_os = "linux")]
 fn make_synchronous(file: &File) -> io::Result<()> {
     use rustix::fs::{IFlags, ioctl_getflags, ioctl_setflags};
-    if base::planted::is("store_believes_sled") {
-        return Ok(());
-    }
     Ok(ioctl_setflags(file, ioctl_getflags(file)? | IFlags::SYNC)?)
 }
 

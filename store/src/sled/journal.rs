@@ -62,7 +62,7 @@ impl Journal {
         }
         self.file.write_all_at(&bytes, self.used_bytes)?;
         self.used_bytes = end;
-        if base::planted::is("store_acknowledges_before_flush") { Ok(()) } else { self.file.sync_data() }
+        self.file.sync_data()
     }
 
     pub fn is_full(&self) -> bool {

@@ -95,7 +95,7 @@ impl Sled {
         lap.retain(|(number, _)| *number > checkpointed);
         let found = checkpointed + lap.len() as u64;
         let wanted = lap.last().map_or(least, |(last, _)| least.max(*last));
-        if found < wanted && !base::planted::is("store_forgets_silently") {
+        if found < wanted {
             let what = format!("it should hold {wanted} batches and holds {found}");
             return Err(Trouble::Store(StoreError::damaged(self.guard.path(), what)));
         }

@@ -49,7 +49,7 @@ impl Routing {
                 self.asked_by.insert(slots::of(*record), group.to_owned());
             }
             // What it had asked may have been overtaken by the list, which then never changes again.
-            Heard::Denied { .. } if !base::planted::is("routing_trusts_late_reduces") => {
+            Heard::Denied { .. } => {
                 self.retain(|asked_by| asked_by != group);
             }
             _ => {}

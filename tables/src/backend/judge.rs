@@ -17,7 +17,7 @@ pub(super) fn judge(
     // A later session of the node has written: the one before is over.
     let begun = durable.map(|(fence, _)| fence).unwrap_or_default();
     let below = below.max(begun);
-    if !below.admits(batch.fence) && !base::planted::is("backend_ignores_fences") {
+    if !below.admits(batch.fence) {
         return Err(BackendError::Fenced { node: batch.node.clone(), fence: batch.fence, below });
     }
     if let Some((fence, durable)) = durable.filter(|(fence, _)| *fence == batch.fence) {

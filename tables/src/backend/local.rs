@@ -252,7 +252,7 @@ impl Writer {
             },
             Job::Register(before, schema, answer) => match self.revision() {
                 Ok(now) => {
-                    let fits = now == before || base::planted::is("schema_overwrites_others");
+                    let fits = now == before;
                     if fits {
                         all.put(layout::SCHEMA.to_vec(), layout::write_schema(before + 1, &schema));
                         self.revision = Some(before + 1);
@@ -315,9 +315,7 @@ impl Writer {
                     self.store.get(&key)?.as_ref().map(layout::read_record).transpose()?.map(|s| s.granted)
                 }
             };
-            let later = |stored: &super::Granted| {
-                *stored > change.granted && !base::planted::is("backend_forgets_grants")
-            };
+            let later = |stored: &super::Granted| *stored > change.granted;
             if let Some(stored) = stored.filter(later) {
                 let (table, granted) = (change.table, change.granted);
                 return Err(BackendError::Superseded { table, granted, stored });

@@ -151,9 +151,7 @@ impl Cell {
 
     /// Whether what was read at `stamp` is still true, under this session.
     pub fn holds(&self, stamp: u64, term: u64) -> bool {
-        !self.gone
-            && (self.stamp == stamp || base::planted::is("commit_skips_validation"))
-            && (self.own || self.term == term)
+        !self.gone && self.stamp == stamp && (self.own || self.term == term)
     }
 
     /// How it may be used.

@@ -18,7 +18,7 @@ impl LeaseWord {
         // earlier one is refused.
         let until = self.until.load(Ordering::Acquire);
         let term = self.term.load(Ordering::Acquire);
-        (now.0 < until || base::planted::is("commit_ignores_the_lease")).then_some(term)
+        (now.0 < until).then_some(term)
     }
 
     /// The session that is current, whatever may be done in it.

@@ -275,7 +275,7 @@ impl Cache {
     }
 
     fn raise(&self, evicted: Vec<Evicted>) {
-        if evicted.is_empty() || base::planted::is("cache_skips_raise_fence") {
+        if evicted.is_empty() {
             return;
         }
         self.gate.lock().close();

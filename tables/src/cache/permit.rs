@@ -175,8 +175,7 @@ impl Permit {
 
     /// It may be held from now on: it is this provider's alone, and the arbiter has not asked for it.
     pub fn may_hold(&self) -> bool {
-        self.usable() == Mode::Modify
-            && (self.reduce.is_none() || base::planted::is("hold_outlives_a_reduce"))
+        self.usable() == Mode::Modify && self.reduce.is_none()
     }
 
     /// Somebody waits for it or has yet to have a turn, or something is being done.
@@ -195,7 +194,7 @@ impl Permit {
 
     /// What is said is about the present grant.
     fn is_of(&self, seq: u64) -> bool {
-        seq == self.seq || base::planted::is("cache_ignores_seq")
+        seq == self.seq
     }
 
     /// The question that has no answer yet.
@@ -316,14 +315,13 @@ impl Permit {
         if asked != request {
             return;
         }
-        if (seq < self.seq || seq <= self.told) && !base::planted::is("cache_takes_void_grants") {
+        if seq < self.seq || seq <= self.told {
             // As one who has nothing: else the answer may be the same grant again, for ever.
             return actions.push(Action::Ask { request, want, have: 0 });
         }
         (self.mode, self.seq, self.version_min) = (mode, seq, version_min);
         self.doing = Doing::Nothing;
-        let stale = must_reload && !base::planted::is("cache_keeps_stale_copies");
-        if stale || !self.loaded {
+        if must_reload || !self.loaded {
             if std::mem::take(&mut self.loaded) {
                 actions.push(Action::Drop);
             }
@@ -386,7 +384,7 @@ impl Permit {
     fn try_reduce(&mut self, facts: Facts, actions: &mut Vec<Action>) {
         let Some(to) = self.reduce else { return };
         if self.mode > to {
-            if self.holds > 0 && !base::planted::is("reduce_ignores_holds") {
+            if self.holds > 0 {
                 // Whoever lets go of it last goes on here.
                 return;
             }
@@ -400,7 +398,7 @@ impl Permit {
                 self.doing = Doing::Nothing;
             }
         }
-        if facts.dirty && !base::planted::is("cache_reduces_before_the_flush") {
+        if facts.dirty {
             actions.push(Action::Flush);
             return;
         }

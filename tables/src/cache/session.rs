@@ -18,9 +18,7 @@ impl Cache {
         self.counts.losses.add(1);
         for cell in self.index.all() {
             let mut locked = cell.lock();
-            if !base::planted::is("flush_outlives_the_session") {
-                locked.forget_unwritten();
-            }
+            locked.forget_unwritten();
             self.step_locked(&cell, &mut locked, Event::Lost);
         }
     }

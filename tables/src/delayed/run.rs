@@ -178,8 +178,7 @@ impl Delayed {
         self.transaction(|tx| {
             self.scheduled.want_mut(tx, &[row.record])?;
             let scheduled = self.scheduled.get(tx, &row.record)?;
-            let stands = scheduled.is_some_and(|scheduled| scheduled.due == row.due)
-                || base::planted::is("removal_does_not_look_again");
+            let stands = scheduled.is_some_and(|scheduled| scheduled.due == row.due);
             self.due.remove(tx, &(row.due, row.record))?;
             if !stands {
                 return Ok(false);

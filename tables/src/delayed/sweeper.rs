@@ -136,8 +136,7 @@ pub struct Sweeper {
 pub fn due(known: Known, now: Mono, interval: Span, delay_ms: u64) -> u64 {
     let step = (interval.as_millis() / 8).max(1);
     let passed = now.since(known.at).0.div_ceil(1_000);
-    let stale = base::planted::is("removal_trusts_stale_clock");
-    let ahead = if stale { 0 } else { passed.saturating_add(interval.as_millis()) };
+    let ahead = passed.saturating_add(interval.as_millis());
     let due = known.elapsed_ms.saturating_add(ahead).saturating_add(delay_ms);
     due.checked_next_multiple_of(step).unwrap_or(u64::MAX)
 }
@@ -197,19 +196,16 @@ impl Sweeper {
     fn ask(&mut self, now: Mono, actions: &mut Vec<Action>) {
         if let Some(Mine { tick, from }) = self.mine {
             let passed = now.since(from);
-            let all = base::planted::is("clock_counts_what_nobody_saw");
-            let add_ms = if all { passed } else { passed.min(self.cap()) }.as_millis();
+            let add_ms = passed.min(self.cap()).as_millis();
             // What is less than a millisecond is added next time; what is more than may be added is lost.
             let upto = if passed <= self.cap() { from + Span::millis(add_ms) } else { now };
             self.asked = Some((now, upto));
             return actions.push(Action::Tick { seen: Some((self.me, tick)), add_ms });
         }
         self.asked = Some((now, now));
-        let free = self.watched.filter(|(seen, since)| {
-            seen.is_none()
-                || now.since(*since) >= self.interval.times(SILENT)
-                || base::planted::is("clock_is_taken_over_at_once")
-        });
+        let free = self
+            .watched
+            .filter(|(seen, since)| seen.is_none() || now.since(*since) >= self.interval.times(SILENT));
         actions.push(match free {
             Some((seen, _)) => Action::Tick { seen, add_ms: 0 },
             None => Action::Look,

@@ -145,7 +145,7 @@ impl Pipeline {
     pub fn halt(&self, close: impl FnOnce()) {
         let mut state = self.state.lock();
         close();
-        if state.fence.take().is_none() || base::planted::is("flush_outlives_the_session") {
+        if state.fence.take().is_none() {
             return;
         }
         let taken = self.open.take();

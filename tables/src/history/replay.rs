@@ -21,7 +21,7 @@ impl Replay {
             let value = change.value.map(Bytes::from);
             let known = self.records.entry(record).or_insert_with(|| (place, None));
             // One that comes twice says the same.
-            if known.0 <= place || base::planted::is("history_takes_the_last_row") {
+            if known.0 <= place {
                 *known = (place, value);
             }
         }

@@ -104,9 +104,7 @@ where
                 place.entries.want_mut(tx, std::slice::from_ref(&key))?;
                 let Some(entry) = place.entries.get(tx, &key)? else { return Ok(false) };
                 let message = T::decode(entry.message.as_slice()).map_err(Wrong::Message)?;
-                if !base::planted::is("outbox_keeps_what_it_delivered") {
-                    place.entries.remove(tx, &key)?;
-                }
+                place.entries.remove(tx, &key)?;
                 handler(tx, EntryId(name.1), &message).map(|()| true).map_err(Wrong::Handler)
             };
             // It is not waited for until it is durable: if it is lost, so is the end of the entry, which is found again.
@@ -146,9 +144,6 @@ where
             let entry = place.attempt().run(|tx| place.entries.get(tx, &key)).await;
             let Some(entry) = entry.map_err(|error: Error| error.to_string())? else { return Ok(false) };
             let remove = |tx: &mut Tx| place.entries.remove(tx, &key);
-            if base::planted::is("outbox_forgets_after_crash") {
-                place.attempt().run(remove).await.map_err(|error: Error| error.to_string())?;
-            }
             let message = T::decode(entry.message.as_slice())
                 .map_err(|error| format!("the message can't be read: {error}"))?;
             handler(EntryId(name.1), message).await.map_err(|error| error.to_string())?;

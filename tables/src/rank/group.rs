@@ -48,9 +48,7 @@ impl Group {
     /// How many of those that are kept are better than anybody who is not.
     pub fn certain(&self, rules: Rules) -> usize {
         match &self.floor {
-            Some(floor) if !base::planted::is("rank_tail_wrong") => {
-                self.entries.partition_point(|entry| rules.is_better(entry, floor))
-            }
+            Some(floor) => self.entries.partition_point(|entry| rules.is_better(entry, floor)),
             _ => self.entries.len(),
         }
     }

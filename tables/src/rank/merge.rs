@@ -58,8 +58,7 @@ fn floor(groups: &[Arc<Group>], rules: Rules) -> Option<&Entry> {
 }
 
 fn is_certain(entry: &Entry, floor: Option<&Entry>, rules: Rules) -> bool {
-    let behind = floor.is_some_and(|floor| rules.compare(entry, floor) != Ordering::Less);
-    !behind || base::planted::is("rank_tail_wrong")
+    floor.is_none_or(|floor| rules.compare(entry, floor) == Ordering::Less)
 }
 
 #[cfg(test)]

@@ -103,9 +103,6 @@ pub async fn regroup(backend: &dyn Backend, name: &str, count: u32) -> Result<Re
     if before == count {
         return Ok(done);
     }
-    if base::planted::is("regroup_removes_first") {
-        remove(backend, &mut writer, &mine).await?;
-    }
     schema.groups.insert(name.to_owned(), count);
     if !backend.register(revision, stored::write(&schema)).await? {
         return Err(RegroupError::InUse);

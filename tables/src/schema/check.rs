@@ -235,7 +235,7 @@ fn field_refused(before: Option<&Field>, mine: Option<&Field>) -> Option<String>
             "tag {tag} holds {was} at the storage and can't become {is}; leave tag {tag} to `{known}` and take a new tag"
         ));
     }
-    if !is_known(&before.names, &mine.names) && !base::planted::is("schema_reuses_tags") {
+    if !is_known(&before.names, &mine.names) {
         return Some(format!(
             "tag {tag} is `{known}` at the storage; leave tag {tag} to `{known}` and take a new tag; if `{known}` was \
              renamed say `was = \"{known}\"`"

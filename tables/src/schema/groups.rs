@@ -45,7 +45,7 @@ pub fn merge(registered: &mut Schema, mine: &[Grouping]) -> Result<(), Vec<Misfi
     let mut misfits = Vec::new();
     for Grouping { name, count } in mine {
         let why = match registered.groups.get(name) {
-            Some(there) if there != count && !base::planted::is("groups_unchecked") => format!(
+            Some(there) if there != count => format!(
                 "`{name}` has {there} groups at the storage and {count} here; give it {there} again, or stop every provider \
                  and run `linkstead regroup --store PLACE --name {name} --groups {count}`"
             ),

@@ -29,7 +29,7 @@ pub struct Merged {
 pub fn unknown(shape: &Graph, stored: &Bytes) -> Option<Bytes> {
     // What is malformed was not decoded either.
     let found = has_unknown(shape, 0, stored, 0).unwrap_or(false);
-    (found && !base::planted::is("schema_forgets_unknown_fields")).then(|| stored.clone())
+    found.then(|| stored.clone())
 }
 
 /// What is to be written: `encoded`, with what only `stored` has.

@@ -274,7 +274,7 @@ fn tell(locked: &[&mut Cell], order: &[usize], set: &Set, by: By, joined: &mut J
             changes.push(Happened::of(cell));
         }
     }
-    if !changes.is_empty() && !base::planted::is("history_is_forgotten") {
+    if !changes.is_empty() {
         joined.tell(by, changes, bytes);
     }
 }

@@ -1,15 +1,14 @@
-//! `cargo fuzz`: drives every reader of foreign bytes with inputs that it makes up, and demands that a planted fault is
-//! found.
+//! `cargo fuzz`: fuzzes every parser of untrusted input, and checks that the fuzzer finds a known bug.
 
 use std::process::ExitCode;
 
 use anyhow::{Result, bail};
 use clap::Parser;
-use tests::fuzz::{Fuzzer, PLANTED};
+use tests::fuzz::{CANARY, Fuzzer};
 use tests::lanes;
 
-/// How long the planted fault may hide.
-const PLANTED_SECONDS_MAX: u64 = 20;
+/// Time limit for finding the canary's bug.
+const CANARY_SECONDS_MAX: u64 = 20;
 
 #[derive(Parser)]
 #[command(name = "cargo fuzz", about = "Drives the readers of foreign bytes with made-up inputs")]
@@ -20,7 +19,7 @@ struct Options {
     /// Seconds for each target.
     #[arg(long, default_value_t = 3)]
     seconds: u64,
-    /// Only these targets, without the planted fault.
+    /// Only these targets, without the canary.
     targets: Vec<String>,
 }
 
@@ -41,16 +40,11 @@ fn main() -> Result<ExitCode> {
     failed.iter().for_each(|target| println!("FAILED: cargo fuzz {target}"));
     let mut failed = failed.len();
     if all {
-        let (target, fault) = PLANTED;
-        let ran = fuzzer.run(target, PLANTED_SECONDS_MAX, Some(fault))?;
-        let found = ran.finding.is_some();
+        let ran = fuzzer.run(CANARY, CANARY_SECONDS_MAX)?;
+        let found = ran.finding.is_some_and(|finding| finding.contains("the canary was found"));
         failed += usize::from(!found);
         let verdict = if found { "found, as it must" } else { "MISSED" };
-        println!(
-            "{target:<18} {:>9} inputs {:>5.1} s  planted {fault}: {verdict}",
-            ran.inputs,
-            ran.took.as_secs_f64()
-        );
+        println!("{CANARY:<18} {:>9} inputs {:>5.1} s  {verdict}", ran.inputs, ran.took.as_secs_f64());
     }
     println!("{} targets, {failed} failed", targets.len());
     Ok(if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
@@ -58,7 +52,7 @@ fn main() -> Result<ExitCode> {
 
 /// Tries one target; whether it is as it should be.
 fn target_holds(fuzzer: &Fuzzer, target: &str, seconds: u64) -> Result<bool> {
-    let ran = fuzzer.run(target, seconds, None)?;
+    let ran = fuzzer.run(target, seconds)?;
     let verdict = if ran.finding.is_some() { "FOUND" } else { "ok" };
     println!("{target:<18} {:>9} inputs {:>5.1} s  {verdict}", ran.inputs, ran.took.as_secs_f64());
     if let Some(finding) = &ran.finding {

@@ -3,7 +3,7 @@
 
 use crate::complaint::{Complaint, demand_none};
 use crate::rust::Rust;
-use crate::tree::{parsed, planted};
+use crate::tree::{parsed, sample};
 
 /// The last step that has landed; whoever lands one raises it.
 const LANDED: u32 = 3;
@@ -47,7 +47,7 @@ fn the_tree_uses_the_card() {
 fn fires_on_a_package_that_only_tests_use() {
     let used = "//! x\nuse prost::Message; use tonic::Status; use serde::Serialize;\n#[tokio::main]\n\
                 async fn a() { tracing::info!(); }\n#[cfg(test)]\nmod tests { use crossbeam::queue::ArrayQueue; }\n";
-    let files = [planted("linkd/src/a.rs", used), planted("tests/src/a.rs", "//! x\nuse crossbeam::x;\n")];
+    let files = [sample("linkd/src/a.rs", used), sample("tests/src/a.rs", "//! x\nuse crossbeam::x;\n")];
     let complaints = rule(1, &files);
     assert_eq!(complaints.len(), 1);
     assert!(complaints[0].wrong.contains("`crossbeam`"));

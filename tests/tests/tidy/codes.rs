@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use crate::complaint::{Complaint, demand_none};
 use crate::rust::Rust;
-use crate::tree::{parsed, planted};
+use crate::tree::{parsed, sample};
 
 /// Where codes are published.
 const REGISTRY: &str = "wire/src/code.rs";
@@ -74,7 +74,7 @@ fn fires_on_a_code_that_no_test_names_and_on_a_stale_excuse() {
     let registry = "//! x\ncodes! {\n    BUSY = -19, Us, SOON, \"a\", \"b\";\n    LOST = 7, Us, SOON, \"a\", \"b\";\n    \
                     SPARE = 8, Us, SOON, \"a\", \"b\";\n}\n";
     let used = "//! x\nfn a() { b(LOST); }\n#[cfg(test)]\nmod tests { fn c() { d(\"says BUSY\"); } }\n";
-    let files = [planted(REGISTRY, registry), planted("linkd/src/a.rs", used)];
+    let files = [sample(REGISTRY, registry), sample("linkd/src/a.rs", used)];
     let shown: Vec<String> = rule(&files, &[("SPARE", "why"), ("BUSY", "why"), ("GONE", "why")])
         .iter()
         .map(ToString::to_string)

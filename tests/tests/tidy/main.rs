@@ -6,7 +6,6 @@
 mod card;
 mod codes;
 mod complaint;
-mod faults;
 mod features;
 mod imports;
 mod libraries;

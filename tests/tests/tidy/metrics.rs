@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::complaint::{Complaint, demand_none};
 use crate::markdown;
 use crate::rust::{Rust, Token};
-use crate::tree::{Text, parsed, planted, texts};
+use crate::tree::{Text, parsed, sample, texts};
 
 const PAGE: &str = "docs/reference/metrics.md";
 const PREFIX: &str = "linkstead_";
@@ -150,7 +150,7 @@ fn fires_on_what_is_missing_and_on_what_is_not_there() {
                 | `linkstead_e` | gauge | | | text |\n";
     let pages = [text(PAGE, page), text("docs/b.md", "See `linkstead_d_total{cause=\"x\"}`.\n")];
     let shown: Vec<String> =
-        rule(&[planted("linkd/src/a.rs", code)], &pages).iter().map(ToString::to_string).collect();
+        rule(&[sample("linkd/src/a.rs", code)], &pages).iter().map(ToString::to_string).collect();
     assert!(shown[0].contains("metrics.md:1") && shown[0].contains("\"port\""), "{shown:?}");
     assert!(shown[1].contains("no code registers `linkstead_c`"), "{shown:?}");
     assert!(shown[2].contains("`linkstead_e` without unit"), "{shown:?}");

@@ -4,7 +4,7 @@
 
 use crate::complaint::{Complaint, demand_none, lines};
 use crate::rust::Rust;
-use crate::tree::{judge, parsed, planted};
+use crate::tree::{judge, parsed, sample};
 
 /// Crates that are pure as a whole (their `build.rs` is not).
 const PURE: &[&str] = &["base/src/", "wire/src/"];
@@ -121,17 +121,17 @@ fn fires_on_a_clock_a_map_and_a_socket() {
                 fn a() { std::time::Instant::now(); }\nfn b(x: std::net::IpAddr) {}\n\
                 // tokio is only a word here\nfn c() { std::thread::spawn(d); }\n\
                 #[cfg(test)]\nmod tests { use std::collections::HashSet; }\n";
-    let mut fired = lines(&rule(&planted("mesh/src/peers.rs", text)));
+    let mut fired = lines(&rule(&sample("mesh/src/peers.rs", text)));
     fired.sort_unstable();
     assert_eq!(fired, [2, 3, 4, 7]);
     let shell = text.replace("Core: decides", "A shell");
-    assert!(rule(&planted("mesh/src/server.rs", &shell)).is_empty());
-    assert_eq!(rule(&planted("base/src/lib.rs", &shell)).len(), 4);
+    assert!(rule(&sample("mesh/src/server.rs", &shell)).is_empty());
+    assert_eq!(rule(&sample("base/src/lib.rs", &shell)).len(), 4);
 }
 
 #[test]
 fn fires_on_a_core_without_its_mark() {
-    assert_eq!(marks(&planted("linkd/src/router/bind.rs", "//! Binds.\n")).len(), 1);
-    assert!(marks(&planted("linkd/src/router/bind.rs", "//! Binds.\n//! Core: binds.\n")).is_empty());
-    assert!(marks(&planted("linkd/src/router/tests.rs", "//! Scripts.\n")).is_empty());
+    assert_eq!(marks(&sample("linkd/src/router/bind.rs", "//! Binds.\n")).len(), 1);
+    assert!(marks(&sample("linkd/src/router/bind.rs", "//! Binds.\n//! Core: binds.\n")).is_empty());
+    assert!(marks(&sample("linkd/src/router/tests.rs", "//! Scripts.\n")).is_empty());
 }

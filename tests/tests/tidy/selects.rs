@@ -3,7 +3,7 @@
 
 use crate::complaint::{Complaint, lines};
 use crate::rust::Rust;
-use crate::tree::{judge, planted};
+use crate::tree::{judge, sample};
 
 fn rule(file: &Rust) -> Vec<Complaint> {
     let lots = |window: &[crate::rust::Token]| {
@@ -25,5 +25,5 @@ fn the_tree_draws_no_lots() {
 fn fires_on_a_select_without_an_order() {
     let text = "//! x\nasync fn a() {\n    tokio::select! { () = b() => {} }\n    select! { biased; () = b() => {} }\n}\n\
                 // select! { in a comment }\n#[cfg(test)]\nmod tests { async fn c() { select! { () = d() => {} } } }\n";
-    assert_eq!(lines(&rule(&planted("linkd/src/a.rs", text))), [3]);
+    assert_eq!(lines(&rule(&sample("linkd/src/a.rs", text))), [3]);
 }

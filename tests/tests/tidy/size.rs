@@ -6,7 +6,7 @@ use syn::visit::{self, Visit};
 
 use crate::complaint::{Complaint, demand_none, lines};
 use crate::rust::{Lines, Rust, range};
-use crate::tree::{judge, planted, unparsed};
+use crate::tree::{judge, sample, unparsed};
 
 const FILE_LINES_MAX: usize = 400;
 const CORE_LINES_MAX: usize = 600;
@@ -102,23 +102,23 @@ fn the_tree_says_what_each_file_is_for() {
 #[test]
 fn fires_on_a_long_file_but_counts_no_tests() {
     let filler = "const A: u8 = 1;\n".repeat(FILE_LINES_MAX);
-    assert_eq!(files(&planted("a.rs", &format!("//! x\n{filler}"))).len(), 1);
-    assert!(files(&planted("a.rs", &format!("//! Core: x\n{filler}"))).is_empty());
-    assert!(files(&planted("a.rs", &format!("//! x\n#[cfg(test)]\nmod tests {{\n{filler}}}\n"))).is_empty());
+    assert_eq!(files(&sample("a.rs", &format!("//! x\n{filler}"))).len(), 1);
+    assert!(files(&sample("a.rs", &format!("//! Core: x\n{filler}"))).is_empty());
+    assert!(files(&sample("a.rs", &format!("//! x\n#[cfg(test)]\nmod tests {{\n{filler}}}\n"))).is_empty());
 }
 
 #[test]
 fn fires_on_a_long_function() {
     let filler = "    a();\n".repeat(FUNCTION_LINES_MAX - 1);
-    assert!(functions(&planted("a.rs", &format!("//! x\n/// Docs.\nfn a() {{\n{filler}}}\n"))).len() == 1);
+    assert!(functions(&sample("a.rs", &format!("//! x\n/// Docs.\nfn a() {{\n{filler}}}\n"))).len() == 1);
     let method = format!("//! x\nimpl A {{\n/// Docs.\npub async fn a(&self) {{\n    a();\n{filler}}}\n}}\n");
-    assert_eq!(lines(&functions(&planted("a.rs", &method))), [4]);
+    assert_eq!(lines(&functions(&sample("a.rs", &method))), [4]);
     let shorter = "    a();\n".repeat(FUNCTION_LINES_MAX - 2);
-    assert!(functions(&planted("a.rs", &format!("//! x\nfn a() {{\n{shorter}}}\n"))).is_empty());
+    assert!(functions(&sample("a.rs", &format!("//! x\nfn a() {{\n{shorter}}}\n"))).is_empty());
 }
 
 #[test]
 fn fires_on_a_file_without_a_head() {
-    assert_eq!(heads(&planted("a.rs", "fn a() {}\n")).len(), 1);
-    assert!(heads(&planted("a.rs", "//! Room.\n")).is_empty());
+    assert_eq!(heads(&sample("a.rs", "fn a() {}\n")).len(), 1);
+    assert!(heads(&sample("a.rs", "//! Room.\n")).is_empty());
 }

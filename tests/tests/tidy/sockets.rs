@@ -3,7 +3,7 @@
 
 use crate::complaint::{Complaint, lines};
 use crate::rust::Rust;
-use crate::tree::{judge, planted};
+use crate::tree::{judge, sample};
 
 /// `tests/` plays hostile clients; the benches dial baselines.
 const EXEMPT: &[&str] = &["net/", "tests/", "cli/src/bench"];
@@ -55,11 +55,11 @@ fn fires_on_bind_connect_and_tonics_shortcuts() {
                 fn b() { std::net::TcpStream::connect(x); }\nfn c(stream: tokio::net::TcpStream) {}\n\
                 fn d() { tonic::Endpoint::new(x).connect(); }\n\
                 #[cfg(test)]\nmod tests { fn e() { TcpStream::connect(x); } }\n";
-    let mut fired = lines(&rule(&planted("linkd/src/server.rs", text)));
+    let mut fired = lines(&rule(&sample("linkd/src/server.rs", text)));
     fired.sort_unstable();
     assert_eq!(fired, [3, 4, 6]);
-    assert!(rule(&planted("net/src/tcp.rs", text)).is_empty());
-    assert!(rule(&planted("cli/src/bench/echo.rs", text)).is_empty());
+    assert!(rule(&sample("net/src/tcp.rs", text)).is_empty());
+    assert!(rule(&sample("cli/src/bench/echo.rs", text)).is_empty());
 }
 
 /// A listener that is made only to be asked for its address. Tests and benches are not exempt: they are who does it.
@@ -82,5 +82,5 @@ fn the_tree_keeps_the_ports_that_it_needs_later() {
 fn fires_on_a_listener_that_is_only_asked_for_its_port() {
     let text = "//! x\nfn a() { TcpListener::bind(x)?.local_addr(); }\n\
                 fn b() { let kept = Tcp::listen(x)?;\nkept.local_addr(); }\n";
-    assert_eq!(lines(&port_let_go(&planted("linkd/tests/it/world.rs", text))), [2]);
+    assert_eq!(lines(&port_let_go(&sample("linkd/tests/it/world.rs", text))), [2]);
 }

@@ -5,7 +5,7 @@ use syn::visit::{self, Visit};
 
 use crate::complaint::{Complaint, lines};
 use crate::rust::{Lines, Rust, range};
-use crate::tree::{judge, planted};
+use crate::tree::{judge, sample};
 
 /// Nowhere, tests included.
 const NEVER: &[(&str, &str)] = &[
@@ -105,7 +105,7 @@ fn fires_on_each_word() {
                 fn e() { mpsc::unbounded_channel(); channel::unbounded(); channel::unbounded::<u8>(); }\n\
                 fn f() { unsafe { g() } }\n#[ignore = \"slow\"]\n#[test]\nfn h() { i.unwrap(); }\n\
                 // todo!() in a comment, unwrap() too\nfn j() { k.unwrap_or(1); \"dbg!\" }\n";
-    let mut fired = lines(&rule(&planted("linkd/src/a.rs", text)));
+    let mut fired = lines(&rule(&sample("linkd/src/a.rs", text)));
     fired.sort_unstable();
     assert_eq!(fired, [2, 3, 3, 4, 5, 5, 5, 6, 7]);
 }
@@ -115,5 +115,5 @@ fn fires_on_a_test_that_sleeps() {
     let text = "//! x\nfn production() { sleep(d); }\n#[test]\nfn a() { thread::sleep(d); }\n\
                 #[tokio::test(start_paused = true)]\nasync fn b() { sleep(d).await; }\n\
                 #[test]\nfn c() {\n    // Sleep: a process must really be silent for this long.\n    sleep(d);\n}\n";
-    assert_eq!(lines(&sleeps(&planted("linkd/src/a.rs", text))), [4]);
+    assert_eq!(lines(&sleeps(&sample("linkd/src/a.rs", text))), [4]);
 }

@@ -70,8 +70,8 @@ pub fn parsed() -> Vec<Rust> {
     rust_files().into_iter().flatten().collect()
 }
 
-/// For self-tests: one planted file.
-pub fn planted(path: &str, text: &str) -> Rust {
+/// For self-tests: one sample file.
+pub fn sample(path: &str, text: &str) -> Rust {
     Rust::parse(path, text).unwrap_or_else(|complaint| panic!("{complaint}"))
 }
 
@@ -91,7 +91,7 @@ mod self_test {
     #[test]
     fn finds_the_files_of_far_test_modules() {
         let text = "//! x\n#[cfg(test)]\nmod scripts;\n";
-        assert_eq!(far_tests(&planted("linkd/src/router.rs", text)), ["linkd/src/router/scripts"]);
-        assert_eq!(far_tests(&planted("linkd/src/lib.rs", text)), ["linkd/src/scripts"]);
+        assert_eq!(far_tests(&sample("linkd/src/router.rs", text)), ["linkd/src/router/scripts"]);
+        assert_eq!(far_tests(&sample("linkd/src/lib.rs", text)), ["linkd/src/scripts"]);
     }
 }

@@ -54,14 +54,14 @@ fn the_tree_names_no_foreign_place() {
 #[test]
 fn fires_on_hosts_and_machines() {
     let registry = concat!("crates", ".io");
-    let planted = format!(
+    let sample = format!(
         "fine\nsee {registry}\nin {}x\nin ({}y)\nhttps://a.b{}\n",
         concat!("/wo", "rk/"),
         concat!("../sha", "red/"),
         concat!("/wo", "rk/"),
     );
     let text = |path: &str, text: &str| Text { path: path.to_owned(), text: text.to_owned() };
-    assert_eq!(lines(&rule(&text("docs/a.md", &planted))), [2, 3, 4]);
+    assert_eq!(lines(&rule(&text("docs/a.md", &sample))), [2, 3, 4]);
     let origin = format!("source = \"registry+https://github.com/rust-lang/{registry}-index\"\n");
     assert!(rule(&text("Cargo.lock", &origin)).is_empty());
     assert_eq!(rule(&text("a.toml", &origin)).len(), 1);

@@ -155,7 +155,7 @@ impl Keys {
     /// The key of this number, unless it is retired at `now`.
     pub(super) fn at(&self, kid: u16, now: u64) -> Option<&Key> {
         let retired = |key: &&Key| key.retire_at.is_some_and(|at| now >= at);
-        self.0.get(&kid).filter(|key| !retired(key) || base::planted::is("retired_keys_count"))
+        self.0.get(&kid).filter(|key| !retired(key))
     }
 
     pub fn kids(&self) -> impl Iterator<Item = u16> + '_ {

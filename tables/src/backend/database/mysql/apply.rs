@@ -17,7 +17,6 @@ use crate::backend::{BackendError, Batch, Change, Granted, TableId};
 const GUARD: &str = "update linkstead_writer set epoch = ?, session = ?, csn = ?
     where node = ? and (below_epoch, below_session) <= (?, ?)
     and ((epoch, session) < (?, ?) or (epoch, session) = (?, ?) and csn = ? - 1)";
-const GUARD_NOBODY: &str = "update linkstead_writer set epoch = ?, session = ?, csn = ? where node = ?";
 
 impl My {
     /// `puts`, `removes`: see [`parted`](super::super::apply::parted).
@@ -65,25 +64,21 @@ impl My {
         let Batch { fence: Fence { epoch, session }, first, last, .. } = *batch;
         let (epoch, session) = (signed(epoch.0)?, signed(session)?);
         let (first, last, node) = (signed(first.0)?, signed(last.0)?, batch.node.as_str());
-        let changed = if base::planted::is("database_ignores_fences") {
-            self.run(GUARD_NOBODY, (epoch, session, last, node)).await?
-        } else {
-            let fence = (epoch, session);
-            let params: Vec<mysql_async::Value> = vec![
-                fence.0.into(),
-                fence.1.into(),
-                last.into(),
-                node.into(),
-                fence.0.into(),
-                fence.1.into(),
-                fence.0.into(),
-                fence.1.into(),
-                fence.0.into(),
-                fence.1.into(),
-                first.into(),
-            ];
-            self.run(GUARD, Params::Positional(params)).await?
-        };
+        let fence = (epoch, session);
+        let params: Vec<mysql_async::Value> = vec![
+            fence.0.into(),
+            fence.1.into(),
+            last.into(),
+            node.into(),
+            fence.0.into(),
+            fence.1.into(),
+            fence.0.into(),
+            fence.1.into(),
+            fence.0.into(),
+            fence.1.into(),
+            first.into(),
+        ];
+        let changed = self.run(GUARD, Params::Positional(params)).await?;
         Ok(changed > 0)
     }
 

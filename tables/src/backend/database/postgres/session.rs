@@ -54,8 +54,6 @@ const NEWER: &str = "select c.tbl, c.epoch, c.seq, r.epoch, r.seq
 const GUARD: &str = "update linkstead_writer set epoch = $2, session = $3, csn = $5
     where node = $1 and (below_epoch, below_session) <= ($2, $3)
     and ((epoch, session) < ($2, $3) or (epoch, session) = ($2, $3) and csn = $4::bigint - 1)";
-const GUARD_NOBODY: &str = "update linkstead_writer set epoch = $2, session = $3, csn = $5
-    where node = $1 and $4::bigint is not null";
 
 const SCHEMA: &str = "select revision, tables from linkstead_schema";
 const REGISTER: &str =
@@ -81,8 +79,6 @@ pub(super) struct Statements {
 impl Statements {
     /// All in one go.
     pub async fn prepare(client: &Client) -> Result<Self, tokio_postgres::Error> {
-        let planted = base::planted::is("database_ignores_fences");
-        let guard = if planted { GUARD_NOBODY } else { GUARD };
         let (
             load,
             load_one,
@@ -110,7 +106,7 @@ impl Statements {
             client.prepare(PUT),
             client.prepare(REMOVE),
             client.prepare(NEWER),
-            client.prepare(guard),
+            client.prepare(GUARD),
         )?;
         Ok(Self {
             load,
