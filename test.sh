@@ -1,117 +1,90 @@
 #!/usr/bin/env bash
-# The test command of this repository. On a fresh Debian machine it installs what
-# it needs, then runs every check; all of them run even when one fails.
-#
-#   ./test.sh          everything
-#   ./test.sh quick    without clippy and without what needs a release build
-#   ./test.sh long     only what gains by many rounds: kills, power cuts, full disks, seeds, lost leaders
+# The test command of this repository. On a fresh Debian machine it installs what it needs. See docs/testing.md.
 
 set -euo pipefail
 cd "$(dirname "$0")"
 
-mode="${1:-all}"
-if [[ $mode != all && $mode != quick && $mode != long ]]; then
-    echo "usage: ./test.sh [quick|long]" >&2
-    exit 2
-fi
+usage="usage: ./test.sh [quick | release | long | PACKAGE [FILTER...]]
+
+  (nothing)  format, lints, all tests, doctests, the commands of the docs, the browser test
+  quick      the same without the script lints, the docs and the browser
+  PACKAGE    the tests of one package, such as linkd or provider, whose names contain a FILTER
+  release    the release build, every benchmark, other feature sets, the install checks
+  long       many rounds of kills, power cuts, full disks and seeds; fuzzing; mutation testing"
+
 # rustup and Debian put programs where a bare PATH does not look.
 export PATH="$PATH:$HOME/.cargo/bin:/usr/sbin:$(echo /usr/lib/postgresql/*/bin | tr " " :)"
+target="$(realpath -m "${CARGO_TARGET_DIR:-target}")"
+source tests/scripts/stages.sh
 
-names=()
-seconds=()
-verdicts=()
-said="$(mktemp -d)"
-trap 'rm -rf "$said"' EXIT
+# A linker, the tools of the docs' commands, and the database servers with the tools that confine and kill them.
+common_packages=(build-essential:cc git:git curl:curl python3:python3 postgresql:postgres mariadb-server:mariadbd
+    mariadb-client:mariadb util-linux:setpriv procps:pkill)
+# The browser test, wrong clocks, network namespaces with packet loss, and power cuts on a loop device.
+test_packages=(nodejs:node npm:npm chromium:chromium faketime:faketime iproute2:ip nftables:nft
+    e2fsprogs:mkfs.ext4 xfsprogs:xfs_io)
+# The baselines of the benchmarks, and the instruction counter.
+bench_packages=(haproxy:haproxy redis-server:redis-server nats-server:nats-server etcd-server:etcd valgrind:valgrind)
 
-# Runs one stage and notes what it said, how long it took and how it ended.
-stage() {
-    local name="$1" start=$SECONDS verdict=ok
-    shift
-    printf '\n=== %s: %s\n' "$name" "$*"
-    # Not a pipeline, which would wait for whatever a failed stage has left running.
-    "$@" > >(tee "$said/$name") 2>&1 || verdict=FAILED
-    names+=("$name")
-    seconds+=($((SECONDS - start)))
-    verdicts+=("$verdict")
+# The name of a test that needs root ends with one of these.
+declare -A needs_root=(
+    [_needs_mount]="needs root to mount a file system"
+    [_needs_netns]="needs root to create network namespaces"
+)
+
+# The packages under test.
+selection=(--workspace)
+
+# Clippy is the compiler of the workspace's packages, so nothing is built a second time to be linted.
+cargo_linted() {
+    RUSTC_WORKSPACE_WRAPPER=clippy-driver cargo "$@"
 }
 
-# Debian packages and the program that shows each is there: a linker for cargo,
-# git for the list of files, curl and Python for the pages, haproxy, redis, nats and etcd as the baselines of `bench forward`,
-# `bench acquire`, `bench redirect` and `bench raft`, valgrind for `bench txn --callgrind`,
-# PostgreSQL and MariaDB for records, with setpriv, unshare and pkill to run, confine and kill them,
-# node and Chromium for the JavaScript client and the page, faketime for a clock that stands wrong,
-# ip and nft for machines of their own and lines between them that lose what they are told to,
-# mkfs.ext4 and xfs_io for a disk whose power is cut: those tests run as root.
-packages() {
-    local missing=() pair
-    for pair in build-essential:cc git:git curl:curl python3:python3 haproxy:haproxy redis-server:redis-server nats-server:nats-server etcd-server:etcd valgrind:valgrind nodejs:node npm:npm chromium:chromium faketime:faketime \
-        postgresql:postgres mariadb-server:mariadbd mariadb-client:mariadb util-linux:setpriv procps:pkill \
-        iproute2:ip nftables:nft e2fsprogs:mkfs.ext4 xfsprogs:xfs_io; do
-        command -v "${pair#*:}" > /dev/null || missing+=("${pair%:*}")
-    done
-    [[ ${#missing[@]} -eq 0 ]] && return 0
-    if [[ $(id -u) -eq 0 ]] && command -v apt-get > /dev/null; then
-        apt-get update -q &&
-            DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends "${missing[@]}"
-    else
-        echo "missing Debian packages: ${missing[*]}; install them as root: apt-get install ${missing[*]}" >&2
+# Runs a cargo command and records its warnings for the stage `clippy`.
+record_warnings() {
+    { "$@" 2>&1 >&3 | tee -a "$logs/warnings" >&2; } 3>&1
+}
+
+no_warnings() {
+    ! grep -A 12 '^warning' "$logs/warnings"
+}
+
+# The one compilation. Tests find programs and libraries through the messages, and so start no cargo of their own.
+build() {
+    mkdir -p "$target"
+    export LINKSTEAD_TEST_BUILD="$target/test-build.json"
+    record_warnings cargo_linted build "$@" --message-format=json-render-diagnostics > "$LINKSTEAD_TEST_BUILD"
+}
+
+# Lists the tests that are skipped without root, each with its reason. In CI a skip is a failure.
+list_skipped() {
+    local suffix
+    for suffix in "${!needs_root[@]}"; do
+        cargo_linted test -q "${selection[@]}" --tests -- --list "$suffix" 2> /dev/null |
+            sed -n "s/^\(.*\): test\$/SKIPPED \1: ${needs_root[$suffix]}/p"
+    done | tee "$logs/skipped"
+    if [[ -s $logs/skipped && ${CI:-} == true ]]; then
+        echo "tests were skipped and CI=true; run ./test.sh as root" >&2
         return 1
     fi
 }
 
-# Clippy compiles our own packages, so that nothing is built a second time only to be looked at. What it finds, and what the
-# compiler does, is gathered here; the stage `clippy` fails when there is anything.
-found="$said/lints"
-linted() {
-    "$@" 2>&1 | tee -a "$found"
-}
-
-clippy() {
-    # A game with databases and without other providers; the one without either is tested.
-    linted cargo build -p linkstead --no-default-features --features postgres,mysql && ! grep '^warning' "$found"
-}
-
-# The one build of tests, programs and planted faults: the stages after it start what stands in target/debug, since a
-# build of fewer packages would choose other features and begin anew.
-build() {
-    linted cargo build --workspace --bins --tests
-}
-
-tests() {
-    if cargo nextest --version > /dev/null 2>&1; then
-        cargo nextest run --workspace --no-fail-fast
-    else
-        cargo test --workspace --tests --no-fail-fast
+# Runs the selected tests whose names contain one of the arguments, or all of them.
+run_tests() {
+    local filters=("$@") suffix status=0
+    if [[ $(id -u) -ne 0 ]]; then
+        for suffix in "${!needs_root[@]}"; do filters+=(--skip "$suffix"); done
+        list_skipped || status=1
     fi
+    if cargo nextest --version > /dev/null 2>&1; then
+        cargo_linted nextest run "${selection[@]}" --no-fail-fast -- "${filters[@]}" || status=1
+    else
+        cargo_linted test "${selection[@]}" --tests --no-fail-fast -- "${filters[@]}" || status=1
+    fi
+    return $status
 }
 
-# A provider that is built to be alone.
-alone() {
-    linted cargo test -p linkstead --no-default-features --test alone
-}
-
-# A short look at each bench, and the instructions of a transaction, with the program that the pages had built.
-bench() {
-    local linkstead=(target/docs/release/linkstead bench)
-    "${linkstead[@]}" forward --baseline haproxy --seconds 0.2 --json &&
-        "${linkstead[@]}" txn --seconds 0.2 --json &&
-        "${linkstead[@]}" txn --callgrind --json &&
-        "${linkstead[@]}" acquire --baseline redis --seconds 0.2 --json &&
-        "${linkstead[@]}" acquire --workload memory --keys 100000 --json &&
-        "${linkstead[@]}" redirect --baseline nats --seconds 0.2 --json &&
-        "${linkstead[@]}" rank --seconds 0.2 --json &&
-        "${linkstead[@]}" flush --backend sled --seconds 0.2 --json &&
-        "${linkstead[@]}" flush --backend redb --seconds 0.2 --json &&
-        "${linkstead[@]}" flush --backend postgres --seconds 0.2 --json &&
-        "${linkstead[@]}" flush --backend mysql --seconds 0.2 --json &&
-        "${linkstead[@]}" txn --backend postgres --seconds 0.2 --json &&
-        "${linkstead[@]}" raft --baseline etcd --seconds 0.2 --json &&
-        "${linkstead[@]}" acquire --mode raft --seconds 0.2 --json &&
-        "${linkstead[@]}" failover --rounds 2 --json
-}
-
-# The JavaScript client in node, and the tavern's page in Chromium against real processes.
-# npm brings what the lock file lists.
+# The JavaScript client in Node, and the tavern's page in Chromium against real processes.
 browser() {
     if ! node -e 'process.exit(process.versions.node.split(".")[0] >= 20 ? 0 : 1)'; then
         echo "node $(node --version) is too old: install node 20 or later" >&2
@@ -124,64 +97,108 @@ browser() {
         npm --prefix clients/js run browser
 }
 
-# The tests whose names contain one of the further arguments, for so many rounds.
-rounds() {
-    LINKSTEAD_KILL_ROUNDS="$1" cargo test -q --workspace --tests -- "${@:2}"
+docs() {
+    "$target/debug/docs" README.md docs/start.md examples/python/README.md \
+        docs/guides/{tls,authentication,limits,deploy,operating,routing,raft}.md
 }
 
-long() {
+quick_lane() {
+    stage packages install_packages "${common_packages[@]}" "${test_packages[@]}"
+    stage fmt cargo fmt --all --check
+    stage build build --workspace --bins --tests
+    stage clippy no_warnings
+    stage tests run_tests
+    stage doctests cargo_linted test --workspace --doc
+}
+
+default_lane() {
+    quick_lane
+    stage lint tests/lint/run.sh
+    stage browser browser
+    stage docs docs
+}
+
+package_lane() {
+    local package
+    if ! package=$(tests/scripts/find_package.py "$1"); then
+        echo "$usage" >&2
+        exit 2
+    fi
+    # With the second package, dependencies keep the features of the workspace build and are not rebuilt.
+    selection=(--package "$package" --package linkstead-workspace-hack)
+    case $package in
+        # These tests start the programs of other packages. `--examples` selects the features of a test build.
+        linkstead-cli | linkstead-tests | linkstead-compat-tests) stage programs build --workspace --bins --examples ;;
+    esac
+    stage build build "${selection[@]}" --tests
+    stage clippy no_warnings
+    stage tests run_tests "${@:2}"
+}
+
+# A short run of every benchmark, started the way a user starts it.
+benchmarks() {
+    local benchmark status=0
+    for benchmark in "forward --baseline haproxy" txn "txn --backend postgres" "acquire --baseline redis" \
+        "acquire --mode raft" "redirect --baseline nats" rank "flush --backend "{sled,redb,postgres,mysql} \
+        "raft --baseline etcd" directory; do
+        "$target/release/linkstead" bench $benchmark --seconds 0.2 --json || status=1
+    done
+    for benchmark in "acquire --workload memory --keys 100000" "connections --count 2000" "failover --rounds 2"; do
+        "$target/release/linkstead" bench $benchmark --json || status=1
+    done
+    return $status
+}
+
+# A provider without the mesh, with and without database backends, and the CLI without the example games.
+feature_sets() {
+    record_warnings cargo_linted test -p linkstead --no-default-features --test alone &&
+        record_warnings cargo clippy -p linkstead --no-default-features --features postgres,mysql &&
+        record_warnings cargo clippy -p linkstead-cli --no-default-features &&
+        no_warnings
+}
+
+release_lane() {
+    stage packages install_packages "${common_packages[@]}" "${bench_packages[@]}"
+    stage build cargo build --release -p linkstead-cli -p linkstead-bench
+    stage up cargo run --release -- up --base-port 0 --bots 200 --seconds 10 --json
+    stage bench benchmarks
+    stage callgrind "$target/release/linkstead" bench txn --callgrind --json
+    stage features feature_sets
+    stage install tests/scripts/install.sh
+}
+
+# Runs the tests whose names contain one of the further arguments, for this many rounds.
+rounds() {
+    LINKSTEAD_KILL_ROUNDS="$1" cargo_linted test -q --workspace --tests -- "${@:2}" | tee "$logs/rounds" &&
+        # A renamed test must not turn the stage into a no-op.
+        grep -q '^test result: ok. [1-9]' "$logs/rounds"
+}
+
+long_lane() {
     local setting
+    stage packages install_packages "${common_packages[@]}" "${test_packages[@]}"
+    stage build build --workspace --bins --tests
     stage kills rounds 1000 what_a_log_acknowledged_survives_kill_9
     stage power rounds 100 survives_a_power_cut
     stage disks rounds 200 a_disk_that_fills_up a_full_disk_ends_a_member
     for setting in leads reclaims moves; do
-        stage "$setting" target/debug/sim --records="$setting" --seeds 0..200
+        stage "$setting" "$target/debug/sim" --records="$setting" --seeds 0..200
     done
-    unset RUSTC_WORKSPACE_WRAPPER
     stage failover cargo run -q --release -- bench failover --rounds 50
+    stage fuzz "$target/debug/fuzz" --seconds 20
+    stage mutants tests/scripts/mutants.sh
 }
 
-report() {
-    local index passed=0 failed=0
-    # Once more, for who sees only the end of a long run.
-    for index in "${!names[@]}"; do
-        [[ ${verdicts[index]} == ok ]] && continue
-        printf '\n=== %s FAILED, and ended with:\n' "${names[index]}"
-        tail -n 30 "$said/${names[index]}"
-    done
-    printf '\n'
-    for index in "${!names[@]}"; do
-        printf '%-10s %5d s  %s\n' "${names[index]}" "${seconds[index]}" "${verdicts[index]}"
-        if [[ ${verdicts[index]} == ok ]]; then passed=$((passed + 1)); else failed=$((failed + 1)); fi
-    done
-    printf '%-10s %5d s\n' total "$SECONDS"
-    echo "$passed passed, $failed failed"
-    [[ $failed -eq 0 ]]
-}
-
-stage packages packages
 if ! command -v cargo > /dev/null; then
     echo "cargo is missing: install Rust (stable) with rustup, then run this again" >&2
     exit 1
 fi
-stage fmt cargo fmt --all --check
-[[ $mode == quick ]] || export RUSTC_WORKSPACE_WRAPPER=clippy-driver
-stage build build
-if [[ $mode == long ]]; then
-    long
-    report
-    exit
-fi
-stage tests tests
-stage doctests cargo test --workspace --doc
-stage fuzz target/debug/fuzz --seconds 2
-stage alone alone
-if [[ $mode == all ]]; then
-    stage clippy clippy
-    unset RUSTC_WORKSPACE_WRAPPER
-    stage browser browser
-    stage docs target/debug/docs --seconds 1800 README.md docs/start.md docs/guides/{tls,authentication,limits,deploy,operating,routing,raft}.md \
-        examples/python/README.md
-    stage bench bench
-fi
+case "${1:-all}" in
+    -h | --help) echo "$usage" && exit ;;
+    all) default_lane ;;
+    quick) quick_lane ;;
+    release) release_lane ;;
+    long) long_lane ;;
+    *) package_lane "$@" ;;
+esac
 report

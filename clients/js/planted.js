@@ -34,7 +34,7 @@ const client = readFileSync(join(here, "linkstead.js"), "utf8");
 
 /** The copy, laid out as the repository. */
 const copy = mkdtempSync(join(tmpdir(), "linkstead-planted-"));
-for (const path of ["clients/js/test", "clients/js/package.json", "examples/tavern/web/tavern.js", "wire/src/vectors.txt"]) {
+for (const path of ["clients/js/test", "clients/js/package.json", "examples/tavern/web/tavern.js", "crates/wire/src/vectors.txt"]) {
   mkdirSync(dirname(join(copy, path)), { recursive: true });
   cpSync(join(root, path), join(copy, path), { recursive: true });
 }

@@ -6,6 +6,8 @@ use prost::Message;
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("cargo:rerun-if-changed=proto");
+    // A module's contract includes its package name, and must match that of providers from before the rename.
+    println!("cargo:rustc-env=CARGO_PKG_NAME=leaderboard");
     let descriptors = protox::compile(["proto/leaderboard.proto"], ["proto"])?;
     let out = PathBuf::from(std::env::var("OUT_DIR")?);
     std::fs::write(out.join("leaderboard.bin"), descriptors.encode_to_vec())?;

@@ -7,7 +7,7 @@ import linkstead
 from linkstead import Client, Closed, Refused
 from tavern import ENTER, LOGIN, SAID, SAY, read_strings, strings
 
-VECTORS = pathlib.Path(__file__).parents[2] / "wire/src/vectors.txt"
+VECTORS = pathlib.Path(__file__).parents[2] / "crates/wire/src/vectors.txt"
 NOT_AUTHED, ROLE_VIOLATION = 1, 109
 
 

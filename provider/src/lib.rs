@@ -85,6 +85,8 @@ mod types;
 pub use auth::{AuthRequest, Authenticator};
 pub use base::{Account, AppVersion, Epoch, LinkSid, NodeId, Role, Secret, ServerId};
 pub use broadcast::{Audience, Reached};
+/// The Rust client and bots, so that a game's tests and load tests need no second dependency.
+pub use client;
 #[cfg(feature = "cluster")]
 pub use cluster::Nodes;
 pub use config::{Choice, Config, ModuleConfig, Overload, PRESETS};

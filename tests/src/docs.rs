@@ -4,15 +4,15 @@
 //! the rest of the page runs, and must end with exit 0 on Ctrl-C.
 //!
 //! Each page runs in a fresh copy of the repository; each block in a shell of
-//! its own that starts in the copy's root.
+//! its own that starts in the copy's root. `cargo run` in a block starts the
+//! program that is already built: see `tests/scripts/prebuilt/cargo`.
 
-use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader, Read};
 use std::os::unix::process::CommandExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 
@@ -38,7 +38,7 @@ pub struct Block {
 /// How long things may take.
 #[derive(Debug, Clone, Copy)]
 pub struct Limits {
-    /// A foreground block, or the start of a background one; both may build.
+    /// A foreground block, or the start of a background one.
     pub block: Duration,
     /// From Ctrl-C to the end.
     pub stop: Duration,
@@ -101,13 +101,13 @@ fn kind(info: &str) -> Result<Option<Kind>> {
 
 /// Runs one page's blocks in `folder`. A failure ends the page, since later
 /// commands build on earlier ones; what runs in the background is always ended.
-pub fn run_page(blocks: Vec<Block>, folder: &Path, target: &Path, limits: Limits) -> Result<Vec<Outcome>> {
+pub fn run_page(blocks: Vec<Block>, folder: &Path, programs: &Path, limits: Limits) -> Result<Vec<Outcome>> {
     let mut outcomes = Vec::new();
     let mut background = Vec::new();
     for block in blocks {
         println!("--- {}:{}\n{}", block.page, block.line, block.script.trim_end());
         let start = Instant::now();
-        let mut running = Running::start(&block.script, folder, target)?;
+        let mut running = Running::start(&block.script, folder, programs)?;
         let failure = match &block.kind {
             Kind::Foreground => running.finish(limits.block),
             Kind::Background(ready) => running.wait_for(ready, limits.block),
@@ -144,11 +144,15 @@ struct Running {
 const LINES_MAX: usize = 4096;
 
 impl Running {
-    fn start(script: &str, folder: &Path, target: &Path) -> Result<Self> {
+    fn start(script: &str, folder: &Path, programs: &Path) -> Result<Self> {
+        let path = std::env::var_os("PATH").unwrap_or_default();
+        let prebuilt = repo::root().join("tests/scripts/prebuilt");
+        let path = std::env::join_paths(std::iter::once(prebuilt).chain(std::env::split_paths(&path)))?;
         let mut child = Command::new("bash")
             .args(["-euo", "pipefail", "-c", script])
             .current_dir(folder)
-            .env("CARGO_TARGET_DIR", target)
+            .env("PATH", path)
+            .env("LINKSTEAD_PROGRAMS", programs)
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
@@ -249,54 +253,20 @@ fn pump(pipe: Option<impl Read + Send + 'static>, lines: SyncSender<String>) {
     });
 }
 
-/// A copy of what git would commit, below the target folder, so that a page may
-/// change files and the next one starts afresh.
-pub fn copy_repository(target: &Path) -> Result<PathBuf> {
-    let (from, to) = (repo::root(), target.join("docs-scratch"));
-    copy(&from, &repo::files(&from)?, &to)?;
-    Ok(to)
-}
-
-/// Copies `files` with an age that lets the second page build only what is another than it was built of: the source's when
-/// nothing stands there, that of an equal copy, and now for whatever a page or somebody else has changed.
-fn copy(from: &Path, files: &[String], to: &Path) -> Result<()> {
-    let ages = files.iter().map(|path| age(&from.join(path), &to.join(path)));
-    let ages = ages.collect::<Result<Vec<_>>>()?;
+/// Replaces `to` with a copy of the files that git would commit, so that a page may change files without
+/// affecting the next page.
+pub fn copy_repository(to: &Path) -> Result<()> {
+    let from = repo::root();
     if to.exists() {
-        std::fs::remove_dir_all(to).with_context(|| format!("cannot clear {}", to.display()))?;
+        std::fs::remove_dir_all(to).with_context(|| format!("failed to clear {}", to.display()))?;
     }
-    let mut folders = BTreeSet::new();
-    for (path, age) in files.iter().zip(ages) {
-        let goal = to.join(path);
-        let folder = goal.parent().unwrap_or(to);
-        std::fs::create_dir_all(folder).with_context(|| format!("cannot make {}", folder.display()))?;
-        std::fs::copy(from.join(path), &goal).with_context(|| format!("cannot copy {path}"))?;
-        if let Some(age) = age {
-            date(&goal, age)?;
-        }
-        folders.extend(Path::new(path).ancestors().skip(1).map(Path::to_owned));
+    for path in repo::files(&from)? {
+        let goal = to.join(&path);
+        let dir = goal.parent().unwrap_or(to);
+        std::fs::create_dir_all(dir).with_context(|| format!("failed to create {}", dir.display()))?;
+        std::fs::copy(from.join(&path), &goal).with_context(|| format!("failed to copy {path}"))?;
     }
-    // Last, since each file changes the age of its folder. Build scripts that watch a
-    // folder ask for it.
-    folders.iter().try_for_each(|folder| date(&to.join(folder), modified(&from.join(folder))?))
-}
-
-/// How old a copy of `file` over the one that stands there must look; `None` is new.
-fn age(file: &Path, copy: &Path) -> Result<Option<SystemTime>> {
-    let Ok(before) = std::fs::read(copy) else { return modified(file).map(Some) };
-    let now = std::fs::read(file).with_context(|| format!("cannot read {}", file.display()))?;
-    if before == now { modified(copy).map(Some) } else { Ok(None) }
-}
-
-fn modified(path: &Path) -> Result<SystemTime> {
-    let modified = || std::fs::metadata(path)?.modified();
-    modified().with_context(|| format!("cannot tell the age of {}", path.display()))
-}
-
-/// Gives a file or folder this age.
-fn date(path: &Path, age: SystemTime) -> Result<()> {
-    let dated = || std::fs::File::open(path)?.set_modified(age);
-    dated().with_context(|| format!("cannot date {}", path.display()))
+    Ok(())
 }
 
 #[cfg(test)]
@@ -368,31 +338,19 @@ mod tests {
     }
 
     #[test]
-    fn a_copy_is_as_old_as_what_it_was_made_from() {
+    fn cargo_run_starts_the_prebuilt_program() {
         let dir = tempfile::tempdir().unwrap();
-        let (from, to) = (dir.path().join("from"), dir.path().join("to"));
-        let files = ["a/b/c.proto".to_owned(), "a/d.rs".to_owned()];
-        let age = |path: PathBuf| std::fs::metadata(path).unwrap().modified().unwrap();
-        std::fs::create_dir_all(from.join("a/b")).unwrap();
-        for (index, path) in ["a/b/c.proto", "a/d.rs", "a/b", "a"].iter().enumerate() {
-            let path = from.join(path);
-            if path.extension().is_some() {
-                std::fs::write(&path, "one").unwrap();
-            }
-            let then = std::time::SystemTime::UNIX_EPOCH + Duration::from_secs(1_000 + index as u64);
-            std::fs::File::open(&path).unwrap().set_modified(then).unwrap();
+        for program in ["linkstead", "tavern"] {
+            std::os::unix::fs::symlink("/bin/echo", dir.path().join(program)).unwrap();
         }
-        let same = |path: &str| age(from.join(path)) == age(to.join(path));
-        copy(&from, &files, &to).unwrap();
-        assert!(["a", "a/b", "a/b/c.proto", "a/d.rs"].iter().all(|path| same(path)));
-        // What a page has changed is built again; the rest is not.
-        std::fs::write(to.join("a/d.rs"), "two").unwrap();
-        copy(&from, &files, &to).unwrap();
-        assert!(same("a/b/c.proto") && same("a") && !same("a/d.rs"));
-        assert_eq!(std::fs::read_to_string(to.join("a/d.rs")).unwrap(), "one");
-        // Once.
-        let built = age(to.join("a/d.rs"));
-        copy(&from, &files, &to).unwrap();
-        assert!(same("a/b/c.proto") && same("a") && age(to.join("a/d.rs")) == built);
+        let failure = |script: &str| {
+            let found = blocks("p.md", &format!("```sh ci\n{script}\n```\n")).unwrap();
+            run_page(found, dir.path(), dir.path(), LIMITS).unwrap().remove(0).failure
+        };
+        assert_eq!(failure("test \"$(cargo run --release -- up -p 1)\" = 'up -p 1'"), None);
+        assert_eq!(failure("test \"$(cargo run --release -p tavern -- chat)\" = chat"), None);
+        for wrong in ["cargo run -p missing", "cargo run --relase", "cargo publish"] {
+            assert!(failure(wrong).is_some(), "{wrong}");
+        }
     }
 }

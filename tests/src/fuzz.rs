@@ -46,9 +46,9 @@ impl Fuzzer {
         let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
         // The whole workspace, so that other packages have the features that its tests build them with.
         cargo.args(["test", "--workspace", "--no-run", "--test", "libfuzzer"]);
-        cargo.args(["--features", "fuzz/libfuzzer"]);
+        cargo.args(["--features", "linkstead-fuzz/libfuzzer"]);
         cargo.arg("--message-format=json-render-diagnostics");
-        cargo.env("RUSTC_WORKSPACE_WRAPPER", root.join("fuzz/rustc"));
+        cargo.env("RUSTC_WORKSPACE_WRAPPER", root.join("tests/fuzz/rustc"));
         let out = cargo.current_dir(&root).stderr(Stdio::inherit()).output().context("cannot start cargo")?;
         if !out.status.success() {
             bail!("the fuzz program does not build");
@@ -56,12 +56,12 @@ impl Fuzzer {
         let program = String::from_utf8_lossy(&out.stdout).lines().find_map(program);
         let program = program.context("cargo does not say where the fuzz program is")?;
         let scratch = program.parent().unwrap_or(Path::new(".")).join("fuzzing");
-        Ok(Self { program, corpus: root.join("fuzz/corpus"), scratch })
+        Ok(Self { program, corpus: root.join("tests/fuzz/corpus"), scratch })
     }
 
     /// The targets, by their corpora.
     pub fn targets(&self) -> Result<Vec<String>> {
-        let folders = std::fs::read_dir(&self.corpus).context("cannot list fuzz/corpus")?;
+        let folders = std::fs::read_dir(&self.corpus).context("cannot list tests/fuzz/corpus")?;
         let mut names = Vec::new();
         for folder in folders {
             names.push(folder?.file_name().to_string_lossy().into_owned());

@@ -10,3 +10,30 @@ pub mod records;
 pub mod repo;
 pub mod sim;
 pub mod talk;
+
+/// Pages whose Rust blocks are compiled as doctests.
+#[cfg(doctest)]
+mod pages {
+    #[doc = include_str!("../../README.md")]
+    struct Readme;
+    #[doc = include_str!("../../docs/start.md")]
+    struct Start;
+    #[doc = include_str!("../../docs/guides/tls.md")]
+    struct Tls;
+    #[doc = include_str!("../../docs/guides/records.md")]
+    struct Records;
+    #[doc = include_str!("../../docs/guides/schema.md")]
+    struct Schema;
+    #[doc = include_str!("../../docs/guides/outbox.md")]
+    struct Outbox;
+    #[doc = include_str!("../../docs/guides/ranks.md")]
+    struct Ranks;
+    #[doc = include_str!("../../docs/guides/redirect.md")]
+    struct Redirect;
+    #[doc = include_str!("../../docs/guides/databases.md")]
+    struct Databases;
+    #[doc = include_str!("../../docs/guides/authentication.md")]
+    struct Authentication;
+    #[doc = include_str!("../../docs/guides/services.md")]
+    struct Services;
+}

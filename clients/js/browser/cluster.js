@@ -83,7 +83,7 @@ export class Cluster {
   /** @param {string[]} more what `up` is told beside */
   static async start(...more) {
     for (const program of [LINKSTEAD, TAVERN]) {
-      if (!existsSync(program)) throw new Error(`${program} is missing: cargo build -p cli -p tavern`);
+      if (!existsSync(program)) throw new Error(`${program} is missing: cargo build -p linkstead-cli -p tavern`);
     }
     const cluster = new Cluster();
     const up = cluster.#run(LINKSTEAD, ["up", "--base-port", "0", "--linkds", "1", "--web", "127.0.0.1:0", ...more]);

@@ -7,7 +7,7 @@ import { it } from "node:test";
 
 import { CODES, findCode, wire } from "../linkstead.js";
 
-const lines = readFileSync(new URL("../../../wire/src/vectors.txt", import.meta.url), "utf8")
+const lines = readFileSync(new URL("../../../crates/wire/src/vectors.txt", import.meta.url), "utf8")
   .split("\n")
   .filter((line) => line && !line.startsWith("#"))
   .map((line) => line.split(" = "));

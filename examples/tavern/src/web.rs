@@ -14,22 +14,22 @@ pub struct File {
 const JS: &str = "text/javascript; charset=utf-8";
 
 macro_rules! files {
-    ($($path:literal, $content_type:expr, $from:literal;)*) => {
+    ($($path:literal, $content_type:expr, $text:expr;)*) => {
         /// All of them. The client library is the one of `clients/js`.
         pub const FILES: &[File] =
-            &[$(File { path: $path, content_type: $content_type, text: include_str!($from) }),*];
+            &[$(File { path: $path, content_type: $content_type, text: $text }),*];
     };
 }
 
 files! {
-    "", "text/html; charset=utf-8", "../web/index.html";
-    "style.css", "text/css; charset=utf-8", "../web/style.css";
-    "icon.svg", "image/svg+xml", "../web/icon.svg";
-    "app.js", JS, "../web/app.js";
-    "view.js", JS, "../web/view.js";
-    "words.js", JS, "../web/words.js";
-    "tavern.js", JS, "../web/tavern.js";
-    "linkstead.js", JS, "../../../clients/js/linkstead.js";
+    "", "text/html; charset=utf-8", include_str!("../web/index.html");
+    "style.css", "text/css; charset=utf-8", include_str!("../web/style.css");
+    "icon.svg", "image/svg+xml", include_str!("../web/icon.svg");
+    "app.js", JS, include_str!("../web/app.js");
+    "view.js", JS, include_str!("../web/view.js");
+    "words.js", JS, include_str!("../web/words.js");
+    "tavern.js", JS, include_str!("../web/tavern.js");
+    "linkstead.js", JS, js_client::SOURCE;
 }
 
 #[cfg(test)]

@@ -1,5 +1,5 @@
-//! What cargo has built of this workspace and a test needs, though it is another package's: programs that it starts, and the
-//! libraries that a game links.
+//! Locates the workspace's build artifacts for tests of other packages: programs to start, and the libraries
+//! that a game links.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -9,9 +9,8 @@ use std::sync::OnceLock;
 use anyhow::{Context, Result, bail};
 use serde_json::Value;
 
-/// A small test of this workspace. Built along, it has cargo choose the features that all tests are built with, so that after
-/// a build of the tests nothing is left to do here.
-const ALONG: &str = "loom";
+/// Names a file with cargo's JSON messages of a finished build. `./test.sh` sets it, so that no test starts cargo.
+const BUILD_MESSAGES: &str = "LINKSTEAD_TEST_BUILD";
 
 /// Where the test's own build has put things.
 #[derive(Debug)]
@@ -28,12 +27,12 @@ pub fn program(name: &str) -> Result<PathBuf> {
     Ok(built()?.folder.join(name))
 }
 
-/// Everything. The first call of a process has cargo look whether it is there and new enough.
+/// Returns the artifacts. Outside `./test.sh`, the first call in a process builds them with cargo.
 ///
 /// Errors: it does not build.
 pub fn built() -> Result<&'static Built> {
     static BUILT: OnceLock<Result<Built, String>> = OnceLock::new();
-    match BUILT.get_or_init(|| build().map_err(|error| format!("{error:#}"))) {
+    match BUILT.get_or_init(|| locate().map_err(|error| format!("{error:#}"))) {
         Ok(built) => Ok(built),
         Err(error) => bail!("{error}"),
     }
@@ -46,13 +45,27 @@ impl Built {
     }
 }
 
-fn build() -> Result<Built> {
+fn locate() -> Result<Built> {
     let test = std::env::current_exe().context("where this test is")?;
     let folder =
         test.parent().and_then(Path::parent).context("a test stands in the folder of its profile")?;
+    let messages = match std::env::var_os(BUILD_MESSAGES) {
+        Some(file) => std::fs::read(file).context("failed to read the build messages of ./test.sh")?,
+        None => build(folder)?,
+    };
+    let mut libraries: BTreeMap<String, Vec<PathBuf>> = BTreeMap::new();
+    for (name, path) in String::from_utf8_lossy(&messages).lines().filter_map(library) {
+        libraries.entry(name).or_default().push(path);
+    }
+    Ok(Built { folder: folder.to_owned(), libraries })
+}
+
+/// Builds every program into `folder` and returns cargo's JSON messages.
+fn build(folder: &Path) -> Result<Vec<u8>> {
     let target = folder.parent().context("the folder of a profile stands in the target folder")?;
     let mut build = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    build.args(["build", "-q", "--workspace", "--bins", "--test", ALONG, "--message-format=json"]);
+    // `--examples` makes cargo pick the features of a test build, so nothing is compiled twice.
+    build.args(["build", "-q", "--workspace", "--bins", "--examples", "--message-format=json"]);
     build.arg("--target-dir").arg(target);
     if folder.ends_with("release") {
         build.arg("--release");
@@ -68,11 +81,7 @@ fn build() -> Result<Built> {
     if !built.status.success() {
         bail!("the programs do not build: {}", String::from_utf8_lossy(&built.stderr));
     }
-    let mut libraries: BTreeMap<String, Vec<PathBuf>> = BTreeMap::new();
-    for (name, path) in String::from_utf8_lossy(&built.stdout).lines().filter_map(library) {
-        libraries.entry(name).or_default().push(path);
-    }
-    Ok(Built { folder: folder.to_owned(), libraries })
+    Ok(built.stdout)
 }
 
 /// Reads one line of cargo's messages: a library.

@@ -1,6 +1,6 @@
-//! `cargo run -p tests --bin docs -- PAGE…`: runs the commands of the pages.
+//! `cargo run -p linkstead-tests --bin docs -- PAGE…`: runs the commands of the pages against
+//! the programs that are built beside this one.
 
-use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -18,8 +18,8 @@ struct Options {
     /// Shows the blocks and runs nothing.
     #[arg(long)]
     list: bool,
-    /// Seconds that one block may take, building included.
-    #[arg(long, default_value_t = 900)]
+    /// Seconds that one block may take.
+    #[arg(long, default_value_t = 120)]
     seconds: u64,
     /// Seconds from Ctrl-C to the end.
     #[arg(long, default_value_t = 60)]
@@ -29,10 +29,9 @@ struct Options {
 fn main() -> Result<ExitCode> {
     let options = Options::parse();
     let root = repo::root();
-    // Of its own: cargo takes the copy's packages for the repository's, since both have the same place in their
-    // workspace, and would mix what it built of either.
-    let target =
-        std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| root.join("target"), PathBuf::from).join("docs");
+    let this = std::env::current_exe().context("failed to find the path of this program")?;
+    let programs = this.parent().context("this program has no parent directory")?;
+    let folder = programs.join("docs-scratch");
     let limits = Limits {
         block: Duration::from_secs(options.seconds),
         stop: Duration::from_secs(options.stop_seconds),
@@ -48,9 +47,9 @@ fn main() -> Result<ExitCode> {
             blocks.iter().for_each(|block| println!("{}:{} {:?}", block.page, block.line, block.kind));
             continue;
         }
-        let folder = docs::copy_repository(&target)?;
+        docs::copy_repository(&folder)?;
         let all = blocks.len();
-        let ran = docs::run_page(blocks, &folder, &target, limits)?;
+        let ran = docs::run_page(blocks, &folder, programs, limits)?;
         if ran.len() < all {
             println!("--- {page}: {} of {all} blocks not run after a failure", all - ran.len());
         }

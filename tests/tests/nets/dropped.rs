@@ -43,7 +43,7 @@ pub fn new_ones_fail_at_once(world: &mut World, from: &crate::net::Host, at: &cr
 
 /// Holds: C-05, C-06, C-26, C-27, D24, D29.
 #[test]
-fn who_is_cut_off_is_given_up_in_three_beats_and_comes_back_by_itself() {
+fn who_is_cut_off_is_given_up_in_three_beats_and_comes_back_by_itself_needs_netns() {
     let mut world = World::start(3);
     let (there, alone) = (pending(&mut world, &A, &B, "there"), pending(&mut world, &B, &C, "alone"));
     let before = world.answered(&A, "start 2");

@@ -21,7 +21,7 @@ fn tally(world: &mut World) -> BTreeMap<u64, u64> {
 
 /// Holds: C-27, C-35, D104, D105, D108.
 #[test]
-fn who_stood_still_does_nothing_twice_when_he_goes_on() {
+fn who_stood_still_does_nothing_twice_when_he_goes_on_needs_netns() {
     let mut world = World::start(3);
     let start = world.answered(&A, "start 2");
     world.answered(&A, "tally 2 1");
@@ -69,7 +69,7 @@ fn who_stood_still_does_nothing_twice_when_he_goes_on() {
 ///
 /// Holds: C-06, C-27.
 #[test]
-fn calls_of_who_stands_still_end_in_time() {
+fn calls_of_who_stands_still_end_in_time_needs_netns() {
     let mut world = World::start(2);
     let waiting = pending(&mut world, &A, &B, "waiting");
     world.at(&B).signal("STOP");

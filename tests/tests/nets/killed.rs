@@ -8,7 +8,7 @@ use crate::world::{A, AT_ONCE, B, C, World};
 ///
 /// Holds: C-26, C-27, Z-38, D31, D104, D108.
 #[test]
-fn calls_of_a_killed_provider_fail_at_once() {
+fn calls_of_a_killed_provider_fail_at_once_needs_netns() {
     let mut world = World::start(3);
     let hash = world.hash_of(&A, &B);
     let pending = [

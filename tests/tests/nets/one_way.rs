@@ -51,12 +51,12 @@ fn neither_side_stays_online(from: &Host, to: &Host) {
 
 /// Holds: C-05, C-06, C-07, C-27, D24.
 #[test]
-fn what_is_lost_on_the_way_there_makes_both_sides_offline() {
+fn what_is_lost_on_the_way_there_makes_both_sides_offline_needs_netns() {
     neither_side_stays_online(&A, &B);
 }
 
 /// Holds: C-05, C-06, C-07, C-27, D24.
 #[test]
-fn what_is_lost_on_the_way_back_makes_both_sides_offline() {
+fn what_is_lost_on_the_way_back_makes_both_sides_offline_needs_netns() {
     neither_side_stays_online(&B, &A);
 }

@@ -40,7 +40,7 @@ fn is_another_start(world: &mut World, before: &str, calls: [u32; 2], killed: In
 
 /// Holds: C-14, C-22, D25, D27, D30.
 #[test]
-fn who_is_killed_and_started_at_once_comes_back_as_another_start() {
+fn who_is_killed_and_started_at_once_comes_back_as_another_start_needs_netns() {
     let mut world = World::start(3);
     let before = world.answered(&A, "start 2");
     let calls = pending(&mut world, &A, &B, "earlier");
@@ -54,7 +54,7 @@ fn who_is_killed_and_started_at_once_comes_back_as_another_start() {
 ///
 /// Holds: C-14, C-22, D25, D27, D30.
 #[test]
-fn who_ends_unheard_comes_back_as_another_start() {
+fn who_ends_unheard_comes_back_as_another_start_needs_netns() {
     let mut world = World::start(3);
     let before = world.answered(&A, "start 2");
     let calls = pending(&mut world, &A, &B, "earlier");

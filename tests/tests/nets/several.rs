@@ -258,7 +258,7 @@ impl Several {
 
 /// Holds: Z-61, Z-62, Z-63, S7, S8, A9, A76, D36, D37, D38, D39, D41, D46, D49, D52.
 #[test]
-fn what_is_counted_stays_in_order_whatever_becomes_of_whoever_leads() {
+fn what_is_counted_stays_in_order_whatever_becomes_of_whoever_leads_needs_netns() {
     let mut world = Several::start();
     world.recovers("at first");
 

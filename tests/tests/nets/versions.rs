@@ -10,7 +10,7 @@ use crate::world::{A, B, World};
 ///
 /// Holds: Q66.
 #[test]
-fn an_older_and_a_newer_build_call_each_other() {
+fn an_older_and_a_newer_build_call_each_other_needs_netns() {
     let [older, newer] = [env!("CARGO_BIN_EXE_game_older"), env!("CARGO_BIN_EXE_game_newer")].map(Path::new);
     let mut world = World::with(&[older, newer]);
     // A field that the older one does not send has its default; one that it does not know it does not see.

@@ -9,7 +9,7 @@ use crate::rust::Rust;
 use crate::tree::{parsed, sample};
 
 /// Where codes are published.
-const REGISTRY: &str = "wire/src/code.rs";
+const REGISTRY: &str = "crates/wire/src/code.rs";
 /// Codes that no test can provoke, and why. Empty is best.
 const UNPROVOKED: &[(&str, &str)] = &[];
 
@@ -80,6 +80,6 @@ fn fires_on_a_code_that_no_test_names_and_on_a_stale_excuse() {
         .map(ToString::to_string)
         .collect();
     assert_eq!(shown.len(), 3, "{shown:?}");
-    assert!(shown[0].starts_with("wire/src/code.rs:4: no test names the code `LOST`"));
+    assert!(shown[0].starts_with("crates/wire/src/code.rs:4: no test names the code `LOST`"));
     assert!(shown[1].contains("`BUSY` needs no excuse") && shown[2].contains("`GONE` needs no excuse"));
 }

@@ -30,8 +30,8 @@ fn crates(features: &[&str]) -> anyhow::Result<Vec<String>> {
 fn a_provider_without_the_cluster_has_no_mesh() {
     for without in [&[][..], &["postgres", "mysql"]] {
         let crates = crates(without).unwrap();
-        assert!(crates.iter().any(|name| name == "tables"), "that is no tree: {crates:?}");
-        assert!(!crates.iter().any(|name| name == "mesh"), "{without:?} bring the mesh");
+        assert!(crates.iter().any(|name| name == "linkstead-tables"), "that is no tree: {crates:?}");
+        assert!(!crates.iter().any(|name| name == "linkstead-mesh"), "{without:?} bring the mesh");
     }
-    assert!(crates(&["cluster"]).unwrap().iter().any(|name| name == "mesh"));
+    assert!(crates(&["cluster"]).unwrap().iter().any(|name| name == "linkstead-mesh"));
 }

@@ -24,23 +24,10 @@ const TABLE: &[(&str, Option<&[&str]>)] = &[
     ("linkd", Some(SERVICE)),
     ("control", Some(SERVICE)),
     // It has the arbiter's core for providers that need no other process.
-    (
-        "tables",
-        Some(&[
-            "base",
-            "wire",
-            "net",
-            "node",
-            "store",
-            "global-cache",
-            "redirect-macros",
-            "servers",
-            "alike",
-        ]),
-    ),
+    ("tables", Some(&["base", "wire", "net", "node", "store", "global-cache", "redirect-macros", "servers"])),
     (
         "linkstead",
-        Some(&["base", "wire", "net", "node", "mesh", "tables", "redirect-macros", "servers", "alike"]),
+        Some(&["base", "wire", "net", "node", "mesh", "tables", "redirect-macros", "client", "servers"]),
     ),
     (
         "arena",
@@ -56,22 +43,25 @@ const TABLE: &[(&str, Option<&[&str]>)] = &[
     ("tests", None),
     // Other programs of the machine; whoever tests or measures against them has it.
     ("servers", Some(&["net"])),
-    // Features of libraries, for tests.
-    ("alike", Some(&["base"])),
+    ("js-client", Some(&[])),
+    ("bench", None),
+    ("compat-tests", None),
+    ("old-api-game", None),
+    ("workspace-hack", None),
 ];
 
 const SERVICE: &[&str] = &["base", "wire", "net", "node", "store", "consensus", "mesh"];
 
-/// Packages from outside that may stand in few manifests only. `cli` has the
+/// Packages from outside that may stand in few manifests only. `bench` has the
 /// benches' baselines, `linkd` plays a browser in its tests.
 const DOORS: &[(&str, &[&str])] = &[
     ("openraft", &["consensus"]),
-    ("sled", &["store", "tests", "cli"]),
-    ("redb", &["store", "tests", "cli"]),
-    ("tokio-postgres", &["tables", "tests", "cli"]),
-    ("mysql_async", &["tables", "tests", "cli"]),
-    ("socket2", &["net", "tests", "cli"]),
-    ("tokio-tungstenite", &["net", "linkd", "client", "tests", "cli"]),
+    ("sled", &["store", "tests", "bench"]),
+    ("redb", &["store", "tests", "bench"]),
+    ("tokio-postgres", &["tables", "tests", "bench"]),
+    ("mysql_async", &["tables", "tests", "bench"]),
+    ("socket2", &["net", "tests", "bench"]),
+    ("tokio-tungstenite", &["net", "linkd", "client", "tests", "cli", "workspace-hack"]),
 ];
 
 /// One member of the workspace, as far as this rule cares.
@@ -118,6 +108,11 @@ fn rule(members: &[Member]) -> Vec<Complaint> {
     out
 }
 
+/// Returns a package name as the table spells it.
+fn short(name: &str) -> String {
+    name.strip_prefix("linkstead-").unwrap_or(name).to_owned()
+}
+
 fn members() -> Vec<Member> {
     let root = repo::root();
     let metadata = MetadataCommand::new()
@@ -128,10 +123,14 @@ fn members() -> Vec<Member> {
     let member = |package: cargo_metadata::Package| {
         let manifest = package.manifest_path.into_std_path_buf();
         Member {
-            name: package.name.to_string(),
+            name: short(&package.name),
             text: std::fs::read_to_string(&manifest).unwrap_or_default(),
             manifest: manifest.strip_prefix(&root).unwrap_or(&manifest).display().to_string(),
-            dependencies: package.dependencies.into_iter().map(|dependency| dependency.name).collect(),
+            dependencies: package
+                .dependencies
+                .into_iter()
+                .map(|dependency| short(&dependency.name))
+                .collect(),
         }
     };
     metadata.packages.into_iter().map(member).collect()
@@ -154,7 +153,7 @@ fn fires_on_a_wrong_arrow_an_unknown_member_and_a_closed_door() {
         member("net", &["base", "linkd", "sled"]),
         member("attic", &[]),
         member("linkd", &["node", "tokio"]),
-        member("cli", &["linkd", "sled"]),
+        member("bench", &["linkd", "sled"]),
     ]);
     let shown: Vec<String> = complaints.iter().map(ToString::to_string).collect();
     assert_eq!(shown.len(), 3, "{shown:#?}");

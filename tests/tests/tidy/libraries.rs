@@ -1,36 +1,65 @@
-//! A library is built once, whatever of the workspace is built: `cargo run -p tavern` after `cargo run` builds the tavern.
-#![allow(clippy::unwrap_used, reason = "a test that can't go on fails")]
+//! Dependencies are built once, whichever package a command selects, and the CLI links only what it needs.
+#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::Command;
 
 use tests::repo;
 
-/// Of each library that this program needs, with which features it is built.
-fn libraries(package: &str) -> BTreeMap<String, BTreeSet<String>> {
+/// The feature sets of each crate. A crate has two if build scripts or macros use it differently.
+type Features = BTreeMap<String, BTreeSet<String>>;
+
+fn features(selection: &[&str], edges: &str) -> Features {
     let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    cargo.args(["tree", "-p", package, "-e", "normal", "--prefix", "none", "--no-dedupe", "-f", "{p}|{f}"]);
-    let out = cargo.current_dir(repo::root()).output().unwrap();
+    cargo.args(["tree", "--locked", "--edges", edges, "--prefix", "none", "--format", "{p}|{f}"]);
+    let out = cargo.args(selection).current_dir(repo::root()).output().unwrap();
     assert!(out.status.success(), "{}", String::from_utf8_lossy(&out.stderr));
-    let mut libraries: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
-    for line in String::from_utf8(out.stdout).unwrap().lines().filter(|line| !line.contains("(/")) {
-        let (library, features) = line.split_once('|').unwrap();
-        libraries.entry(library.to_owned()).or_default().insert(features.to_owned());
+    let mut crates = Features::new();
+    for (name, features) in String::from_utf8(out.stdout).unwrap().lines().filter_map(|l| l.split_once('|')) {
+        crates.entry(name.to_owned()).or_default().insert(features.trim_end_matches(" (*)").to_owned());
     }
-    libraries
+    assert!(crates.len() > 100, "{selection:?} has only {} crates", crates.len());
+    crates
+}
+
+/// Returns the crates of `built` that `wanted` needs with other features.
+fn rebuilt(built: &Features, wanted: &Features) -> Vec<String> {
+    let differs = |(name, features): (&String, &BTreeSet<String>)| {
+        let before = built.get(name).filter(|before| !features.is_subset(before))?;
+        Some(format!("{name}: {before:?} -> {features:?}"))
+    };
+    wanted.iter().filter_map(differs).collect()
 }
 
 #[test]
-fn games_need_the_libraries_that_linkstead_is_built_with() {
-    let ours = libraries("cli");
-    assert!(ours.len() > 100, "{}", ours.len());
-    for game in ["tavern", "hello", "bazaar", "leaderboard"] {
-        let theirs = libraries(game);
-        let other: Vec<_> =
-            theirs.iter().filter(|(name, features)| ours.get(*name) != Some(*features)).collect();
+fn games_and_benchmarks_reuse_the_build_of_the_cli() {
+    let cli = features(&["-p", "linkstead-cli"], "normal");
+    for package in ["tavern", "hello", "bazaar", "leaderboard", "linkstead-bench"] {
+        let mut wanted = features(&["-p", package], "normal");
+        // A game leaves out the server of the global cache on purpose.
+        wanted.retain(|name, _| !name.starts_with("linkstead-global-cache "));
+        let rebuilt = rebuilt(&cli, &wanted);
         assert!(
-            other.is_empty(),
-            "{game} has them built anew; ask for the same features in the root Cargo.toml: {other:#?}"
+            rebuilt.is_empty(),
+            "{package}: request the same features in the root Cargo.toml: {rebuilt:#?}"
         );
     }
+}
+
+#[test]
+fn features_match_the_workspace_build() {
+    let edges = "normal,build,dev";
+    let rebuilt =
+        rebuilt(&features(&["--workspace"], edges), &features(&["-p", "linkstead-workspace-hack"], edges));
+    assert!(rebuilt.is_empty(), "add what is missing to tests/workspace-hack/Cargo.toml: {rebuilt:#?}");
+}
+
+#[test]
+fn cli_links_no_benchmark_baseline_or_test_server() {
+    let linked = |flags: &[&str], name: &str| {
+        let crates = features(&[&["-p", "linkstead-cli"], flags].concat(), "normal");
+        crates.keys().any(|key| key.split(' ').next() == Some(name))
+    };
+    assert!(!linked(&[], "async-nats") && !linked(&[], "linkstead-servers"));
+    assert!(linked(&[], "linkstead-tavern") && !linked(&["--no-default-features"], "linkstead-tavern"));
 }

@@ -3,7 +3,6 @@
 //! with a test over the tree and one that shows the rule firing.
 //! Nothing here builds or runs the other crates, so tidy works while they don't.
 
-mod card;
 mod codes;
 mod complaint;
 mod features;
@@ -15,6 +14,7 @@ mod metrics;
 mod pages;
 mod promises;
 mod purity;
+mod required_crates;
 mod rust;
 mod selects;
 mod size;

@@ -7,15 +7,15 @@ use crate::rust::Rust;
 use crate::tree::{judge, parsed, sample};
 
 /// Crates that are pure as a whole (their `build.rs` is not).
-const PURE: &[&str] = &["base/src/", "wire/src/"];
+const PURE: &[&str] = &["crates/base/src/", "crates/wire/src/"];
 
 /// Files and folders that are cores; whoever writes them puts the mark on.
 const CORES: &[&str] = &[
     "linkd/src/router",
     "service-manager/src/directory",
-    "node/src/lifecycle.rs",
-    "tables/src/delayed/sweeper.rs",
-    "tables/src/outbox/lanes.rs",
+    "crates/node/src/lifecycle.rs",
+    "crates/tables/src/delayed/sweeper.rs",
+    "crates/tables/src/outbox/lanes.rs",
 ];
 
 /// What a pure file may not say, and what to do instead.
@@ -121,12 +121,12 @@ fn fires_on_a_clock_a_map_and_a_socket() {
                 fn a() { std::time::Instant::now(); }\nfn b(x: std::net::IpAddr) {}\n\
                 // tokio is only a word here\nfn c() { std::thread::spawn(d); }\n\
                 #[cfg(test)]\nmod tests { use std::collections::HashSet; }\n";
-    let mut fired = lines(&rule(&sample("mesh/src/peers.rs", text)));
+    let mut fired = lines(&rule(&sample("crates/mesh/src/peers.rs", text)));
     fired.sort_unstable();
     assert_eq!(fired, [2, 3, 4, 7]);
     let shell = text.replace("Core: decides", "A shell");
-    assert!(rule(&sample("mesh/src/server.rs", &shell)).is_empty());
-    assert_eq!(rule(&sample("base/src/lib.rs", &shell)).len(), 4);
+    assert!(rule(&sample("crates/mesh/src/server.rs", &shell)).is_empty());
+    assert_eq!(rule(&sample("crates/base/src/lib.rs", &shell)).len(), 4);
 }
 
 #[test]

@@ -6,7 +6,7 @@ use crate::rust::Rust;
 use crate::tree::{judge, sample};
 
 /// `tests/` plays hostile clients; the benches dial baselines.
-const EXEMPT: &[&str] = &["net/", "tests/", "cli/src/bench"];
+const EXEMPT: &[&str] = &["crates/net/", "tests/", "crates/cli/src/bench"];
 
 const SOCKETS: &[&str] =
     &["TcpListener", "TcpStream", "UdpSocket", "TcpSocket", "UnixListener", "UnixStream"];
@@ -58,8 +58,8 @@ fn fires_on_bind_connect_and_tonics_shortcuts() {
     let mut fired = lines(&rule(&sample("linkd/src/server.rs", text)));
     fired.sort_unstable();
     assert_eq!(fired, [3, 4, 6]);
-    assert!(rule(&sample("net/src/tcp.rs", text)).is_empty());
-    assert!(rule(&sample("cli/src/bench/echo.rs", text)).is_empty());
+    assert!(rule(&sample("crates/net/src/tcp.rs", text)).is_empty());
+    assert!(rule(&sample("bench/src/echo.rs", text)).is_empty());
 }
 
 /// A listener that is made only to be asked for its address. Tests and benches are not exempt: they are who does it.

@@ -1,0 +1,338 @@
+//! `bench failover`: the directory and the arbiter that lead are killed under load, again and again. How long until the first new
+//! claim is held, and the first new record granted?
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, bail};
+use node::Clock;
+use node::admin::Client;
+use node::directory::Claim;
+use serde_json::{Value, json};
+use tables::{Db, Settings, Table};
+use tempfile::TempDir;
+use tokio::task::JoinSet;
+
+use super::super::acquire_load::client;
+use super::super::process::{self, Part};
+use super::super::records::{Purse, Storage, change};
+use super::super::report::{self, Target};
+use super::group::Member;
+
+const BENCH: &str = "failover";
+/// Tasks that ask all the time, each so long after its last answer.
+const TASKS: u64 = 16;
+const PACE: Duration = Duration::from_millis(5);
+/// What the provider holds: about a hundred thousand records.
+const CACHE_BYTES: usize = 16 << 20;
+/// In seconds: of 95 in a hundred rounds, and of all.
+const P95_MAX_S: f64 = 2.0;
+const WORST_MAX_S: f64 = 3.5;
+/// For a record that moves meanwhile.
+const MOVE_MAX_S: f64 = 1.0;
+/// Nothing here takes longer unless it is broken.
+const PATIENCE: Duration = Duration::from_secs(30);
+
+/// How to measure.
+#[derive(Debug, Clone, clap::Args)]
+pub struct Options {
+    /// How often each leader is killed.
+    #[arg(long, default_value_t = 50)]
+    pub rounds: u32,
+    /// Only this workload: `grants`, `claims` or `moves`.
+    #[arg(long)]
+    pub workload: Option<String>,
+    /// One JSON object a line.
+    #[arg(long)]
+    pub json: bool,
+}
+
+/// One member: the command that operators run, and its process while it lives.
+struct Node {
+    name: String,
+    args: Vec<String>,
+    ops: String,
+    process: Option<Part>,
+}
+
+/// Three directories, or three arbiters.
+struct Role {
+    /// Its nodes begin with it.
+    name: &'static str,
+    command: &'static str,
+    /// Its section of the configuration, and what makes it one of several.
+    section: &'static str,
+    several: &'static [&'static str],
+}
+
+const DIRECTORY: Role = Role {
+    name: "directory",
+    command: "service-manager",
+    section: "service_manager",
+    several: &["store=raft"],
+};
+const ARBITER: Role =
+    Role { name: "arbiter", command: "global-cache", section: "global_cache", several: &["mode=raft"] };
+/// A second group of arbiters.
+const FURTHER: Role = Role { name: "b", several: &["mode=raft", "group=b"], ..ARBITER };
+
+struct Group {
+    nodes: Vec<Node>,
+    /// Where they serve.
+    addrs: Vec<String>,
+    _dir: TempDir,
+}
+
+impl Group {
+    async fn start(role: &Role, directories: &[String]) -> Result<Self> {
+        let dir = tempfile::tempdir().context("a folder for the members")?;
+        let (mut nodes, mut addrs) = (Vec::new(), Vec::new());
+        for member in Member::three(dir.path())? {
+            let section = role.section;
+            let [addr, ops] =
+                [process::free_port()?, process::free_port()?].map(|port| format!("127.0.0.1:{port}"));
+            let quoted = |texts: &[String]| {
+                texts.iter().map(|text| format!("\"{text}\"")).collect::<Vec<_>>().join(",")
+            };
+            let name = format!("{}-{}", role.name, member.node);
+            let members: Vec<String> =
+                member.members.iter().map(|place| format!("{}-{place}", role.name)).collect();
+            let mut sets = vec![
+                format!("node.id={name}"),
+                format!("node.ops={ops}"),
+                "node.insecure=true".to_owned(),
+                "node.log.level=error".to_owned(),
+                format!("node.directory=[{}]", quoted(directories)),
+                format!("{section}.listen={addr}"),
+                format!("{section}.raft.listen={}", member.raft_listen),
+                format!("{section}.raft.data_dir={}", member.data_dir.display()),
+                format!("{section}.raft.members=[{}]", quoted(&members)),
+            ];
+            sets.extend(role.several.iter().map(|set| format!("{section}.{set}")));
+            let mut args = vec![role.command.to_owned()];
+            args.extend(sets.into_iter().flat_map(|set| ["--set".to_owned(), set]));
+            addrs.push(addr);
+            nodes.push(Node { name, args, ops, process: None });
+        }
+        for node in &mut nodes {
+            node.start().await?;
+        }
+        Ok(Self { nodes, addrs, _dir: dir })
+    }
+
+    /// Waits until one leads and all others have everything, so that any may be lost.
+    async fn leader(&self) -> Result<usize> {
+        let leads = async {
+            loop {
+                for (at, node) in self.nodes.iter().enumerate() {
+                    if node.status().await.is_some_and(|raft| is_whole(&raft)) {
+                        return at;
+                    }
+                }
+                tokio::time::sleep(Duration::from_millis(50)).await;
+            }
+        };
+        tokio::time::timeout(PATIENCE, leads).await.context("the group never came to be whole")
+    }
+}
+
+/// It leads, and everybody is with it.
+fn is_whole(raft: &Value) -> bool {
+    let Some(applied) = raft["applied"].as_u64().filter(|_| raft["part"] == "leader") else { return false };
+    // Under load the others are always a little behind.
+    let near = |member: &Value| member["matched"].as_u64().is_some_and(|matched| matched + 1_000 >= applied);
+    raft["members"].as_array().is_some_and(|members| members.len() == 3 && members.iter().all(near))
+}
+
+impl Node {
+    async fn start(&mut self) -> Result<()> {
+        let args: Vec<&str> = self.args.iter().map(String::as_str).collect();
+        self.process = Some(process::start_silent(process::ourselves(&args, false)?, &self.ops).await?);
+        Ok(())
+    }
+
+    async fn status(&self) -> Option<Value> {
+        let mut client = Client::connect(&self.ops).await.ok()?;
+        Some(client.status().await.ok()?["raft"].take())
+    }
+}
+
+/// One provider of which many tasks ask for what nobody has.
+struct Provider {
+    db: Db,
+    purses: Table<u64, Purse>,
+    directory: node::Directory,
+    next: AtomicU64,
+    /// Somebody has waited so long for a record.
+    longest_us: AtomicU64,
+}
+
+impl Provider {
+    async fn join(directories: &[String], arbiters: &[String]) -> Result<Self> {
+        let node = base::NodeId::new("game-1")?;
+        let config = node::config::NodeConfig { directory: directories.to_vec(), ..Default::default() };
+        let (role, cancel) = (net::hello::Role::Provider, tokio_util::sync::CancellationToken::new());
+        let security = net::Security::Insecure;
+        let directory = cli::join(&config, &node, role, String::new(), security, cancel);
+        directory.epoch().await?;
+        let (backend, _) = Storage::Memory.here()?;
+        let clock = Clock::start();
+        let client = client(&arbiters.join(","), node.as_str(), clock)?;
+        let client = Arc::new(client.with_groups(tables::arbiter::client::groups(&directory)));
+        let settings = Settings { cache_bytes_max: CACHE_BYTES, ..Settings::new(node) };
+        let opening = Db::with(settings, backend, client.clone(), clock)?;
+        client.start(opening.hear())?;
+        let db = opening.done();
+        let purses = db.table()?;
+        Ok(Self { db, purses, directory, next: AtomicU64::new(1), longest_us: AtomicU64::new(0) })
+    }
+
+    fn fresh(&self) -> u64 {
+        self.next.fetch_add(1, Ordering::Relaxed)
+    }
+
+    async fn grant(&self) -> bool {
+        let (key, began) = (self.fresh(), Instant::now());
+        let granted = self.db.run(|tx| change(&self.purses, tx, key)).await.is_ok();
+        let took = u64::try_from(began.elapsed().as_micros()).unwrap_or(u64::MAX);
+        self.longest_us.fetch_max(took, Ordering::Relaxed);
+        granted
+    }
+
+    async fn claim(&self) -> bool {
+        let key = format!("ticket/{}", self.fresh());
+        let claim = Claim { key, value: vec![1], ttl: Duration::from_secs(30), outlives_node: true };
+        self.directory.claim(claim, PATIENCE).await.is_ok()
+    }
+}
+
+/// What is asked for, and of whom.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Asked {
+    Grants,
+    Claims,
+}
+
+impl Asked {
+    async fn once(self, provider: &Provider) -> bool {
+        match self {
+            Self::Grants => provider.grant().await,
+            Self::Claims => provider.claim().await,
+        }
+    }
+}
+
+/// Measures and prints; fails when something could not be measured.
+pub async fn run(options: &Options) -> Result<()> {
+    let mut directories = Group::start(&DIRECTORY, &[]).await?;
+    let mut arbiters = Group::start(&ARBITER, &directories.addrs).await?;
+    let provider = Arc::new(Provider::join(&directories.addrs, &arbiters.addrs).await?);
+    // Nothing is granted before the grace of a first start is over.
+    let granted = async { while !provider.grant().await {} };
+    tokio::time::timeout(PATIENCE, granted).await.context("the first record was not granted")?;
+    for (workload, asked, group) in
+        [("grants", Asked::Grants, &mut arbiters), ("claims", Asked::Claims, &mut directories)]
+    {
+        if options.workload.as_ref().is_some_and(|wanted| wanted != workload) {
+            continue;
+        }
+        let mut load = self::load(&provider, asked);
+        let mut seconds = Vec::new();
+        for _ in 0..options.rounds {
+            seconds.push(round(group, asked, &provider).await?);
+        }
+        load.shutdown().await;
+        say(workload, seconds, provider.db.status().losses, options.json);
+    }
+    if options.workload.as_ref().is_none_or(|wanted| wanted == "moves") {
+        moves(options, &directories, &arbiters, &provider).await?;
+    }
+    Ok(())
+}
+
+/// Many tasks ask all the time, until this is dropped.
+fn load(provider: &Arc<Provider>, asked: Asked) -> JoinSet<()> {
+    let mut load = JoinSet::new();
+    for _ in 0..TASKS {
+        let provider = provider.clone();
+        load.spawn(async move {
+            loop {
+                asked.once(&provider).await;
+                tokio::time::sleep(PACE).await;
+            }
+        });
+    }
+    load
+}
+
+/// All records go to a second group of arbiters and back, half of the rounds each way; who asks for one waits so long at most.
+async fn moves(
+    options: &Options,
+    directories: &Group,
+    arbiters: &Group,
+    provider: &Arc<Provider>,
+) -> Result<()> {
+    let further = Group::start(&FURTHER, &directories.addrs).await?;
+    let mut load = load(provider, Asked::Grants);
+    let mut seconds = Vec::new();
+    for round in 0..options.rounds {
+        let (from, to) = if round % 2 == 0 { (arbiters, "b") } else { (&further, "arbiter") };
+        let leader = from.leader().await?;
+        provider.longest_us.store(0, Ordering::Relaxed);
+        let mut operator = Client::connect(&from.nodes[leader].ops).await?;
+        operator.move_slots("0-255".to_owned(), to.to_owned()).await?;
+        // Who asks while the last ones move is answered.
+        tokio::time::sleep(Duration::from_millis(200)).await;
+        seconds.push(provider.longest_us.load(Ordering::Relaxed) as f64 / 1e6);
+    }
+    load.shutdown().await;
+    say("moves", seconds, provider.db.status().losses, options.json);
+    Ok(())
+}
+
+/// Kills whoever leads, and says after how many seconds something new was had. The killed one is started again.
+async fn round(group: &mut Group, asked: Asked, provider: &Provider) -> Result<f64> {
+    let leader = group.leader().await?;
+    let node = &mut group.nodes[leader];
+    // Dropped, it is killed with SIGKILL.
+    drop(node.process.take());
+    let killed = Instant::now();
+    while !asked.once(provider).await {
+        if killed.elapsed() > PATIENCE {
+            bail!("nothing was had for {PATIENCE:?} after {} was killed", node.name);
+        }
+        tokio::time::sleep(Duration::from_millis(5)).await;
+    }
+    let seconds = killed.elapsed().as_secs_f64();
+    node.start().await?;
+    Ok(seconds)
+}
+
+/// `losses`: how often the provider gave up what it held, which no round may bring about.
+fn say(workload: &str, mut seconds: Vec<f64>, losses: u64, as_json: bool) {
+    seconds.sort_by(f64::total_cmp);
+    let at = |share: f64| {
+        let rank = (seconds.len() as f64 * share).ceil() as usize;
+        seconds.get(rank.clamp(1, seconds.len().max(1)) - 1).copied().unwrap_or(f64::NAN)
+    };
+    let (p50, p95, worst) = (at(0.5), at(0.95), at(1.0));
+    if as_json {
+        let rounds = seconds.len();
+        println!(
+            "{}",
+            json!({ "bench": BENCH, "workload": workload, "rounds": rounds, "p50_s": p50, "p95_s": p95, "worst_s": worst, "self_released": losses })
+        );
+    } else {
+        println!(
+            "{BENCH:<10} {workload:<16} {} rounds: p50 {p50:.2} s  p95 {p95:.2} s  worst {worst:.2} s; gave up what it held {losses} times",
+            seconds.len()
+        );
+    }
+    let worst_max = if workload == "moves" { MOVE_MAX_S } else { WORST_MAX_S };
+    for (figure, measured, target) in
+        [("p95_s", p95, P95_MAX_S), ("worst_s", worst, worst_max), ("self_released", losses as f64, 0.0)]
+    {
+        report::target(BENCH, workload, &Target { figure, least: false, measured, target }, as_json);
+    }
+}

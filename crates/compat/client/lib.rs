@@ -1,0 +1,3 @@
+//! Re-exports `linkstead-client` under its old package name.
+
+pub use renamed::*;

@@ -1,0 +1,3 @@
+//! Re-exports `linkstead-global-cache` under its old package name.
+
+pub use renamed::*;

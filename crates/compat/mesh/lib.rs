@@ -1,0 +1,3 @@
+//! Re-exports `linkstead-mesh` under its old package name.
+
+pub use renamed::*;

@@ -1,0 +1,3 @@
+//! Re-exports `linkstead-node` under its old package name.
+
+pub use renamed::*;

@@ -1,0 +1,3 @@
+//! Re-exports `linkstead-redirect-macros` under its old package name.
+
+pub use renamed::*;

@@ -1,0 +1,3 @@
+//! Re-exports `linkstead-servers` under its old package name.
+
+pub use renamed::*;

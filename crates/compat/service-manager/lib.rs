@@ -1,0 +1,3 @@
+//! Re-exports `linkstead-service-manager` under its old package name.
+
+pub use renamed::*;

@@ -1,0 +1,3 @@
+//! Re-exports `linkstead-tables` under its old package name.
+
+pub use renamed::*;

@@ -1,0 +1,220 @@
+//! Whole processes: `kill -9` in the middle of writing, and disks that are full.
+
+use std::fs::{self, File};
+use std::io::{BufRead, BufReader, Write};
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use consensus::{Commands, Config, Error, Log, Owner, Room, Storage, Types};
+use node::Home;
+use openraft::storage::{RaftLogStorage, RaftLogStorageExt};
+use openraft::{CommittedLeaderId, Entry, EntryPayload, LogId, RaftLogReader, Vote};
+use store::{Kind, Options, StoreError};
+
+use crate::cluster::{leader, members, places, propose, start_in};
+use crate::ledger::{Ledger, add};
+
+/// Tells a child of this test where to write; without it the child's test does nothing.
+const DIR: &str = "LINKSTEAD_RAFT_TEST_DIR";
+/// How often the log is killed: 50 times in the test command, more when it is asked for.
+const ROUNDS: &str = "LINKSTEAD_KILL_ROUNDS";
+
+fn rounds(usual: u64) -> u64 {
+    std::env::var(ROUNDS).ok().and_then(|rounds| rounds.parse().ok()).unwrap_or(usual)
+}
+
+fn open(dir: &Path) -> Log {
+    let opened = store::open(dir, Kind::Sled, &Options::default()).unwrap();
+    let owner = Owner { group: "g".into(), node: "n".into() };
+    Log::open(opened.store, dir, &owner, Home::Threads).unwrap()
+}
+
+fn entry(index: u64) -> Entry<Types> {
+    // Now and then one of several pieces.
+    let bytes = if index.is_multiple_of(16) { 20_000 } else { 50 };
+    let commands = Commands { elapsed_ms: index, commands: vec![vec![index as u8; bytes].into()] };
+    let log_id = LogId::new(CommittedLeaderId::new(1, 7), index);
+    Entry { log_id, payload: EntryPayload::Normal(commands) }
+}
+
+/// What a log says of itself: up to where it is purged, its end, and the term it has voted in.
+async fn found(log: &mut Log) -> (u64, u64, u64) {
+    let state = log.get_log_state().await.unwrap();
+    let next = |id: Option<LogId<u64>>| id.map_or(0, |id| id.index + 1);
+    let vote = log.read_vote().await.unwrap().map_or(0, |vote| vote.leader_id.term);
+    (next(state.last_purged_log_id), next(state.last_log_id), vote)
+}
+
+/// Not a test by itself: what the next one kills.
+#[tokio::test]
+async fn child() {
+    let Ok(dir) = std::env::var(DIR) else { return };
+    let mut log = open(dir.as_ref());
+    let (_, mut next, _) = found(&mut log).await;
+    let mut out = std::io::stdout();
+    loop {
+        log.clone().blocking_append([entry(next), entry(next + 1)]).await.unwrap();
+        next += 2;
+        let vote = if next % 6 == 0 { next } else { 0 };
+        if vote > 0 {
+            log.save_vote(&Vote::new(vote, 7)).await.unwrap();
+        }
+        let purged = if next % 10 == 0 { next - 5 } else { 0 };
+        if purged > 0 {
+            log.purge(entry(purged - 1).log_id).await.unwrap();
+        }
+        // Its parent may be gone.
+        let said = writeln!(out, "acknowledged {next} {vote} {purged}");
+        if said.and_then(|()| out.flush()).is_err() {
+            return;
+        }
+    }
+}
+
+/// The largest of each number that was said.
+fn heard(lines: impl Iterator<Item = String>, mut most: [u64; 3]) -> [u64; 3] {
+    for line in lines {
+        let Some((_, numbers)) = line.split_once("acknowledged ") else { continue };
+        // The last line may be cut off in the middle of a number.
+        let numbers: Vec<u64> = numbers.split(' ').filter_map(|number| number.parse().ok()).collect();
+        for (most, number) in most.iter_mut().zip(numbers) {
+            *most = number.max(*most);
+        }
+    }
+    most
+}
+
+/// Entries, votes and what was given up: whatever was said to be written is there after each kill, and no entry is there by
+/// half. Holds: Z-62.
+#[tokio::test]
+async fn what_a_log_acknowledged_survives_kill_9() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut most = [0; 3];
+    for round in 0..rounds(50) {
+        let mut child = Command::new(std::env::current_exe().unwrap())
+            .args(["processes::child", "--exact", "--nocapture"])
+            .env(DIR, dir.path())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::null())
+            .spawn()
+            .unwrap();
+        let mut lines = BufReader::new(child.stdout.take().unwrap()).lines().map_while(Result::ok);
+        // A different moment each round.
+        let first =
+            lines.by_ref().filter(|line| line.contains("acknowledged ")).take(3 + round as usize % 17);
+        most = heard(first, most);
+        child.kill().unwrap();
+        most = heard(lines, most);
+        child.wait().unwrap();
+        let mut log = open(dir.path());
+        let (purged, next, vote) = found(&mut log).await;
+        assert!(
+            next >= most[0] && vote >= most[1] && purged >= most[2],
+            "round {round}: {most:?}, and {next} {vote} {purged}"
+        );
+        let entries = log.try_get_log_entries(..).await.unwrap();
+        assert!(entries.into_iter().eq((purged..next).map(entry)), "round {round}");
+    }
+    assert!(most[0] > 100, "the rounds wrote nothing");
+}
+
+/// A small disk of its own, in memory, for as long as this lives.
+struct SmallDisk(tempfile::TempDir);
+
+impl SmallDisk {
+    fn new(size: &str) -> Self {
+        let dir = tempfile::tempdir().unwrap();
+        let mut mount = Command::new("mount");
+        mount.args(["-t", "tmpfs", "-o", &format!("size={size}"), "tmpfs"]).arg(dir.path());
+        assert!(mount.status().unwrap().success(), "a disk of its own needs the right to mount one");
+        Self(dir)
+    }
+
+    fn path(&self) -> &Path {
+        self.0.path()
+    }
+
+    fn fill(&self, leave: usize) {
+        let mut filler = File::options().create(true).append(true).open(self.path().join("filler")).unwrap();
+        let piece = [7; 4096];
+        while filler.write_all(&piece).is_ok() {}
+        let len = filler.metadata().unwrap().len();
+        filler.set_len(len.saturating_sub(leave as u64)).unwrap();
+    }
+
+    fn make_room(&self) {
+        fs::remove_file(self.path().join("filler")).unwrap();
+    }
+}
+
+impl Drop for SmallDisk {
+    fn drop(&mut self) {
+        let unmounted = Command::new("umount").arg("-l").arg(self.0.path()).status();
+        assert!(unmounted.unwrap().success() || std::thread::panicking());
+    }
+}
+
+/// A disk that fills up and gets room again, while nothing is restarted: commands are refused while it has little room.
+#[tokio::test]
+async fn a_disk_that_fills_up_refuses_commands_and_takes_them_again_needs_mount() {
+    let disk = SmallDisk::new("48m");
+    let dir = tempfile::tempdir().unwrap();
+    let mut places = places(&dir, &["a"]);
+    places[0].dir = disk.path().join("a");
+    fs::create_dir_all(&places[0].dir).unwrap();
+    let config = Config { snapshot_after: 200, kept_after_snapshot: 20, ..Config::new("g") };
+    let room = Room::of(disk.path(), 8 << 20);
+    let group = start_in(&places[0], &members(&places), config, room).await.unwrap();
+    let groups = [group];
+    let mut done = 0;
+    for round in 0..rounds(20) {
+        disk.fill(1 << 20);
+        let refused = leader(&groups).await.propose(add("x")).await.unwrap_err();
+        assert!(matches!(refused, Error::NoRoom(_)), "round {round}: {refused}");
+        disk.make_room();
+        for _ in 0..5 {
+            done += 1;
+            assert_eq!(propose(&groups, &add("x")).await, done, "round {round}");
+        }
+    }
+    groups[0].stop().await;
+}
+
+/// A disk that is full to the last byte ends the member, which says so, and acknowledges nothing more; with room it starts
+/// again with all that it had answered.
+#[tokio::test]
+async fn a_full_disk_ends_a_member_which_loses_nothing_that_it_answered_needs_mount() {
+    // More than an opening asks for, or that would be refused on an empty one too.
+    let disk = SmallDisk::new("64m");
+    let dir = tempfile::tempdir().unwrap();
+    let mut places = places(&dir, &["a"]);
+    places[0].dir = disk.path().join("a");
+    fs::create_dir_all(&places[0].dir).unwrap();
+    let mut answered = 0;
+    for round in 0..rounds(5) {
+        let config = Config { snapshot_after: 200, kept_after_snapshot: 20, ..Config::new("g") };
+        let group = start_in(&places[0], &members(&places), config.clone(), Room::endless()).await.unwrap();
+        let group = leader(&[group]).await;
+        let before = group.read(|ledger: &Ledger| ledger.count).await.unwrap();
+        assert!(before >= answered, "round {round}: {answered} were answered, and {before} are there");
+        answered = before;
+        disk.fill(0);
+        let error = loop {
+            let mut command = add("x").to_vec();
+            command.resize(20_000, b'x');
+            match group.propose(command.into()).await {
+                Ok(_) => answered += 1,
+                Err(error) => break error,
+            }
+        };
+        assert!(matches!(error, Error::Stopped(_)), "round {round}: {error}");
+        assert!(matches!(group.propose(add("x")).await, Err(Error::Stopped(_))));
+        group.stop().await;
+        drop(group);
+        // Without room nothing of it is touched.
+        let refused = Storage::open(&places[0].dir, Kind::Sled, &Options::default()).unwrap_err();
+        assert!(matches!(refused, StoreError::Full { .. }), "round {round}: {refused}");
+        disk.make_room();
+    }
+    assert!(answered > 0, "nothing was ever answered");
+}

@@ -1,0 +1,153 @@
+//! `kill -9` or a power cut in the middle of writing: what was acknowledged is there, and no batch is there by half.
+
+use std::io::{BufRead, BufReader, Write};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use store::{Batch, Durability, Kind, Options};
+
+/// Tells a child of this test where to write; without it the child's test does nothing.
+const DIR: &str = "LINKSTEAD_STORE_TEST_DIR";
+const KIND: &str = "LINKSTEAD_STORE_TEST_KIND";
+/// More rounds than the usual 8, for the long lane.
+const ROUNDS: &str = "LINKSTEAD_KILL_ROUNDS";
+/// Records of one batch, all with the batch's number.
+const WIDTH: u8 = 16;
+
+/// Not a test by itself: what the next one kills.
+#[test]
+fn child() {
+    let (Ok(dir), Ok(kind)) = (std::env::var(DIR), std::env::var(KIND)) else { return };
+    let opened = store::open(dir.as_ref(), kind.parse().unwrap(), &Options::default()).unwrap();
+    let mut number = last(&*opened.store) + 1;
+    let mut out = std::io::stdout();
+    loop {
+        let mut batch = Batch::default();
+        for key in 0..WIDTH {
+            batch.put([key], number.to_be_bytes());
+        }
+        batch.put([&[255][..], &number.to_be_bytes()].concat(), vec![0; 100]);
+        // So that journals come round, room is used again, and sled gives some values a file of their own.
+        let times = if number.is_multiple_of(9) { 20_000 } else { 2_500 };
+        batch.put([254, number as u8 % 32], number.to_be_bytes().repeat(times));
+        opened.store.write(&batch, Durability::Durable).unwrap();
+        // Its parent may be gone.
+        if writeln!(out, "acknowledged {number}").and_then(|()| out.flush()).is_err() {
+            return;
+        }
+        number += 1;
+    }
+}
+
+/// The batch whose records are there; panics when they are of several.
+fn last(store: &dyn store::Store) -> u64 {
+    let values: Vec<u64> = (0..WIDTH)
+        .map(|key| store.get(&[key]).unwrap().map_or(0, |v| u64::from_be_bytes(v[..].try_into().unwrap())))
+        .collect();
+    assert!(values.iter().all(|value| *value == values[0]), "a batch is there by half: {values:?}");
+    let mut logged = 0;
+    store::range_prefix(store, &[255], |key, _| {
+        logged += 1;
+        assert_eq!(key, u64::to_be_bytes(logged), "a batch is missing");
+    })
+    .unwrap();
+    assert_eq!(logged, values[0]);
+    let mut large = 0;
+    store::range_prefix(store, &[254], |_, value| {
+        large += 1;
+        assert!(u64::from_be_bytes(*value.first_chunk().unwrap()) + 32 > logged, "a large value is old");
+    })
+    .unwrap();
+    assert_eq!(large, logged.min(32));
+    values[0]
+}
+
+/// `after`: what else happens when the writer is dead.
+fn killed(kind: Kind, dir: &Path, after: impl Fn()) {
+    let mut total = 0;
+    for round in 0..std::env::var(ROUNDS).map_or(8, |rounds| rounds.parse().unwrap()) {
+        let mut child = Command::new(std::env::current_exe().unwrap())
+            .args(["kill::child", "--exact", "--nocapture"])
+            .env(DIR, dir)
+            .env(KIND, kind.as_str())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::null())
+            .spawn()
+            .unwrap();
+        let mut lines = BufReader::new(child.stdout.take().unwrap()).lines().map(Result::unwrap);
+        let number =
+            |line: String| line.rsplit_once("acknowledged ").and_then(|(_, n)| n.parse::<u64>().ok());
+        // A different moment each round.
+        let mut acknowledged = lines.by_ref().filter_map(number).nth(3 + 17 * round % 127).unwrap();
+        child.kill().unwrap();
+        acknowledged = lines.filter_map(number).last().unwrap_or(acknowledged);
+        child.wait().unwrap();
+        after();
+        let opened = store::open(dir, kind, &Options::default()).unwrap();
+        let found = last(&*opened.store);
+        assert!(found >= acknowledged, "round {round}: {acknowledged} was acknowledged, {found} is there");
+        assert!(found > total, "round {round} wrote nothing");
+        total = found;
+    }
+}
+
+/// An ext4 of its own, in a file. It needs root.
+struct Disk(tempfile::TempDir);
+
+impl Disk {
+    /// It saves nothing unasked. Each time on a new device: another test's mount namespace may keep the one before.
+    const MOUNT: &str = "device=$(/sbin/losetup --find --show image) && mount -o commit=600 $device mounted \
+                         && /sbin/losetup --detach $device";
+
+    fn new() -> Self {
+        let disk = Self(tempfile::tempdir().unwrap());
+        disk.run("truncate -s 2G image && /sbin/mkfs.ext4 -q -E lazy_journal_init image && mkdir mounted");
+        disk.run(Self::MOUNT);
+        disk
+    }
+
+    fn path(&self) -> PathBuf {
+        self.0.path().join("mounted/data")
+    }
+
+    /// The file system stops without writing its caches or its journal, and recovers.
+    fn cut_power(&self) {
+        self.run("/usr/sbin/xfs_io -x -c shutdown mounted");
+        // A store of this process that was dropped may hold its file a moment longer.
+        self.run("timeout 20 sh -c 'until umount mounted; do :; done'");
+        self.run(Self::MOUNT);
+    }
+
+    fn run(&self, script: &str) {
+        let ran = Command::new("sh").args(["-c", script]).current_dir(self.0.path()).output().unwrap();
+        assert!(ran.status.success() || std::thread::panicking(), "{script}: {ran:?}");
+    }
+}
+
+impl Drop for Disk {
+    fn drop(&mut self) {
+        self.run("umount -l mounted");
+    }
+}
+
+#[test]
+fn what_sled_acknowledged_survives_kill_9() {
+    killed(Kind::Sled, tempfile::tempdir().unwrap().path(), || {});
+}
+
+#[test]
+fn what_sled_acknowledged_survives_a_power_cut_needs_mount() {
+    let disk = Disk::new();
+    killed(Kind::Sled, &disk.path(), || disk.cut_power());
+}
+
+#[test]
+fn what_redb_acknowledged_survives_kill_9() {
+    killed(Kind::Redb, tempfile::tempdir().unwrap().path(), || {});
+}
+
+#[test]
+fn what_redb_acknowledged_survives_a_power_cut_needs_mount() {
+    let disk = Disk::new();
+    killed(Kind::Redb, &disk.path(), || disk.cut_power());
+}

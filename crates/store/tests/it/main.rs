@@ -1,0 +1,5 @@
+//! Integration tests of the stores.
+#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
+
+mod contract;
+mod kill;

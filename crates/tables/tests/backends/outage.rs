@@ -1,0 +1,222 @@
+//! Servers that die, stall, fill up, are cut off and fail over while records are written to them: whoever waits is told, the
+//! process lives, and nothing that was acknowledged is lost or happens twice.
+
+use ::servers::proxy::Way;
+use ::servers::{Kind, Proxy, Server};
+use tables::backend::{BackendError, Database, DatabaseSettings, Trouble};
+use tables::{Backend, Error};
+
+use crate::contract::{ROLES, batch, put, value};
+use crate::game::{Earning, Game, check};
+
+/// Holds: A38, A40, A78, I11.
+async fn killed_mid_flush(kind: Kind) {
+    let mut server = Server::start(kind).unwrap();
+    let url = server.create("game").unwrap();
+    let game = Game::open(&url, 1).await;
+    let earning = Earning::start(&game, 2_000).await;
+    for _ in 0..4 {
+        earning.more(40).await;
+        server.kill();
+        game.until("failing", |status| status.failing.is_some()).await;
+        server.run().unwrap();
+    }
+    earning.more(40).await;
+    let counts = earning.end().await;
+    assert_eq!(game.db.status().lost, 0);
+    game.db.stop().await;
+    check(&url, &counts).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn postgres_is_killed_mid_flush() {
+    killed_mid_flush(Kind::Postgres).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn mariadb_is_killed_mid_flush() {
+    killed_mid_flush(Kind::Mariadb).await;
+}
+
+/// Answers get lost, connections break, and every commit is made exactly once.
+async fn cut_off(kind: Kind) {
+    let server = Server::start(kind).unwrap();
+    let proxy = Proxy::start(server.port).unwrap();
+    server.create("game").unwrap();
+    let game = Game::open(&server.url_at(proxy.port, "game"), 1).await;
+    let earning = Earning::start(&game, 100).await;
+    for round in 0..6 {
+        earning.more(20).await;
+        if round % 2 == 0 {
+            proxy.set(Way::Cut);
+        } else {
+            // What is on its way is made, and nobody hears of it.
+            proxy.set(Way::Deaf);
+        }
+        game.until("failing", |status| status.failing.is_some()).await;
+        proxy.set(Way::Open);
+        proxy.break_all();
+    }
+    earning.more(20).await;
+    let counts = earning.end().await;
+    game.db.stop().await;
+    for (sure, tried) in &counts {
+        assert_eq!(sure, tried, "each is answered in the end");
+    }
+    check(&server.url("game"), &counts).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn postgres_is_cut_off() {
+    cut_off(Kind::Postgres).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn mariadb_is_cut_off() {
+    cut_off(Kind::Mariadb).await;
+}
+
+async fn stalls(kind: Kind) {
+    let server = Server::start(kind).unwrap();
+    let url = server.create("game").unwrap();
+    let game = Game::open(&url, 1).await;
+    let earning = Earning::start(&game, 100).await;
+    earning.more(20).await;
+    server.signal("STOP").unwrap();
+    let status = game.until("failing", |status| status.failing.is_some()).await;
+    let why = status.failing.unwrap();
+    assert!(why.contains("too slow") || why.contains("can't be reached"), "{why}");
+    // What is not in memory can't be had, and that is said.
+    let cold = game.db.run(|tx| game.purses.get(tx, &77)).await.unwrap_err();
+    let slow =
+        matches!(cold, Error::Storage(BackendError::Database { trouble: Trouble::Slow | Trouble::Away, .. }));
+    assert!(slow, "{cold}");
+    server.signal("CONT").unwrap();
+    earning.more(20).await;
+    game.until("well", |status| status.failing.is_none()).await;
+    let counts = earning.end().await;
+    game.db.stop().await;
+    check(&url, &counts).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn postgres_stalls() {
+    stalls(Kind::Postgres).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn mariadb_stalls() {
+    stalls(Kind::Mariadb).await;
+}
+
+/// Holds: A38, I7.
+async fn disk_full(kind: Kind, mib: u32) {
+    let server = Server::on_small_disk(kind, mib).unwrap();
+    let url = server.create("game").unwrap();
+    let game = Game::open(&url, 1).await;
+    let earning = Earning::start(&game, 700_000).await;
+    server.fill_disk(true).unwrap();
+    let status = game.until("failing", |status| status.failing.is_some()).await;
+    println!("{}", status.failing.unwrap());
+    server.fill_disk(false).unwrap();
+    earning.more(8).await;
+    let counts = earning.end().await;
+    assert_eq!(game.db.status().lost, 0);
+    game.db.stop().await;
+    check(&url, &counts).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn postgres_has_no_room_needs_mount() {
+    disk_full(Kind::Postgres, 120).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn mariadb_has_no_room_needs_mount() {
+    disk_full(Kind::Mariadb, 220).await;
+}
+
+/// A server that takes no writes is passed over, and said to be one when there is no other.
+async fn read_only(kind: Kind, (say, unsay): (&str, &str)) {
+    let servers = [Server::start(kind).unwrap(), Server::start(kind).unwrap()];
+    let urls = servers.each_ref().map(|server| server.create("game").unwrap());
+    let both = urls[0].replace("/game", &format!(",127.0.0.1:{}/game", servers[1].port));
+    let home = if kind == Kind::Postgres { "postgres" } else { "mysql" };
+    servers[0].sql(home, say).unwrap();
+    let refused = Database::open(&DatabaseSettings::new(&urls[0])).await.unwrap_err();
+    let known = matches!(refused, BackendError::Database { trouble: Trouble::ReadOnly | Trouble::Away, .. });
+    assert!(known, "{refused}");
+    let backend = Database::open(&DatabaseSettings::new(&both)).await.unwrap();
+    backend.apply(batch(1, 1, 1, vec![put(ROLES, "a", 1, "1")])).await.unwrap();
+    let second = Database::open(&DatabaseSettings::new(&urls[1])).await.unwrap();
+    assert_eq!(value(&second, ROLES, "a").await.as_deref(), Some("1"));
+    // Another database that answers in its place is no storage of these records.
+    servers[0].sql(home, unsay).unwrap();
+    let other = Database::open(&DatabaseSettings::new(&urls[0])).await.unwrap();
+    assert_ne!(other.id(), second.id());
+    drop(servers);
+    let gone = backend.load(ROLES, b"a").await.unwrap_err();
+    assert!(matches!(gone, BackendError::Database { trouble: Trouble::Away, .. }), "{gone}");
+}
+
+#[tokio::test]
+async fn a_postgres_that_takes_no_writes_is_passed_over() {
+    read_only(
+        Kind::Postgres,
+        (
+            "alter database game set default_transaction_read_only = on",
+            "alter database game set default_transaction_read_only = off",
+        ),
+    )
+    .await;
+}
+
+#[tokio::test]
+async fn a_mariadb_that_takes_no_writes_is_passed_over() {
+    read_only(Kind::Mariadb, ("set global read_only = 1", "set global read_only = 0")).await;
+}
+
+/// Another database answers where ours did.
+async fn other_database(kind: Kind) {
+    let servers = [Server::start(kind).unwrap(), Server::start(kind).unwrap()];
+    for server in &servers {
+        server.create("game").unwrap();
+    }
+    let proxy = Proxy::start(servers[0].port).unwrap();
+    let url = servers[0].url_at(proxy.port, "game");
+    let backend = Database::open(&DatabaseSettings::new(&url)).await.unwrap();
+    backend.apply(batch(1, 1, 1, vec![put(ROLES, "a", 1, "1")])).await.unwrap();
+    proxy.lead_to(servers[1].port);
+    proxy.break_all();
+    let refused = backend.apply(batch(1, 2, 2, vec![put(ROLES, "a", 1, "2")])).await.unwrap_err();
+    let denied = matches!(&refused, BackendError::Database { trouble: Trouble::Denied, .. });
+    assert!(denied && refused.to_string().contains("answers in the place"), "{refused}");
+    assert_eq!(servers[1].sql("game", "select count(*) from linkstead_record").unwrap().trim(), "0");
+}
+
+#[tokio::test]
+async fn another_database_is_not_taken_for_ours() {
+    for kind in Kind::ALL {
+        other_database(kind).await;
+    }
+}
+
+/// The first of two servers dies, the one that has followed it takes its place, and the game goes on there.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn postgres_fails_over() {
+    let mut first = Server::start(Kind::Postgres).unwrap();
+    let url = first.create("game").unwrap();
+    let second = first.standby().unwrap();
+    let both = url.replace("/game", &format!(",127.0.0.1:{}/game", second.port));
+    let game = Game::open(&both, 1).await;
+    let earning = Earning::start(&game, 100).await;
+    earning.more(40).await;
+    first.kill();
+    game.until("failing", |status| status.failing.is_some()).await;
+    second.promote().unwrap();
+    earning.more(40).await;
+    let counts = earning.end().await;
+    assert_eq!(game.db.status().lost, 0);
+    game.db.stop().await;
+    check(&second.url("game"), &counts).await;
+}

@@ -1,0 +1,172 @@
+//! Two providers trade over the same accounts; what happens to them and to the arbiter meanwhile.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use servers::{Kind, Server};
+use store::StoreId;
+use tables::Local;
+
+use super::bank::Bank;
+use super::part::{EVICTION, Part, connect};
+use super::storage;
+
+struct World {
+    storage: String,
+    server: Option<Server>,
+    arbiter: Part,
+    addr: String,
+}
+
+impl World {
+    async fn new() -> Self {
+        let storage = storage::serve(Arc::new(Local::memory(StoreId(1)).unwrap())).await;
+        Self::over(storage.to_string(), None)
+    }
+
+    /// Over a database server of its own.
+    fn on(kind: Kind) -> Self {
+        let server = Server::start(kind).unwrap();
+        Self::over(server.create("bank").unwrap(), Some(server))
+    }
+
+    fn over(storage: String, server: Option<Server>) -> Self {
+        let mut arbiter = Part::start(&format!("arbiter {} 1", net::port::reserve().unwrap()));
+        let addr = arbiter.wait_for("arbiter ");
+        Self { storage, server, arbiter, addr }
+    }
+
+    fn provider(&self, node: &str, epoch: u64) -> Part {
+        Part::start(&format!("provider {node} {epoch} {} {}", self.addr, self.storage))
+    }
+
+    /// What was acknowledged is there, and the sums hold: as another provider sees it.
+    async fn check(&self, acknowledged: [(&str, u64); 2]) {
+        let bank = Bank::new(connect("checker", 1, &self.addr, &self.storage).await);
+        for (node, acknowledged) in acknowledged {
+            let count = bank.count(node).await;
+            assert!(count >= acknowledged, "{node}: {acknowledged} were acknowledged, {count} are there");
+        }
+        bank.check().await;
+    }
+}
+
+/// A provider that is frozen beyond its eviction writes nothing late, notices, and goes on; then the other one.
+async fn freeze(world: World) {
+    let mut parts = [world.provider("game-1", 1), world.provider("game-2", 1)];
+    parts.iter_mut().for_each(|part| part.trades(30));
+    for _ in 0..2 {
+        let [a, b] = &mut parts;
+        a.signal("STOP");
+        // Until everything that the frozen one held was taken from it.
+        let frozen = Instant::now();
+        while frozen.elapsed() < EVICTION {
+            b.trades(1);
+        }
+        b.trades(30);
+        a.signal("CONT");
+        a.trades(20);
+        parts.reverse();
+    }
+    let [a, b] = parts;
+    let acknowledged = [("game-1", a.kill()), ("game-2", b.kill())];
+    world.check(acknowledged).await;
+}
+
+/// Holds: Z-52, Z-58, Z-59, Z-60, A3, A5.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_frozen_provider_writes_nothing_late_and_goes_on() {
+    freeze(World::new().await).await;
+}
+
+/// Holds: Z-52, Z-60, A3, A57, D47, D48.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_frozen_provider_writes_nothing_late_to_postgres() {
+    freeze(World::on(Kind::Postgres)).await;
+}
+
+/// Holds: Z-61.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_provider_that_is_killed_mid_trade_comes_back() {
+    let world = World::new().await;
+    let (mut a, mut b) = (world.provider("game-1", 1), world.provider("game-2", 1));
+    for epoch in 2..6 {
+        a.trades(10);
+        b.trades(10);
+        let before = a.kill();
+        a = world.provider("game-1", epoch);
+        a.trades(10);
+        assert!(a.acknowledged > before, "{} after {before}", a.acknowledged);
+    }
+    let acknowledged = [("game-1", a.kill()), ("game-2", b.kill())];
+    world.check(acknowledged).await;
+}
+
+/// An arbiter that is killed and restarted is found again; nothing is granted before whoever held something has reasserted
+/// it or has lost its lease.
+///
+/// Holds: Z-54, A6.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_arbiter_that_is_killed_is_found_again() {
+    let mut world = World::new().await;
+    let (mut a, mut b) = (world.provider("game-1", 1), world.provider("game-2", 1));
+    for epoch in 2..4 {
+        a.trades(20);
+        b.trades(20);
+        let dead = std::mem::replace(&mut world.arbiter, Part::start("nobody"));
+        dead.kill();
+        world.arbiter = Part::start(&format!("arbiter {} {epoch}", world.addr));
+        world.arbiter.wait_for("arbiter ");
+    }
+    a.trades(20);
+    b.trades(20);
+    let acknowledged = [("game-1", a.kill()), ("game-2", b.kill())];
+    world.check(acknowledged).await;
+}
+
+/// How many providers and servers are killed.
+fn rounds() -> u64 {
+    std::env::var("LINKSTEAD_KILL_ROUNDS").ok().and_then(|text| text.parse().ok()).unwrap_or(20)
+}
+
+/// Providers are killed at any moment, one after the other, and now and then the server; each begins anew at once. Nothing
+/// that was acknowledged is lost.
+async fn kill(mut world: World) {
+    let names = ["game-1", "game-2"];
+    let mut parts = names.map(|node| world.provider(node, 1));
+    parts.iter_mut().for_each(|part| part.trades(3));
+    let mut acknowledged = [0; 2];
+    for round in 0..rounds() {
+        let mixed = base::hash::mix(round);
+        let which = (mixed % 2) as usize;
+        // Any moment of a trade, and sometimes none at all.
+        parts[which].trades(mixed >> 8 & 3);
+        if mixed >> 16 & 3 == 0 {
+            let server = world.server.as_mut().unwrap();
+            server.kill();
+            server.run().unwrap();
+        }
+        let dead = std::mem::replace(&mut parts[which], Part::start("nobody"));
+        acknowledged[which] = acknowledged[which].max(dead.kill());
+        parts[which] = world.provider(names[which], round + 2);
+    }
+    for (part, sure) in parts.iter_mut().zip(acknowledged) {
+        part.trades(3);
+        assert!(part.acknowledged > sure, "{} after {sure}", part.acknowledged);
+    }
+    let [a, b] = parts;
+    let acknowledged = [("game-1", a.kill()), ("game-2", b.kill())];
+    world.check(acknowledged).await;
+}
+
+/// Holds: A38, A57, A73.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn providers_and_postgres_are_killed() {
+    kill(World::on(Kind::Postgres)).await;
+}
+
+/// Holds: A38, A57, A73.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn providers_and_mariadb_are_killed() {
+    kill(World::on(Kind::Mariadb)).await;
+}

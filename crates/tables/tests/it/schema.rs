@@ -1,0 +1,273 @@
+//! Several versions of a game register their tables at one storage.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use base::{Epoch, Span};
+use tables::schema::{Schema, stored};
+use tables::{Backend, Db, Error, Options, Record};
+
+use crate::stopping::{Fate, Stopping};
+use crate::world::{self, Purse, Seen, alone, backend, settings};
+
+/// [`Purse`] in another version.
+#[derive(Clone, PartialEq, prost::Message, Record)]
+#[record(crate = "tables", table = "wallet", id = 1, key = u64, was = "purse")]
+struct Wallet {
+    #[prost(int64, tag = "1")]
+    #[record(was = "coins")]
+    gold: i64,
+    #[prost(string, tag = "3")]
+    note: String,
+}
+
+/// And in one that does not fit.
+#[derive(Clone, PartialEq, prost::Message, Record)]
+#[record(crate = "tables", table = "bag", id = 1, key = u64)]
+struct Bag {
+    #[prost(int64, tag = "1")]
+    coins: i64,
+}
+
+#[derive(Clone, PartialEq, prost::Message, Record)]
+#[record(crate = "tables", table = "score", id = 9, key = (u64, String))]
+struct Score {
+    #[prost(string, tag = "1")]
+    best: String,
+}
+
+#[derive(Clone, PartialEq, prost::Message, Record)]
+#[record(crate = "tables", table = "score", id = 9, key = (u64, String))]
+struct BadScore {
+    #[prost(uint64, tag = "1")]
+    best: u64,
+    #[prost(uint64, tag = "2")]
+    worst: u64,
+}
+
+async fn schema(backend: &Arc<dyn Backend>) -> (u64, Schema) {
+    let (revision, bytes) = backend.schema().await.unwrap();
+    let mut schema = stored::read(&bytes).unwrap();
+    // Those of the framework are registered with the first of a database.
+    schema.tables.retain(|table| table.id.0 < 0xf000_0000);
+    (revision, schema)
+}
+
+/// Each table, with its names and its tags.
+fn shown(schema: &Schema) -> Vec<String> {
+    let tags = |table: &tables::schema::TableShape| {
+        let fields = table.graph.messages[0].iter();
+        fields.map(|field| format!("{}={}", field.tag, field.names.join("/"))).collect::<Vec<_>>().join(" ")
+    };
+    schema
+        .tables
+        .iter()
+        .map(|table| format!("{} {} {}", table.id.0, table.names.join("/"), tags(table)))
+        .collect()
+}
+
+fn short() -> Options {
+    Options { timeout: Span::millis(200), ..Options::default() }
+}
+
+#[tokio::test]
+async fn tables_of_two_versions_are_registered_and_those_of_memory_are_not() {
+    let backend = backend();
+    let (old, new) = (alone(&backend, 1), alone(&backend, 2));
+    let (_purses, _seen) = (old.table::<u64, Purse>().unwrap(), old.table::<u64, Seen>().unwrap());
+    old.registered().await.unwrap();
+    let (_wallets, _scores) =
+        (new.table::<u64, Wallet>().unwrap(), new.table::<(u64, String), Score>().unwrap());
+    new.registered().await.unwrap();
+    let (revision, registered) = schema(&backend).await;
+    let expected = ["1 purse/wallet 1=coins/gold 2=changes 3=note", "9 score 1=best"];
+    assert_eq!(shown(&registered), expected);
+    // Beside those of the framework.
+    let status = new.status().schema;
+    assert!(status.revision == revision && status.tables > 2, "{status:?}");
+    // The earlier one comes back, and changes nothing.
+    let again = alone(&backend, 3);
+    let purses = again.table::<u64, Purse>().unwrap();
+    again.run(|tx| purses.put(tx, &7, world::purse(5))).await.unwrap();
+    assert_eq!((schema(&backend).await.0, again.status().schema.revision), (revision, revision));
+}
+
+/// Who does not fit is told everything at once, where the table is used too; his other tables are not concerned.
+///
+/// Holds: A58.
+#[tokio::test]
+async fn what_does_not_fit_is_refused_with_its_words() {
+    let backend = backend();
+    let old = alone(&backend, 1);
+    let (_purses, _scores) =
+        (old.table::<u64, Purse>().unwrap(), old.table::<(u64, String), Score>().unwrap());
+    old.registered().await.unwrap();
+    let before = schema(&backend).await;
+
+    let new = alone(&backend, 2);
+    let bags = new.table::<u64, Bag>().unwrap();
+    let scores = new.table::<(u64, String), BadScore>().unwrap();
+    let error = new.registered().await.unwrap_err();
+    let bag = "table `bag`: id 1 is table `purse` at the storage; give the new table an id of its own; if `purse` was renamed \
+               say `was = \"purse\"`";
+    let score = "table `score`, field `best`: tag 1 holds string at the storage and can't become uint64; leave tag 1 to `best` \
+                 and take a new tag";
+    assert_eq!(error, Error::Schema(format!("{bag}\n{score}")));
+    assert_eq!(new.run(|tx| bags.get(tx, &7)).await, Err(Error::Schema(bag.to_owned())));
+    let (blame, retry) = (error.blame(), error.retry());
+    assert_eq!((error.code().name, blame, retry), ("EXCEPTION", base::Blame::Us, base::Retry::Never));
+    // Whatever its code makes of the error.
+    let ignored = new.run(|tx| Ok::<_, Error>(scores.get(tx, &(1, String::new())).is_err())).await;
+    assert_eq!(ignored, Err(Error::Schema(score.to_owned())));
+    assert_eq!(schema(&backend).await, before);
+    assert_eq!(new.run(|tx| new.auto_key("offers").next(tx)).await, Ok(1));
+}
+
+/// The page about it shows the words as they are.
+#[test]
+fn the_guide_says_what_is_said() {
+    let page = include_str!("../../../../docs/guides/schema.md");
+    let said = include_str!("../../src/schema/check/tests.rs");
+    let shown: Vec<_> = page.lines().filter(|line| line.starts_with("table `")).collect();
+    assert_eq!(shown.len(), 5);
+    for line in shown {
+        assert!(said.contains(line), "nobody says: {line}");
+    }
+}
+
+/// Nothing is done with a table that is not registered: not read, not written. What waits goes on when the storage is back.
+#[tokio::test]
+async fn nothing_is_done_with_a_table_before_it_is_registered() {
+    let over = backend();
+    let backend = Stopping::new(&over, 0, Fate::Away);
+    let db = alone(&(backend.clone() as Arc<dyn Backend>), 1);
+    let purses = db.table::<u64, Purse>().unwrap();
+    let seen = db.table::<u64, Seen>().unwrap();
+    backend.met().await;
+    let waited = db.run_with(short(), |tx| purses.put(tx, &7, world::purse(5))).await;
+    assert_eq!((waited, backend.loads()), (Err(Error::Timeout(Span::millis(200))), 0));
+    assert!(tokio::time::timeout(Duration::from_millis(20), db.registered()).await.is_err());
+    // What only this provider has needs no storage.
+    db.run_with(short(), |tx| seen.put(tx, &7, Seen { times: 1 })).await.unwrap();
+    let waiting = tokio::spawn({
+        let (db, purses) = (db.clone(), purses.clone());
+        async move { db.run(|tx| purses.put(tx, &7, world::purse(6))).await }
+    });
+    backend.mend();
+    waiting.await.unwrap().unwrap();
+    db.registered().await.unwrap();
+    assert_eq!(db.run(|tx| purses.get(tx, &7)).await.unwrap().unwrap().coins, 6);
+    // The framework's tables come with the game's, or just before them.
+    assert!(schema(&over).await.0 <= 2);
+}
+
+/// Who waits for a storage that does not come back is told when the provider stops.
+#[tokio::test]
+async fn a_stop_ends_the_wait() {
+    let backend = Stopping::new(&backend(), 0, Fate::DiesBefore);
+    let db = alone(&(backend.clone() as Arc<dyn Backend>), 1);
+    let purses = db.table::<u64, Purse>().unwrap();
+    backend.met().await;
+    let (waits, runs) = (db.registered(), db.run(|tx| purses.get(tx, &7)));
+    let (waited, ran, ()) = tokio::join!(waits, runs, db.stop());
+    assert_eq!((waited, ran), (Err(Error::Stopping), Err(Error::Stopping)));
+}
+
+/// Wherever a provider dies while it registers, the storage has the old schema or the new one; then a provider of another version
+/// registers, and the first one again.
+///
+/// Holds: A56, A58.
+#[tokio::test]
+async fn a_crash_leaves_the_old_schema_or_the_new_one() {
+    let (read, write) = (0, 1);
+    for (at, fate, tables) in [
+        (read, Fate::DiesBefore, 1),
+        (read, Fate::DiesAfter, 1),
+        (write, Fate::DiesBefore, 1),
+        (write, Fate::DiesAfter, 2),
+    ] {
+        let over = backend();
+        let first = alone(&over, 1);
+        let _purses = first.table::<u64, Purse>().unwrap();
+        first.registered().await.unwrap();
+        {
+            let backend = Stopping::new(&over, at, fate);
+            let dying = alone(&(backend.clone() as Arc<dyn Backend>), 2);
+            let _scores = dying.table::<(u64, String), Score>().unwrap();
+            backend.met().await;
+        }
+        assert_eq!(schema(&over).await.1.tables.len(), tables, "{at} {fate:?}");
+        let other = alone(&over, 3);
+        let _wallets = other.table::<u64, Wallet>().unwrap();
+        other.registered().await.unwrap();
+        let again = alone(&over, 4);
+        let (scores, purses) =
+            (again.table::<(u64, String), Score>().unwrap(), again.table::<u64, Purse>().unwrap());
+        again.registered().await.unwrap();
+        let key = (1, "a".to_owned());
+        let both = |tx: &mut _| {
+            purses.put(tx, &7, world::purse(1))?;
+            scores.put(tx, &key, Score { best: "b".into() })
+        };
+        again.run(both).await.unwrap();
+        let (_, registered) = schema(&over).await;
+        let expected = ["1 purse/wallet 1=coins/gold 2=changes 3=note", "9 score 1=best"];
+        assert_eq!(shown(&registered), expected);
+    }
+}
+
+/// An answer that is lost, and a backend that panics, are no answer: it looks again, and has registered once.
+#[tokio::test]
+async fn a_lost_answer_registers_nothing_twice() {
+    for (at, fate) in [(0, Fate::AnswerLost), (1, Fate::AnswerLost), (0, Fate::Panics), (1, Fate::Panics)] {
+        let over = backend();
+        let db = alone(&(Stopping::new(&over, at, fate) as Arc<dyn Backend>), 1);
+        let _purses = db.table::<u64, Purse>().unwrap();
+        db.registered().await.unwrap();
+        // The framework's tables come with the game's, or just before them.
+        let (revision, seen) = (schema(&over).await.0, db.status().schema.revision);
+        assert!((1..=2).contains(&revision) && seen == revision, "{at} {fate:?}: {revision}, {seen}");
+    }
+}
+
+/// Many begin at once, in two versions: all are registered, and nobody's tables are lost.
+///
+/// Holds: A56, A58.
+#[tokio::test]
+async fn many_register_at_once() {
+    for _ in 0..10 {
+        let backend = backend();
+        let all: Vec<Db> = (1..=12)
+            .map(|node| {
+                let name = settings(&format!("game-{node}"));
+                Db::embedded(name, backend.clone(), Epoch(node)).unwrap()
+            })
+            .collect();
+        for (at, db) in all.iter().enumerate() {
+            match at % 3 {
+                0 => drop(db.table::<u64, Purse>().unwrap()),
+                1 => drop(db.table::<u64, Wallet>().unwrap()),
+                _ => drop(db.table::<(u64, String), Score>().unwrap()),
+            }
+        }
+        for db in &all {
+            db.registered().await.unwrap();
+        }
+        let (revision, registered) = schema(&backend).await;
+        assert_eq!(shown(&registered), ["1 purse/wallet 1=coins/gold 2=changes 3=note", "9 score 1=best"]);
+        assert!(revision <= 4, "{revision}");
+    }
+}
+
+/// What a later release has registered in a format that this one does not know is left alone.
+#[tokio::test]
+async fn a_schema_of_a_later_release_is_not_written_over() {
+    let backend = backend();
+    let later = bytes::Bytes::from_static(&[8, 3]);
+    assert!(backend.register(0, later.clone()).await.unwrap());
+    let db = alone(&backend, 1);
+    let _purses = db.table::<u64, Purse>().unwrap();
+    let error = db.registered().await.unwrap_err();
+    assert!(error.to_string().contains("a later release has written it in format 3"), "{error}");
+    assert_eq!(backend.schema().await.unwrap(), (1, later));
+}

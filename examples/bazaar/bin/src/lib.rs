@@ -1,0 +1,3 @@
+//! Re-exports `linkstead-bazaar` under its old package name.
+
+pub use linkstead_bazaar::*;

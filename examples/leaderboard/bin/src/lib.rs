@@ -1,0 +1,3 @@
+//! Re-exports `linkstead-leaderboard` under its old package name.
+
+pub use linkstead_leaderboard::*;

@@ -1,1 +1,0 @@
-//! No code. See `Cargo.toml`.

@@ -1,0 +1,41 @@
+#!/usr/bin/env bash
+# Lints every JavaScript, TypeScript and Python file that exempt.txt does not list, and type-checks those that are
+# not tests. The list holds the files that predate these checks, and does not grow.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+
+lint=tests/lint
+venv=${CARGO_TARGET_DIR:-target}/lint-venv
+test_file='(^|/)(tests?|browser)/|(^|/)test_[^/]*$|[._]test\.[a-z]+$'
+
+# Prints the files with one of these extensions that git tracks or would track.
+new_files() {
+    git ls-files --cached --others --exclude-standard | grep -E "\.($1)\$" | grep -vxFf $lint/exempt.txt |
+        while read -r file; do [[ ! -f $file ]] || echo "$file"; done || true
+}
+
+# The tools under tests/lint and tests/scripts are source, although their directory is called tests.
+source_files() {
+    new_files "$1" | grep -vE "$test_file" || true
+    new_files "$1" | grep -E '^tests/(lint|scripts)/' || true
+}
+
+# Runs a command on the files named on standard input, if there are any.
+check() {
+    xargs --no-run-if-empty --delimiter='\n' --verbose "$@"
+}
+
+npm --prefix $lint ci --no-progress
+[[ -x $venv/bin/pip ]] || python3 -m venv "$venv"
+"$venv/bin/pip" install --quiet --disable-pip-version-check -r $lint/requirements.txt
+
+status=0
+scripts='[cm]?[jt]sx?'
+new_files "$scripts" | check $lint/node_modules/.bin/eslint --config $lint/eslint.config.js --max-warnings 0 || status=1
+source_files "$scripts" | check $lint/node_modules/.bin/tsc --noEmit --strict --allowJs --checkJs --skipLibCheck \
+    --target es2024 --module esnext --moduleResolution bundler --typeRoots $lint/node_modules/@types --types node || status=1
+new_files py | check "$venv/bin/ruff" check --no-cache --config $lint/ruff.toml || status=1
+new_files py | check "$venv/bin/ruff" format --no-cache --check --config $lint/ruff.toml || status=1
+# Errors inside imported modules stay silent, because those may be exempt.
+source_files py | check "$venv/bin/mypy" --strict --follow-imports=silent --cache-dir "$venv/cache" || status=1
+exit $status

@@ -1,0 +1,47 @@
+#!/usr/bin/env bash
+# Installs Linkstead the ways a user does, in an empty directory: from the git repository (its last commit) and from
+# the packaged crates. The builds are unoptimised, because they check packaging and not speed.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+
+repository=$PWD
+target="$(realpath -m "${CARGO_TARGET_DIR:-target}")/install"
+scratch=$(mktemp -d)
+trap 'rm -rf "$scratch"' EXIT
+export CARGO_TARGET_DIR=$target CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=false
+
+# Packaged crates have no profile settings. With the repository's, all builds share their dependencies.
+sed -n '/^\[profile\./,$p' Cargo.toml > "$scratch/profiles.toml"
+
+rm -rf "$target/package"
+# The install below compiles every packaged crate, so they are not also verified one by one.
+cargo package --quiet --workspace --no-verify --allow-dirty $(
+    cargo metadata --no-deps --format-version 1 |
+        python3 -c 'import json, sys; print(*(f"--exclude={p['"'name'"']}" for p in json.load(sys.stdin)["packages"] if p["publish"] == []))'
+)
+cd "$scratch"
+
+play() {
+    "$1/bin/linkstead" up --base-port 0 --bots 50 --seconds 3
+}
+
+echo "--- cargo install --git"
+cargo install --debug --root from-git --git "file://$repository" linkstead-cli
+play from-git
+
+echo "--- cargo install from the packaged crates"
+echo '[patch.crates-io]' > patches.toml
+for crate in "$target"/package/*.crate; do
+    # `--touch`: the archives have a fixed date, which would hide changed sources from cargo.
+    tar --touch -xzf "$crate"
+    directory=$(basename "$crate" .crate)
+    [[ $directory == linkstead-cli-* ]] || echo "${directory%-*} = { path = \"$scratch/$directory\" }" >> patches.toml
+done
+cargo install --debug --root from-crates --config patches.toml --config profiles.toml --path linkstead-cli-*
+play from-crates
+
+echo "--- a game that depends on the old package names by git URL"
+mkdir game
+cp -r "$repository/tests/compat/game/src" game/
+"$repository/tests/scripts/git_manifest.py" "$repository" > game/Cargo.toml
+cargo check --manifest-path game/Cargo.toml

@@ -1,0 +1,57 @@
+# Runs the stages of test.sh and reports on them. Sourced, not executed.
+
+names=()
+seconds=()
+verdicts=()
+logs="$(mktemp -d)"
+trap 'rm -rf "$logs"' EXIT
+
+# Runs one stage and records its output, duration and result. A failed stage does not stop the later ones.
+stage() {
+    local name="$1" start=$SECONDS verdict=ok
+    shift
+    printf '\n=== %s: %s\n' "$name" "$*"
+    # Not a pipeline, which would wait for any process that a failed stage left running.
+    "$@" > >(tee "$logs/$name") 2>&1 || verdict=FAILED
+    names+=("$name")
+    seconds+=($((SECONDS - start)))
+    verdicts+=("$verdict")
+}
+
+# Prints the table of stages, and fails if any stage failed.
+report() {
+    local index passed=0 failed=0
+    # Repeats the end of each failed stage, since CI may keep only the end of the output.
+    for index in "${!names[@]}"; do
+        [[ ${verdicts[index]} == ok ]] && continue
+        printf '\n=== %s FAILED, and ended with:\n' "${names[index]}"
+        tail -n 30 "$logs/${names[index]}"
+    done
+    printf '\n'
+    [[ ! -s $logs/skipped ]] || cat "$logs/skipped"
+    for index in "${!names[@]}"; do
+        printf '%-10s %5d s  %s\n' "${names[index]}" "${seconds[index]}" "${verdicts[index]}"
+        if [[ ${verdicts[index]} == ok ]]; then passed=$((passed + 1)); else failed=$((failed + 1)); fi
+    done
+    printf '%-10s %5d s\n' total "$SECONDS"
+    echo "$passed passed, $failed failed"
+    [[ $failed -eq 0 ]]
+}
+
+# Installs the Debian packages, given as PACKAGE:PROGRAM, whose program is missing.
+install_packages() {
+    local missing=() pair
+    for pair in "$@"; do
+        command -v "${pair#*:}" > /dev/null || missing+=("${pair%:*}")
+    done
+    # Debian ships this part of Python separately, and it has no program to look for.
+    python3 -c 'import ensurepip' 2> /dev/null || missing+=(python3-venv)
+    [[ ${#missing[@]} -eq 0 ]] && return 0
+    if [[ $(id -u) -eq 0 ]] && command -v apt-get > /dev/null; then
+        apt-get update -q &&
+            DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends "${missing[@]}"
+    else
+        echo "missing Debian packages: ${missing[*]}; install them as root: apt-get install ${missing[*]}" >&2
+        return 1
+    fi
+}

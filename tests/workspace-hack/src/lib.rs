@@ -1,0 +1,1 @@
+//! Empty: this package only unifies features. See its manifest.
