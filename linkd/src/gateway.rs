@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -130,7 +131,16 @@ async fn open<N: NetIo>(net: &N, config: &Config) -> Result<Ports<N>, StartError
 
 /// Starts a linkd: judges the settings, waits for the epoch, opens the ports, starts the workers and registers.
 pub async fn start(config: &Config, env: Env) -> Result<Linkd, StartError> {
-    begin(Tcp, Home::Threads, config, env).await
+    start_over_tcp(config, env).await
+}
+
+/// Boxed and never inlined, so that the server is compiled once, in this crate and with its optimisation level.
+#[inline(never)]
+fn start_over_tcp(
+    config: &Config,
+    env: Env,
+) -> Pin<Box<dyn Future<Output = Result<Linkd, StartError>> + Send + '_>> {
+    Box::pin(begin(Tcp, Home::Threads, config, env))
 }
 
 /// Starts on the caller's current-thread runtime, inside its `LocalSet`, and over a network of the caller's: a simulated

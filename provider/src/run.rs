@@ -10,7 +10,7 @@ use clap::{Args, Parser, Subcommand};
 use net::hello::Role;
 use node::admin::{Call, CallFailure, Drained, Operate, OperateError, topology_json};
 use node::config::{self, NodeConfig, Sources};
-use node::{Clock, Directory, Home, Join, Shutdown, ops, signal, telemetry};
+use node::{Clock, Directory, Join, Shutdown, ops, signal, telemetry};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -188,7 +188,7 @@ impl Builder {
                 cancel.cancel();
                 return Ok(());
             }
-            running = self.begin(net::Tcp, Home::Threads, provider, env, shutdown.clone(), cancel.clone()) => running?,
+            running = self.begin_over_tcp(provider, env, shutdown.clone(), cancel.clone()) => running?,
         };
         late.serve(Operator { status: running.reader(), directory });
         let stopped = tokio::select! {

@@ -1,6 +1,7 @@
 //! From modules, configuration and surroundings to a running provider.
 
 use std::collections::BTreeSet;
+use std::pin::Pin;
 use std::sync::Arc;
 
 use base::{Epoch, NodeId};
@@ -187,7 +188,7 @@ impl Builder {
     /// ```
     pub async fn start(self, config: Config, env: Env, cancel: CancellationToken) -> Result<Running> {
         let shutdown = Shutdown::new(env.budgets, Clock::start()).map_err(StartError::from)?;
-        self.begin(net::Tcp, Home::Threads, config, env, shutdown, cancel).await.map_err(Error::from)
+        self.begin_over_tcp(config, env, shutdown, cancel).await.map_err(Error::from)
     }
 
     /// Starts on the caller's current-thread runtime, inside its `LocalSet`, and over a network of the caller's: a
@@ -201,6 +202,18 @@ impl Builder {
     ) -> Result<Running> {
         let shutdown = Shutdown::new(env.budgets, Clock::start()).map_err(StartError::from)?;
         self.begin(net, Home::Here, config, env, shutdown, cancel).await.map_err(Error::from)
+    }
+
+    /// Boxed and never inlined, so that the provider is compiled once, in this crate, and not in every game.
+    #[inline(never)]
+    pub(crate) fn begin_over_tcp(
+        self,
+        config: Config,
+        env: Env,
+        shutdown: Shutdown,
+        cancel: CancellationToken,
+    ) -> Pin<Box<dyn Future<Output = Result<Running, StartError>> + Send>> {
+        Box::pin(self.begin(net::Tcp, Home::Threads, config, env, shutdown, cancel))
     }
 
     /// `shutdown` was made with the budgets of `env`.

@@ -14,11 +14,12 @@ export CARGO_TARGET_DIR=$target CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=fals
 sed -n '/^\[profile\./,$p' Cargo.toml > "$scratch/profiles.toml"
 
 rm -rf "$target/package"
+excluded=()
+for manifest in $(git grep -l '^publish = false' -- '*Cargo.toml' ':!crates/compat'); do
+    excluded+=(--exclude "$(sed -n '0,/^name = /s/^name = "\(.*\)"/\1/p' "$manifest")")
+done
 # The install below compiles every packaged crate, so they are not also verified one by one.
-cargo package --quiet --workspace --no-verify --allow-dirty $(
-    cargo metadata --no-deps --format-version 1 |
-        python3 -c 'import json, sys; print(*(f"--exclude={p['"'name'"']}" for p in json.load(sys.stdin)["packages"] if p["publish"] == []))'
-)
+cargo package --workspace "${excluded[@]}" --no-verify --allow-dirty
 cd "$scratch"
 
 play() {

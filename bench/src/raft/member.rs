@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use base::{Epoch, NodeId};
-use consensus::{Facts, Group, Lead};
+use consensus::Lead;
 use net::hello::Role;
 use net::inbox::SCRATCH_BYTES;
 use net::link::{self, Closed, Handler, Link};
@@ -98,7 +98,7 @@ async fn keep(member: &Member) -> Result<()> {
         node: NodeId::new(&member.node)?,
         security: Security::Insecure,
     };
-    let group = Group::join(Tcp, Home::Threads, &member.config(), service, Facts::default()).await?;
+    let group = consensus::join_over_tcp(Tcp, Home::Threads, member.config(), service).await?;
     let listener = Tcp::listen(ANY)?;
     let addr = listener.local_addr()?;
     process::say_ready(&addr.to_string());

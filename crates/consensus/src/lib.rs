@@ -19,6 +19,7 @@ mod transport;
 mod types;
 
 pub use group::{Config, Env, Error, Group, Health, Part, Seen, Service, StartError, Status, Storage};
+pub use group::{JoinFn, Joining, join_over, join_over_tcp};
 pub use lead::{Facts, Lead, Lost, RestoreError, Said, restore};
 pub use log::{Log, LogError, Owner};
 pub use machine::{Machine, Replica, Shelf, SnapshotError, SnapshotFile, View};

@@ -12,6 +12,7 @@ mod turn;
 
 use std::io;
 use std::net::SocketAddr;
+use std::pin::Pin;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -94,7 +95,16 @@ pub struct Server {
 
 /// Starts an arbiter on a thread of its own.
 pub async fn start(config: &Config, env: Env) -> Result<Server, StartError> {
-    begin(Tcp, Home::Threads, config, env).await
+    start_over_tcp(config, env).await
+}
+
+/// Boxed and never inlined, so that the server is compiled once, in this crate and with its optimisation level.
+#[inline(never)]
+fn start_over_tcp(
+    config: &Config,
+    env: Env,
+) -> Pin<Box<dyn Future<Output = Result<Server, StartError>> + Send + '_>> {
+    Box::pin(begin(Tcp, consensus::join_over_tcp, Home::Threads, config, env))
 }
 
 /// Starts on the caller's current-thread runtime, inside its `LocalSet`, and over a network of the caller's.
@@ -103,11 +113,12 @@ pub async fn start_over<N: NetIo + std::fmt::Debug>(
     config: &Config,
     env: Env,
 ) -> Result<Server, StartError> {
-    begin(net, Home::Here, config, env).await
+    begin(net, consensus::join_over, Home::Here, config, env).await
 }
 
 async fn begin<N: NetIo + std::fmt::Debug>(
     net: N,
+    join_group: consensus::JoinFn<N>,
     home: Home,
     config: &Config,
     env: Env,
@@ -119,7 +130,7 @@ async fn begin<N: NetIo + std::fmt::Debug>(
     }
     let group = match config.mode {
         Mode::Memory => None,
-        Mode::Raft => Some(join(&net, home, config, &env).await?),
+        Mode::Raft => Some(join(&net, join_group, home, config, &env).await?),
     };
     let ((shown, status), stop) = (watch::channel(Status::default()), CancellationToken::new());
     let ((bound, at), (done, ended)) = (oneshot::channel(), oneshot::channel());
@@ -146,8 +157,9 @@ async fn begin<N: NetIo + std::fmt::Debug>(
 }
 
 /// One of several arbiters.
-async fn join<N: NetIo + std::fmt::Debug>(
+async fn join<N: NetIo>(
     net: &N,
+    join_group: consensus::JoinFn<N>,
     home: Home,
     config: &Config,
     env: &Env,
@@ -160,7 +172,7 @@ async fn join<N: NetIo + std::fmt::Debug>(
         node: env.node.clone(),
         security: env.security.clone(),
     };
-    Ok(Group::join(net.clone(), home, &config.raft, service, Facts::default()).await?)
+    Ok(join_group(net.clone(), home, config.raft.clone(), service).await?)
 }
 
 impl Server {

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use base::Epoch;
-use consensus::{Error, Facts, Group, Lead, Lost};
+use consensus::{Error, Facts, Group, JoinFn, Lead, Lost};
 use net::NetIo;
 use net::hello::Role;
 use node::Home;
@@ -26,8 +26,9 @@ use crate::directory::Refusal;
 const GROUP: &str = "directory";
 
 /// Becomes a member of the group that the configuration describes.
-pub(super) async fn join<N: NetIo + std::fmt::Debug>(
+pub(super) async fn join<N: NetIo>(
     net: &N,
+    join: JoinFn<N>,
     home: Home,
     config: &ServiceManagerConfig,
     parts: &Parts,
@@ -40,7 +41,7 @@ pub(super) async fn join<N: NetIo + std::fmt::Debug>(
         node: parts.node.clone(),
         security: parts.security.clone(),
     };
-    Ok(Group::join(net.clone(), home, &config.raft, service, Facts::default()).await?)
+    Ok(join(net.clone(), home, config.raft.clone(), service).await?)
 }
 
 /// Leads whenever it is this member's turn. Returns with `over`, or when the member has stopped or what it was left can't be

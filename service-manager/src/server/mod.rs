@@ -120,12 +120,34 @@ pub async fn run(
     parts: Parts,
     cancel: CancellationToken,
 ) -> Result<(), ServeError> {
-    run_over(net::Tcp, config, listener, parts, cancel).await
+    run_over_tcp(config, listener, parts, cancel).await
+}
+
+/// Boxed and never inlined, so that the server is compiled once, in this crate and with its optimisation level.
+#[inline(never)]
+fn run_over_tcp(
+    config: &ServiceManagerConfig,
+    listener: TcpListener,
+    parts: Parts,
+    cancel: CancellationToken,
+) -> Pin<Box<dyn Future<Output = Result<(), ServeError>> + Send + '_>> {
+    Box::pin(run_with(net::Tcp, consensus::join_over_tcp, config, listener, parts, cancel))
 }
 
 /// The same over another network than TCP: a simulated one. The ops port stays TCP's.
 pub async fn run_over<N: NetIo + std::fmt::Debug>(
     net: N,
+    config: &ServiceManagerConfig,
+    listener: N::Listener,
+    parts: Parts,
+    cancel: CancellationToken,
+) -> Result<(), ServeError> {
+    run_with(net, consensus::join_over, config, listener, parts, cancel).await
+}
+
+async fn run_with<N: NetIo + std::fmt::Debug>(
+    net: N,
+    join: consensus::JoinFn<N>,
     config: &ServiceManagerConfig,
     listener: N::Listener,
     parts: Parts,
@@ -137,7 +159,7 @@ pub async fn run_over<N: NetIo + std::fmt::Debug>(
     let seat = Seat::new(config, &parts, dials);
     let status = seat.status.clone();
     let group = match config.store {
-        StoreKind::Raft => Some(lead::join(&net, parts.home, config, &parts).await?),
+        StoreKind::Raft => Some(lead::join(&net, join, parts.home, config, &parts).await?),
         StoreKind::Memory | StoreKind::Redb | StoreKind::Sled => None,
     };
     // Everything ends with `over`: by cancel, at the end of a stop, or because one part failed.

@@ -1,13 +1,16 @@
 //! A member as a service configures it.
 
+use std::pin::Pin;
+
 use base::NodeId;
 use net::hello::Role;
-use net::{NetIo, Security};
+use net::{NetIo, Security, Tcp};
 use node::Home;
 use node::config::RaftConfig;
 use store::{Kind, Options};
 
 use super::{Config, Env, Group, StartError, Storage};
+use crate::lead::Facts;
 use crate::machine::Machine;
 use crate::types::Member;
 
@@ -48,4 +51,26 @@ impl<M: Machine> Group<M> {
         let env = Env { net, home, cluster, node, role, security, listen, founders, storage };
         Self::start(Config::new(&group), env, machine).await
     }
+}
+
+/// A member of a service's Raft group that is starting.
+pub type Joining = Pin<Box<dyn Future<Output = Result<Group<Facts>, StartError>> + Send>>;
+
+/// [`join_over`] or [`join_over_tcp`].
+pub type JoinFn<N> = fn(N, Home, RaftConfig, Service) -> Joining;
+
+/// Starts a member of a service's Raft group: [`Group::join`] with an empty state.
+pub fn join_over<N: NetIo + std::fmt::Debug>(
+    net: N,
+    home: Home,
+    raft: RaftConfig,
+    service: Service,
+) -> Joining {
+    Box::pin(async move { Group::join(net, home, &raft, service, Facts::default()).await })
+}
+
+/// [`join_over`] for TCP. It is not generic, so openraft is compiled once, here, and not in every service.
+#[inline(never)]
+pub fn join_over_tcp(net: Tcp, home: Home, raft: RaftConfig, service: Service) -> Joining {
+    join_over(net, home, raft, service)
 }

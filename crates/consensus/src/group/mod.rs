@@ -32,7 +32,7 @@ use proposer::Proposal;
 pub use config::{Config, Env, Storage};
 pub use error::{Error, StartError};
 pub use health::Health;
-pub use join::Service;
+pub use join::{JoinFn, Joining, Service, join_over, join_over_tcp};
 pub use status::{Part, Seen, Status};
 
 /// A member that runs. A clone is the same; [`stop`](Self::stop) ends it.
