@@ -1,27 +1,27 @@
-//! One start of a node. A newer epoch wins, an older one is refused.
+//! Epochs, which number the incarnations of a node. A newer epoch wins and an older one is rejected.
 
 use std::fmt;
 
-/// Given by the directory, strictly larger at each start of the same node. 0 means "not given yet" and is
-/// never a live epoch.
+/// An incarnation of a node. The service manager assigns a strictly larger one at each start of the node. 0
+/// means "not assigned yet" and is never a live epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Epoch(pub u64);
 
-/// How a claimed epoch stands to the one known.
+/// How a claimed epoch compares with the known one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Standing {
-    /// The claim is older: refuse it, execute nothing.
+pub enum Freshness {
+    /// The claim is older: reject it and execute nothing.
     Stale,
-    /// The claim is the one known.
+    /// The claim equals the known epoch.
     Current,
-    /// The claim is newer: we are the stale side and must look again.
+    /// The claim is newer: the local view is stale and must be refreshed.
     Newer,
 }
 
 impl Epoch {
     pub const NONE: Self = Self(0);
 
-    /// That of the next life.
+    /// Returns the epoch of the next incarnation.
     pub const fn next(self) -> Self {
         Self(self.0.saturating_add(1))
     }
@@ -30,12 +30,18 @@ impl Epoch {
         self.0 != 0
     }
 
-    /// Compares in order, never only for difference: the stale side is always known.
-    pub fn judge(self, claimed: Epoch) -> Standing {
+    #[deprecated(note = "renamed to `compare`")]
+    #[doc(hidden)]
+    pub fn judge(self, claimed: Epoch) -> Freshness {
+        self.compare(claimed)
+    }
+
+    /// Compares by order rather than equality, so that the stale side is always known.
+    pub fn compare(self, claimed: Epoch) -> Freshness {
         match claimed.cmp(&self) {
-            std::cmp::Ordering::Less => Standing::Stale,
-            std::cmp::Ordering::Equal => Standing::Current,
-            std::cmp::Ordering::Greater => Standing::Newer,
+            std::cmp::Ordering::Less => Freshness::Stale,
+            std::cmp::Ordering::Equal => Freshness::Current,
+            std::cmp::Ordering::Greater => Freshness::Newer,
         }
     }
 }
@@ -46,18 +52,23 @@ impl fmt::Display for Epoch {
     }
 }
 
+#[deprecated(note = "renamed to `Freshness`")]
+#[doc(hidden)]
+pub use Freshness as Standing;
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    /// A frame stamped with 42 after the owner restarted as 43 is stale; one stamped 44 makes us the stale side.
+    /// After the owner restarted as 43, a frame stamped 42 is stale, and one stamped 44 makes the receiver
+    /// stale.
     ///
     /// Holds: H-16.
     #[test]
-    fn epochs_are_judged_in_order() {
-        assert_eq!(Epoch(43).judge(Epoch(42)), Standing::Stale);
-        assert_eq!(Epoch(43).judge(Epoch(43)), Standing::Current);
-        assert_eq!(Epoch(43).judge(Epoch(44)), Standing::Newer);
+    fn epochs_are_compared_by_order() {
+        assert_eq!(Epoch(43).compare(Epoch(42)), Freshness::Stale);
+        assert_eq!(Epoch(43).compare(Epoch(43)), Freshness::Current);
+        assert_eq!(Epoch(43).compare(Epoch(44)), Freshness::Newer);
         assert!(!Epoch::NONE.is_given());
     }
 }

@@ -1,13 +1,13 @@
-//! What every error of ours says beside what happened: whose fault it is and whether to try again.
+//! Error classification: which side caused an error, and whether a retry can help.
 
 use std::any::Any;
 
 use crate::Span;
 
-/// Whose fault an error is.
+/// The side that caused an error.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Blame {
-    /// The player's side sent something it must not.
+    /// The client sent something invalid.
     Client,
     /// Another node of the cluster, or the network to it.
     Peer,
@@ -15,16 +15,16 @@ pub enum Blame {
     Us,
 }
 
-/// Whether trying again can help.
+/// Whether a retry can help.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Retry {
     /// The same request fails the same way.
     Never,
-    /// Nothing was executed; try again at once.
+    /// Nothing was executed; retry immediately.
     Now,
-    /// Nothing was executed; try again after this long.
+    /// Nothing was executed; retry after this delay.
     After(Span),
-    /// It may have been executed: only a request that carries a request id may be repeated.
+    /// The request may have been executed: retry only if it carries a request id.
     Unknown,
 }
 
@@ -49,7 +49,7 @@ impl std::fmt::Display for Retry {
     }
 }
 
-/// What a panic says, if it says something.
+/// Returns the message of a panic, if it has one.
 pub fn panic_text(panic: &(dyn Any + Send)) -> Option<&str> {
     let text = panic.downcast_ref::<&str>().copied();
     text.or_else(|| panic.downcast_ref::<String>().map(String::as_str))

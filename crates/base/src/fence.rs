@@ -1,11 +1,11 @@
-//! The number a storage compares before it writes, so that a paused owner's late write is refused.
+//! Fencing tokens. The storage checks one before each write, so a paused owner's late write is rejected.
 
 use std::fmt;
 
 use crate::Epoch;
 
-/// A provider's session at an arbiter: the arbiter's epoch first, then the session's number in it.
-/// Ordered; a storage refuses a smaller one, and the whole batch with it.
+/// The fencing token of a provider's session: the global cache's epoch, then the session number within it. A
+/// storage rejects a whole batch that carries a smaller token than its own.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Fence {
     pub epoch: Epoch,
@@ -17,12 +17,12 @@ impl Fence {
         Self { epoch, session }
     }
 
-    /// The smallest fence that refuses this one.
+    /// Returns the smallest fence that rejects this one.
     pub const fn next(self) -> Self {
         Self { epoch: self.epoch, session: self.session.saturating_add(1) }
     }
 
-    /// Whether a storage that has seen `self` lets `writer` write.
+    /// Returns whether a storage fenced at `self` accepts writes from `writer`.
     pub fn admits(self, writer: Fence) -> bool {
         writer >= self
     }
@@ -39,7 +39,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_raised_fence_refuses_the_old_writer_and_admits_the_new() {
+    fn raised_fence_rejects_only_the_old_writer() {
         let old = Fence::new(Epoch(3), 7);
         assert!(old.admits(old));
         assert!(!old.next().admits(old));

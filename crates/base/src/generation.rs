@@ -1,5 +1,5 @@
-//! State is removed by the identity of the connection that made it, never by key alone: a late close of the old
-//! connection can't remove what the new one put there.
+//! Connection generations. State is removed by the connection that created it and never by key alone, so a
+//! late close of an old connection cannot remove the state of its replacement.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -14,7 +14,7 @@ impl fmt::Display for Generation {
     }
 }
 
-/// Hands out generations.
+/// Allocates generations.
 #[derive(Debug, Default)]
 pub struct Generations(u64);
 
@@ -25,7 +25,7 @@ impl Generations {
     }
 }
 
-/// A map in which each entry belongs to the connection that put it there.
+/// A map in which each entry belongs to the connection that inserted it.
 #[derive(Debug, Clone)]
 pub struct Owned<K, V> {
     entries: BTreeMap<K, (Generation, V)>,
@@ -38,7 +38,7 @@ impl<K: Ord, V> Default for Owned<K, V> {
 }
 
 impl<K: Ord, V> Owned<K, V> {
-    /// The newest connection wins; what it replaced is returned.
+    /// Inserts an entry and returns the one it replaced. The newest connection wins.
     pub fn insert(&mut self, key: K, owner: Generation, value: V) -> Option<(Generation, V)> {
         self.entries.insert(key, (owner, value))
     }
@@ -83,7 +83,7 @@ mod tests {
 
     /// Holds: Q7, Q22.
     #[test]
-    fn a_late_close_of_the_old_connection_leaves_the_new_one() {
+    fn late_close_keeps_the_new_connections_entry() {
         let mut next = Generations::default();
         let (old, new) = (next.begin(), next.begin());
         let mut map = Owned::default();

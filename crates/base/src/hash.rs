@@ -1,6 +1,6 @@
-//! Stable hashes: the same on every machine, in every build, for ever. Their vectors are frozen by tests.
+//! Stable hashes: identical on every machine and in every release. Golden tests pin their values.
 
-/// The ancestor's 64-bit name hash, over UTF-16 units. Protocol ids come from it.
+/// Zeze's 64-bit name hash over UTF-16 code units. Protocol ids derive from it.
 pub const fn hash64(name: &str) -> u64 {
     let bytes = name.as_bytes();
     let mut h = NAME_SEED;
@@ -19,7 +19,7 @@ pub const fn hash64(name: &str) -> u64 {
     h
 }
 
-/// The ancestor's 32-bit name hash: [`hash64`] folded with an arithmetic shift.
+/// Zeze's 32-bit name hash: [`hash64`] folded with an arithmetic shift.
 pub const fn hash32(name: &str) -> i32 {
     let h = hash64(name) as i64;
     (h ^ (h >> 32)) as i32
@@ -54,7 +54,7 @@ pub const fn mix(mut x: u64) -> u64 {
     x ^ (x >> 31)
 }
 
-/// Hashes bytes so widely that the hash may stand for them: XXH3 with 128 bits.
+/// XXH3 with 128 bits: wide enough for the hash to identify the bytes.
 pub fn wide(data: &[u8]) -> u128 {
     xxhash_rust::xxh3::xxh3_128(data)
 }
@@ -64,7 +64,7 @@ pub const fn bytes(data: &[u8]) -> u64 {
     mix(fnv(0xcbf2_9ce4_8422_2325, data))
 }
 
-/// Hashes several byte strings as one, each closed by its length, so that ("ab","c") differs from ("a","bc").
+/// Hashes several byte strings as one. Each is followed by its length, so ("ab","c") differs from ("a","bc").
 pub fn parts<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> u64 {
     let mut h = 0xcbf2_9ce4_8422_2325;
     for part in parts {
@@ -97,7 +97,8 @@ mod tests {
         assert_eq!(bytes(b"player-7"), 0x8cfb_55c3_240e_d79c);
     }
 
-    /// Computed by an independent program; a change here gives the arbiter other records than the storages have.
+    /// Computed by an independent program. A change here makes the global cache and the storages disagree on
+    /// records.
     #[test]
     fn wide_hashes_are_frozen() {
         assert_eq!(wide(b""), 0x99aa_06d3_0147_98d8_6001_c324_468d_497f);
@@ -105,9 +106,9 @@ mod tests {
         assert_eq!(wide(&[0, 0, 0, 7, 0, 0, 0, 0, 0, 0, 0, 42]), 0x038b_1e3b_1bed_86e5_766d_9737_3daa_4191);
     }
 
-    /// The protocol ids that the ancestor's clients have compiled in.
+    /// The protocol ids that are compiled into Zeze's clients.
     #[test]
-    fn name_hashes_are_the_ancestors() {
+    fn name_hashes_match_zeze() {
         assert_eq!(hash32("Zeze.Services.Handshake.SHandshake0"), -2018202792);
         assert_eq!(hash32("Zezex.Linkd.Auth"), -997899722);
         assert_eq!(hash32("Zeze.Builtin.LinkdBase.ReportError"), 918874807);
@@ -122,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn parts_are_kept_apart() {
+    fn part_boundaries_change_the_hash() {
         assert_ne!(parts([&b"ab"[..], b"c"]), parts([&b"a"[..], b"bc"]));
     }
 }

@@ -1,18 +1,18 @@
-//! Names of things, one type each, so that a server can't be passed where a module is meant.
+//! Identifier types. Each is distinct, so a server id cannot be passed as a module id.
 
 use std::fmt;
 use std::sync::Arc;
 
-/// Why a text can't be an id. Blame: whoever wrote it; retrying the same text never helps.
+/// The reason a text is not a valid id. Retrying with the same text never helps.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum IdError {
-    #[error("{what} is empty; give it 1 to {max} bytes")]
+    #[error("{what} is empty; it must have 1 to {max} bytes")]
     Empty { what: &'static str, max: usize },
     #[error("{what} has {len} bytes, more than the {max} allowed; shorten it")]
     TooLong { what: &'static str, len: usize, max: usize },
-    #[error("{what} contains {found:?}; allowed are letters, digits, '.', '_' and '-'")]
+    #[error("{what} contains {found:?}; use only letters, digits, '.', '_' and '-'")]
     BadCharacter { what: &'static str, found: char },
-    #[error("{what} contains {found:?}; allowed is text without control and direction characters")]
+    #[error("{what} contains {found:?}; remove control and text direction characters")]
     Unclean { what: &'static str, found: char },
 }
 
@@ -21,7 +21,7 @@ pub const NODE_ID_BYTES_MAX: usize = 128;
 /// The longest [`Account`] in bytes.
 pub const ACCOUNT_BYTES_MAX: usize = 128;
 
-/// A node of the cluster, unique in it: `linkd-1`. Stands in certificates and mesh names.
+/// The cluster-wide unique name of a node, such as `linkd-1`. Certificates and the mesh use it.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NodeId(Arc<str>);
 
@@ -59,8 +59,8 @@ impl fmt::Display for NodeId {
     }
 }
 
-/// A player's account, set once by authentication: UTF-8 of 1 to 128 bytes without control characters, line breaks and
-/// characters that turn the direction of the text around them. Clean enough for a log.
+/// A player's account, set once by authentication: 1 to 128 bytes of UTF-8 without control characters, line
+/// breaks or text direction overrides. It is safe to log.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Account(Arc<str>);
 
@@ -84,7 +84,7 @@ impl Account {
     }
 }
 
-/// What could forge a line of a log or the look of a name beside it.
+/// Returns whether `c` could forge a log line or change how neighbouring text is displayed.
 pub fn is_unclean(c: char) -> bool {
     c.is_control() || matches!(c, '\u{2028}' | '\u{2029}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
@@ -116,7 +116,7 @@ macro_rules! number {
 }
 
 number! {
-    /// A configured provider number: what `redirect_to_server` and `feed_full` name.
+    /// A configured provider number, used by `redirect_to_server` and `feed_full`.
     ServerId(u32)
 }
 number! {
@@ -187,7 +187,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_type_id_keeps_both_halves_when_the_protocol_is_negative() {
+    fn type_id_round_trips_a_negative_protocol() {
         let id = TypeId::new(ModuleId(10000), ProtocolId(-997899722));
         assert_eq!((id.module(), id.protocol()), (ModuleId(10000), ProtocolId(-997899722)));
         assert_eq!(TypeId::new(ModuleId(1), ProtocolId(5)).0, 0x1_0000_0005);
@@ -195,14 +195,14 @@ mod tests {
     }
 
     #[test]
-    fn a_link_sid_keeps_worker_and_counter_apart() {
+    fn link_sid_separates_worker_and_counter() {
         let sid = LinkSid::new(255, (1 << 56) - 1);
         assert_eq!((sid.worker(), sid.counter()), (255, (1 << 56) - 1));
         assert_eq!(LinkSid::new(1, 1 << 56).worker(), 1);
     }
 
     #[test]
-    fn ids_refuse_what_they_must() {
+    fn invalid_ids_are_rejected() {
         assert!(NodeId::new("linkd-1.eu_west").is_ok());
         assert!(matches!(NodeId::new(""), Err(IdError::Empty { .. })));
         assert!(matches!(NodeId::new("a b"), Err(IdError::BadCharacter { found: ' ', .. })));

@@ -1,28 +1,29 @@
-//! The one lease rule. Monotonic time only; wall clocks decide nothing.
+//! Leases on monotonic time; wall clocks are never used.
 //!
-//! The holder counts from the **send** time of the last answered renewal, the granter from **receipt**: so the
-//! holder always stops first, whatever the network did between them.
+//! The holder counts from the **send** time of the last acknowledged renewal and the granter from its
+//! **receipt**. The holder therefore always stops first, regardless of network latency.
 
 use crate::{Mono, Span};
 
-/// How long each side of a lease waits.
+/// The timeouts of a lease.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Terms {
     /// How often the holder renews.
     pub renew: Span,
-    /// After this long without an answered renewal the holder stops using what it holds.
+    /// Time without an acknowledged renewal after which the holder stops using the leased resources.
     pub self_release: Span,
-    /// How long after that it may still finish what it had committed before.
+    /// Additional time in which the holder may still flush earlier commits.
     pub flush: Span,
-    /// After this long without a renewal the granter gives it to others.
+    /// Time without a renewal after which the granter evicts the holder.
     pub eviction: Span,
 }
 
-/// Terms that would let granter and holder disagree. The start refuses them.
+/// Terms under which granter and holder could disagree. They are rejected at start-up.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "lease terms don't hold: (self_release {self_release} + flush {flush}) x 1.25 + 2 x ping {ping} + scan {scan} \
-     = {sum}, which must be less than eviction {eviction}; raise the eviction or shorten the others"
+    "invalid lease terms: (self_release {self_release} + flush {flush}) x 1.25 + 2 x ping {ping} + \
+         scan {scan} = {sum}, which must be less than eviction {eviction}; raise the eviction or shorten \
+         the others"
 )]
 pub struct BadTerms {
     pub self_release: Span,
@@ -42,7 +43,7 @@ impl Terms {
         eviction: Span::secs(10),
     };
 
-    /// Refuses terms under which a holder with a clock 25 % slow could outlive its eviction.
+    /// Rejects terms under which a holder with a 25 % slow clock could still be active after its eviction.
     pub fn check(&self, ping: Span, scan: Span) -> Result<(), BadTerms> {
         let held = self.self_release + self.flush;
         let sum = held + Span(held.0 / 4) + ping.times(2) + scan;
@@ -54,14 +55,14 @@ impl Terms {
     }
 }
 
-/// What a holder may do now.
+/// The state of a lease at its holder.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Standing {
-    /// Use everything.
+pub enum LeaseState {
+    /// The lease is valid.
     Held,
-    /// Start nothing and commit nothing; finish what was committed before.
+    /// The holder must start and commit nothing, and may flush earlier commits.
     Releasing,
-    /// Drop everything and log in anew.
+    /// The holder must drop everything and log in again.
     Lost,
 }
 
@@ -73,46 +74,52 @@ pub struct Lease {
 }
 
 impl Lease {
-    /// A lease granted in answer to a request sent at `sent`.
+    /// Creates a lease granted in response to a request sent at `sent`.
     pub fn new(terms: Terms, sent: Mono) -> Self {
         Self { terms, confirmed: sent }
     }
 
-    /// A renewal sent at `sent` was answered. Answers out of order never move it back.
+    /// Records that a renewal sent at `sent` was acknowledged. Reordered responses never shorten the lease.
     pub fn renewed(&mut self, sent: Mono) {
         self.confirmed = self.confirmed.max(sent);
     }
 
-    pub fn standing(&self, now: Mono) -> Standing {
+    pub fn state(&self, now: Mono) -> LeaseState {
         let silent = now.since(self.confirmed);
         if silent < self.terms.self_release {
-            Standing::Held
+            LeaseState::Held
         } else if silent < self.terms.self_release + self.terms.flush {
-            Standing::Releasing
+            LeaseState::Releasing
         } else {
-            Standing::Lost
+            LeaseState::Lost
         }
     }
 
-    /// When it must stop using what it holds, if nothing more is answered.
+    #[deprecated(note = "renamed to `state`")]
+    #[doc(hidden)]
+    pub fn standing(&self, now: Mono) -> LeaseState {
+        self.state(now)
+    }
+
+    /// Returns when the holder must stop, unless another renewal is acknowledged.
     pub fn self_release_at(&self) -> Mono {
         self.confirmed + self.terms.self_release
     }
 }
 
-/// The granter's side: how long the holder may still be silent.
+/// The granter's side: the deadline for the holder's next renewal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Heard {
+pub struct GrantedLease {
     expires: Mono,
     eviction: Span,
 }
 
-impl Heard {
+impl GrantedLease {
     pub fn new(now: Mono, eviction: Span) -> Self {
         Self { expires: now + eviction, eviction }
     }
 
-    /// Taken over from another granter, who had not heard of the holder for `silent`.
+    /// Takes over from another granter, which had received no renewal for `silent`.
     pub fn taken_over(now: Mono, eviction: Span, silent: Span) -> Self {
         Self { expires: now + Span(eviction.0.saturating_sub(silent.0)), eviction }
     }
@@ -129,11 +136,19 @@ impl Heard {
         self.expires
     }
 
-    /// How long it has been silent, at most as long as it may be.
+    /// Returns the time since the last renewal, capped at the eviction timeout.
     pub fn silent(&self, now: Mono) -> Span {
         Span(self.eviction.0.saturating_sub(self.expires.since(now).0))
     }
 }
+
+#[deprecated(note = "renamed to `LeaseState`")]
+#[doc(hidden)]
+pub use LeaseState as Standing;
+
+#[deprecated(note = "renamed to `GrantedLease`")]
+#[doc(hidden)]
+pub type Heard = GrantedLease;
 
 #[cfg(test)]
 mod tests {
@@ -142,17 +157,17 @@ mod tests {
     #[test]
     fn the_holder_stops_before_the_granter_evicts() {
         let lease = Lease::new(Terms::DEFAULT, Mono::ZERO);
-        let heard = Heard::new(Mono::ZERO, Terms::DEFAULT.eviction);
+        let granted = GrantedLease::new(Mono::ZERO, Terms::DEFAULT.eviction);
         let at = |s| Mono::ZERO + Span::millis(s);
-        assert_eq!(lease.standing(at(3_999)), Standing::Held);
-        assert_eq!(lease.standing(at(4_000)), Standing::Releasing);
-        assert_eq!(lease.standing(at(7_000)), Standing::Lost);
-        assert!(!heard.expired(at(9_999)));
-        assert!(heard.expired(at(10_000)));
+        assert_eq!(lease.state(at(3_999)), LeaseState::Held);
+        assert_eq!(lease.state(at(4_000)), LeaseState::Releasing);
+        assert_eq!(lease.state(at(7_000)), LeaseState::Lost);
+        assert!(!granted.expired(at(9_999)));
+        assert!(granted.expired(at(10_000)));
     }
 
     #[test]
-    fn a_late_answer_never_shortens_the_lease() {
+    fn late_response_never_shortens_the_lease() {
         let mut lease = Lease::new(Terms::DEFAULT, Mono(5_000_000));
         lease.renewed(Mono(1_000_000));
         assert_eq!(lease.self_release_at(), Mono(9_000_000));
@@ -160,7 +175,7 @@ mod tests {
 
     /// Holds: Z-57, A15.
     #[test]
-    fn terms_that_break_the_inequality_are_refused_with_their_numbers() {
+    fn unsafe_terms_are_rejected_with_their_values() {
         assert!(Terms::DEFAULT.check(Span::millis(250), Span::millis(500)).is_ok());
         let broken = Terms { eviction: Span::secs(9), ..Terms::DEFAULT };
         let why = broken.check(Span::millis(250), Span::millis(500)).unwrap_err().to_string();

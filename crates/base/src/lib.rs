@@ -1,14 +1,14 @@
-//! The pure bottom of the house: identities, the five primitives, stable hashing and error kinds.
+//! Basic types of Linkstead: identifiers, five coordination primitives, stable hashing and error classes.
 //!
 //! Nothing here does I/O, reads a clock or draws a random number; every other crate may use it.
 //!
-//! | primitive | module | fault it answers |
+//! | primitive | module | fault it prevents |
 //! |---|---|---|
-//! | request id and dedup window | [`request`] | a lost reply makes work happen twice |
-//! | generation | [`generation`] | a late close removes the new one |
-//! | epoch | [`epoch`] | a restarted node is taken for the old one |
-//! | lease | [`lease`] | clocks |
-//! | fence | [`fence`] | a paused owner writes late |
+//! | request id and dedup window | [`request`] | a lost reply causes duplicate execution |
+//! | generation | [`generation`] | a late close removes the new connection's state |
+//! | epoch | [`epoch`] | a restarted node is mistaken for its predecessor |
+//! | lease | [`lease`] | clock skew yields two owners |
+//! | fencing token | [`fence`] | a paused owner writes late |
 
 pub mod epoch;
 pub mod fault;

@@ -1,4 +1,4 @@
-//! Monotonic time as a value. Cores receive it as an argument; only shells read a clock.
+//! Monotonic time as a value. Sans-I/O cores receive it as an argument; only their I/O shells read a clock.
 
 use std::fmt;
 use std::ops::{Add, AddAssign, Sub};

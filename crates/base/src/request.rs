@@ -1,11 +1,11 @@
-//! Request ids and the window that makes a repeated request answer the same.
+//! Request ids, and the dedup window that gives a repeated request its original result.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
 use crate::{Mono, Span};
 
-/// A caller's own number of one request, growing by at least one. Whatever creates, spends or grants carries one.
+/// A caller's strictly increasing request number. Every request that creates, spends or grants carries one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct RequestId(pub u64);
 
@@ -20,23 +20,23 @@ pub const RESULTS_MAX: usize = 1_024;
 /// How long a window keeps a result.
 pub const AGE_MAX: Span = Span::secs(600);
 
-/// What a window knows of a request.
+/// The result of looking up a request in a window.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Seen<'a, R> {
     /// Never seen: execute it, then [`Window::record`] its result.
     New,
-    /// Executed before with the same content: answer this again.
+    /// Already executed with the same content: return this result again.
     Before(&'a R),
-    /// The id was used for other content. The caller's fault; never execute.
+    /// The caller reused the id for different content. Do not execute.
     Conflict,
-    /// Older than the window remembers. Never execute; the caller must resynchronise.
+    /// Older than the window. Do not execute; the caller must resynchronise.
     ResyncRequired,
 }
 
-/// The results of one caller's last requests, by count and by age.
+/// The results of one caller's most recent requests, bounded by count and by age.
 #[derive(Debug, Clone)]
 pub struct Window<R> {
-    results: BTreeMap<RequestId, Kept<R>>,
+    results: BTreeMap<RequestId, Entry<R>>,
     /// Ids up to this one may have been forgotten.
     forgotten: Option<RequestId>,
     results_max: usize,
@@ -44,7 +44,7 @@ pub struct Window<R> {
 }
 
 #[derive(Debug, Clone)]
-struct Kept<R> {
+struct Entry<R> {
     digest: u64,
     result: R,
     at: Mono,
@@ -61,27 +61,27 @@ impl<R> Window<R> {
         Self { results: BTreeMap::new(), forgotten: None, results_max: results_max.max(1), age_max }
     }
 
-    /// What is known of `id` with content `digest`.
+    /// Looks up request `id`, whose content has the hash `digest`.
     pub fn look(&mut self, now: Mono, id: RequestId, digest: u64) -> Seen<'_, R> {
         self.forget_old(now);
         match self.results.get(&id) {
-            Some(kept) if kept.digest == digest => Seen::Before(&kept.result),
+            Some(entry) if entry.digest == digest => Seen::Before(&entry.result),
             Some(_) => Seen::Conflict,
             None if self.forgotten.is_some_and(|last| id <= last) => Seen::ResyncRequired,
             None => Seen::New,
         }
     }
 
-    /// Remembers the result of a request that [`Window::look`] called new.
+    /// Stores the result of a request that [`Window::look`] reported as new.
     pub fn record(&mut self, now: Mono, id: RequestId, digest: u64, result: R) {
-        self.results.insert(id, Kept { digest, result, at: now });
+        self.results.insert(id, Entry { digest, result, at: now });
         while self.results.len() > self.results_max {
             self.forget_first();
         }
     }
 
     fn forget_old(&mut self, now: Mono) {
-        while self.results.first_key_value().is_some_and(|(_, kept)| now.since(kept.at) > self.age_max) {
+        while self.results.first_key_value().is_some_and(|(_, entry)| now.since(entry.at) > self.age_max) {
             self.forget_first();
         }
     }
@@ -98,7 +98,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn same_id_same_answer_and_another_content_is_a_conflict() {
+    fn repeated_id_returns_its_result_or_a_conflict() {
         let mut window = Window::default();
         assert_eq!(window.look(Mono::ZERO, RequestId(1), 7), Seen::New);
         window.record(Mono::ZERO, RequestId(1), 7, "paid");
@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn beyond_the_window_nothing_is_executed_again() {
+    fn requests_older_than_the_window_need_a_resync() {
         let mut window = Window::new(2, Span::secs(600));
         for id in 1..=3 {
             window.record(Mono::ZERO, RequestId(id), id, id);

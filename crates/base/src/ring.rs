@@ -6,7 +6,7 @@ use crate::hash;
 /// about 25 % of each other.
 pub const POINTS_PER_MEMBER: u32 = 160;
 
-/// Members placed by the hash of their name. `T` is what a lookup answers.
+/// Members placed by the hash of their name. `T` is the value that a lookup returns.
 #[derive(Debug, Clone)]
 pub struct Ring<T> {
     /// Sorted by (point, name), so that colliding points are ordered the same everywhere.
@@ -38,14 +38,14 @@ impl<T> Ring<T> {
         Self { points, members }
     }
 
-    /// The owner of `key` among the eligible: its own, else the next one along the ring. `None` when no member is
-    /// eligible. Every node that agrees on members and eligibility agrees on the answer.
+    /// Returns the first eligible member at or after `key` on the ring, or `None` if no member is eligible.
+    /// Nodes that agree on members and eligibility get the same result.
     pub fn owner(&self, key: u64, mut eligible: impl FnMut(&T) -> bool) -> Option<&T> {
         let start = self.points.partition_point(|&(point, _)| point < key);
         let mut refused = 0u128;
         let (head, tail) = self.points.split_at(start);
         for &(_, index) in tail.iter().chain(head) {
-            // Past 128 members the mask no longer remembers, and a refused one is merely asked again.
+            // The mask covers 128 members; beyond that, an ineligible member is simply checked again.
             let bit = if index < 128 { 1u128 << index } else { 0 };
             if refused & bit != 0 {
                 continue;
@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn an_ineligible_owner_fails_over_to_one_next_member_and_back() {
+    fn ineligible_owner_fails_over_to_the_next_member() {
         let r = ring(4);
         for a in 0..200 {
             let key = hash::bytes(format!("player-{a}").as_bytes());

@@ -1,10 +1,10 @@
-//! Bytes that prove something, such as a player's token: wiped when dropped, shown as `***`.
+//! Credentials such as a player's token: zeroed on drop and printed as `***`.
 
 use std::fmt;
 
 use zeroize::Zeroizing;
 
-/// A secret. Only [`Secret::expose`] shows it, so a search for that word finds everyone who looks.
+/// A secret. Only [`Secret::expose`] reveals it, so a search for that method finds every use.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Secret(Zeroizing<Vec<u8>>);
 

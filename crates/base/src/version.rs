@@ -7,9 +7,9 @@ use std::str::FromStr;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct AppVersion(pub u64);
 
-/// A text that is no version.
+/// A text that is not a valid version.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{0:?} is not a version; write up to four numbers of 0 to 65535 with dots between, such as 1.2.0.0")]
+#[error("{0:?} is not a version; use up to four numbers from 0 to 65535 separated by dots, such as 1.2.0.0")]
 pub struct BadVersion(String);
 
 impl AppVersion {
@@ -17,7 +17,7 @@ impl AppVersion {
         Self((a as u64) << 48 | (b as u64) << 32 | (c as u64) << 16 | d as u64)
     }
 
-    /// The part across which nothing is compatible.
+    /// Returns the main version. Different main versions are incompatible.
     pub const fn main(self) -> u16 {
         (self.0 >> 48) as u16
     }
