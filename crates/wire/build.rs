@@ -8,7 +8,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         std::fs::read_dir("proto")?.map(|entry| entry.map(|e| e.path())).collect::<Result<_, _>>()?;
     files.sort();
     let descriptors = protox::compile(&files, ["proto"])?;
-    // Its token is a secret: `wire::link` shows it as `***`.
+    // The token is a secret: `wire::link` prints it as `***`.
     let hidden = ["linkstead.link.Authenticate"];
     prost_build::Config::new().bytes(["."]).skip_debug(hidden).compile_fds(descriptors)?;
     Ok(())

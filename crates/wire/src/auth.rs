@@ -1,5 +1,5 @@
-//! The built-in Auth of the client wire: module 10000, the ancestor's id and tagged fields, so that its clients log in
-//! unchanged.
+//! The built-in Auth message of the client protocol: module 10000, with the protocol id and tagged fields of
+//! Zeze's sample game.
 
 use base::{ModuleId, ProtocolId, TypeId};
 use bytes::BufMut;
@@ -8,7 +8,7 @@ use crate::tagged::{BadBean, Reader, Value, Writer};
 
 pub const AUTH: TypeId = TypeId::new(ModuleId(10000), ProtocolId(-997899722));
 
-/// What a client says to log in. Every field is as sent: judged by the authentication, not here.
+/// A client's login request. The fields are unvalidated; the authenticator checks them.
 #[derive(Clone, Copy, PartialEq, Eq, Default)]
 pub struct Auth<'a> {
     pub account: &'a [u8],
@@ -59,9 +59,9 @@ mod tests {
     use crate::payload::{self, Head};
     use bytes::BytesMut;
 
-    /// Captured from the ancestor's C# test client.
+    /// Captured from Zeze's C# test client.
     #[test]
-    fn the_bytes_are_the_ancestors() {
+    fn auth_bytes_match_zeze() {
         let auth = Auth { account: b"ZezeTest", ..Auth::default() };
         let mut out = BytesMut::new();
         payload::encode_frame(&mut out, AUTH, Head::request(1), |out| auth.encode(out));
@@ -71,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn fields_come_back_and_unknown_ones_are_skipped() {
+    fn auth_round_trips_and_skips_unknown_fields() {
         let auth = Auth { account: b"a", token: b"t", app_version: b"1.2.3.4", queue_token: b"q" };
         let mut out = Vec::new();
         auth.encode(&mut out);

@@ -1,21 +1,21 @@
-//! What providers and the arbiter of records say to each other: fixed heads for what is said a million times a second,
-//! messages for the rest.
+//! The protocol between providers and the global cache. Frequent messages have fixed-size heads; the rest are
+//! protobuf.
 //!
-//! | kind | who | what |
+//! | kind | sender | content |
 //! |---|---|---|
-//! | [`LOGIN`] | provider | a call: `message::Login`, answered with `message::Welcome` |
+//! | [`LOGIN`] | provider | a call: `message::Login`, with the reply `message::Welcome` |
 //! | [`RENEW`], [`BYE`] | provider | calls without content |
-//! | [`ACQUIRE`] | provider | the body: one [`Ask`] after another, each answered by itself |
-//! | [`GRANT`] | arbiter | [`Grant`]; the body, if any: `message::Evictions` |
-//! | [`DENY`] | arbiter | [`Deny`] |
-//! | [`REDUCE`] | arbiter | [`Reduce`] |
-//! | [`REDUCED`] | provider | [`Reduced`]; to Invalid also by itself |
+//! | [`ACQUIRE`] | provider | body: a sequence of [`Acquire`], each with its own reply |
+//! | [`GRANT`] | global cache | [`Grant`]; optional body: `message::Evictions` |
+//! | [`DENY`] | global cache | [`Deny`] |
+//! | [`REDUCE`] | global cache | [`Reduce`] |
+//! | [`REDUCED`] | provider | [`Reduced`]; a release to Invalid may be unsolicited |
 //! | [`REFUSED`] | provider | [`Refused`] |
-//! | [`REASSERT`] | provider | the body: one [`Held`] after another |
-//! | [`REASSERTED`] | arbiter | the body: one [`Held`] after another, with the new number or 0 |
-//! | [`JOIN`] | provider | at a further group, a call: `message::Join`, answered as a login |
-//! | [`LIVING`] | arbiter | to the first group, a call without content, answered with `message::Living` |
-//! | [`ADOPT`] | arbiter | to another group, a call: `message::Adopt` |
+//! | [`REASSERT`] | provider | body: a sequence of [`Held`] |
+//! | [`REASSERTED`] | global cache | body: a sequence of [`Held`], with the new grant number or 0 |
+//! | [`JOIN`] | provider | a call to an additional shard: `message::Join`, with the reply of a login |
+//! | [`LIVING`] | global cache | an empty call to the first shard, with the reply `message::Living` |
+//! | [`ADOPT`] | global cache | a call to another shard: `message::Adopt` |
 
 use base::RequestId;
 
@@ -37,51 +37,51 @@ pub const JOIN: Kind = Kind(51);
 pub const LIVING: Kind = Kind(52);
 pub const ADOPT: Kind = Kind(53);
 
-/// A record's key has at least one byte and at most these.
+/// Maximum length of a record's key. The minimum is one byte.
 pub const KEY_BYTES_MAX: usize = 1_024;
-/// Storages that a provider may name at its login, each with a name of at most so many bytes.
+/// Maximum number of storages in a login. [`BACKEND_BYTES_MAX`] limits the length of each name.
 pub const STORAGES_MAX: usize = 64;
 pub const BACKEND_BYTES_MAX: usize = 64;
-/// Records that one frame may ask for or reassert.
+/// Maximum number of records that one frame acquires or reasserts.
 pub const RECORDS_MAX: usize = 4_096;
 
-/// How a provider may use a record, in one byte. Other bytes are nobody's mode.
+/// The access mode of a record, as one byte. Other values are invalid.
 pub mod mode {
     pub const INVALID: u8 = 0;
     pub const SHARE: u8 = 1;
     pub const MODIFY: u8 = 2;
 }
 
-/// What stands for a record between arbiter and provider: a hash of its table and key, 128 bits wide.
+/// Returns a record's id in this protocol: a 128-bit hash of its table and key.
 pub fn record(key: &[u8]) -> u128 {
     base::hash::wide(key)
 }
 
-/// A body that is no list of what it should be. The peer's fault; the connection is closed.
+/// A malformed body. The peer is at fault, and the connection is closed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum BadBody {
     #[error("a body of kind {0} ends within an entry")]
     Short(u8),
     #[error("a body of kind {kind} has more than {max} entries")]
     Many { kind: u8, max: usize },
-    #[error("a record's key has {0} bytes; it has 1 to {KEY_BYTES_MAX}")]
+    #[error("a record's key has {0} bytes; it must have 1 to {KEY_BYTES_MAX}")]
     Key(usize),
 }
 
-/// One record asked for.
+/// A request to acquire one record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Ask<'a> {
+pub struct Acquire<'a> {
     pub request: RequestId,
     pub want: u8,
-    /// The number of the grant under which the provider has it in memory; 0: it has not.
+    /// The number of the grant under which the provider has the record cached, or 0.
     pub have: u64,
     pub key: &'a [u8],
 }
 
-/// Bytes of an ask before its key.
-const ASK_BYTES: usize = 19;
+/// Size of an acquire request without its key.
+const ACQUIRE_BYTES: usize = 19;
 
-impl<'a> Ask<'a> {
+impl<'a> Acquire<'a> {
     /// Appends it to the body of an ACQUIRE. The key has 1 to [`KEY_BYTES_MAX`] bytes.
     pub fn encode(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(&self.request.0.to_le_bytes());
@@ -91,10 +91,10 @@ impl<'a> Ask<'a> {
         out.extend_from_slice(&self.key[..self.key.len().min(KEY_BYTES_MAX)]);
     }
 
-    /// Takes one off the front of a body.
+    /// Parses one request from the front of a body.
     fn take(body: &'a [u8]) -> Result<(Self, &'a [u8]), BadBody> {
         let short = BadBody::Short(ACQUIRE.0);
-        let (head, rest) = body.split_first_chunk::<ASK_BYTES>().ok_or(short)?;
+        let (head, rest) = body.split_first_chunk::<ACQUIRE_BYTES>().ok_or(short)?;
         let &[r0, r1, r2, r3, r4, r5, r6, r7, want, h0, h1, h2, h3, h4, h5, h6, h7, l0, l1] = head;
         let len = usize::from(u16::from_le_bytes([l0, l1]));
         if !(1..=KEY_BYTES_MAX).contains(&len) {
@@ -107,22 +107,22 @@ impl<'a> Ask<'a> {
     }
 }
 
-/// Hands each ask of an ACQUIRE's body to `each`, in order; those before a bad one are handed out.
-pub fn asks<'a>(mut body: &'a [u8], mut each: impl FnMut(Ask<'a>)) -> Result<(), BadBody> {
+/// Calls `each` for every request in the body of an ACQUIRE, in order, up to the first malformed one.
+pub fn acquires<'a>(mut body: &'a [u8], mut each: impl FnMut(Acquire<'a>)) -> Result<(), BadBody> {
     let mut count = 0;
     while !body.is_empty() {
         count += 1;
         if count > RECORDS_MAX {
             return Err(BadBody::Many { kind: ACQUIRE.0, max: RECORDS_MAX });
         }
-        let (ask, rest) = Ask::take(body)?;
-        each(ask);
+        let (acquire, rest) = Acquire::take(body)?;
+        each(acquire);
         body = rest;
     }
     Ok(())
 }
 
-/// Writes the fields of a head one after another, little-endian, and reads them back.
+/// Defines a head whose fields are encoded in order, little-endian.
 macro_rules! head {
     ($(#[$doc:meta])* $name:ident, $kind:expr, $bytes:literal { $($(#[$field_doc:meta])* $field:ident: $type:ty),* $(,)? }) => {
         $(#[$doc])*
@@ -159,20 +159,20 @@ macro_rules! head {
 }
 
 head! {
-    /// A permission, answering the request of this number.
+    /// Grants the request with this number.
     Grant, GRANT, 26 {
         request: u64,
         mode: u8,
-        /// 1: what the provider has in memory may be old.
+        /// 1 if the provider's cached copy may be stale.
         must_reload: u8,
         seq: u64,
-        /// What is loaded has at least this version.
+        /// The minimum version that a load must return.
         version_min: u64,
     }
 }
 
 head! {
-    /// Why the request of this number is granted nothing: a number of the code registry.
+    /// Denies the request with this number, with a code from the registry.
     Deny, DENY, 16 {
         request: u64,
         code: i32,
@@ -181,7 +181,7 @@ head! {
 }
 
 head! {
-    /// The provider is to use the record of this grant only like this, within the time.
+    /// Requests that the provider downgrade this grant to the mode `to` within the time limit.
     Reduce, REDUCE, 29 {
         record: u128,
         seq: u64,
@@ -191,7 +191,7 @@ head! {
 }
 
 head! {
-    /// The provider uses the record of this grant only like this now.
+    /// Reports that the provider has downgraded this grant to the mode `to`.
     Reduced, REDUCED, 33 {
         record: u128,
         seq: u64,
@@ -202,7 +202,7 @@ head! {
 }
 
 head! {
-    /// The provider can't reduce yet, and is asked again after this time.
+    /// Reports that the provider cannot reduce yet. The request is repeated after this delay.
     Refused, REFUSED, 28 {
         record: u128,
         seq: u64,
@@ -211,16 +211,16 @@ head! {
 }
 
 head! {
-    /// A record that is held on after a restart of the arbiter.
+    /// A record that a provider still holds after a restart of the global cache.
     Held, REASSERT, 25 {
         record: u128,
         mode: u8,
-        /// From the arbiter: the number under which it is held now; 0: it is not.
+        /// In a reply: the new grant number, or 0 if the record is no longer held.
         seq: u64,
     }
 }
 
-/// Hands each entry of a REASSERT's or REASSERTED's body to `each`.
+/// Calls `each` for every entry in the body of a REASSERT or REASSERTED.
 pub fn held(body: &[u8], mut each: impl FnMut(Held)) -> Result<(), BadBody> {
     let (entries, rest) = body.as_chunks::<{ Held::BYTES }>();
     if !rest.is_empty() {
@@ -230,7 +230,7 @@ pub fn held(body: &[u8], mut each: impl FnMut(Held)) -> Result<(), BadBody> {
         return Err(BadBody::Many { kind: REASSERT.0, max: RECORDS_MAX });
     }
     for entry in entries {
-        // Of this length it is always read.
+        // Decoding cannot fail at this length.
         each(Held::decode(entry).map_err(|_| BadBody::Short(REASSERT.0))?);
     }
     Ok(())
@@ -241,6 +241,14 @@ pub mod message {
     #![allow(clippy::pedantic, missing_docs)]
     include!(concat!(env!("OUT_DIR"), "/linkstead.cache.rs"));
 }
+
+#[deprecated(note = "renamed to `Acquire`")]
+#[doc(hidden)]
+pub type Ask<'a> = Acquire<'a>;
+
+#[deprecated(note = "renamed to `acquires`")]
+#[doc(hidden)]
+pub use acquires as asks;
 
 #[cfg(test)]
 mod tests {
@@ -255,7 +263,7 @@ mod tests {
         let deny = Deny { request: 1, code: -2, retry_after_ms: 3 };
         assert_eq!(deny.encode(), [1, 0, 0, 0, 0, 0, 0, 0, 254, 255, 255, 255, 3, 0, 0, 0]);
         let mut out = Vec::new();
-        Ask { request: RequestId(1), want: mode::SHARE, have: 2, key: b"k" }.encode(&mut out);
+        Acquire { request: RequestId(1), want: mode::SHARE, have: 2, key: b"k" }.encode(&mut out);
         assert_eq!(out, [1, 0, 0, 0, 0, 0, 0, 0, 1, 2, 0, 0, 0, 0, 0, 0, 0, 1, 0, b'k']);
     }
 
@@ -266,18 +274,18 @@ mod tests {
             let mut body = vec![0; 17];
             body.extend(len.to_le_bytes());
             body.extend(vec![7; len.into()]);
-            asks(&body, |_| {})
+            acquires(&body, |_| {})
         };
         assert_eq!(body(0), Err(BadBody::Key(0)));
         assert_eq!(body(1_025), Err(BadBody::Key(1_025)));
         assert_eq!((body(1), body(1_024)), (Ok(()), Ok(())));
         let one = {
             let mut out = Vec::new();
-            Ask { request: RequestId(1), want: 1, have: 0, key: b"k" }.encode(&mut out);
+            Acquire { request: RequestId(1), want: 1, have: 0, key: b"k" }.encode(&mut out);
             out
         };
         let many = one.repeat(RECORDS_MAX + 1);
-        assert_eq!(asks(&many, |_| {}), Err(BadBody::Many { kind: 43, max: RECORDS_MAX }));
+        assert_eq!(acquires(&many, |_| {}), Err(BadBody::Many { kind: 43, max: RECORDS_MAX }));
         assert_eq!(
             held(&vec![0; 25 * (RECORDS_MAX + 1)], |_| {}),
             Err(BadBody::Many { kind: 49, max: RECORDS_MAX })
@@ -286,13 +294,13 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_written_is_read(request: u64, want: u8, have: u64, key in prop::collection::vec(any::<u8>(), 1..40), record: u128, seq: u64, count in 1..5usize) {
-            let ask = Ask { request: RequestId(request), want, have, key: &key };
+        fn messages_round_trip(request: u64, want: u8, have: u64, key in prop::collection::vec(any::<u8>(), 1..40), record: u128, seq: u64, count in 1..5usize) {
+            let acquire = Acquire { request: RequestId(request), want, have, key: &key };
             let mut out = Vec::new();
-            (0..count).for_each(|_| ask.encode(&mut out));
+            (0..count).for_each(|_| acquire.encode(&mut out));
             let mut read = Vec::new();
-            asks(&out, |ask| read.push(ask)).unwrap();
-            prop_assert_eq!(read, vec![ask; count]);
+            acquires(&out, |acquire| read.push(acquire)).unwrap();
+            prop_assert_eq!(read, vec![acquire; count]);
             let reduced = Reduced { record, seq, to: want, flushed: have };
             prop_assert_eq!(Reduced::decode(&reduced.encode()), Ok(reduced));
             let reduce = Reduce { record, seq, to: want, within_ms: 5 };
@@ -304,9 +312,9 @@ mod tests {
         }
 
         #[test]
-        fn any_bytes_are_answered(bytes: Vec<u8>) {
+        fn arbitrary_bytes_do_not_panic(bytes: Vec<u8>) {
             let _ = (Grant::decode(&bytes), Deny::decode(&bytes), Reduce::decode(&bytes), Reduced::decode(&bytes));
-            let _ = (Refused::decode(&bytes), asks(&bytes, |_| {}), held(&bytes, |_| {}));
+            let _ = (Refused::decode(&bytes), acquires(&bytes, |_| {}), held(&bytes, |_| {}));
         }
     }
 }

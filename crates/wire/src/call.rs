@@ -7,7 +7,7 @@ use base::{ModuleId, ProtocolId, TypeId};
 
 use crate::Level;
 
-/// A request that is answered: `client.request(Rank::SUBMIT, SubmitScore { .. })`.
+/// A request with a reply: `client.request(Rank::SUBMIT, SubmitScore { .. })`.
 #[derive(Debug)]
 pub struct Rpc<Request, Reply> {
     pub type_id: TypeId,
@@ -29,7 +29,7 @@ impl<Request, Reply> Clone for Rpc<Request, Reply> {
 
 impl<Request, Reply> Copy for Rpc<Request, Reply> {}
 
-/// A message of a client that nobody answers.
+/// A one-way client message.
 pub type Notify<Message> = Rpc<Message, ()>;
 
 /// A message that providers push to clients. `#[module(pushes(…))]` implements it.
@@ -37,6 +37,6 @@ pub trait Push: prost::Message + Default {
     const TYPE_ID: TypeId;
     /// `Module.Message`, for logs.
     const NAME: &'static str;
-    /// What is given up first when more is sent than a linkd's line carries.
+    /// The priority for load shedding when a linkd's egress bandwidth is exceeded.
     const LEVEL: Level = Level::Normal;
 }

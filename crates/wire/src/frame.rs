@@ -1,4 +1,4 @@
-//! The frame of the client wire: 12 bytes of header, then the payload. The ancestor's, byte for byte.
+//! The client frame: a 12-byte header, then the payload. It is byte-compatible with Zeze.
 //!
 //! | offset | size | field |
 //! |---|---|---|
@@ -9,23 +9,23 @@
 use base::{ModuleId, ProtocolId, TypeId};
 use bytes::{BufMut, BytesMut};
 
-/// Bytes in front of every payload.
+/// Size of the frame header.
 pub const HEADER_BYTES: usize = 12;
-/// The payload limit a linkd starts with.
+/// The default payload limit of a linkd.
 pub const PAYLOAD_BYTES_DEFAULT: u32 = 64 * 1024;
 /// The payload limit no setting may exceed.
 pub const PAYLOAD_BYTES_CEILING: u32 = 2 * 1024 * 1024;
 
-/// What the front of a buffer holds.
+/// The result of decoding the front of a buffer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Decoded<'a> {
-    /// Not yet a whole frame: call again with at least this many bytes in all.
+    /// The frame is incomplete: call again with at least this many bytes in total.
     Incomplete { need: usize },
     /// One frame; it took `frame.whole.len()` bytes.
     Frame(Frame<'a>),
 }
 
-/// A frame in place.
+/// A frame borrowed from the buffer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Frame<'a> {
     pub type_id: TypeId,
@@ -35,7 +35,7 @@ pub struct Frame<'a> {
     pub whole: &'a [u8],
 }
 
-/// A header no peer of ours may send. The client's fault; the connection is closed.
+/// An invalid header. The client is at fault, and the connection is closed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum BadFrame {
     #[error(
@@ -46,8 +46,8 @@ pub enum BadFrame {
     Empty,
 }
 
-/// Looks at the front of `buf`. Judges the announced size as soon as the header is there, before the payload is
-/// waited for, so that nothing is allocated for a size that is refused.
+/// Decodes the front of `buf`. The announced size is validated as soon as the header is complete, so nothing
+/// is allocated for a rejected size.
 pub fn decode(buf: &[u8], payload_bytes_max: u32) -> Result<Decoded<'_>, BadFrame> {
     let Some(header) = buf.first_chunk::<HEADER_BYTES>() else {
         return Ok(Decoded::Incomplete { need: HEADER_BYTES });
@@ -97,7 +97,7 @@ mod tests {
 
     /// Holds: BI-001, BI-002, BI-003.
     #[test]
-    fn an_announced_size_is_judged_before_the_payload_comes() {
+    fn size_is_validated_before_the_payload_arrives() {
         for size in [u32::MAX, 1 << 31, (1 << 31) - 1, 65_537] {
             let mut header = [0u8; 12];
             header[8..].copy_from_slice(&size.to_le_bytes());
@@ -109,7 +109,7 @@ mod tests {
 
     /// Holds: BI-004.
     #[test]
-    fn an_empty_frame_is_refused() {
+    fn empty_frame_is_rejected() {
         assert_eq!(decode(&[0; 12], 65_536), Err(BadFrame::Empty));
     }
 
@@ -129,7 +129,7 @@ mod tests {
         }
 
         #[test]
-        fn any_bytes_are_answered(bytes: Vec<u8>) {
+        fn arbitrary_bytes_do_not_panic(bytes: Vec<u8>) {
             let _ = decode(&bytes, 65_536);
         }
     }

@@ -1,7 +1,7 @@
-//! The client wire's handshake without encryption, and keep-alive. The ancestor's ids and bytes.
+//! The unencrypted client handshake and keep-alive, with Zeze's ids and bytes.
 //!
-//! linkd speaks first: [`server_hello`]. The client answers CHandshakeDone and may pipeline Auth behind it.
-//! A CHandshake asks for encryption or compression, which this wire doesn't offer: TLS does.
+//! The linkd sends [`server_hello`] first. The client replies with CHandshakeDone and may pipeline Auth
+//! behind it. A CHandshake requests encryption or compression, which this protocol leaves to TLS.
 
 use base::{ModuleId, ProtocolId, TypeId};
 use bytes::{BufMut, BytesMut};
@@ -19,19 +19,19 @@ pub const SHANDSHAKE: TypeId = framework(-723986006);
 pub const CHANDSHAKE_DONE: TypeId = framework(1896283174);
 pub const KEEP_ALIVE: TypeId = framework(-183352608);
 
-/// Appends the frame linkd sends on accept: the long form, offering neither encryption nor compression. Clients
-/// reject the ancestor's short form, and stay silent for ever without this frame.
+/// Appends the frame that a linkd sends on accept: the long form, offering neither encryption nor
+/// compression. Clients reject Zeze's short form, and send nothing until they receive this frame.
 pub fn server_hello(out: &mut BytesMut) {
     // encrypt, count of encrypts, compress s2c, compress c2s, count of compresses: all 0.
     payload::encode_frame(out, SHANDSHAKE0, Head::PROTOCOL, |out| out.put_slice(&[0; 5]));
 }
 
-/// Appends the answer to a CHandshake that asks for nothing: no parameter, no compression, no encryption.
+/// Appends the reply to a CHandshake that requests no parameter, compression or encryption.
 pub fn server_handshake(out: &mut BytesMut) {
     payload::encode_frame(out, SHANDSHAKE, Head::PROTOCOL, |out| out.put_slice(&[0; 4]));
 }
 
-/// Appends what the client answers.
+/// Appends the client's reply to the server hello.
 pub fn client_done(out: &mut BytesMut) {
     payload::encode_frame(out, CHANDSHAKE_DONE, Head::PROTOCOL, |out| out.put_u8(0));
 }
@@ -41,12 +41,13 @@ pub fn keep_alive(out: &mut BytesMut, session: i64) {
     payload::encode_frame(out, KEEP_ALIVE, Head::request(session), |out| out.put_u8(0));
 }
 
-/// Appends the answer to a keep-alive.
+/// Appends the reply to a keep-alive.
 pub fn keep_alive_answer(out: &mut BytesMut, session: i64) {
     payload::encode_frame(out, KEEP_ALIVE, Head::response(session, 0), |out| out.put_u8(0));
 }
 
-/// Whether a CHandshake's body asks for nothing this wire lacks. An unreadable one asks for something.
+/// Returns whether a CHandshake body requests neither encryption nor compression. A malformed body returns
+/// false.
 pub fn is_plain(mut body: &[u8]) -> bool {
     let mut read = || -> Option<bool> {
         let encrypt = read_long(&mut body).ok()?;
@@ -68,7 +69,7 @@ mod tests {
     }
 
     #[test]
-    fn the_bytes_are_the_ancestors() {
+    fn handshake_bytes_match_zeze() {
         let hello = [0, 0, 0, 0, 0x58, 0xab, 0xb4, 0x87, 6, 0, 0, 0, 2, 0, 0, 0, 0, 0];
         assert_eq!(bytes(server_hello), hello);
         assert_eq!(bytes(client_done), [0, 0, 0, 0, 0x26, 0xfc, 0x06, 0x71, 2, 0, 0, 0, 2, 0]);
@@ -79,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn ids_are_the_hashes_of_the_ancestors_names() {
+    fn ids_are_hashes_of_zeze_names() {
         for (id, name) in [
             (SHANDSHAKE0, "SHandshake0"),
             (CHANDSHAKE, "CHandshake"),
@@ -96,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn a_client_handshake_that_asks_for_encryption_is_seen() {
+    fn request_for_encryption_is_detected() {
         assert!(is_plain(&[0, 0, 0, 0]));
         assert!(!is_plain(&[2, 3, 1, 2, 3, 0, 0]));
         assert!(!is_plain(&[0, 0, 1, 0]));

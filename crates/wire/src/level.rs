@@ -1,21 +1,21 @@
-//! How important a message is: what is given up last and what first when there is too much.
+//! Message priorities for load shedding.
 
-/// From what is given up last to what is given up first.
+/// A priority, from the last to be shed to the first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub enum Level {
-    /// What must run even at an overloaded provider: logout, payment.
+    /// Must run even on an overloaded provider: logout, payment.
     CriticalPlus = 0,
     Critical = 1,
     #[default]
     Normal = 2,
-    /// What is worth nothing a second later: positions, gestures, hints.
+    /// Worthless a second later: positions, gestures, hints.
     Sheddable = 3,
 }
 
 impl Level {
     pub const ALL: [Level; 4] = [Level::CriticalPlus, Level::Critical, Level::Normal, Level::Sheddable];
 
-    /// The level of this number in a Bind; a number we don't know is normal.
+    /// Returns the level with this number in a Bind. An unknown number is normal.
     pub fn of(number: u32) -> Self {
         Self::ALL.into_iter().find(|level| *level as u32 == number).unwrap_or_default()
     }
@@ -40,7 +40,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn bits_come_back_and_normal_has_none() {
+    fn bits_round_trip_and_normal_is_zero() {
         for level in Level::ALL {
             assert_eq!(Level::of_bits(level.bits()), level);
             assert_eq!(Level::of(level as u32), level);

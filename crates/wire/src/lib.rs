@@ -1,7 +1,7 @@
-//! Every message of the house and its bytes. Pure: decoders take a buffer, answer `Incomplete` as a value, never
-//! panic and never allocate what was only announced.
+//! Every Linkstead message and its encoding. Decoders take a buffer and return `Incomplete` as a value. They
+//! never panic, and never allocate for a size that was only announced.
 //!
-//! | who | to whom | what | where |
+//! | sender | receiver | messages | module |
 //! |---|---|---|---|
 //! | client | linkd | frames of 12-byte header and payload, handshake, Auth | [`frame`], [`payload`], [`handshake`], [`auth`] |
 //! | login service | linkd, through the client | tickets | [`ticket`] |
@@ -10,11 +10,11 @@
 //! | provider | linkd | Announce, Bind, Subscribe, UnBind, Load, Disable, Send, Broadcast, Kick, UserState | [`link`] |
 //! | linkd | provider | Opened, Dispatch, UserState, LinkBroken | [`link`] |
 //! | provider | provider | calls of a module's methods | [`redirect`] |
-//! | provider | arbiter | Login, Renew, Acquire, Reduced, Refused, Reassert, Bye | [`cache`] |
-//! | arbiter | provider | Grant, Deny, Reduce, Reasserted | [`cache`] |
-//! | node | node | Beat, Echo, Table, calls of named services | [`mesh`] |
-//! | member | member | votes, appends and snapshots of a replicated group | [`raft`] |
-//! | node | directory | register, lease, watch | [`directory`] |
+//! | provider | global cache | Login, Renew, Acquire, Reduced, Refused, Reassert, Bye | [`cache`] |
+//! | global cache | provider | Grant, Deny, Reduce, Reasserted | [`cache`] |
+//! | node | node | heartbeats, service tables, calls of named services | [`mesh`] |
+//! | Raft member | Raft member | votes, appends and snapshots | [`raft`] |
+//! | node | service manager | register, lease, watch | [`directory`] |
 //! | operator | node | status, kick, stop | [`admin`] |
 
 pub mod auth;

@@ -1,5 +1,5 @@
-//! What linkd and provider say to each other. The frames of the hot path have fixed heads and no protobuf; the rest
-//! are the messages of `proto/link.proto` in the body.
+//! The protocol between linkd and provider. Frames on the hot path have fixed heads and no protobuf; the rest
+//! carry a message of `proto/link.proto` in the body.
 //!
 //! | kind | from | head | body |
 //! |---|---|---|---|
@@ -9,7 +9,7 @@
 //! | [`OPENED`] | linkd | – | message |
 //! | [`DISPATCH`] | linkd | link sid u64, type id i64 | the client's payload, from the family byte on |
 //! | [`SEND`] | provider, also as a call | link sids u64 × n | one whole client frame |
-//! | [`BROADCAST`] | provider | app version u64; 0 is everybody | one whole client frame |
+//! | [`BROADCAST`] | provider | app version u64; 0 matches all | one whole client frame |
 //! | [`USER_STATE`] | both | link sid u64, role present u8, role u64 | – |
 //! | [`LINK_BROKEN`] | linkd | link sid u64, cause i32 | – |
 
@@ -56,7 +56,7 @@ pub const MODULES_MAX: usize = 1_024;
 /// Link sids one Bind, UnBind or Check may name.
 pub const BIND_SIDS_MAX: usize = 4_096;
 
-/// A head with the wrong number of bytes. The peer's fault; the connection is closed.
+/// A head of the wrong size. The peer is at fault, and the connection is closed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("a head of kind {kind} has {len} bytes")]
 pub struct BadHead {
@@ -64,7 +64,7 @@ pub struct BadHead {
     pub len: usize,
 }
 
-/// Where a client's payload comes from and what it is.
+/// The session and message type of a forwarded client payload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Dispatch {
     pub link_sid: LinkSid,
@@ -103,7 +103,7 @@ pub fn broadcast_version(head: &[u8]) -> Result<u64, BadHead> {
     head.try_into().map(u64::from_le_bytes).map_err(|_| BadHead { kind: BROADCAST.0, len: head.len() })
 }
 
-/// The role a session plays now; `None` is logged out.
+/// The current role of a session; `None` after the role logged out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct UserState {
     pub link_sid: LinkSid,
@@ -170,7 +170,7 @@ mod tests {
 
     /// Holds: BI-059.
     #[test]
-    fn a_send_names_between_one_and_the_limit() {
+    fn send_takes_one_to_the_maximum_of_sids() {
         assert!(send_sids(&[]).is_err());
         assert!(send_sids(&[0; 9]).is_err());
         assert!(send_sids(&vec![0; 8 * (SEND_SIDS_MAX + 1)]).is_err());
@@ -180,7 +180,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn heads_come_back(sid: u64, type_id: i64, role: Option<u64>, cause: i32) {
+        fn heads_round_trip(sid: u64, type_id: i64, role: Option<u64>, cause: i32) {
             let link_sid = LinkSid(sid);
             let dispatch = Dispatch { link_sid, type_id: TypeId(type_id) };
             prop_assert_eq!(Dispatch::decode(&dispatch.encode()), Ok(dispatch));
@@ -191,7 +191,7 @@ mod tests {
         }
 
         #[test]
-        fn any_bytes_are_answered(bytes: Vec<u8>) {
+        fn arbitrary_bytes_do_not_panic(bytes: Vec<u8>) {
             let _ = (Dispatch::decode(&bytes), UserState::decode(&bytes), LinkBroken::decode(&bytes));
             let _ = (send_sids(&bytes).is_ok(), broadcast_version(&bytes));
         }

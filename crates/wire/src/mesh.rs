@@ -1,13 +1,13 @@
-//! What the meshes of two nodes say to each other. Whoever dialled a connection beats and calls on it; the other side
-//! echoes, answers, and tells which services it offers.
+//! The mesh protocol. The dialling side of a connection sends heartbeats and calls; the accepting side
+//! acknowledges, replies and reports its services.
 //!
-//! | kind | who | what |
+//! | kind | sender | content |
 //! |---|---|---|
-//! | [`BEAT`] | who dialled | [`Beat`] |
-//! | [`ECHO`] | who accepted | [`Echo`] |
-//! | [`TABLE`] | who accepted | [`Table`] and the names of its services: all of them, each time |
-//! | [`CALL`] | who dialled | a call: [`Target`]; the body: the method's arguments; answered with its result |
-//! | [`SEND`] | who dialled | the same, and nobody answers |
+//! | [`BEAT`] | dialling side | [`Heartbeat`] |
+//! | [`ECHO`] | accepting side | [`HeartbeatAck`] |
+//! | [`TABLE`] | accepting side | [`Table`] and the complete list of service names |
+//! | [`CALL`] | dialling side | a call: [`Target`], with the arguments as the body; the reply is the result |
+//! | [`SEND`] | dialling side | the same, without a reply |
 
 use crate::link::BadHead;
 use crate::node::Kind;
@@ -18,14 +18,14 @@ pub const TABLE: Kind = Kind(62);
 pub const CALL: Kind = Kind(63);
 pub const SEND: Kind = Kind(64);
 
-/// The kinds that are the mesh's own.
+/// The frame kinds reserved for the mesh.
 pub const KINDS: std::ops::RangeInclusive<u8> = 60..=69;
-/// A service's name has at least one byte and at most these; a method's too.
+/// Maximum length of a service or method name. The minimum is one byte.
 pub const NAME_BYTES_MAX: usize = 128;
 /// Services that one node may offer.
 pub const NAMES_MAX: usize = 10_000;
 
-/// How arguments and result of a call are written.
+/// The encoding of a call's arguments and result.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Form {
     /// MessagePack, structs as maps with the names of their fields.
@@ -34,7 +34,7 @@ pub enum Form {
     Json,
 }
 
-/// Writes the fields of a head one after another, little-endian, and reads them back.
+/// Defines a head whose fields are encoded in order, little-endian.
 macro_rules! head {
     ($(#[$doc:meta])* $name:ident, $kind:expr, { $($(#[$field_doc:meta])* $field:ident),* }) => {
         $(#[$doc])*
@@ -66,9 +66,9 @@ macro_rules! head {
 }
 
 head!(
-    /// "I am here; are you?"
-    Beat, BEAT, {
-        /// Counts the beats of one connection from 1.
+    /// A heartbeat.
+    Heartbeat, BEAT, {
+        /// Counts the heartbeats of one connection from 1.
         seq,
         /// The sender's epoch.
         epoch,
@@ -78,9 +78,9 @@ head!(
 );
 
 head!(
-    /// Answers a beat.
-    Echo, ECHO, {
-        /// The beat's.
+    /// Acknowledges a heartbeat.
+    HeartbeatAck, ECHO, {
+        /// The heartbeat's sequence number.
         seq,
         /// The sender's epoch.
         epoch
@@ -88,7 +88,7 @@ head!(
 );
 
 head!(
-    /// Which services the sender offers: the whole list, whatever was said before.
+    /// The sender's complete list of services, which replaces any earlier one.
     Table, TABLE, {
         /// The sender's epoch.
         epoch,
@@ -97,7 +97,7 @@ head!(
     }
 );
 
-/// A list of names that is none. The peer's fault; the connection is closed.
+/// A malformed list of names. The peer is at fault, and the connection is closed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum BadNames {
     #[error("a list of services ends within a name")]
@@ -113,8 +113,8 @@ pub fn push_name(out: &mut Vec<u8>, name: &str) {
     out.extend_from_slice(bytes);
 }
 
-/// Hands each name of a [`TABLE`]'s body to `each`, in order. Those that no service can have are passed over and counted:
-/// empty ones, too long ones, and what is not UTF-8.
+/// Calls `each` for every name in the body of a [`TABLE`], in order. Returns the number of names skipped
+/// because they are empty, too long or not UTF-8.
 pub fn names<'a>(mut body: &'a [u8], mut each: impl FnMut(&'a str)) -> Result<usize, BadNames> {
     let (mut count, mut skipped) = (0, 0);
     while let Some((&len, rest)) = body.split_first() {
@@ -132,7 +132,7 @@ pub fn names<'a>(mut body: &'a [u8], mut each: impl FnMut(&'a str)) -> Result<us
     Ok(skipped)
 }
 
-/// Whose method a call is for.
+/// The service and method that a call addresses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Target<'a> {
     pub form: Form,
@@ -140,14 +140,14 @@ pub struct Target<'a> {
     pub method: &'a str,
 }
 
-/// A [`Target`] that can't be read. The peer's fault; the connection is closed.
+/// A malformed [`Target`]. The peer is at fault, and the connection is closed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum BadTarget {
-    #[error("the head of a call is shorter or longer than it says")]
+    #[error("the head of a call does not match its declared length")]
     Length,
-    #[error("arguments are in form {0}, which this version does not know")]
+    #[error("the arguments use the unknown encoding {0}")]
     Form(u8),
-    #[error("the name of a service or method has {0} bytes; it has 1 to {NAME_BYTES_MAX}")]
+    #[error("the name of a service or method has {0} bytes; it must have 1 to {NAME_BYTES_MAX}")]
     Name(usize),
     #[error("the name of a service or method is not UTF-8")]
     Utf8,
@@ -182,6 +182,14 @@ impl<'a> Target<'a> {
     }
 }
 
+#[deprecated(note = "renamed to `Heartbeat`")]
+#[doc(hidden)]
+pub type Beat = Heartbeat;
+
+#[deprecated(note = "renamed to `HeartbeatAck`")]
+#[doc(hidden)]
+pub type Echo = HeartbeatAck;
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -189,19 +197,19 @@ mod tests {
     /// The bytes of this version, frozen.
     #[test]
     fn golden_bytes() {
-        let beat = Beat { seq: 1, epoch: 0x0102, known: u64::MAX };
+        let beat = Heartbeat { seq: 1, epoch: 0x0102, known: u64::MAX };
         let bytes = [1, 0, 0, 0, 0, 0, 0, 0, 2, 1, 0, 0, 0, 0, 0, 0, 255, 255, 255, 255, 255, 255, 255, 255];
-        assert_eq!((beat.encode(), Beat::decode(&bytes)), (bytes, Ok(beat)));
-        let echo = Echo { seq: 1, epoch: 2 };
-        assert_eq!(Echo::decode(&echo.encode()), Ok(echo));
-        assert!(Echo::decode(&bytes).is_err() && Table::decode(&bytes[..15]).is_err());
+        assert_eq!((beat.encode(), Heartbeat::decode(&bytes)), (bytes, Ok(beat)));
+        let echo = HeartbeatAck { seq: 1, epoch: 2 };
+        assert_eq!(HeartbeatAck::decode(&echo.encode()), Ok(echo));
+        assert!(HeartbeatAck::decode(&bytes).is_err() && Table::decode(&bytes[..15]).is_err());
         let target = Target { form: Form::Json, service: "room", method: "kick" };
         assert_eq!(target.encode(), b"\x01\x04roomkick");
         assert_eq!(Target::decode(b"\x01\x04roomkick"), Ok(target));
     }
 
     #[test]
-    fn heads_of_calls_are_judged() {
+    fn malformed_call_heads_are_rejected() {
         let cases: [(&[u8], BadTarget); 6] = [
             (b"", BadTarget::Length),
             (b"\x02\x01ab", BadTarget::Form(2)),
@@ -219,7 +227,7 @@ mod tests {
 
     /// Holds: BI-069.
     #[test]
-    fn lists_of_names_are_bounded_and_bad_names_are_passed_over() {
+    fn name_lists_are_bounded_and_skip_bad_names() {
         let read = |body: &[u8]| {
             let mut found = Vec::new();
             names(body, |name| found.push(name.to_owned())).map(|skipped| (found, skipped))

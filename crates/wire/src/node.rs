@@ -9,46 +9,47 @@
 //! | 8 | 8 | call: pairs a reply with its call; 0 in a notice |
 //! | 16 | 4 | milliseconds the caller still waits; 0 is no deadline |
 //!
-//! Flag [`TRACED`] and the two bits of a level ([`LEVEL_SHIFT`]); others are refused.
-//! After the header and before the head stands the 16-byte trace id when flag [`TRACED`] is set.
+//! The flags are [`TRACED`] and the two bits of a level ([`LEVEL_SHIFT`]); others are rejected. With
+//! [`TRACED`], a 16-byte trace id comes between the header and the head.
 
 use bytes::{BufMut, Bytes, BytesMut};
 
 use crate::Level;
 
-/// Bytes in front of every head.
+/// Size of the frame header.
 pub const HEADER_BYTES: usize = 20;
 /// A node frame's largest size without its length field.
 pub const FRAME_BYTES_MAX: usize = 4 * 1024 * 1024;
-/// Flag: a 16-byte trace id stands before the head.
+/// Flag: a 16-byte trace id precedes the head.
 pub const TRACED: u8 = 1;
-/// Flags: two bits for the level of what is sent to clients; none is normal.
+/// Flags: two bits for the level of a message to clients; zero is normal.
 pub const LEVEL_SHIFT: u8 = 1;
 const LEVEL: u8 = 3 << LEVEL_SHIFT;
-/// The version of this wire that we speak; a peer may be one older or newer.
+/// The protocol version of this release. A peer may be one version older or newer.
 pub const PROTO: u32 = 1;
 
-/// What a frame is. The transport's own kinds are below 16, each conversation has its own range above.
+/// The type of a frame. Transport kinds are below 16; each protocol has its own range above.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Kind(pub u8);
 
 impl Kind {
     /// First frame each way: `hello::Hello` in the body.
     pub const HELLO: Self = Self(1);
-    /// Answers a call: an empty head is success with the body as result; else the body is a `hello::Refusal`.
+    /// The reply to a call. An empty head means success, with the result as the body; otherwise the body is a
+    /// `hello::Refusal`.
     pub const REPLY: Self = Self(2);
     /// The caller of `call` no longer waits.
     pub const CANCEL: Self = Self(3);
-    /// Answered at once with a PONG that carries the same call number.
+    /// The receiver replies immediately with a PONG that carries the same call number.
     pub const PING: Self = Self(4);
     pub const PONG: Self = Self(5);
-    /// The sender closes after this: a `hello::Refusal` in the body says why.
+    /// The sender closes after this frame. The body is a `hello::Refusal` with the reason.
     pub const GOODBYE: Self = Self(6);
-    /// A header and nothing else, in clear before TLS and hello: `call` is the worker that a provider wants.
+    /// A bare header, sent in plaintext before TLS and hello. `call` selects the linkd worker for a provider.
     pub const PREFACE: Self = Self(7);
 }
 
-/// Everything of the header but the lengths.
+/// The header fields other than the lengths.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Meta {
     pub kind: Kind,
@@ -68,13 +69,13 @@ impl Meta {
         Self { kind, call, deadline_ms, trace: None, level: Level::Normal }
     }
 
-    /// Of this level.
+    /// Sets the level.
     pub const fn at(self, level: Level) -> Self {
         Self { level, ..self }
     }
 }
 
-/// A frame in place.
+/// A frame borrowed from the buffer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Frame<'a> {
     pub meta: Meta,
@@ -84,28 +85,28 @@ pub struct Frame<'a> {
     pub size: usize,
 }
 
-/// What the front of a buffer holds.
+/// The result of decoding the front of a buffer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Decoded<'a> {
-    /// Not yet a whole frame: call again with at least this many bytes in all.
+    /// The frame is incomplete: call again with at least this many bytes in total.
     Incomplete {
         need: usize,
     },
     Frame(Frame<'a>),
 }
 
-/// A header no peer of ours sends. The peer's fault; the connection is closed.
+/// An invalid header. The peer is at fault, and the connection is closed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum BadFrame {
     #[error("a frame announces {announced} bytes, more than the {limit} allowed")]
     TooLarge { announced: usize, limit: usize },
-    #[error("a frame is shorter than its own header or head says")]
+    #[error("a frame is too short for its declared header and head")]
     Short,
     #[error("a frame has flags {0:#04x}, which this version does not know")]
     Flags(u8),
 }
 
-/// Looks at the front of `buf`; the announced size is judged before the frame is waited for.
+/// Decodes the front of `buf`. The announced size is validated before the rest of the frame arrives.
 pub fn decode(buf: &[u8], frame_bytes_max: usize) -> Result<Decoded<'_>, BadFrame> {
     let Some(header) = buf.first_chunk::<HEADER_BYTES>() else {
         return Ok(Decoded::Incomplete { need: HEADER_BYTES });
@@ -171,12 +172,12 @@ pub fn encode_message(out: &mut BytesMut, meta: &Meta, message: &impl prost::Mes
     encode(out, meta, &[], &[]);
     let start = out.len() - (size - len);
     out.reserve(len);
-    // `BytesMut` grows as needed, so encoding into it can't run out of room.
+    // `BytesMut` grows as needed, so encoding into it cannot fail.
     let _ = message.encode(out);
     out[start..start + 4].copy_from_slice(&((size - 4) as u32).to_le_bytes());
 }
 
-/// An owned frame, for what is handled beside the hot path.
+/// An owned frame, for handling outside the hot path.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Owned {
     pub meta: Meta,
@@ -208,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn lies_about_lengths_are_refused() {
+    fn invalid_lengths_and_flags_are_rejected() {
         let mut header = [0u8; 20];
         header[..4].copy_from_slice(&u32::MAX.to_le_bytes());
         assert!(matches!(decode(&header, FRAME_BYTES_MAX), Err(BadFrame::TooLarge { .. })));
@@ -233,7 +234,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn frames_come_back_whole(kind: u8, call: u64, deadline_ms: u32, trace: Option<[u8; 16]>, level in prop::sample::select(&Level::ALL[..]), head in prop::collection::vec(any::<u8>(), 0..40), body in prop::collection::vec(any::<u8>(), 0..80)) {
+        fn frames_round_trip(kind: u8, call: u64, deadline_ms: u32, trace: Option<[u8; 16]>, level in prop::sample::select(&Level::ALL[..]), head in prop::collection::vec(any::<u8>(), 0..40), body in prop::collection::vec(any::<u8>(), 0..80)) {
             let meta = Meta { kind: Kind(kind), call, deadline_ms, trace, level };
             let mut out = BytesMut::new();
             encode(&mut out, &meta, &head, &body);
@@ -248,7 +249,7 @@ mod tests {
         }
 
         #[test]
-        fn any_bytes_are_answered(bytes: Vec<u8>) {
+        fn arbitrary_bytes_do_not_panic(bytes: Vec<u8>) {
             let _ = decode(&bytes, 4096);
         }
     }

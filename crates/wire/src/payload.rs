@@ -12,18 +12,18 @@ use bytes::{BufMut, BytesMut};
 use crate::frame;
 use crate::varint::{self, Truncated};
 
-/// What kind of frame this is.
+/// The kind of a client frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Family {
-    /// Answers the request with the same session id.
+    /// The response to the request with the same session id.
     Response,
-    /// Wants exactly one response.
+    /// Expects exactly one response.
     Request,
-    /// Wants none.
+    /// A one-way message.
     Protocol,
 }
 
-/// Everything in front of the body.
+/// The fields in front of the body.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Head {
     pub family: Family,
@@ -33,12 +33,12 @@ pub struct Head {
     pub session: i64,
 }
 
-/// A payload without a readable head. The client's fault; the connection is closed.
+/// A payload with a malformed head. The client is at fault, and the connection is closed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum BadPayload {
     #[error("the payload ends inside its head")]
     Truncated,
-    #[error("the payload begins with {0:#04x}, which names no family of this wire")]
+    #[error("the payload begins with the unknown family byte {0:#04x}")]
     Family(u8),
 }
 
@@ -50,7 +50,7 @@ impl From<Truncated> for BadPayload {
 
 const CODE_PRESENT: u8 = 0x20;
 
-/// What kind of frame has this payload, without reading on.
+/// Returns the family of a payload without parsing the rest.
 pub fn family(payload: &[u8]) -> Result<Family, BadPayload> {
     match payload.first().ok_or(BadPayload::Truncated)? & !CODE_PRESENT {
         0 => Ok(Family::Response),
@@ -106,8 +106,8 @@ pub fn encode_frame(out: &mut BytesMut, type_id: TypeId, head: Head, write: impl
     });
 }
 
-/// Appends the response that refuses a request. Its body is `00`, the empty bean that the ancestor's clients read
-/// as all defaults whatever the schema; ours don't read the body of a refusal.
+/// Appends the response that rejects a request. Its body is `00`, the empty bean, which Zeze's clients decode
+/// as all defaults under any schema. Linkstead's clients ignore the body of a rejection.
 pub fn encode_refusal(out: &mut BytesMut, type_id: TypeId, session: i64, code: i64) {
     encode_frame(out, type_id, Head::response(session, code), |out| out.put_u8(0));
 }
@@ -118,18 +118,18 @@ mod tests {
     use base::{ModuleId, ProtocolId};
     use proptest::prelude::*;
 
-    /// The worked bytes of the ancestor's documentation: its own linkd forgets the header here.
+    /// The example bytes of Zeze's documentation. Zeze's own linkd omits the header here.
     ///
     /// Holds: Q1.
     #[test]
-    fn a_busy_answer_is_a_whole_frame() {
+    fn busy_response_is_a_whole_frame() {
         let mut out = BytesMut::new();
         encode_refusal(&mut out, TypeId::new(ModuleId(1), ProtocolId(5)), 1, -19);
         assert_eq!(&out[..], [1, 0, 0, 0, 5, 0, 0, 0, 4, 0, 0, 0, 0x20, 0xed, 0x01, 0x00]);
     }
 
     #[test]
-    fn heads_are_the_ancestors_bytes() {
+    fn head_bytes_match_zeze() {
         let bytes = |head: Head| {
             let mut out = Vec::new();
             head.encode(&mut out);
@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn raft_families_and_unknown_bits_are_refused() {
+    fn raft_families_and_unknown_bits_are_rejected() {
         for first in [3u8, 4, 0x23, 0x40, 0x80, 0xff] {
             assert_eq!(decode(&[first, 1, 1]), Err(BadPayload::Family(first)));
         }
@@ -152,7 +152,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn heads_come_back(family in 0..3, code: i64, session: i64, body: Vec<u8>) {
+        fn heads_round_trip(family in 0..3, code: i64, session: i64, body: Vec<u8>) {
             let family = [Family::Response, Family::Request, Family::Protocol][family as usize];
             let session = if family == Family::Protocol { 0 } else { session };
             let head = Head { family, code, session };

@@ -1,6 +1,6 @@
-//! What the members of a replicated group say to each other. Whoever wants something dials; all are calls.
+//! The protocol between the members of a Raft group. Every message is a call from the dialling side.
 //!
-//! | kind | what | answered with |
+//! | kind | request | reply |
 //! |---|---|---|
 //! | [`VOTE`] | body: [`VoteRequest`] | [`VoteAnswer`] |
 //! | [`APPEND`] | body: [`Append`] | [`AppendAnswer`] |
@@ -8,7 +8,7 @@
 //! | [`ELECT`] | body: [`Elect`] | [`ElectAnswer`] |
 //! | [`POLL`] | body: [`Poll`] | [`PollAnswer`] |
 //!
-//! [`Entry`] and [`SnapshotMeta`] stand in logs and snapshots too.
+//! [`Entry`] and [`SnapshotMeta`] are also stored in logs and snapshots.
 
 #![allow(clippy::pedantic, missing_docs)]
 
@@ -22,9 +22,9 @@ pub const INSTALL: Kind = Kind(82);
 pub const ELECT: Kind = Kind(83);
 pub const POLL: Kind = Kind(84);
 
-/// The kinds that belong to this conversation.
+/// The frame kinds reserved for Raft.
 pub const KINDS: std::ops::RangeInclusive<u8> = 80..=89;
-/// No group ever counts so far; a larger term is a lie, and is refused before anybody counts on from it.
+/// No real Raft group reaches this term. A larger one is rejected, so that incrementing it cannot overflow.
 pub const TERM_MAX: u64 = 1 << 62;
 
 #[cfg(test)]
@@ -53,7 +53,7 @@ mod tests {
         }
     }
 
-    /// The bytes of this version, frozen: they are in logs, and neighbours in version read them.
+    /// These bytes are frozen: they are stored in logs, and adjacent releases read them.
     #[test]
     fn golden_bytes() {
         let bytes = [
@@ -68,7 +68,7 @@ mod tests {
 
     /// A field that only a later release knows is passed over.
     #[test]
-    fn what_a_newer_release_adds_is_passed_over() {
+    fn unknown_fields_are_skipped() {
         let mut bytes = append().encode_to_vec();
         bytes.extend_from_slice(&[0xfa, 1, 3, 1, 2, 3]);
         assert_eq!(Append::decode(&bytes[..]), Ok(append()));

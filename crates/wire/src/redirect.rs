@@ -1,41 +1,41 @@
-//! What providers say to each other when one calls a method of another's module.
+//! The Redirect protocol: one provider calls a method of another provider's module.
 //!
 //! | kind | head | body |
 //! |---|---|---|
 //! | [`CALL`] | [`Head`] | the arguments, by name, in MessagePack |
 //!
-//! The answer is a plain REPLY: the result in MessagePack, or a refusal that carries a game's own code beside the
-//! registry's.
+//! The response is a plain REPLY: the result in MessagePack, or a rejection that carries the game's own code
+//! in addition to the registry's.
 //!
 //! | offset | size | field |
 //! |---|---|---|
 //! | 0 | 8 | module and method, as in a type id |
-//! | 8 | 8 | the caller's number of this request |
-//! | 16 | 4 | hash, group or server id |
+//! | 8 | 8 | the caller's request number |
+//! | 16 | 4 | hash, partition or server id |
 //! | 20 | 2 | the method's version at the caller |
-//! | 22 | 2 | the oldest version that the caller also speaks |
-//! | 24 | 8 | the caller's number of this transaction, among those for one group of the module; 0: nothing of it is kept |
+//! | 22 | 2 | the oldest version that the caller supports |
+//! | 24 | 8 | the caller's transaction number within one partition of the module; 0: the result is not stored |
 //! | 32 | 1 | flags: [`FOR`] |
-//! | 33 | 1 | calls before this one, each made within the one before |
-//! | 34 | 1 | how many of them are held, 8 bytes each: module i32, hash u32 |
-//! | 35 | | those |
-//! | | | with [`FOR`]: account and linkd, each a length u8 and bytes; epoch, sid, role u64; a role is there u8 |
+//! | 33 | 1 | nesting depth: the number of enclosing calls |
+//! | 34 | 1 | number of hashes that the enclosing calls hold |
+//! | 35 | 8 each | the held hashes: module i32, hash u32 |
+//! | | | with [`FOR`]: account and linkd, each a length u8 and bytes; epoch, sid, role u64; role present u8 |
 
 use base::{Account, Epoch, LinkSid, ModuleId, NodeId, ProtocolId, Role, TypeId};
 use bytes::BufMut;
 
 use crate::node::Kind;
 
-/// A method of a module is called.
+/// A call of a module's method.
 pub const CALL: Kind = Kind(70);
-/// Calls that may be made within each other, across nodes.
+/// Maximum nesting depth of calls, across nodes.
 pub const DEPTH_MAX: u8 = 8;
-/// Flag: the call is made for a client's session, which stands at the end of the head.
+/// Flag: the call is made on behalf of a client session, which is encoded at the end of the head.
 pub const FOR: u8 = 1;
 
 const FIXED_BYTES: usize = 35;
 
-/// A module and a hash in it that a call before this one has to itself.
+/// A module's hash that an enclosing call holds exclusively.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Held {
     pub module: i32,
@@ -44,7 +44,7 @@ pub struct Held {
 
 /// The session at the beginning of a chain of calls.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct For {
+pub struct ClientSession {
     pub account: Account,
     pub linkd: NodeId,
     pub epoch: Epoch,
@@ -52,7 +52,7 @@ pub struct For {
     pub role: Option<Role>,
 }
 
-/// Which method, for which data, and how it came to that.
+/// The head of an outgoing call: method, routing key and call chain.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Head<'a> {
     pub method: TypeId,
@@ -63,17 +63,17 @@ pub struct Head<'a> {
     pub once: u64,
     pub depth: u8,
     pub chain: Chain,
-    pub on_behalf: Option<&'a For>,
+    pub on_behalf: Option<&'a ClientSession>,
 }
 
-/// Numbers a head that was written before its number was known.
+/// Writes the request number into an already encoded head.
 pub fn stamp(head: &mut [u8], request: u64) {
     if let Some(place) = head.get_mut(8..16) {
         place.copy_from_slice(&request.to_le_bytes());
     }
 }
 
-/// What the calls before one have to themselves, in a fixed room.
+/// The hashes that the enclosing calls hold, in a fixed-size array.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Chain {
     len: u8,
@@ -85,7 +85,7 @@ impl Chain {
         self.as_slice().contains(&held)
     }
 
-    /// With one more; as it is, when there is no room, which the bound of the depth rules out.
+    /// Appends a hash. A full chain is left unchanged, but the depth limit rules that case out.
     pub fn with(mut self, held: Held) -> Self {
         if let Some(place) = self.held.get_mut(usize::from(self.len)) {
             *place = held;
@@ -99,9 +99,9 @@ impl Chain {
     }
 }
 
-/// A head that no caller of ours writes. The peer's fault; the connection is closed.
+/// A malformed head. The peer is at fault, and the connection is closed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the head of a call can't be read")]
+#[error("the head of a call is malformed")]
 pub struct BadHead;
 
 impl Head<'_> {
@@ -131,9 +131,9 @@ impl Head<'_> {
     }
 }
 
-/// A head as it came.
+/// A decoded head.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Read {
+pub struct DecodedHead {
     pub method: TypeId,
     pub request: u64,
     pub place: u32,
@@ -142,11 +142,11 @@ pub struct Read {
     pub once: u64,
     pub depth: u8,
     pub chain: Chain,
-    pub on_behalf: Option<For>,
+    pub on_behalf: Option<ClientSession>,
 }
 
 /// Reads a head.
-pub fn decode(head: &[u8]) -> Result<Read, BadHead> {
+pub fn decode(head: &[u8]) -> Result<DecodedHead, BadHead> {
     let fixed: &[u8; FIXED_BYTES] = head.first_chunk().ok_or(BadHead)?;
     let number = |at: usize| {
         let mut bytes = [0; 8];
@@ -170,7 +170,7 @@ pub fn decode(head: &[u8]) -> Result<Read, BadHead> {
     if !rest.is_empty() {
         return Err(BadHead);
     }
-    Ok(Read {
+    Ok(DecodedHead {
         method: TypeId(number(0) as i64),
         request: number(8),
         place: number(16) as u32,
@@ -183,7 +183,7 @@ pub fn decode(head: &[u8]) -> Result<Read, BadHead> {
     })
 }
 
-fn read_for(rest: &mut &[u8]) -> Result<For, BadHead> {
+fn read_for(rest: &mut &[u8]) -> Result<ClientSession, BadHead> {
     let account = Account::new(text(rest)?).map_err(|_| BadHead)?;
     let linkd = NodeId::new(text(rest)?).map_err(|_| BadHead)?;
     let (epoch, sid, role) = (Epoch(number(rest)?), LinkSid(number(rest)?), number(rest)?);
@@ -194,7 +194,7 @@ fn read_for(rest: &mut &[u8]) -> Result<For, BadHead> {
         1 => Some(Role(role)),
         _ => return Err(BadHead),
     };
-    Ok(For { account, linkd, epoch, sid, role })
+    Ok(ClientSession { account, linkd, epoch, sid, role })
 }
 
 fn text<'a>(rest: &mut &'a [u8]) -> Result<&'a str, BadHead> {
@@ -210,18 +210,26 @@ fn number(rest: &mut &[u8]) -> Result<u64, BadHead> {
     Ok(u64::from_le_bytes(*bytes))
 }
 
-/// What a method is called by: its module's number and its own.
+/// Returns the id of a method from its module's number and its own.
 pub const fn method(module: i32, method: i32) -> TypeId {
     TypeId::new(ModuleId(module), ProtocolId(method))
 }
+
+#[deprecated(note = "renamed to `ClientSession`")]
+#[doc(hidden)]
+pub type For = ClientSession;
+
+#[deprecated(note = "renamed to `DecodedHead`")]
+#[doc(hidden)]
+pub type Read = DecodedHead;
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    fn session() -> For {
-        For {
+    fn session() -> ClientSession {
+        ClientSession {
             account: Account::new("ada").unwrap(),
             linkd: NodeId::new("linkd-1").unwrap(),
             epoch: Epoch(7),
@@ -230,7 +238,7 @@ mod tests {
         }
     }
 
-    fn head(on_behalf: Option<&For>) -> Head<'_> {
+    fn head(on_behalf: Option<&ClientSession>) -> Head<'_> {
         let chain = Chain::default().with(Held { module: 7, hash: 5 });
         Head {
             method: method(7, -2),
@@ -260,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn a_head_comes_back_whole_and_never_in_part() {
+    fn head_round_trips_and_truncation_is_rejected() {
         let session = session();
         for on_behalf in [None, Some(&session)] {
             let (mut out, head) = (Vec::new(), head(on_behalf));
@@ -279,7 +287,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_bytes_are_answered(bytes: Vec<u8>) {
+        fn arbitrary_bytes_do_not_panic(bytes: Vec<u8>) {
             let _ = decode(&bytes);
         }
     }

@@ -1,4 +1,4 @@
-//! ReportError: how linkd tells a client what went wrong outside any request.
+//! ReportError: a linkd's notification to a client of an error outside any request.
 
 use base::{ModuleId, ProtocolId, TypeId};
 use bytes::{BufMut, BytesMut};
@@ -8,14 +8,14 @@ use crate::tagged::{BadBean, Reader, Value, Writer};
 
 pub const REPORT_ERROR: TypeId = TypeId::new(ModuleId(11011), ProtocolId(918874807));
 
-/// Who reports.
+/// The source of a report.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum From {
     /// The gateway; `code` is a number of [`crate::code`].
     Link = 0,
     /// A provider's Kick; `code` is the game's.
     Provider = 1,
-    /// A dynamic module that is bound to nobody; `code` is its module id.
+    /// A dynamic module with no bound provider; `code` is its module id.
     DynamicModule = 2,
 }
 
@@ -61,7 +61,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_bytes_are_the_ancestors() {
+    fn report_bytes_match_zeze() {
         let mut out = BytesMut::new();
         encode(&mut out, From::Link, 2, "np");
         let expected =

@@ -1,4 +1,4 @@
-//! Reads one top-level field of a protobuf body without decoding the rest: what `route_by` needs.
+//! Reads one top-level field of a protobuf body without decoding the rest, for `route_by`.
 
 /// The value of the field, as far as routing uses it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -17,7 +17,7 @@ impl Key<'_> {
     }
 }
 
-/// Bytes that are no protobuf message, or hold the field with a type that can't be routed by.
+/// A body that is not protobuf, or whose routing field has an unsupported type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum BadBody {
     #[error("the body ends inside a field")]
@@ -28,8 +28,8 @@ pub enum BadBody {
     NotRoutable(u32),
 }
 
-/// Finds the last occurrence of `tag` at the top level, as protobuf reads a repeated scalar. `None`: the field is
-/// absent or default; what that routes to is the caller's rule.
+/// Finds the last occurrence of `tag` at the top level, which is the one protobuf uses. Returns `None` if the
+/// field is absent or default; the caller decides where that routes.
 pub fn field(mut body: &[u8], tag: u32) -> Result<Option<Key<'_>>, BadBody> {
     let mut found = None;
     while !body.is_empty() {
@@ -111,7 +111,7 @@ mod tests {
 
     /// Holds: BI-031.
     #[test]
-    fn overlong_numbers_are_refused() {
+    fn overlong_numbers_are_rejected() {
         let overlong = [0x08, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01];
         assert_eq!(field(&overlong, 1), Err(BadBody::Malformed));
         assert_eq!(field(&[0x0b, 0x0c], 1), Err(BadBody::Malformed));
@@ -127,7 +127,7 @@ mod tests {
         }
 
         #[test]
-        fn any_bytes_are_answered(bytes: Vec<u8>) {
+        fn arbitrary_bytes_do_not_panic(bytes: Vec<u8>) {
             let _ = field(&bytes, 1);
         }
     }

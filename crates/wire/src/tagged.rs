@@ -1,19 +1,19 @@
-//! The ancestor's tagged encoding, as much of it as Auth and ReportError need: integers and bytes read and written,
-//! every other kind of field skipped.
+//! The subset of Zeze's tagged bean encoding that Auth and ReportError need. Integers and bytes are read and
+//! written; other field kinds are skipped.
 //!
-//! A bean is its non-default fields in ascending id, each `tag value`, closed by `00`. A tag is
-//! `(id - previous id) << 4 | kind`; a difference of 15 or more is `f0 | kind` and a varuint of the rest.
+//! A bean is its non-default fields in ascending id, each `tag value`, terminated by `00`. A tag is `(id -
+//! previous id) << 4 | kind`; a difference of 15 or more is `f0 | kind` and a varuint of the rest.
 
 use bytes::BufMut;
 
 use crate::varint::{self, Truncated, read_long, read_uint};
 
-/// Bytes that are no bean.
+/// A malformed bean.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum BadBean {
     #[error("the bytes end inside a bean")]
     Truncated,
-    #[error("field {id} has kind {kind}, which no bean has")]
+    #[error("field {id} has the unknown kind {kind}")]
     Kind { id: u32, kind: u8 },
     #[error("beans are nested more than {DEPTH_MAX} deep")]
     Depth,
@@ -48,7 +48,7 @@ impl<'a> Reader<'a> {
         Self { rest: bean, id: 0, done: false }
     }
 
-    /// The next field, or `None` at the closing `00`. What follows it is left unread, as the ancestor leaves it.
+    /// Returns the next field, or `None` at the closing `00`. As in Zeze, trailing bytes are left unread.
     pub fn field(&mut self) -> Result<Option<(u32, Value<'a>)>, BadBean> {
         if self.done {
             return Ok(None);
@@ -69,7 +69,7 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Reads a tag and moves `id` on; `None` is the closing `00`.
+/// Reads a tag and advances `id`. Returns `None` at the closing `00`.
 fn tag(rest: &mut &[u8], id: &mut u32) -> Result<Option<u8>, BadBean> {
     let first = byte(rest)?;
     if first == 0 {
@@ -131,7 +131,7 @@ fn skip_bean(rest: &mut &[u8], depth: u32) -> Result<(), BadBean> {
     Ok(())
 }
 
-/// A list's count stands in the head's high bits up to 14, else behind it.
+/// A list's count is in the head's high bits up to 14, and otherwise follows the head.
 fn count(rest: &mut &[u8], high: u8) -> Result<u32, BadBean> {
     Ok(if high == 15 { read_uint(rest)?.saturating_add(15) } else { u32::from(high) })
 }
@@ -204,7 +204,7 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn fields_far_apart_come_back() {
+    fn distant_field_ids_round_trip() {
         let mut out = Vec::new();
         let mut w = Writer::new(&mut out);
         w.integer(1, -5);
@@ -230,11 +230,11 @@ mod tests {
         assert_eq!(r.field(), Ok(None));
     }
 
-    /// Nested deep, or claiming two billion elements: refused before anything is allocated.
+    /// Deep nesting and a declared two billion elements are rejected before anything is allocated.
     ///
     /// Holds: BI-028, BI-030.
     #[test]
-    fn deep_and_huge_claims_are_refused() {
+    fn deep_and_huge_beans_are_rejected() {
         assert_eq!(Reader::new(&[0x16; 10_000]).field(), Err(BadBean::Depth));
         let claim = [0x14, 0xf0, 0xf0, 0x7f, 0xff, 0xff, 0xff];
         assert_eq!(Reader::new(&claim).field(), Err(BadBean::Truncated));
@@ -242,7 +242,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_bytes_are_answered(bytes: Vec<u8>) {
+        fn arbitrary_bytes_do_not_panic(bytes: Vec<u8>) {
             let mut r = Reader::new(&bytes);
             while let Ok(Some(_)) = r.field() {}
         }

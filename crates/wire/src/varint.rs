@@ -1,14 +1,14 @@
-//! The ancestor's two variable-length integers: big-endian payload bits behind a length prefix in the first byte.
-//! Only the client wire uses them.
+//! Zeze's two variable-length integers: big-endian payload bits behind a length prefix in the first byte.
+//! Only the client protocol uses them.
 
 use bytes::BufMut;
 
-/// Bytes that are no varint, or stop in the middle of one.
+/// A truncated varint.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the bytes end in the middle of a number")]
 pub struct Truncated;
 
-/// Reads from the front of `input` and moves it on.
+/// Reads an unsigned number from the front of `input` and advances it.
 pub fn read_uint(input: &mut &[u8]) -> Result<u32, Truncated> {
     let first = *input.first().ok_or(Truncated)?;
     let (len, mask) = match first {
@@ -38,7 +38,7 @@ pub fn write_uint(out: &mut impl BufMut, v: u32) {
     }
 }
 
-/// Reads a signed number from the front of `input` and moves it on.
+/// Reads a signed number from the front of `input` and advances it.
 pub fn read_long(input: &mut &[u8]) -> Result<i64, Truncated> {
     let first = *input.first().ok_or(Truncated)?;
     // A negative number is the bitwise complement of a non-negative one, length prefix included.
@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn lengths_change_where_the_ancestor_says() {
+    fn length_boundaries_match_zeze() {
         for (bits, len) in [(6, 1), (13, 2), (20, 3), (27, 4), (34, 5), (41, 6), (48, 7), (55, 8), (63, 9)] {
             let limit = (1u64 << bits) as i64;
             assert_eq!(long(limit.wrapping_sub(1)).len(), len, "{bits}");
@@ -128,13 +128,13 @@ mod tests {
 
     proptest! {
         #[test]
-        fn longs_come_back(v: i64, shift in 0u32..64) {
+        fn longs_round_trip(v: i64, shift in 0u32..64) {
             let v = v >> shift;
             prop_assert_eq!(read_long(&mut &long(v)[..]), Ok(v));
         }
 
         #[test]
-        fn uints_come_back(v: u32, shift in 0u32..32) {
+        fn uints_round_trip(v: u32, shift in 0u32..32) {
             let mut out = Vec::new();
             write_uint(&mut out, v >> shift);
             prop_assert_eq!(read_uint(&mut &out[..]), Ok(v >> shift));

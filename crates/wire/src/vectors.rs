@@ -6,7 +6,7 @@ use bytes::BytesMut;
 use crate::payload::{self, Head};
 use crate::{auth, handshake, report, varint};
 
-/// What a line asks for, as this crate writes it.
+/// Encodes the message that a line describes.
 fn written(what: &[&str]) -> BytesMut {
     let mut out = BytesMut::new();
     let number = |at: usize| what[at].parse::<i64>().unwrap();

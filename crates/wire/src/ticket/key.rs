@@ -16,23 +16,23 @@ use ed25519_dalek::{Signer as _, SigningKey, VerifyingKey};
 
 const PUBLIC: &str = "linkstead ticket public key v1";
 const PRIVATE: &str = "linkstead ticket private key v1";
-/// A key file is far smaller.
+/// Maximum size of a key file; a real one is far smaller.
 pub const KEY_FILE_BYTES_MAX: usize = 4 * 1024;
 
-/// Why a text is no key. Never shows what stands in it.
+/// The reason a key file is invalid. It never includes the file's content.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BadKey {
     #[error("the first line must be {0:?}")]
     Header(&'static str),
     #[error("line {line}: expected one of \"kid\", {secret:?} and \"retire_at\", each once, and its value")]
     Line { line: usize, secret: &'static str },
-    #[error("{0:?} is missing or can't be read")]
+    #[error("{0:?} is missing or invalid")]
     Value(&'static str),
-    #[error("the public key is a weak one: anybody can sign for it")]
+    #[error("the public key is weak, so its signatures can be forged")]
     Weak,
     #[error("the key file has more than {KEY_FILE_BYTES_MAX} bytes")]
     TooLong,
-    #[error("key id {0} is given to two different keys")]
+    #[error("key id {0} is used by two different keys")]
     Twice(u16),
 }
 
@@ -41,7 +41,7 @@ pub enum BadKey {
 pub struct Key {
     pub kid: u16,
     pub(super) key: VerifyingKey,
-    /// Unix seconds from which on its tickets are refused; `None`: never.
+    /// Unix time in seconds from which the key's tickets are rejected; `None` means never.
     pub retire_at: Option<u64>,
 }
 
@@ -56,7 +56,7 @@ impl Key {
     }
 }
 
-/// As the file says it.
+/// Formats the key as its file.
 impl fmt::Display for Key {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "{PUBLIC}\nkid {}\npublic {}", self.kid, URL_SAFE_NO_PAD.encode(self.key.as_bytes()))?;
@@ -64,7 +64,7 @@ impl fmt::Display for Key {
     }
 }
 
-/// A private key with its number. Wiped when dropped, never shown.
+/// A private key with its number. It is zeroed on drop and never printed.
 #[derive(Clone)]
 pub struct Signer {
     kid: u16,
@@ -92,7 +92,7 @@ impl Signer {
         self.kid
     }
 
-    /// What the file holds. A secret.
+    /// Returns the content of the key file, which is a secret.
     pub fn secret_file(&self) -> String {
         format!("{PRIVATE}\nkid {}\nprivate {}\n", self.kid, URL_SAFE_NO_PAD.encode(self.key.to_bytes()))
     }

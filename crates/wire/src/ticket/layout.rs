@@ -1,4 +1,4 @@
-//! A ticket's bytes: written in one way only, and read back only if they are those.
+//! The canonical encoding of a ticket. No other encoding is accepted.
 
 use base::Account;
 use base64::Engine;
@@ -11,14 +11,14 @@ const LOGIN: u8 = 1;
 const FIXED_BYTES: usize = 46;
 const ACCOUNT_BYTES_MAX: usize = base::id::ACCOUNT_BYTES_MAX;
 pub const SIGNATURE_BYTES: usize = 64;
-/// Base64 of the longest ticket; anything longer is not looked at.
+/// Base64 length of the longest ticket. Longer input is not parsed.
 const TEXT_BYTES_MAX: usize = TICKET_BYTES_MAX.div_ceil(3) * 4;
 
-/// A ticket's parts where they stand. Only the shape was looked at.
+/// The fields of a ticket, borrowed from its bytes. Only the structure has been checked.
 #[derive(Debug, Clone, Copy)]
 pub struct Raw<'a> {
     pub kid: u16,
-    /// All that is signed but the domain.
+    /// The signed bytes, without the domain.
     pub signed: &'a [u8],
     pub signature: &'a [u8; SIGNATURE_BYTES],
     issued: u64,
@@ -30,7 +30,7 @@ pub struct Raw<'a> {
     account: &'a [u8],
 }
 
-/// The bytes of a text; `None` unless it is the one way to write them.
+/// Decodes canonical base64, or returns `None`.
 pub fn bytes_of(text: &[u8]) -> Option<Vec<u8>> {
     if text.len() > TEXT_BYTES_MAX {
         return None;
@@ -69,7 +69,8 @@ impl<'a> Raw<'a> {
         rest.is_empty().then_some(raw)
     }
 
-    /// `None`: the audience is no text. The account is judged apart, because its fault has a name of its own.
+    /// Returns `None` if the audience is not UTF-8. An invalid account is reported separately, because it has
+    /// its own error code.
     pub fn ticket(&self) -> Option<(String, Option<Account>)> {
         let audience = std::str::from_utf8(self.audience).ok()?.to_owned();
         let account = std::str::from_utf8(self.account).ok().and_then(|text| Account::new(text).ok());
@@ -126,14 +127,14 @@ impl Ticket {
         out.extend_from_slice(&self.id);
         out.extend_from_slice(&self.app_main.to_le_bytes());
         for text in [self.audience.as_bytes(), self.account.as_str().as_bytes()] {
-            // Both fit: the audience was looked at, an account is never longer than 128 bytes.
+            // Both lengths fit: the audience was checked, and an account has at most 128 bytes.
             out.push(text.len() as u8);
             out.extend_from_slice(text);
         }
         debug_assert!(out.len() >= DOMAIN.len() + FIXED_BYTES);
     }
 
-    /// What a ticket says, whoever made it: for people who look at one. Nothing may be decided by it.
+    /// Parses a ticket without checking its signature, for display. Never base a decision on the result.
     pub fn read_unverified(text: &str) -> Option<Self> {
         let bytes = bytes_of(text.as_bytes())?;
         let raw = Raw::read(&bytes)?;

@@ -1,5 +1,5 @@
-//! Login tickets: made and signed by a login service, shown once to a linkd. Fixed canonical bytes and an Ed25519
-//! signature; whoever checks them holds no secret. Pure: time and keys are arguments.
+//! Login tickets: signed by a login service and presented once to a linkd. A ticket is canonical bytes with
+//! an Ed25519 signature, so the verifier holds no secret. Time and keys are arguments.
 //!
 //! | offset | bytes | field |
 //! |---|---|---|
@@ -9,7 +9,7 @@
 //! | 4 | 8 | issued, Unix seconds |
 //! | 12 | 8 | not before, Unix seconds |
 //! | 20 | 8 | expires, Unix seconds |
-//! | 28 | 16 | ticket id: random, never twice |
+//! | 28 | 16 | ticket id: random and unique |
 //! | 44 | 2 | main app version; 0 any |
 //! | 46 | 1 + n | length and bytes of the audience: the cluster's name, 1–64 |
 //! | 47 + n | 1 + m | length and bytes of the account, 1–128 of UTF-8 |
@@ -30,7 +30,8 @@ use crate::code::{self, Code};
 pub use key::{BadKey, KEY_FILE_BYTES_MAX, Key, Keys, Signer};
 pub use verify::Expect;
 
-/// What every signature covers before the ticket's own bytes, so that no other signature of the same key is a ticket.
+/// The domain separator that is signed before the ticket's bytes, so no other signature of the key is a
+/// ticket.
 pub const DOMAIN: &[u8] = b"linkstead ticket v1\0";
 /// The longest ticket in bytes.
 pub const TICKET_BYTES_MAX: usize = 384;
@@ -38,10 +39,10 @@ pub const TICKET_BYTES_MAX: usize = 384;
 pub const AUDIENCE_BYTES_MAX: usize = 64;
 /// From not-before to expiry, in seconds: half a day. A used ticket is remembered for as long.
 pub const LIFE_SECONDS_MAX: u64 = 12 * 3_600;
-/// How far the clocks of login service and linkd may be apart, in seconds.
+/// The tolerated clock skew between login service and linkd, in seconds.
 pub const SKEW_SECONDS: u64 = 30;
 
-/// What a ticket says. Not its text: that one is a secret for as long as it is unused.
+/// The claims of a ticket. Its text is not included, because that is a secret until it is used.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Ticket {
     pub kid: u16,
@@ -56,20 +57,20 @@ pub struct Ticket {
     pub account: Account,
 }
 
-/// Why a ticket is refused. One error for everything that a signature protects: who made a wrong ticket learns nothing
-/// about which part was wrong.
+/// The reason a ticket is rejected. All fields that the signature protects share one error, so a forger does
+/// not learn which part was wrong.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum TicketError {
-    #[error("the ticket is not one that these keys have signed")]
+    #[error("the ticket is not signed by a trusted key")]
     Invalid,
-    #[error("the ticket's time is over")]
+    #[error("the ticket has expired")]
     Expired,
-    #[error("the ticket's time has not begun")]
+    #[error("the ticket is not valid yet")]
     NotYetValid,
     #[error("the ticket is for another account, cluster or version")]
     Mismatch,
-    /// Signed, but the login service put something there that can't be an account.
-    #[error("the ticket's account can't be one")]
+    /// The signature is valid, but the login service wrote an invalid account.
+    #[error("the ticket's account is invalid")]
     Name,
 }
 
@@ -85,16 +86,16 @@ impl TicketError {
     }
 }
 
-/// What can't be signed. The login service's mistake; another try with the same values never helps.
+/// The reason a ticket cannot be signed. Retrying with the same values never helps.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BadTicket {
-    #[error("the audience has {0} bytes; the cluster's name has 1 to {AUDIENCE_BYTES_MAX}")]
+    #[error("the audience has {0} bytes; it must be the cluster's name, of 1 to {AUDIENCE_BYTES_MAX} bytes")]
     Audience(usize),
-    #[error("the ticket's time is {seconds} s; allowed are 1 s to {LIFE_SECONDS_MAX} s")]
+    #[error("the ticket's lifetime is {seconds} s; it must be 1 s to {LIFE_SECONDS_MAX} s")]
     Life { seconds: u64 },
 }
 
-/// The ticket id as it stands in claims and in `linkstead ticket show`.
+/// Formats a ticket id as it appears in claims and in `linkstead ticket show`.
 pub struct Hex<'a>(pub &'a [u8]);
 
 impl fmt::Display for Hex<'_> {

@@ -1,4 +1,4 @@
-//! Each way in which a ticket is wrong, and the one in which it is right.
+//! Tests of valid tickets and of each kind of invalid ticket.
 
 use base::{Account, AppVersion};
 use proptest::prelude::*;
@@ -38,7 +38,7 @@ fn verify(text: &str, now: u64) -> Result<Ticket, TicketError> {
 }
 
 #[test]
-fn a_good_ticket_says_what_was_signed() {
+fn valid_ticket_returns_its_claims() {
     let text = ticket().sign(&signer(1)).unwrap();
     assert_eq!(verify(&text, NOW), Ok(ticket()));
     assert_eq!(Ticket::read_unverified(&text), Some(ticket()));
@@ -57,7 +57,7 @@ fn a_good_ticket_says_what_was_signed() {
 ///
 /// Holds: BI-023, Q37.
 #[test]
-fn a_ticket_with_any_bit_flipped_is_refused() {
+fn flipping_any_bit_invalidates_a_ticket() {
     let bytes = bytes_of(ticket().sign(&signer(1)).unwrap().as_bytes()).unwrap();
     for bit in 0..bytes.len() * 8 {
         let mut wrong = bytes.clone();
@@ -68,7 +68,7 @@ fn a_ticket_with_any_bit_flipped_is_refused() {
 
 /// Holds: BI-023.
 #[test]
-fn a_ticket_cut_anywhere_or_prolonged_is_refused() {
+fn truncated_or_extended_ticket_is_rejected() {
     let text = ticket().sign(&signer(1)).unwrap();
     let bytes = bytes_of(text.as_bytes()).unwrap();
     for len in 0..bytes.len() {
@@ -85,7 +85,7 @@ fn a_ticket_cut_anywhere_or_prolonged_is_refused() {
 
 /// The same bytes have one text only: the bits beyond the last byte are zero.
 #[test]
-fn base64_that_is_not_canonical_is_refused() {
+fn non_canonical_base64_is_rejected() {
     let alphabet = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
     let text = ticket().sign(&signer(1)).unwrap();
     assert_ne!(text.len() % 4, 0, "this ticket has spare bits");
@@ -100,7 +100,7 @@ fn base64_that_is_not_canonical_is_refused() {
 
 /// Holds: BI-019, BI-020.
 #[test]
-fn clocks_may_differ_by_thirty_seconds_and_no_more() {
+fn clock_skew_is_limited_to_thirty_seconds() {
     let text = ticket().sign(&signer(1)).unwrap();
     for (now, expected) in [
         (NOW - 31, Err(TicketError::NotYetValid)),
@@ -121,7 +121,7 @@ fn clocks_may_differ_by_thirty_seconds_and_no_more() {
 
 /// Holds: BI-024.
 #[test]
-fn a_ticket_for_something_else_is_a_mismatch() {
+fn wrong_audience_version_or_account_is_a_mismatch() {
     let text = Ticket { app_main: 3, ..ticket() }.sign(&signer(1)).unwrap();
     let (ann, bob) = (Account::new("ann").unwrap(), Account::new("bob").unwrap());
     let check = |expect| Ticket::verify(text.as_bytes(), &keys(), expect).map(drop);
@@ -134,7 +134,7 @@ fn a_ticket_for_something_else_is_a_mismatch() {
 
 /// Holds: BI-025, X-15.
 #[test]
-fn keys_overlap_and_a_retired_one_counts_no_more() {
+fn keys_overlap_until_one_is_retired() {
     let (old, new) = (Signer::new(1, &[1; 32]), Signer::new(2, &[2; 32]));
     let retiring = Key { retire_at: Some(NOW + 60), ..old.public() };
     let keys = Keys::new([retiring, new.public()]).unwrap();
@@ -144,13 +144,13 @@ fn keys_overlap_and_a_retired_one_counts_no_more() {
     };
     assert_eq!((check(&old, NOW + 59), check(&new, NOW + 59)), (Ok(1), Ok(2)));
     assert_eq!((check(&old, NOW + 60), check(&new, NOW + 60)), (Err(TicketError::Invalid), Ok(2)));
-    // A key of the right number with another secret, and a number that nobody has.
+    // A known key id with another secret, and an unknown key id.
     assert_eq!(check(&Signer::new(2, &[3; 32]), NOW), Err(TicketError::Invalid));
     assert_eq!(check(&Signer::new(9, &[2; 32]), NOW), Err(TicketError::Invalid));
 }
 
 #[test]
-fn key_files_are_read_back_and_never_shown() {
+fn key_files_round_trip_and_errors_hide_secrets() {
     let signer = signer(7);
     let key = Key { retire_at: Some(12), ..signer.public() };
     assert_eq!(Key::parse(&key.to_string()), Ok(key.clone()));
@@ -173,14 +173,14 @@ fn key_files_are_read_back_and_never_shown() {
         let error = Key::parse(wrong).unwrap_err().to_string();
         assert!(!error.contains(&secret), "{error}");
     }
-    // The neutral element: everything is signed by it.
+    // The identity element, for which any signature verifies.
     let weak = Key::parse(&format!("linkstead ticket public key v1\nkid 1\npublic AQ{}", "A".repeat(41)));
     assert_eq!(weak, Err(BadKey::Weak));
     assert_eq!(Keys::new([key.clone(), key]), Err(BadKey::Twice(7)));
 }
 
 #[test]
-fn what_cannot_be_a_ticket_is_not_signed() {
+fn invalid_claims_are_not_signed() {
     let sign = |ticket: Ticket| ticket.sign(&signer(1)).map(drop);
     assert_eq!(sign(Ticket { audience: String::new(), ..ticket() }), Err(BadTicket::Audience(0)));
     assert_eq!(sign(Ticket { audience: "x".repeat(65), ..ticket() }), Err(BadTicket::Audience(65)));
@@ -191,13 +191,13 @@ fn what_cannot_be_a_ticket_is_not_signed() {
 
 proptest! {
     #[test]
-    fn any_text_is_answered(text: Vec<u8>) {
+    fn arbitrary_text_is_invalid(text: Vec<u8>) {
         prop_assert_eq!(Ticket::verify(&text, &keys(), expect(NOW)), Err(TicketError::Invalid));
     }
 
-    /// Shapes that are right with contents that are not.
+    /// Well-formed headers with arbitrary content.
     #[test]
-    fn any_bytes_are_answered(mut bytes in prop::collection::vec(any::<u8>(), 0..400)) {
+    fn arbitrary_bytes_are_invalid(mut bytes in prop::collection::vec(any::<u8>(), 0..400)) {
         if bytes.len() > 46 {
             bytes[..4].copy_from_slice(&[1, 1, 1, 0]);
         }

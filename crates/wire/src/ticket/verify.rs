@@ -1,4 +1,4 @@
-//! Judging a ticket: the signature first, and only then what it says.
+//! Ticket verification: the signature first, then the claims.
 
 use std::sync::LazyLock;
 
@@ -8,7 +8,7 @@ use ed25519_dalek::{Signature, Verifier, VerifyingKey};
 use super::layout::{Raw, SIGNATURE_BYTES, bytes_of};
 use super::{DOMAIN, Keys, LIFE_SECONDS_MAX, SKEW_SECONDS, Signer, Ticket, TicketError};
 
-/// What a ticket must be for.
+/// The claims that a ticket must match.
 #[derive(Debug, Clone, Copy)]
 pub struct Expect<'a> {
     pub now_unix: u64,
@@ -16,25 +16,25 @@ pub struct Expect<'a> {
     pub audience: &'a str,
     /// The client's version; 0 matches all.
     pub app: AppVersion,
-    /// The account that the client says; `None` takes the ticket's.
+    /// The account that the client named; `None` accepts the ticket's.
     pub account: Option<&'a Account>,
 }
 
-/// The order of the group: a signature's second half is below it, or is none.
+/// The order of the Ed25519 group. The second half of a valid signature is below it.
 const ORDER: [u8; 32] = [
     0xed, 0xd3, 0xf5, 0x5c, 0x1a, 0x63, 0x12, 0x58, 0xd6, 0x9c, 0xf7, 0xa2, 0xde, 0xf9, 0xde, 0x14, 0, 0, 0,
     0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0x10,
 ];
 
-/// Nobody's key: checked against when there is no other, so that every refusal costs one check.
+/// A dummy key that is checked when there is no real one, so that every rejection costs one signature check.
 static DECOY: LazyLock<VerifyingKey> = LazyLock::new(|| Signer::new(0, &[7; 32]).public().key);
 
 impl Ticket {
-    /// The ticket behind `text`, if one of `keys` signed it for this moment, cluster, version and account.
+    /// Returns the ticket in `text` if one of `keys` signed it for this time, cluster, version and account.
     ///
-    /// Every refused text costs the same: one signature check of the same length class, whether it is no base64, has
-    /// another shape, names no key, or carries a wrong signature. There is no secret here that time could betray (the
-    /// keys are public), but a stranger also shall not learn from the clock which key ids exist.
+    /// Every rejection costs one signature check of similar length, whether the text is not base64, is
+    /// malformed, names an unknown key or has a wrong signature. The keys are public, but timing must not
+    /// reveal which key ids exist.
     pub fn verify(text: &[u8], keys: &Keys, expect: Expect<'_>) -> Result<Self, TicketError> {
         let bytes = bytes_of(text).unwrap_or_default();
         let raw = Raw::read(&bytes);
@@ -74,15 +74,16 @@ impl Ticket {
         Ok(())
     }
 
-    /// How many seconds from `now_unix` on it could be shown again: how long it must be remembered as used.
+    /// Returns how many seconds after `now_unix` the ticket could be replayed, and so must be remembered as
+    /// used.
     pub fn remembered_seconds(&self, now_unix: u64) -> u64 {
         // One more: it is good until the end of its last second.
         (self.expires + SKEW_SECONDS + 1).saturating_sub(now_unix).max(1)
     }
 }
 
-/// One signature check. `verify` always does the whole sum, and does not begin it for a second half out of range, so that
-/// one is checked against the decoy. What passes is then also held to the strict rules.
+/// Performs one signature check. `verify` returns early for a second half that is out of range, so that case
+/// is checked against the decoy instead. A signature that passes must also pass the strict rules.
 fn check(key: &VerifyingKey, signature: &[u8; SIGNATURE_BYTES], signed: &[u8]) -> bool {
     let mut message = DOMAIN.to_vec();
     message.extend_from_slice(signed);
