@@ -1,9 +1,9 @@
-//! Generates the tonic stubs; the messages themselves are wire's.
+//! Generates the tonic stubs. The message types are in `wire`.
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let proto = std::env::var("DEP_LINKSTEAD_WIRE_PROTO")?;
     println!("cargo:rerun-if-changed={proto}");
-    // The directory's server is service-manager's own: it says one message to many, encoded once.
+    // The service manager has its own server, which encodes a message once for all subscribers.
     for (file, server) in [("admin", true), ("directory", false)] {
         let descriptors = protox::compile([format!("{proto}/{file}.proto")], [&proto])?;
         tonic_prost_build::configure()

@@ -44,6 +44,16 @@ impl Role {
         }
     }
 
+    /// Returns the name that commands and messages use. [`as_str`](Self::as_str) is the name on the wire and in
+    /// certificates.
+    pub const fn service_name(self) -> &'static str {
+        match self {
+            Role::Arbiter => "global-cache",
+            Role::Directory => "service-manager",
+            other => other.as_str(),
+        }
+    }
+
     /// The role of this name.
     pub fn parse(text: &str) -> Option<Self> {
         [Role::Linkd, Role::Provider, Role::Arbiter, Role::Directory, Role::Control]

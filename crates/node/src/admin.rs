@@ -1,5 +1,6 @@
-//! What an operator asks of a node over tonic: status, topology, kick, drain, lookup, stop,
-//! locks, record, call, group. It is served on the ops port and taken from loopback only, since nobody proves who they are yet.
+//! The operator API of a node, over tonic: status, topology, kick, drain, lookup, stop, locks, record, call
+//! and group. It is served on the ops port and accepts loopback callers only, because operators are not
+//! authenticated.
 
 use std::future::Future;
 use std::time::Duration;
@@ -33,19 +34,19 @@ pub struct Kick {
     pub text: String,
 }
 
-/// Who knows that a provider is closed to new players, or open again.
+/// The result of draining or undraining a provider.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Drained {
-    /// Workers of linkds.
+    /// The number of linkd workers that acknowledged.
     pub acknowledged: u32,
-    /// The linkds that have not said so in time, each with the reason.
+    /// The linkds that did not acknowledge in time, each with the reason.
     pub failed: Vec<(String, String)>,
 }
 
 /// A call of an operable method of a service.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Call {
-    /// As this provider offers it, without the node's name.
+    /// The service name, without the node's name.
     pub service: String,
     pub method: String,
     /// The arguments.
@@ -53,64 +54,67 @@ pub struct Call {
     pub timeout: Duration,
 }
 
-/// What a method answered instead of a result, or why it did not run.
+/// A method's error, or the reason it did not run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CallFailure {
-    /// Of the registry, or the method's own.
+    /// A code of the registry, or the method's own.
     pub code: i32,
     pub text: String,
 }
 
-/// A change of the group of several directories or arbiters.
+/// An operation on the Raft group of service managers or global caches.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Change {
-    /// Takes a node in, whose process runs already and lists no members.
+    /// Adds a node whose process is already running with an empty member list.
     Add {
         node: NodeId,
-        /// `host:port` where it takes the others' messages.
+        /// `host:port` of its Raft listener.
         address: String,
     },
     Remove(NodeId),
-    /// Lets another member lead.
+    /// Transfers leadership to another member.
     Transfer(NodeId),
-    /// Has the member write down what it knows.
+    /// Takes a snapshot.
     Snapshot,
 }
 
 impl Change {
-    /// How long a member that is added has to learn what the others know.
+    /// Time limit for a new member to catch up.
     pub const LEARNING_MAX: Duration = Duration::from_secs(600);
 }
 
-/// Why a node could not do what it was asked.
+/// The reason an operator request failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum OperateError {
-    /// The operator asked the wrong node.
-    #[error("this role has no client sessions; ask a linkd")]
+    /// The node is not a linkd.
+    #[error("this node has no client sessions; send the request to a linkd")]
     NotThisRole,
-    /// The operator asked the wrong node.
-    #[error("only a provider is closed to new players; this is none")]
+    /// The node is not a provider.
+    #[error("this node is not a provider; only a provider can be drained")]
     NoProvider,
-    /// The operator asked the wrong node.
-    #[error("only an arbiter knows who holds records; this is none")]
+    /// The node is not a global cache.
+    #[error("this node is not a global cache; only a global cache tracks the holders of records")]
     NoArbiter,
-    /// The operator asked the wrong node.
-    #[error("only a provider offers services; this is none")]
+    /// The node is not a provider.
+    #[error("this node is not a provider; only a provider offers services")]
     NoServices,
-    /// The operator asked the wrong node.
-    #[error("only one of several directories or arbiters is in a group; this node is in none")]
+    /// The node is not replicated.
+    #[error(
+        "this node is not a member of a Raft group; send the request to a replicated service manager or \
+         global cache"
+    )]
     NoGroup,
-    /// Nothing was done; try again.
-    #[error("it can't be done now: {0}; try again")]
+    /// Nothing was done, and a retry may succeed.
+    #[error("temporarily unavailable: {0}")]
     Busy(String),
-    /// It is not done, or can't be known to be.
+    /// The operation failed, or its outcome is unknown.
     #[error("{0}")]
     Refused(String),
 }
 
-/// What a role does for operators. `status` must not wait for anything.
+/// The operator requests that a role handles. `status` must not block.
 pub trait Operate: Send + Sync + 'static {
-    /// What `/status` shows.
+    /// Returns the document that `/status` shows.
     fn status(&self) -> Value;
 
     /// Every node this node knows of; see [`topology_json`].
@@ -118,27 +122,27 @@ pub trait Operate: Send + Sync + 'static {
         std::future::ready(Ok(Value::Array(Vec::new())))
     }
 
-    /// Ends sessions and says how many.
+    /// Ends sessions and returns how many.
     fn kick(&self, _kick: Kick) -> impl Future<Output = Result<u32, OperateError>> + Send {
         std::future::ready(Err(OperateError::NotThisRole))
     }
 
-    /// Closes a provider to new players, or opens it again, and says which linkds know.
+    /// Drains or undrains a provider, and returns which linkds acknowledged.
     fn drain(&self, _closed: bool) -> impl Future<Output = Result<Drained, OperateError>> + Send {
         std::future::ready(Err(OperateError::NoProvider))
     }
 
-    /// The sessions that are meant, an array of objects.
+    /// Returns the matching sessions as an array of objects.
     fn lookup(&self, _target: Target) -> impl Future<Output = Result<Value, OperateError>> + Send {
         std::future::ready(Err(OperateError::NotThisRole))
     }
 
-    /// The records that are waited for most, an array of objects, at most `count`.
+    /// Returns up to `count` of the most contended records as an array of objects.
     fn locks(&self, _count: usize) -> impl Future<Output = Result<Value, OperateError>> + Send {
         std::future::ready(Err(OperateError::NoArbiter))
     }
 
-    /// Who holds the record with this table and key, and who waits for it.
+    /// Returns the holders and waiters of the record with this table and key.
     fn record(&self, _key: Vec<u8>) -> impl Future<Output = Result<Value, OperateError>> + Send {
         std::future::ready(Err(OperateError::NoArbiter))
     }
@@ -151,7 +155,7 @@ pub trait Operate: Send + Sync + 'static {
         std::future::ready(Err(OperateError::NoServices))
     }
 
-    /// Gives slots of the records to another group of arbiters; returns when it has them. `slots`: such as `0-127,200`.
+    /// Moves slots, such as `0-127,200`, to another global cache shard. Returns once that shard has them.
     fn move_slots(
         &self,
         _slots: &str,
@@ -160,16 +164,16 @@ pub trait Operate: Send + Sync + 'static {
         std::future::ready(Err(OperateError::NoArbiter))
     }
 
-    /// Changes the group that this node is a member of, and says what it then knows of it.
+    /// Changes this node's Raft group and returns the group's status afterwards.
     fn group(&self, _change: Change) -> impl Future<Output = Result<Value, OperateError>> + Send {
         std::future::ready(Err(OperateError::NoGroup))
     }
 
-    /// Begins the stop, with `now` without its waits; says whether it had begun already.
+    /// Begins the stop, skipping its waits if `now` is set. Returns whether it had already begun.
     fn stop(&self, now: bool) -> bool;
 }
 
-/// The list of nodes in the form that [`Operate::topology`] promises.
+/// Formats the nodes as [`Operate::topology`] returns them.
 pub fn topology_json(nodes: &[NodeInfo]) -> Value {
     let service = |service: &directory::Service| {
         serde_json::json!({
@@ -199,7 +203,7 @@ mod tests {
 
     use super::*;
 
-    /// Readers of JSON round numbers beyond 2^53, so these are texts.
+    /// JSON readers round numbers beyond 2^53, so these are strings.
     ///
     /// Holds: C-08.
     #[test]

@@ -1,10 +1,10 @@
-//! The clock of a process. Cores receive [`Mono`] from here; the wall clock is read in this file only, and
-//! decides nothing but whether certificates and tickets hold.
+//! The clocks of a process. Cores receive [`Mono`] from here. The wall clock is read only in this file, and
+//! decides only the validity of certificates and tickets.
 
 use base::Mono;
 use tokio::time::Instant;
 
-/// Monotonic time since a zero chosen once. Copies share the zero. Under a paused tokio clock it stands still too.
+/// Monotonic time since a fixed origin, which copies share. It pauses with tokio's clock.
 #[derive(Debug, Clone, Copy)]
 pub struct Clock {
     zero: Instant,
@@ -26,9 +26,11 @@ impl Clock {
     }
 }
 
-/// Microseconds since 1970 by the wall clock; 0 when it stands before that. Where a directory without a durable store
-/// begins to count epochs, what log lines show, what the times in certificates and tickets are compared with, and who of two in
-/// different groups of a leaderboard has reached the same score first; it may jump either way, so nothing else may ask it.
+/// Returns the wall-clock time in microseconds since 1970, or 0 before that.
+///
+/// It seeds the epochs of a service manager without a durable store, stamps log lines, validates certificates
+/// and tickets, and breaks ties between leaderboard partitions. It may jump in either direction, so nothing
+/// else may use it.
 #[allow(clippy::disallowed_methods, reason = "the one reader of the wall clock")]
 pub fn unix_micros() -> u64 {
     let since = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
@@ -40,23 +42,23 @@ pub fn unix_seconds() -> u64 {
     unix_micros() / 1_000_000
 }
 
-/// A wall clock that stands before the program was made is wrong. Clocks a little apart are not worth a word, and
-/// neither is a program that was unpacked in another zone.
+/// How far the wall clock may be behind the executable's modification time. The margin covers ordinary skew
+/// and archives unpacked in another time zone.
 const BEHIND_MAX_S: u64 = 2 * 24 * 3_600;
 
-/// Warns when the wall clock stands before the program's own file was written.
+/// Logs a warning if the wall clock is earlier than the executable's modification time.
 pub fn warn_if_behind() {
     let written = || {
         let file = std::env::current_exe()?.metadata()?.modified()?;
         Ok::<_, std::io::Error>(file.duration_since(std::time::UNIX_EPOCH).map_or(0, |since| since.as_secs()))
     };
-    // Without a file to ask there is nothing to compare with.
+    // Without the executable's time there is nothing to compare with.
     let Ok(written) = written() else { return };
     if let Some(days) = days_behind(unix_seconds(), written) {
         tracing::warn!(
             days,
-            "the clock of this machine stands before this program was made: tickets and certificates are judged by \
-             it and will be refused; set it right. Leases do not depend on it"
+            "the system clock is earlier than this program's build time, so tickets and certificates \
+                 will be rejected; correct the clock. Leases are not affected"
         );
     }
 }
@@ -72,7 +74,7 @@ mod tests {
 
     /// Holds: BI-119.
     #[test]
-    fn a_clock_before_the_program_is_noticed_and_one_that_is_a_little_off_is_not() {
+    fn clock_far_behind_the_executable_is_detected() {
         let made = 1_800_000_000;
         assert_eq!(days_behind(made + 1_000_000_000, made), None);
         assert_eq!(days_behind(made - BEHIND_MAX_S, made), None);

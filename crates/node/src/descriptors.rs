@@ -1,22 +1,23 @@
-//! How many files this process may have open: each connection is one. It never lowers a limit.
+//! The open-file limit, which bounds the number of connections. This module never lowers it.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// Files that are no client connections: listeners, providers, the directory, logs, certificates, the ops port.
+/// Descriptors reserved for other uses: listeners, providers, the service manager, logs, certificates, the
+/// ops port.
 const OTHERS: u64 = 256;
 
-/// Raises the soft limit to the hard one, which needs no right, and answers the limit in force; `None` is no limit.
-/// The soft limit is low by custom, for programs that use `select`; ours don't.
+/// Raises the soft limit to the hard limit, which needs no privilege, and returns the limit in force (`None`
+/// if unlimited). The soft limit is low only for programs that use `select`, which Linkstead does not.
 pub fn raise() -> Option<u64> {
     let limit = getrlimit(Resource::Nofile);
-    // It can fail where the hard limit stands above what the system allows; then the soft one stays, and is answered.
+    // This fails if the hard limit exceeds the system's maximum; the soft limit then stays.
     match setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, maximum: limit.maximum }) {
         Ok(()) => limit.maximum,
         Err(_) => limit.current,
     }
 }
 
-/// What to tell the operator when `limit` files are too few for `connections_max` connections, the setting `key`.
+/// Returns a warning if `limit` files are too few for `connections_max`, the value of the setting `key`.
 pub fn too_few(limit: Option<u64>, key: &str, connections_max: usize) -> Option<String> {
     let limit = limit?;
     let room = limit.saturating_sub(OTHERS);
@@ -33,7 +34,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn connections_need_a_file_each_and_some_are_left_for_others() {
+    fn warns_when_the_limit_leaves_too_few_files() {
         assert_eq!(too_few(None, "linkd.connections_max", usize::MAX), None);
         assert_eq!(too_few(Some(1_256), "linkd.connections_max", 1_000), None);
         let said = too_few(Some(1_256), "linkd.connections_max", 1_001).unwrap();
@@ -45,7 +46,7 @@ mod tests {
     }
 
     #[test]
-    fn the_limit_is_raised_to_what_is_allowed() {
+    fn soft_limit_is_raised_to_the_hard_limit() {
         let limit = raise();
         assert_eq!(getrlimit(Resource::Nofile).current, limit);
         assert_eq!(raise(), limit);

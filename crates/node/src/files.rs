@@ -1,5 +1,5 @@
-//! Small files that say something: settings, certificates, keys. Read whole and bounded; a secret only when nobody else
-//! can read it.
+//! Size-limited reads of small files: settings, certificates, keys. A secret is read only if no other user
+//! can access it.
 
 use std::fs::{File, Metadata};
 use std::io::{self, Read};
@@ -8,18 +8,18 @@ use std::path::{Path, PathBuf};
 
 use base::Secret;
 
-/// What a secret's file may allow at most: its owner reads and writes.
+/// The widest mode of a secret file: read and write for its owner.
 const SECRET_MODE: u32 = 0o600;
 
-/// Why a file can't be used. The operator's to mend; the text follows the file's name.
+/// The reason a file is unusable. The message is meant to follow the file's name.
 #[derive(Debug, thiserror::Error)]
 pub enum FileError {
     #[error("can't be read: {0}")]
     Io(#[from] io::Error),
     #[error("is a directory, not a file")]
     Directory,
-    /// A pipe could be waited for without end, a device read without end.
-    #[error("is no plain file")]
+    /// A pipe could block forever, and a device could be endless.
+    #[error("is not a regular file")]
     NotPlain,
     #[error("is larger than {bytes_max} bytes")]
     TooLarge { bytes_max: usize },
@@ -27,14 +27,14 @@ pub enum FileError {
     NotSecret { mode: u32, path: PathBuf },
 }
 
-/// The whole file, of at most `bytes_max`.
+/// Reads a regular file of at most `bytes_max`.
 pub fn read(path: &Path, bytes_max: usize) -> Result<Vec<u8>, FileError> {
-    // Asked before it is opened: opening a pipe waits for who writes to it.
+    // Checked before opening, because opening a pipe blocks until it has a writer.
     plain(&std::fs::metadata(path)?)?;
     whole(File::open(path)?, bytes_max)
 }
 
-/// The same of what an operator may also pipe in.
+/// Like [`read`], but also accepts a pipe.
 pub fn read_any(path: &Path, bytes_max: usize) -> Result<Vec<u8>, FileError> {
     if std::fs::metadata(path)?.is_dir() {
         return Err(FileError::Directory);
@@ -42,11 +42,11 @@ pub fn read_any(path: &Path, bytes_max: usize) -> Result<Vec<u8>, FileError> {
     whole(File::open(path)?, bytes_max)
 }
 
-/// A file that nobody but its owner may use.
+/// Reads a file that only its owner may access.
 pub fn read_secret(path: &Path, bytes_max: usize) -> Result<Secret, FileError> {
     plain(&std::fs::metadata(path)?)?;
     let file = File::open(path)?;
-    // Judged on the opened file, so that nobody exchanges it in between.
+    // Checked on the open file, so that it cannot be swapped in between.
     let mode = file.metadata()?.permissions().mode() & 0o777;
     if mode & !SECRET_MODE != 0 {
         return Err(FileError::NotSecret { mode, path: path.to_owned() });
@@ -75,7 +75,7 @@ mod tests {
 
     /// Holds: BI-108, BI-115.
     #[test]
-    fn only_plain_bounded_files_are_read_and_secrets_only_from_their_owner() {
+    fn reads_are_bounded_and_secrets_need_mode_0600() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("key");
         fs::write(&path, b"12345").unwrap();

@@ -1,20 +1,21 @@
-//! What every process of the cluster shares, so that each service is only its core and one loop.
+//! The infrastructure that every Linkstead process shares, so that a service is only its core and one event
+//! loop.
 //!
-//! | module | is |
+//! | module | purpose |
 //! |---|---|
-//! | [`lifecycle`], [`shutdown`] | Running, Draining, Closed: the order of a stop and its budgets |
+//! | [`lifecycle`], [`shutdown`] | graceful stop: its stages and their timeouts |
 //! | [`config`] | files, includes, profiles, environment and flags in one typed value |
 //! | [`telemetry`] | logs and metrics |
 //! | [`ops`] | the HTTP port for probes and operators |
 //! | [`listen`] | bounded listeners for axum and tonic |
-//! | [`home`] | on which threads the parts of a service run |
-//! | [`clock`] | the process's monotonic clock, and the one reader of the wall clock |
-//! | [`tls`] | certificates in files: judged at the start, read again when they change |
-//! | [`files`] | settings, certificates and keys, read bounded; secrets only from their owner |
-//! | [`descriptors`] | how many files, and so connections, the process may have |
+//! | [`placement`] | the threads on which a service's tasks run |
+//! | [`clock`] | the monotonic clock, and the only reader of the wall clock |
+//! | [`tls`] | certificate files: validated at start-up and reloaded when they change |
+//! | [`files`] | size-limited reads of settings, certificates and keys |
+//! | [`descriptors`] | the open-file limit |
 //! | [`signal`] | SIGTERM, SIGINT and SIGHUP |
-//! | [`directory`] | the client of the directory |
-//! | [`admin`] | what an operator asks of a node over tonic |
+//! | [`directory`] | service discovery: the client of the service manager |
+//! | [`admin`] | the operator API, over tonic |
 //! | [`stub`] | generated tonic code |
 
 pub mod admin;
@@ -23,10 +24,10 @@ pub mod config;
 pub mod descriptors;
 pub mod directory;
 pub mod files;
-pub mod home;
 pub mod lifecycle;
 pub mod listen;
 pub mod ops;
+pub mod placement;
 pub mod shutdown;
 pub mod signal;
 pub mod stub;
@@ -35,5 +36,14 @@ pub mod tls;
 
 pub use clock::Clock;
 pub use directory::{Directory, Instance, Join, Service, Services};
-pub use home::Home;
+pub use placement::Placement;
+#[deprecated(note = "renamed to `Placement`")]
+#[doc(hidden)]
+pub use placement::Placement as Home;
 pub use shutdown::{Pass, Shutdown};
+
+#[deprecated(note = "renamed to `placement`")]
+#[doc(hidden)]
+pub mod home {
+    pub use crate::placement::Placement as Home;
+}

@@ -1,14 +1,14 @@
-//! Core: the order of a stop. Running, Draining, Closed; each stage has a budget and a fall-back, requests are counted
-//! in the same step as the state is looked at, and the final save happens exactly once.
+//! Core: the graceful stop: Running, Draining, Closed. Each stage has a time budget and a fallback. A request
+//! is admitted and counted in one step, and the final save happens exactly once.
 //!
-//! | stage | does | at its budget |
+//! | stage | effect | when its budget expires |
 //! |---|---|---|
-//! | Propagate | readiness is off, everything is still served | ends: that is its purpose |
-//! | Close | listeners close; new requests are refused from here on | goes on without waiting |
-//! | Drain | requests in flight end | forced: what is left is cut off |
-//! | Save | what must outlive the process is saved | reported as failed |
+//! | Propagate | readiness is off, requests are still served | it ends normally |
+//! | Close | listeners close; new requests are rejected | the stop continues |
+//! | Drain | in-flight requests finish | the rest are cut off |
+//! | Save | durable state is flushed | reported as failed |
 //!
-//! A second signal skips what is left of the waits and still saves.
+//! A second signal skips the remaining waits and still saves.
 
 use base::{Mono, Span};
 
@@ -19,15 +19,15 @@ pub struct Budgets {
     pub close: Span,
     pub drain: Span,
     pub save: Span,
-    /// After this long whoever stops the process kills it.
+    /// The time after which the supervisor kills the process.
     pub grace: Span,
 }
 
-/// Budgets that don't fit. The operator's to mend: the process does not start.
+/// Budgets that exceed the grace period. The process does not start.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "stop budgets don't fit: propagation {} + close {} + drain {} + save {} = {sum}, which must be less than grace {}; \
-     shorten node.stop or raise node.grace together with the outer limit",
+    "the stop timeouts are too long: propagation {} + close {} + drain {} + save {} = {sum}, which \
+         must be less than grace {}; shorten node.stop, or raise node.grace and the supervisor's limit",
     budgets.propagation, budgets.close, budgets.drain, budgets.save, budgets.grace
 )]
 pub struct BadBudgets {
@@ -36,7 +36,7 @@ pub struct BadBudgets {
 }
 
 impl Budgets {
-    /// Nothing waits: for tests and for processes without anything to drain.
+    /// No waits: for tests and for processes with nothing to drain.
     pub const NONE: Self = Self {
         propagation: Span::ZERO,
         close: Span::secs(1),
@@ -51,14 +51,14 @@ impl Budgets {
     }
 }
 
-/// What a request meets.
+/// The state that a request finds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum State {
-    /// Requests are taken, also while readiness is already off.
+    /// Requests are accepted, even after readiness has gone off.
     Running,
-    /// New requests are refused, old ones end.
+    /// New requests are rejected while in-flight ones finish.
     Draining,
-    /// Everything is over.
+    /// The stop is complete.
     Closed,
 }
 
@@ -73,9 +73,9 @@ pub enum Stage {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Event {
-    /// Begin to stop. Again: nothing.
+    /// Begins the stop. Repeating it has no effect.
     Stop,
-    /// Skip the waits; begins to stop if nobody has.
+    /// Skips the waits, and begins the stop if necessary.
     Hurry,
     /// A hook has returned. Only [`Stage::Close`] and [`Stage::Save`] have hooks.
     Done { stage: Stage, error: Option<String> },
@@ -85,7 +85,7 @@ pub enum Event {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Action {
-    /// Probes say "not ready" from now on.
+    /// Probes report "not ready" from now on.
     ReadinessOff,
     /// Run the hook that closes listeners, then report [`Event::Done`].
     CloseListeners,
@@ -94,14 +94,14 @@ pub enum Action {
     /// For the log.
     Started { stage: Stage, budget: Span },
     /// For the log.
-    Ended { stage: Stage, took: Span, how: How },
+    Ended { stage: Stage, took: Span, how: StageEnd },
     /// The process may end.
     Exit(Outcome),
 }
 
 /// How a stage ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum How {
+pub enum StageEnd {
     Done,
     /// Its budget ran out.
     TimedOut,
@@ -167,8 +167,8 @@ impl Lifecycle {
         })
     }
 
-    /// Counts a request in if it may run; false and counted as rejected when the node is stopping. One step: nobody can
-    /// see zero in flight between the look and the count.
+    /// Admits and counts a request, or returns false and counts a rejection if the node is stopping. Check
+    /// and count are one step, so the drain cannot see zero in between.
     #[must_use]
     pub fn begin(&mut self) -> bool {
         if self.state() != State::Running {
@@ -179,7 +179,7 @@ impl Lifecycle {
         true
     }
 
-    /// A request that was counted in has ended, whatever became of it.
+    /// Records the end of an admitted request, regardless of its outcome.
     pub fn end(&mut self, now: Mono, actions: &mut Vec<Action>) {
         assert!(self.finished < self.started, "a request ended that never began");
         self.finished += 1;
@@ -197,7 +197,7 @@ impl Lifecycle {
             Event::Done { stage, error } => {
                 // A hook that returns after its budget changes nothing.
                 if self.stage.is_some_and(|(current, _)| current == stage) {
-                    let how = if error.is_some() { How::Failed } else { How::Done };
+                    let how = if error.is_some() { StageEnd::Failed } else { StageEnd::Done };
                     if stage == Stage::Save {
                         self.outcome.save_error = error;
                     }
@@ -229,7 +229,7 @@ impl Lifecycle {
         }
     }
 
-    /// When [`Event::Tick`] is due next; `None` while nothing waits for time.
+    /// Returns when the next [`Event::Tick`] is due, if a timer is running.
     pub fn due(&self) -> Option<Mono> {
         self.stage.map(|(stage, since)| since + self.budget(stage))
     }
@@ -255,16 +255,16 @@ impl Lifecycle {
         }
     }
 
-    /// Leaves stages for as long as something lets them be left.
+    /// Advances through every stage whose exit condition holds.
     fn advance(&mut self, now: Mono, actions: &mut Vec<Action>) {
         while let Some((stage, since)) = self.stage {
             let late = now.since(since) >= self.budget(stage);
             let how = match stage {
-                Stage::Propagate if late => How::Done,
-                Stage::Drain if self.in_flight() == 0 => How::Done,
-                // Save is never skipped: it is what the waits are for.
-                Stage::Propagate | Stage::Close | Stage::Drain if self.hurry => How::Skipped,
-                Stage::Close | Stage::Drain | Stage::Save if late => How::TimedOut,
+                Stage::Propagate if late => StageEnd::Done,
+                Stage::Drain if self.in_flight() == 0 => StageEnd::Done,
+                // Save is never skipped: the other stages exist to make it safe.
+                Stage::Propagate | Stage::Close | Stage::Drain if self.hurry => StageEnd::Skipped,
+                Stage::Close | Stage::Drain | Stage::Save if late => StageEnd::TimedOut,
                 _ => return,
             };
             if stage == Stage::Drain {
@@ -278,7 +278,7 @@ impl Lifecycle {
         }
     }
 
-    fn leave(&mut self, now: Mono, how: How, actions: &mut Vec<Action>) {
+    fn leave(&mut self, now: Mono, how: StageEnd, actions: &mut Vec<Action>) {
         let Some((stage, since)) = self.stage.take() else { return };
         actions.push(Action::Ended { stage, took: now.since(since), how });
         match stage {
@@ -302,7 +302,7 @@ impl Lifecycle {
         }
     }
 
-    /// Asserts what always holds.
+    /// Asserts the invariants.
     pub fn check(&self) {
         assert!(self.finished <= self.started, "more requests ended than began");
         assert!(!(self.closed && self.stage.is_some()), "closed and in a stage");
@@ -310,6 +310,10 @@ impl Lifecycle {
         assert!(!drained || self.forced || self.in_flight() == 0, "saving with requests in flight, unforced");
     }
 }
+
+#[deprecated(note = "renamed to `StageEnd`")]
+#[doc(hidden)]
+pub use StageEnd as How;
 
 #[cfg(test)]
 mod tests;

@@ -1,8 +1,7 @@
-//! Listeners for axum and tonic: a bounded number of connections, nobody asked twice who called, and no end because of
-//! one failed accept. TLS is shaken in tasks of its own, so that a slow stranger keeps nobody waiting. The sockets
-//! themselves are `net`'s.
+//! Bounded listeners for axum and tonic, on `net`'s sockets. They record each peer's identity and survive a
+//! failed accept. TLS handshakes run in their own tasks, so a slow client delays no other.
 
-mod chatter;
+mod flood_guard;
 
 use std::io;
 use std::net::SocketAddr;
@@ -25,27 +24,27 @@ use tokio::time::{Instant, Sleep};
 use tokio_stream::Stream;
 use tonic::transport::server::Connected;
 
-use chatter::Chatter;
+use flood_guard::FloodGuard;
 
-/// The wait after an accept that failed, such as for want of file descriptors.
+/// Delay after a failed accept, for example when file descriptors run out.
 const RETRY: Duration = Duration::from_millis(50);
-/// Handshakes at once, and of them from one address; beyond that a connection is closed and counted.
+/// Maximum concurrent handshakes, in total and per address. Further connections are closed and counted.
 const HANDSHAKES_MAX: usize = 1_024;
 const HANDSHAKES_PER_ADDRESS_MAX: usize = 256;
 
-/// A listener of which at most so many connections are open at once; more wait in the kernel's queue.
+/// A listener with a limit on open connections. Further ones wait in the kernel's backlog.
 pub struct Bounded<N: NetIo = Tcp> {
     net: N,
     listener: N::Listener,
-    places: Arc<Semaphore>,
+    slots: Arc<Semaphore>,
     silence_max: Duration,
 }
 
-/// Who is at the other end. An extension of tonic's requests, and of axum's inside `ConnectInfo`.
+/// The peer of a connection. It is an extension of tonic's requests, and of axum's inside `ConnectInfo`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Caller {
     pub addr: SocketAddr,
-    /// What the connection itself says of the caller.
+    /// The peer's identity as established by the connection.
     pub proof: Proof,
 }
 
@@ -60,15 +59,15 @@ impl Caller {
     }
 }
 
-/// A connection that gives its place back when it is dropped.
+/// A connection that releases its slot when it is dropped.
 #[derive(Debug)]
 pub struct Held<S = TcpStream> {
     stream: Secured<S>,
     caller: Caller,
     silence_max: Duration,
-    /// When it has been silent for too long: whoever says nothing must not keep others out.
-    silent_at: Pin<Box<Sleep>>,
-    chatter: Chatter,
+    /// The idle timeout, so that an idle peer cannot hold a slot.
+    idle_at: Pin<Box<Sleep>>,
+    flood_guard: FloodGuard,
     _place: Option<OwnedSemaphorePermit>,
 }
 
@@ -79,14 +78,14 @@ impl<S> Held<S> {
         silence_max: Duration,
         place: Option<OwnedSemaphorePermit>,
     ) -> Self {
-        let silent_at = Box::pin(tokio::time::sleep(silence_max));
-        let chatter = Chatter::new(Instant::now());
-        Self { stream, caller, silence_max, silent_at, chatter, _place: place }
+        let idle_at = Box::pin(tokio::time::sleep(silence_max));
+        let flood_guard = FloodGuard::new(Instant::now());
+        Self { stream, caller, silence_max, idle_at, flood_guard, _place: place }
     }
 }
 
 impl Bounded {
-    /// Over TCP. A connection that is not heard for `silence_max` is closed.
+    /// Listens over TCP. A connection that is idle for `silence_max` is closed.
     pub fn new(listener: TcpListener, connections_max: usize, silence_max: Duration) -> Self {
         Self::over(Tcp, listener, connections_max, silence_max)
     }
@@ -95,14 +94,14 @@ impl Bounded {
 impl<N: NetIo> Bounded<N> {
     /// The same over another network.
     pub fn over(net: N, listener: N::Listener, connections_max: usize, silence_max: Duration) -> Self {
-        let places = connections_max.clamp(1, Semaphore::MAX_PERMITS);
-        Self { net, listener, places: Arc::new(Semaphore::new(places)), silence_max }
+        let slots = connections_max.clamp(1, Semaphore::MAX_PERMITS);
+        Self { net, listener, slots: Arc::new(Semaphore::new(slots)), silence_max }
     }
 
-    /// The next connection, whatever fails meanwhile.
+    /// Returns the next connection, retrying failed accepts.
     async fn next(&self) -> Raw<N::Stream> {
-        // The semaphore is never closed; without a place the connection would only be uncounted.
-        let place = self.places.clone().acquire_owned().await.ok();
+        // The semaphore is never closed; without a permit the connection would only be uncounted.
+        let place = self.slots.clone().acquire_owned().await.ok();
         loop {
             match self.net.accept(&self.listener).await {
                 Ok((stream, addr)) => {
@@ -110,7 +109,7 @@ impl<N: NetIo> Bounded<N> {
                 }
                 Err(error) => {
                     if !net::io::is_transient(&error) {
-                        tracing::error!(%error, "a listener fails; trying on");
+                        tracing::error!(%error, "failed to accept a connection; retrying");
                     }
                     tokio::time::sleep(RETRY).await;
                 }
@@ -118,15 +117,16 @@ impl<N: NetIo> Bounded<N> {
         }
     }
 
-    /// All connections, for tonic, each proven as `security` says. The listener closes when the stream is dropped.
+    /// Returns the connections for tonic, each authenticated by `security`. The listener closes when the
+    /// stream is dropped.
     pub fn incoming(self, security: Security) -> Incoming<N> {
-        let (listener, shaking) = (Arc::new(self), JoinSet::new());
+        let (listener, handshakes) = (Arc::new(self), JoinSet::new());
         let strangers = Strangers::new(HANDSHAKES_MAX, HANDSHAKES_PER_ADDRESS_MAX);
-        Incoming { next: next(listener.clone()), listener, security, strangers, shaking }
+        Incoming { next: next(listener.clone()), listener, security, strangers, handshakes }
     }
 }
 
-/// A connection of which nothing is known yet.
+/// An accepted connection before its handshake.
 #[derive(Debug)]
 struct Raw<S> {
     stream: S,
@@ -135,8 +135,8 @@ struct Raw<S> {
     place: Option<OwnedSemaphorePermit>,
 }
 
-/// What came of a handshake.
-type Shaken<S> = Result<Held<S>, (SocketAddr, TlsError)>;
+/// The result of a handshake.
+type HandshakeResult<S> = Result<Held<S>, (SocketAddr, TlsError)>;
 
 impl<S: AsyncRead + AsyncWrite + Unpin> Raw<S> {
     fn plain(self, proof: Proof) -> Held<S> {
@@ -144,11 +144,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Raw<S> {
         Held::new(Secured::Plain(stream), Caller { addr, proof }, silence_max, place)
     }
 
-    async fn shake(self, security: Security, stranger: Place) -> Shaken<S> {
+    async fn handshake(self, security: Security, stranger: Place) -> HandshakeResult<S> {
         let Raw { stream, addr, silence_max, place } = self;
-        let shaken = security.accept(stream, addr, HANDSHAKE_TIMEOUT).await;
+        let result = security.accept(stream, addr, HANDSHAKE_TIMEOUT).await;
         drop(stranger);
-        let (stream, proof) = shaken.map_err(|error| (addr, error))?;
+        let (stream, proof) = result.map_err(|error| (addr, error))?;
         Ok(Held::new(stream, Caller { addr, proof }, silence_max, place))
     }
 }
@@ -159,7 +159,7 @@ pub struct Incoming<N: NetIo = Tcp> {
     next: Next<N::Stream>,
     security: Security,
     strangers: Strangers,
-    shaking: JoinSet<Shaken<N::Stream>>,
+    handshakes: JoinSet<HandshakeResult<N::Stream>>,
 }
 
 type Next<S> = Pin<Box<dyn Future<Output = Raw<S>> + Send>>;
@@ -173,13 +173,13 @@ fn refused(cause: &'static str) {
 }
 
 impl<N: NetIo> Incoming<N> {
-    /// Begins a handshake, unless too many are under way.
-    fn shake(&mut self, raw: Raw<N::Stream>) {
+    /// Starts a handshake, unless too many are pending.
+    fn handshake(&mut self, raw: Raw<N::Stream>) {
         match self.strangers.enter(raw.addr.ip()) {
-            Ok(stranger) => drop(self.shaking.spawn(raw.shake(self.security.clone(), stranger))),
+            Ok(stranger) => drop(self.handshakes.spawn(raw.handshake(self.security.clone(), stranger))),
             Err(full) => {
                 refused(full.label());
-                tracing::debug!(addr = %raw.addr, %full, "a connection was closed before its handshake");
+                tracing::debug!(addr = %raw.addr, %full, "rejected a connection: too many pending handshakes");
             }
         }
     }
@@ -202,18 +202,20 @@ impl<N: NetIo> Stream for Incoming<N> {
             if let Some(proof) = proof {
                 return Poll::Ready(Some(Ok(raw.plain(proof))));
             }
-            self.shake(raw);
+            self.handshake(raw);
         }
-        while let Poll::Ready(Some(shaken)) = self.shaking.poll_join_next(cx) {
-            match shaken {
+        while let Poll::Ready(Some(result)) = self.handshakes.poll_join_next(cx) {
+            match result {
                 Ok(Ok(held)) => return Poll::Ready(Some(Ok(held))),
                 Ok(Err((addr, error))) => {
                     refused(error.cause.label());
                     if let Some(not_logged) = self.strangers.log().turn() {
-                        tracing::warn!(%addr, %error, not_logged, "a connection was not let in");
+                        tracing::warn!(%addr, %error, not_logged, "rejected a connection: the TLS handshake failed");
                     }
                 }
-                Err(error) => tracing::error!(%error, "a handshake's task panicked"),
+                Err(error) => {
+                    tracing::error!(%error, "a TLS handshake task panicked; its connection is closed")
+                }
             }
         }
         Poll::Pending
@@ -259,14 +261,14 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for Held<S> {
         let read = Pin::new(&mut self.stream).poll_read(cx, buf);
         if read.is_ready() {
             let now = Instant::now();
-            let silent_at = now + self.silence_max;
-            self.silent_at.as_mut().reset(silent_at);
-            if !self.chatter.allows(now, &buf.filled()[before..]) {
+            let idle_at = now + self.silence_max;
+            self.idle_at.as_mut().reset(idle_at);
+            if !self.flood_guard.allows(now, &buf.filled()[before..]) {
                 metrics::counter!("linkstead_http2_floods_total").increment(1);
-                tracing::debug!(addr = %self.caller.addr, "closing a connection that only chatters");
+                tracing::debug!(addr = %self.caller.addr, "closing a connection: HTTP/2 control-frame flood");
                 return Poll::Ready(Err(io::ErrorKind::ConnectionAborted.into()));
             }
-        } else if self.silent_at.as_mut().poll(cx).is_ready() {
+        } else if self.idle_at.as_mut().poll(cx).is_ready() {
             return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
         }
         read

@@ -1,5 +1,5 @@
-//! The shell around [`Lifecycle`]: a gate that requests pass, and the task that runs a stop's hooks in order. It decides
-//! nothing; the core does.
+//! The I/O shell of [`Lifecycle`]: request admission, and the task that runs a stop's hooks in order. The
+//! core makes all decisions.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -13,11 +13,11 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::clock::Clock;
-use crate::lifecycle::{Action, BadBudgets, Budgets, Event, Lifecycle, Outcome, Stage, Statistics};
+use crate::lifecycle::{Action, BadBudgets, Budgets, Event, Lifecycle, Outcome, Stage, StageEnd, Statistics};
 
-/// The node is stopping. Nothing was executed; ask another node at once.
+/// The node is stopping. Nothing was executed; retry at another node immediately.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("this node is stopping; nothing was done, ask another")]
+#[error("this node is stopping and did not execute the request; retry at another node")]
 pub struct ShuttingDown;
 
 /// A stop that did not end cleanly. The process exits all the same.
@@ -40,7 +40,7 @@ pub struct Shutdown {
 struct Inner {
     clock: Clock,
     core: Mutex<Core>,
-    /// The core has something for the runner.
+    /// The core has actions for the runner.
     changed: Notify,
     /// One runner performs the stop; others wait for it.
     running: AtomicBool,
@@ -56,7 +56,7 @@ struct Core {
     outcome: Outcome,
 }
 
-/// A request that was let in; dropping it counts it out.
+/// An admitted request. Dropping it marks the request as finished.
 #[derive(Debug)]
 #[must_use = "a request is in flight only while its pass lives"]
 pub struct Pass {
@@ -84,7 +84,7 @@ impl Inner {
 }
 
 impl Shutdown {
-    /// Refuses budgets that don't fit in the grace.
+    /// Rejects budgets that exceed the grace period.
     pub fn new(budgets: Budgets, clock: Clock) -> Result<Self, BadBudgets> {
         let lifecycle = Lifecycle::new(budgets)?;
         let core = Mutex::new(Core { lifecycle, actions: Vec::new(), outcome: Outcome::default() });
@@ -99,7 +99,7 @@ impl Shutdown {
         Ok(Self { inner: Arc::new(inner) })
     }
 
-    /// Lets a request in, or refuses it at once.
+    /// Admits a request, or rejects it immediately.
     pub fn enter(&self) -> Result<Pass, ShuttingDown> {
         let admitted = self.inner.with(|core, _| core.lifecycle.begin());
         if admitted { Ok(Pass { inner: self.inner.clone() }) } else { Err(ShuttingDown) }
@@ -110,7 +110,7 @@ impl Shutdown {
         self.event(Event::Stop);
     }
 
-    /// Skips the waits of the stop; what must be saved is saved.
+    /// Skips the waits of the stop. The save still runs.
     pub fn hurry(&self) {
         self.event(Event::Hurry);
     }
@@ -202,7 +202,7 @@ impl Shutdown {
 
 type Hook<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
-/// No stop is under way: a day is as good as never, and the loop looks again.
+/// A deadline for when no stop is in progress. The loop simply waits again after it.
 fn far() -> Instant {
     Instant::now() + std::time::Duration::from_secs(86_400)
 }
@@ -215,13 +215,35 @@ fn verdict(outcome: Outcome) -> Result<(), StopError> {
     }
 }
 
+fn stage_name(stage: Stage) -> &'static str {
+    match stage {
+        Stage::Propagate => "propagation",
+        Stage::Close => "close",
+        Stage::Drain => "drain",
+        Stage::Save => "save",
+    }
+}
+
+fn end_name(end: StageEnd) -> &'static str {
+    match end {
+        StageEnd::Done => "done",
+        StageEnd::TimedOut => "timed out",
+        StageEnd::Skipped => "skipped",
+        StageEnd::Failed => "failed",
+    }
+}
+
 fn log(action: &Action) {
     match action {
-        Action::Started { stage, budget } => tracing::info!(?stage, %budget, "stop: stage begins"),
-        Action::Ended { stage, took, how } => tracing::info!(?stage, %took, ?how, "stop: stage ends"),
+        Action::Started { stage, budget } => {
+            tracing::info!(stage = stage_name(*stage), %budget, "stop: stage started")
+        }
+        Action::Ended { stage, took, how } => {
+            tracing::info!(stage = stage_name(*stage), %took, how = end_name(*how), "stop: stage ended")
+        }
         Action::ReadinessOff => tracing::info!("stop: readiness off"),
         Action::Exit(outcome) => {
-            tracing::info!(cut_off = outcome.cut_off, save_error = outcome.save_error, "stop: over");
+            tracing::info!(cut_off = outcome.cut_off, save_error = outcome.save_error, "stop: finished");
         }
         Action::CloseListeners | Action::Save => {}
     }

@@ -1,5 +1,5 @@
-//! SIGTERM and SIGINT: the first begins the graceful stop, the second skips its waits and still saves. SIGHUP: key files
-//! are read anew.
+//! Signal handling. The first SIGTERM or SIGINT begins the graceful stop; the second skips its waits and
+//! still saves. SIGHUP reloads key files.
 
 use std::io;
 use std::time::Duration;
@@ -28,20 +28,21 @@ pub fn take_over(shutdown: Shutdown) -> io::Result<JoinHandle<()>> {
     }))
 }
 
-/// When files that may change are looked at: every so often, and at each SIGHUP from now on. Every one hears all of them.
+/// A trigger for reloading files: periodic, and on each SIGHUP. Every instance receives every signal.
 #[derive(Debug)]
-pub struct Looks {
+pub struct ReloadTrigger {
     hangups: Option<Signal>,
     tick: Interval,
 }
 
-impl Looks {
-    /// The first look by time comes after `every`, which is not zero. Where SIGHUP can't be heard, time alone counts.
+impl ReloadTrigger {
+    /// The first periodic trigger fires after `every`, which must not be zero. If SIGHUP is unavailable, only
+    /// the timer is used.
     pub fn new(every: Duration) -> Self {
         let hangups = match signal(SignalKind::hangup()) {
             Ok(hangups) => Some(hangups),
             Err(error) => {
-                tracing::warn!(%error, "SIGHUP can't be heard; files are read again by time only");
+                tracing::warn!(%error, "failed to install the SIGHUP handler; files are reloaded by timer only");
                 None
             }
         };
@@ -50,7 +51,7 @@ impl Looks {
         Self { hangups, tick }
     }
 
-    /// Waits for the next look. True: an operator asks for it. Cancel-safe.
+    /// Waits for the next trigger and returns whether it was a SIGHUP. Cancel-safe.
     pub async fn next(&mut self) -> bool {
         tokio::select! {
             biased;
@@ -65,10 +66,17 @@ fn received(shutdown: &Shutdown, name: &str) {
         tracing::info!(signal = name, "stopping; a second signal skips the waits");
         shutdown.stop();
     } else {
-        tracing::warn!(signal = name, "skipping the waits; what must be saved is saved");
+        tracing::warn!(
+            signal = name,
+            "second stop signal: skipping the waits; pending writes are still flushed"
+        );
         shutdown.hurry();
     }
 }
+
+#[deprecated(note = "renamed to `ReloadTrigger`")]
+#[doc(hidden)]
+pub type Looks = ReloadTrigger;
 
 #[cfg(test)]
 mod tests {

@@ -1,6 +1,6 @@
-//! Logs to standard error and metrics to a string. Once per process, whoever of its nodes asks first.
+//! Logs to standard error, and Prometheus metrics. Both are set up once per process, by its first node.
 //!
-//! Metric names begin with `linkstead_` and are in base units; no label ever holds an account, a role or a node.
+//! Metric names begin with `linkstead_` and use base units. No label holds an account, a role or a node.
 
 use std::io::IsTerminal;
 use std::sync::OnceLock;
@@ -17,21 +17,24 @@ const SECONDS: &[f64] = &[
     5.0, 10.0,
 ];
 
-/// How often the samples of histograms are counted into their buckets. Until then each is kept.
+/// How often histogram samples are folded into buckets. Until then each sample stays in memory.
 const UPKEEP: Duration = Duration::from_secs(1);
 
 /// Logs or metrics that could not be set up.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TelemetryError {
-    /// The operator's to mend.
-    #[error("node.log.level: {level:?} can't be read: {why}; write a level, or such as info,linkd=debug")]
+    /// The configured level is invalid.
+    #[error(
+        "node.log.level: failed to parse {level:?}: {why}; use a level, or directives such as \
+         info,linkd=debug"
+    )]
     Level { level: String, why: String },
-    /// Ours: something else in the process took the place.
-    #[error("metrics can't be recorded: {0}")]
+    /// Another recorder is already installed in this process.
+    #[error("failed to install the metrics recorder: {0}")]
     Recorder(String),
 }
 
-/// What this program is, for logs, `/status` and `version`.
+/// The build's version and profile, for logs, `/status` and `version`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Build {
     pub version: &'static str,
@@ -64,9 +67,9 @@ pub fn logs(log: &Log) -> Result<(), TelemetryError> {
     };
     let filter = EnvFilter::builder().parse(level(&log.level)).map_err(bad)?;
     let lines = tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr);
-    // Left alone it colours unless NO_COLOR is set, also what goes to a file.
+    // By default it uses colours unless NO_COLOR is set, even in a file.
     let lines = if std::io::stderr().is_terminal() { lines } else { lines.with_ansi(false) };
-    // Refused only when somebody logs already, which is the rule above.
+    // This fails only if a subscriber is already installed, and the first one wins.
     let _ = match log.format {
         LogFormat::Text => lines.try_init(),
         LogFormat::Json => lines.json().flatten_event(true).try_init(),
@@ -74,8 +77,8 @@ pub fn logs(log: &Log) -> Result<(), TelemetryError> {
     Ok(())
 }
 
-/// What is logged when this is asked for. openraft says each try to reach a member that is gone, ten a second, and how it
-/// counts votes; what operators need to know of a group we say ourselves. Who names it hears it.
+/// Turns openraft's logs off unless the filter names it. It logs every attempt to reach a dead member, ten a
+/// second; Linkstead logs the Raft events that operators need itself.
 fn level(asked: &str) -> String {
     match asked.contains("openraft") {
         true => asked.to_owned(),
@@ -83,7 +86,7 @@ fn level(asked: &str) -> String {
     }
 }
 
-/// Begins to record metrics, or joins whoever has begun.
+/// Installs the metrics recorder, or returns the one already installed.
 pub fn metrics() -> Result<Metrics, TelemetryError> {
     static METRICS: OnceLock<Result<Metrics, TelemetryError>> = OnceLock::new();
     METRICS.get_or_init(install).clone()
@@ -105,7 +108,7 @@ fn install() -> Result<Metrics, TelemetryError> {
     Ok(Metrics(handle))
 }
 
-/// For as long as the process lives. On a thread, since the recorder outlives every runtime.
+/// Runs for the life of the process, on a thread, because the recorder outlives every runtime.
 fn keep_up(metrics: &PrometheusHandle) {
     loop {
         std::thread::park_timeout(UPKEEP);
@@ -130,7 +133,7 @@ mod tests {
 
     /// Holds: BI-109.
     #[test]
-    fn a_level_that_can_not_be_read_is_named() {
+    fn invalid_log_level_is_named_in_the_error() {
         let log = Log { level: "linkd=loud".to_owned(), ..Log::default() };
         let why = logs(&log).unwrap_err().to_string();
         assert!(why.contains("node.log.level") && why.contains("linkd=loud"), "{why}");

@@ -1,4 +1,4 @@
-//! A process whose metrics nobody reads. A program of its own, since it weighs its whole heap.
+//! A process whose metrics are never scraped. It is a separate executable because it measures its whole heap.
 
 use std::time::{Duration, Instant};
 
@@ -8,7 +8,7 @@ use peak_alloc::PeakAlloc;
 static HEAP: PeakAlloc = PeakAlloc;
 
 #[test]
-fn samples_that_nobody_asks_for_do_not_pile_up() {
+fn unscraped_samples_do_not_accumulate() {
     let recorded = node::telemetry::metrics().unwrap();
     let histogram = metrics::histogram!("linkstead_unscraped_seconds");
     let before = HEAP.current_usage();
@@ -18,7 +18,7 @@ fn samples_that_nobody_asks_for_do_not_pile_up() {
     let deadline = Instant::now() + Duration::from_secs(15);
     while HEAP.current_usage() > before + (1 << 20) {
         assert!(Instant::now() < deadline, "{} bytes are kept", HEAP.current_usage() - before);
-        // What was counted is freed by whoever records next.
+        // Folded samples are freed by the next call that records one.
         histogram.record(0.003);
         samples += 1;
         std::thread::park_timeout(Duration::from_millis(1));

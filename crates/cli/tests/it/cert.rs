@@ -136,7 +136,7 @@ fn a_process_joins_with_a_certificate_of_the_folder() {
     linkd.signal("TERM");
     assert!(linkd.end().success(), "{:#?}", linkd.seen);
     let log = fs::read_to_string(&log).unwrap();
-    assert!(log.contains("certificates were read again"), "{log}");
+    assert!(log.contains("reloaded the certificates"), "{log}");
     let print = output(&["print-config", "--set", &sets[1]]).1;
     for entry in fs::read_dir(&certs).unwrap() {
         let path = entry.unwrap().path();

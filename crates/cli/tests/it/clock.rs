@@ -10,7 +10,7 @@ use crate::cluster::{join, within};
 use crate::process::{Process, addr_after, linkstead};
 
 /// What a wrong clock is noticed by.
-const WARNING: &str = "the clock of this machine stands before this program was made";
+const WARNING: &str = "the system clock is earlier than this program's build time";
 
 /// What the program `faketime` loads into another one. It would stand between us and that one, which would outlive it.
 const FAKETIME: &str = "/usr/$LIB/faketime/libfaketime.so.1";

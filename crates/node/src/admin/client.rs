@@ -1,4 +1,4 @@
-//! An operator's side: dials a node's ops port and asks.
+//! The client of the operator API.
 
 use std::time::Duration;
 
@@ -11,21 +11,22 @@ use super::{Call, CallFailure, Change, Drained, Kick, Target};
 use crate::directory;
 use crate::stub::admin::admin_client::AdminClient;
 
-/// How long an operator's call may take.
+/// Timeout of an operator call.
 const DEADLINE: Duration = Duration::from_secs(5);
-/// The same for a change of a group: a new member first learns all that the others know. The node gives up sooner, and says why.
+/// Timeout of a Raft group change, in which a new member has to catch up. The node times out first and
+/// returns the reason.
 const CHANGE_DEADLINE: Duration = Change::LEARNING_MAX.saturating_add(Duration::from_secs(60));
 
 /// Why a call to a node failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum AdminError {
     /// Nothing was done; the node is down or its ops address is wrong.
-    #[error("node at {addr} can't be reached: {why}")]
+    #[error("failed to reach the node at {addr}: {why}")]
     Unreachable { addr: String, why: String },
-    /// The node has answered with a refusal, or did not answer in time.
-    #[error("node at {addr} refuses: {why}")]
+    /// The node rejected the request, or it timed out.
+    #[error("the node at {addr} rejected the request: {why}")]
     Refused { addr: String, why: String },
-    #[error("node at {addr} answers something that can't be read: {why}; is it of another version?")]
+    #[error("failed to parse the reply of the node at {addr}: {why}; check that it runs the same version")]
     BadAnswer { addr: String, why: String },
 }
 
@@ -68,7 +69,7 @@ impl Client {
         Ok(reply.map_err(|status| self.refused(&status))?.into_inner().kicked)
     }
 
-    /// Closes a provider to new players, or opens it again.
+    /// Drains a provider, so that it gets no new players, or undrains it.
     pub async fn drain(&mut self, closed: bool) -> Result<Drained, AdminError> {
         let reply = self.stub.drain(request(msg::DrainRequest { closed })).await;
         let msg::DrainReply { acknowledged, failed } =
@@ -77,7 +78,7 @@ impl Client {
         Ok(Drained { acknowledged, failed })
     }
 
-    /// The sessions of a linkd that are meant, an array of objects.
+    /// Returns the matching sessions of a linkd as an array of objects.
     pub async fn lookup(&mut self, target: Target) -> Result<Value, AdminError> {
         let target = match target {
             Target::Account(account) => msg::lookup_request::Target::Account(account.as_str().to_owned()),
@@ -88,42 +89,44 @@ impl Client {
         self.read(&json)
     }
 
-    /// The records of an arbiter that are waited for most, an array of objects.
+    /// Returns the most contended records of a global cache as an array of objects.
     pub async fn locks(&mut self, count: u32) -> Result<Value, AdminError> {
         let reply = self.stub.locks(request(msg::LocksRequest { count })).await;
         let json = reply.map_err(|status| self.refused(&status))?.into_inner().json;
         self.read(&json)
     }
 
-    /// Who holds a record of an arbiter and who waits for it. `key`: the table's id in 4 bytes, and the record's key.
+    /// Returns the holders and waiters of a record. `key` is the table's id in 4 bytes, then the record's
+    /// key.
     pub async fn record(&mut self, key: Vec<u8>) -> Result<Value, AdminError> {
         let reply = self.stub.record(request(msg::RecordRequest { key: key.into() })).await;
         let json = reply.map_err(|status| self.refused(&status))?.into_inner().json;
         self.read(&json)
     }
 
-    /// Calls an operable method of a service of this provider: the result in JSON, or what the method answered instead.
+    /// Calls an operable method of one of the provider's services. Returns the result as JSON, or the
+    /// method's error.
     pub async fn call(&mut self, call: Call) -> Result<Result<String, CallFailure>, AdminError> {
         let Call { service, method, json, timeout } = call;
         let timeout_ms = u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX);
         let mut asked = Request::new(msg::CallRequest { service, method, json, timeout_ms });
-        // The node ends the call itself, and says so.
+        // The node times the call out first and reports that.
         asked.set_timeout(timeout.saturating_add(DEADLINE));
         let reply = self.stub.call(asked).await.map_err(|status| self.refused(&status))?.into_inner();
         match reply.outcome {
-            // It is shown as it came.
+            // The JSON is returned unchanged.
             Some(msg::call_reply::Outcome::Json(json)) => self.read(&json).map(|_| Ok(json)),
             Some(msg::call_reply::Outcome::Failure(msg::CallFailure { code, text })) => {
                 Ok(Err(CallFailure { code, text }))
             }
             None => {
-                let why = "neither a result nor a failure".to_owned();
+                let why = "it has neither a result nor an error".to_owned();
                 Err(AdminError::BadAnswer { addr: self.addr.clone(), why })
             }
         }
     }
 
-    /// Changes the group that this node is a member of; what it then knows of the group.
+    /// Changes this node's Raft group and returns the group's status afterwards.
     pub async fn group(&mut self, change: Change) -> Result<Value, AdminError> {
         let change = match change {
             Change::Add { node, address } => {
@@ -140,7 +143,7 @@ impl Client {
         self.read(&json)
     }
 
-    /// Gives slots of the records, such as `0-127,200`, from this arbiter's group to another one; what was done.
+    /// Moves slots, such as `0-127,200`, from this global cache's shard to another, and returns the result.
     pub async fn move_slots(&mut self, slots: String, group: String) -> Result<Value, AdminError> {
         let mut asked = Request::new(msg::MoveSlotsRequest { slots, group });
         asked.set_timeout(CHANGE_DEADLINE);

@@ -1,4 +1,4 @@
-//! A node's side: who may ask, and the way between tonic's messages and [`Operate`].
+//! The server of the operator API: access control, and conversion between tonic's messages and [`Operate`].
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,24 +11,26 @@ use wire::admin as msg;
 
 use super::{Call, CallFailure, Change, Drained, Kick, Operate, OperateError, Target};
 use crate::listen::Caller;
-use crate::ops::Late;
+use crate::ops::RoleSlot;
 use crate::stub::admin::admin_server::{Admin, AdminServer};
 
-pub(crate) fn service<O: Operate>(role: Arc<Late<O>>) -> AdminServer<Server<O>> {
+pub(crate) fn service<O: Operate>(role: Arc<RoleSlot<O>>) -> AdminServer<Server<O>> {
     AdminServer::new(Server { role })
 }
 
 pub(crate) struct Server<O> {
-    role: Arc<Late<O>>,
+    role: Arc<RoleSlot<O>>,
 }
 
 impl<O: Operate> Server<O> {
     fn serving(&self) -> Result<&O, Status> {
-        self.role.get().ok_or_else(|| Status::failed_precondition("this node still waits for the directory"))
+        self.role.get().ok_or_else(|| {
+            Status::failed_precondition("this node has not registered with the service manager yet")
+        })
     }
 }
 
-/// Only loopback is believed as long as nobody proves who they are.
+/// Operators are not authenticated, so only loopback is trusted.
 fn from_loopback<T>(request: &Request<T>) -> Result<(), Status> {
     let caller = request.extensions().get::<ConnectInfo<Caller>>();
     match caller.is_some_and(|info| info.0.is_loopback()) {
@@ -82,7 +84,7 @@ impl<O: Operate> Admin for Server<O> {
         let target = match request.into_inner().target {
             Some(msg::lookup_request::Target::Account(account)) => account_of(&account),
             Some(msg::lookup_request::Target::LinkSid(sid)) => Ok(Target::LinkSid(LinkSid(sid))),
-            None => Err("a lookup names an account or a session".to_owned()),
+            None => Err("a lookup needs an account or a session".to_owned()),
         };
         let target = target.map_err(Status::invalid_argument)?;
         let json = self.serving()?.lookup(target).await.map_err(refused)?.to_string();
@@ -109,7 +111,7 @@ impl<O: Operate> Admin for Server<O> {
         from_loopback(&request)?;
         let key = request.into_inner().key.to_vec();
         if !(1..=wire::cache::KEY_BYTES_MAX).contains(&key.len()) {
-            let why = format!("a record's key has 1 to {} bytes", wire::cache::KEY_BYTES_MAX);
+            let why = format!("a record's key must have 1 to {} bytes", wire::cache::KEY_BYTES_MAX);
             return Err(Status::invalid_argument(why));
         }
         let json = self.serving()?.record(key).await.map_err(refused)?.to_string();
@@ -158,7 +160,7 @@ fn change(request: msg::GroupRequest) -> Result<Change, String> {
         Some(msg::group_request::Change::Remove(name)) => Change::Remove(node(&name)?),
         Some(msg::group_request::Change::Transfer(name)) => Change::Transfer(node(&name)?),
         Some(msg::group_request::Change::Snapshot(msg::GroupSnapshot {})) => Change::Snapshot,
-        None => return Err("a change of a group says what is to change".to_owned()),
+        None => return Err("a Raft group request needs a change".to_owned()),
     })
 }
 
@@ -182,12 +184,12 @@ fn kick(request: msg::KickRequest) -> Result<Kick, String> {
     let target = match request.target {
         Some(msg::kick_request::Target::Account(account)) => account_of(&account)?,
         Some(msg::kick_request::Target::LinkSid(link_sid)) => Target::LinkSid(LinkSid(link_sid)),
-        None => return Err("a kick names an account or a session".to_owned()),
+        None => return Err("a kick needs an account or a session".to_owned()),
     };
     let code = match request.code {
         0 => wire::code::KICKED,
         number => *wire::Code::find(number)
-            .ok_or_else(|| format!("{number} is no code; see the registry of codes"))?,
+            .ok_or_else(|| format!("{number} is not an error code; see docs/reference/errors.md"))?,
     };
     Ok(Kick { target, code, text: request.text })
 }

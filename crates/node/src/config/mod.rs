@@ -1,7 +1,8 @@
-//! Configuration: TOML laid over TOML, the environment and flags, in one typed value. All mistakes of all sources come
-//! out together, each with its place and what was probably meant; nothing unknown is passed over in silence.
+//! Layered configuration: TOML files, the environment and flags, merged into one typed value. All errors of
+//! all sources are reported together, each with its location. Unknown keys are never ignored.
 //!
-//! The types say which keys exist: the root is composed by the `linkstead` binary out of the sections of each crate.
+//! The types define which keys exist; the `linkstead` binary composes the root from each crate's section. A
+//! field with `#[schemars(extend("x-alias" = "NAME"))]` is also accepted under `NAME`.
 
 mod problem;
 mod raft;
@@ -17,7 +18,10 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_path_to_error::Segment;
 
-pub use problem::{BadSetting, Place, Problem};
+#[deprecated(note = "renamed to `Origin`")]
+#[doc(hidden)]
+pub use problem::Origin as Place;
+pub use problem::{BadSetting, Origin, Problem};
 pub use raft::{RaftConfig, member};
 pub use reference::{print_config, reference};
 pub use schema::schema_of;
@@ -33,19 +37,23 @@ pub struct Loaded<T> {
 }
 
 impl<T> Loaded<T> {
-    /// Where the value of a dotted key was written; of a key nobody wrote, [`Place::Default`].
-    pub fn place(&self, key: &str) -> Place {
+    /// Returns where the value of a dotted key was set, or [`Origin::Default`].
+    pub fn place(&self, key: &str) -> Origin {
         let path: Vec<String> = key.split('.').map(str::to_owned).collect();
-        tree::find(&self.tree, &path).map_or(Place::Default, |entry| entry.place.clone())
+        tree::find(&self.tree, &path).map_or(Origin::Default, |entry| entry.place.clone())
     }
 
-    /// A mistake that only shows when values are looked at together.
+    /// Creates an error for a key whose value conflicts with others.
     pub fn problem(&self, key: &str, why: impl Into<String>) -> Problem {
         Problem::BadValue { place: self.place(key), key: key.to_owned(), why: why.into() }
     }
 }
 
-/// Reads all sources into `T`. On any mistake: all of them, in the order of files, unknown keys, values.
+/// Reads all sources into `T`.
+///
+/// # Errors
+///
+/// Returns every problem: those of files first, then unknown keys, then bad values.
 pub fn load<T>(sources: &Sources) -> Result<Loaded<T>, Vec<Problem>>
 where
     T: Serialize + DeserializeOwned + Default + JsonSchema,
@@ -62,7 +70,7 @@ where
     }
 }
 
-/// Types the tree. Each value that does not fit is noted and taken out, so that the next one is seen too.
+/// Deserializes the tree. Each bad value is recorded and removed, so that the next one is found too.
 fn typed<T: DeserializeOwned>(tree: &mut tree::Table, problems: &mut Vec<Problem>) -> Option<T> {
     loop {
         let error = match serde_path_to_error::deserialize(toml::Value::Table(tree::plain(tree))) {
@@ -70,7 +78,7 @@ fn typed<T: DeserializeOwned>(tree: &mut tree::Table, problems: &mut Vec<Problem
             Err(error) => error,
         };
         let path: Vec<String> = error.path().iter().filter_map(segment).collect();
-        let place = tree::find(tree, &path).map_or(Place::Default, |entry| entry.place.clone());
+        let place = tree::find(tree, &path).map_or(Origin::Default, |entry| entry.place.clone());
         let why = error.inner().message().to_owned();
         problems.push(Problem::BadValue { place, key: path.join("."), why });
         if !tree::remove(tree, &path) {

@@ -1,4 +1,4 @@
-//! What can be wrong with a configuration, said so that it can be found and mended.
+//! Configuration errors and their locations.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 /// Where a value came from.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Place {
+pub enum Origin {
     /// Line 0 is the file as a whole.
     File { path: Arc<Path>, line: usize },
     /// An environment variable, by name.
@@ -15,11 +15,11 @@ pub enum Place {
     Flag(String),
     /// The values that come with a built-in profile.
     Profile(String),
-    /// Nobody wrote it: the default.
+    /// The key was not set.
     Default,
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for Origin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::File { path, line: 0 } => write!(f, "{}", path.display()),
@@ -32,22 +32,22 @@ impl fmt::Display for Place {
     }
 }
 
-/// One mistake in a configuration. It is always the operator's to mend; starting again without a change never helps.
+/// One error in a configuration. The operator must fix it; a restart does not help.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Problem {
     #[error("{}: {why}", path.display())]
     File { path: PathBuf, why: String },
     #[error("{place}: {why}")]
-    Syntax { place: Place, why: String },
+    Syntax { place: Origin, why: String },
     #[error("{place}: {key}: unknown key{}", nearest.as_ref().map(|near| format!("; did you mean {near}?")).unwrap_or_default())]
-    UnknownKey { place: Place, key: String, nearest: Option<String> },
+    UnknownKey { place: Origin, key: String, nearest: Option<String> },
     #[error("{place}: {key}: {why}")]
-    BadValue { place: Place, key: String, why: String },
-    #[error("{place}: node.profile: no profile is called {name:?}; known are {known}")]
-    UnknownProfile { place: Place, name: String, known: String },
+    BadValue { place: Origin, key: String, why: String },
+    #[error("{place}: node.profile: unknown profile {name:?}; known profiles: {known}")]
+    UnknownProfile { place: Origin, name: String, known: String },
 }
 
-/// A setting that can't work, as a section judges itself. Whoever wrote it must change it; starting again does not help.
+/// A setting that failed its section's validation. The operator must fix it; a restart does not help.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{key}: {why}")]
 pub struct BadSetting {

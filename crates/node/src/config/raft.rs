@@ -1,4 +1,4 @@
-//! The section of a service that several nodes hold as one.
+//! The Raft section of a replicated service.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
@@ -7,52 +7,56 @@ use base::NodeId;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// A group of nodes that outlives the loss of any minority of them.
+/// A Raft group, which survives the loss of any minority of its members.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct RaftConfig {
-    /// Where this member takes the others' messages. Not set: the service's own port on loopback.
+    /// Address of this member's Raft listener. Not set: the service's default Raft port on loopback.
     pub listen: Option<SocketAddr>,
-    /// The folder of this member's log and snapshots, for this process alone. Needed.
+    /// Directory for this member's log and snapshots. Required; no other process may use it.
     pub data_dir: PathBuf,
-    /// The members that the group begins with, the same list at each of them: `NODE=HOST:PORT`, where HOST:PORT is what the
-    /// others dial. Empty: this one is added later, with `linkstead raft add`.
+    /// The initial members as `NODE=HOST:PORT`, identical on each of them. HOST:PORT is the address that the
+    /// others dial. Empty: this member is added later with `linkstead raft add`.
     pub members: Vec<String>,
 }
 
 impl RaftConfig {
-    /// Where it listens; `port` is the service's own.
+    /// Returns the listen address; `port` is the service's default.
     pub fn listen_or(&self, port: u16) -> SocketAddr {
         self.listen.unwrap_or_else(|| SocketAddr::from((Ipv4Addr::LOCALHOST, port)))
     }
 
-    /// The members by their nodes' names. Errors: the key and what is wrong with its value.
+    /// Returns the initial members' names and addresses.
+    ///
+    /// # Errors
+    ///
+    /// Returns the key and the reason its value is invalid.
     pub fn founders(&self) -> Result<Vec<(NodeId, String)>, (&'static str, String)> {
         let mut founders = Vec::new();
         for text in &self.members {
             let (node, address) = member(text).map_err(|why| ("raft.members", format!("{text:?}: {why}")))?;
             if founders.iter().any(|(other, _)| *other == node) {
-                return Err(("raft.members", format!("{node} is there twice")));
+                return Err(("raft.members", format!("{node} is listed twice")));
             }
             founders.push((node, address));
         }
         Ok(founders)
     }
 
-    /// All that can be known to be wrong before the node's name is.
+    /// Performs the checks that do not need the node's name.
     pub fn check(&self) -> Result<(), (&'static str, String)> {
         if self.data_dir.as_os_str().is_empty() {
-            return Err(("raft.data_dir", "a member needs a folder of its own".to_owned()));
+            return Err(("raft.data_dir", "every Raft member needs its own data directory".to_owned()));
         }
         self.founders().map(drop)
     }
 }
 
-/// Reads `NODE=HOST:PORT`. Errors: what is wrong with it.
+/// Parses `NODE=HOST:PORT`, or returns the reason it is invalid.
 pub fn member(text: &str) -> Result<(NodeId, String), String> {
-    let (node, address) = text.split_once('=').ok_or("it is not NODE=HOST:PORT")?;
+    let (node, address) = text.split_once('=').ok_or("expected NODE=HOST:PORT")?;
     let port = address.rsplit_once(':').and_then(|(_, port)| port.parse::<u16>().ok());
-    port.filter(|port| *port > 0).ok_or(format!("{address:?} has no port that can be dialled"))?;
+    port.filter(|port| *port > 0).ok_or(format!("{address:?} has no valid port"))?;
     let node = NodeId::new(node).map_err(|error| error.to_string())?;
     Ok((node, address.to_owned()))
 }
@@ -67,14 +71,14 @@ mod tests {
     }
 
     #[test]
-    fn members_are_read_and_odd_ones_are_named() {
+    fn members_are_parsed_and_invalid_ones_named() {
         let founders = of(&["a=10.0.0.1:7731", "b=[::1]:7731"]).founders().unwrap();
         assert_eq!(founders[1], (NodeId::new("b").unwrap(), "[::1]:7731".to_owned()));
         for (odd, why) in [
-            (&["a"][..], "\"a\": it is not NODE=HOST:PORT"),
-            (&["a=here"], "\"a=here\": \"here\" has no port that can be dialled"),
-            (&["a=h:0"], "\"a=h:0\": \"h:0\" has no port that can be dialled"),
-            (&["a=h:1", "a=h:2"], "a is there twice"),
+            (&["a"][..], "\"a\": expected NODE=HOST:PORT"),
+            (&["a=here"], "\"a=here\": \"here\" has no valid port"),
+            (&["a=h:0"], "\"a=h:0\": \"h:0\" has no valid port"),
+            (&["a=h:1", "a=h:2"], "a is listed twice"),
         ] {
             assert_eq!(of(odd).check(), Err(("raft.members", why.to_owned())));
         }

@@ -1,4 +1,4 @@
-//! The configuration as people read it: what is in effect, and the page of every key.
+//! Renders the effective configuration and the reference page of all keys.
 
 use std::fmt::Write;
 
@@ -43,7 +43,7 @@ fn rows(out: &mut String, path: &str, keys: Keys<'_>, defaults: Option<&Json>) {
             rows(out, &full, below, value);
         }
     }
-    // A map: any key, whose values look alike.
+    // A map: any key, with values of one schema.
     if keys.names().is_empty()
         && let Some(below) = keys.child("")
     {
@@ -62,7 +62,9 @@ fn row(out: &mut String, path: &str, keys: Keys<'_>, value: Option<&Json>) {
         Some(value) => format!("`{value}`"),
     };
     let text = description(keys).unwrap_or_default().replace('|', "\\|");
-    let _ = writeln!(out, "| `{path}` | {} | {value} | {text} |", kind(keys));
+    let table = path.rsplit_once('.').map_or("", |(table, _)| table);
+    let alias = keys.alias().map(|alias| format!(" or `{table}.{alias}`")).unwrap_or_default();
+    let _ = writeln!(out, "| `{path}`{alias} | {} | {value} | {text} |", kind(keys));
 }
 
 /// One paragraph: the lines of a doc comment joined.

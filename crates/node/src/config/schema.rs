@@ -1,4 +1,4 @@
-//! What keys exist, read from the schema that the types themselves give.
+//! The known keys and their aliases, read from the JSON schema of the configuration types.
 
 use std::collections::BTreeSet;
 
@@ -9,13 +9,13 @@ use serde_json::Value as Json;
 use super::problem::Problem;
 use super::tree::{Entry, Table, Value};
 
-/// The schema of a root type, with everything in place rather than by reference.
+/// Returns the schema of a root type, with subschemas inlined.
 pub fn schema_of<T: JsonSchema>() -> Schema {
     let settings = SchemaSettings::draft2020_12().with(|settings| settings.inline_subschemas = true);
     settings.into_generator().into_root_schema_for::<T>()
 }
 
-/// A place in a schema. Options and enums are looked through: a key is known when any alternative knows it.
+/// A position in a schema. A key is known if any alternative of an option or enum has it.
 #[derive(Clone, Copy)]
 pub(super) struct Keys<'a> {
     root: &'a Json,
@@ -37,6 +37,28 @@ impl<'a> Keys<'a> {
         Some(Self { root: self.root, at: found })
     }
 
+    /// Returns the second name under which this key is accepted, if it has one.
+    pub fn alias(self) -> Option<&'a str> {
+        self.at.get("x-alias")?.as_str()
+    }
+
+    /// Returns the key of this table that has the alias `name`.
+    fn aliased(self, name: &str) -> Option<&'a str> {
+        self.names().into_iter().find(|key| self.child(key).and_then(Self::alias) == Some(name))
+    }
+
+    /// Replaces each alias in a dotted path by the key it stands for.
+    pub fn resolve(self, mut path: Vec<String>) -> Vec<String> {
+        let mut at = Some(self);
+        for part in &mut path {
+            if let Some(key) = at.and_then(|keys| keys.aliased(part)) {
+                *part = key.to_owned();
+            }
+            at = at.and_then(|keys| keys.child(part));
+        }
+        path
+    }
+
     /// Of an array: the schema of its items.
     fn item(self) -> Option<Self> {
         let items = self.alternatives().iter().find_map(|at| at.get("items"))?;
@@ -50,7 +72,7 @@ impl<'a> Keys<'a> {
         properties.flat_map(|properties| properties.keys().map(String::as_str)).collect()
     }
 
-    /// Nothing is known of the shape: any key may stand here.
+    /// Returns whether the schema allows any key here.
     fn is_open(self) -> bool {
         self.at.as_bool() == Some(true)
             || self.alternatives().iter().all(|at| {
@@ -60,7 +82,7 @@ impl<'a> Keys<'a> {
             }) && self.names().is_empty()
     }
 
-    /// A text stands here and nothing else, so that `7` on a command line means "7".
+    /// Returns whether only a string is allowed here, so that `7` on a command line means "7".
     pub fn is_text(self) -> bool {
         let kind = |at: &&Json| at.get("type").cloned();
         let mut kinds = Vec::new();
@@ -79,7 +101,7 @@ impl<'a> Keys<'a> {
         found
     }
 
-    /// Schemas may refer to themselves; no configuration of ours nests deeper than this.
+    /// Schemas may be recursive; no configuration nests deeper than the limit here.
     fn gather(self, at: &'a Json, depth: usize, found: &mut Vec<&'a Json>) {
         if depth > 8 {
             return;
@@ -98,7 +120,26 @@ impl<'a> Keys<'a> {
     }
 }
 
-/// Takes unknown keys out of `table` and says where they stood and what was probably meant.
+/// Renames the aliases in one source. This precedes merging, so a later source wins under either name.
+pub(super) fn resolve_aliases(table: &mut Table, keys: Keys<'_>, problems: &mut Vec<Problem>) {
+    let aliases: Vec<_> = table.keys().filter_map(|name| Some((name.clone(), keys.aliased(name)?))).collect();
+    for (alias, key) in aliases {
+        let Some(entry) = table.remove(&alias) else { continue };
+        if table.contains_key(key) {
+            let why = format!("this is another name for {key}, which is also set; remove one of them");
+            problems.push(Problem::BadValue { place: entry.place, key: alias, why });
+        } else {
+            table.insert(key.to_owned(), entry);
+        }
+    }
+    for (name, entry) in table {
+        if let (Value::Table(inner), Some(below)) = (&mut entry.value, keys.child(name)) {
+            resolve_aliases(inner, below, problems);
+        }
+    }
+}
+
+/// Removes unknown keys from `table`, and reports each with its location and a suggestion.
 pub(super) fn take_unknown(table: &mut Table, keys: Keys<'_>, path: &str, problems: &mut Vec<Problem>) {
     let all: Vec<String> = table.keys().cloned().collect();
     for key in all {
@@ -134,17 +175,23 @@ fn look_into(entry: &mut Entry, keys: Keys<'_>, path: &str, problems: &mut Vec<P
     }
 }
 
-/// The known key that looks most like `key`: beside it, or with the same name in another section.
+/// Returns a similar key of the same table, or the same key in another section, if there is one.
 fn nearest(key: &str, path: &str, keys: Keys<'_>) -> Option<String> {
     let full = |name: &str| if path.is_empty() { name.to_owned() } else { format!("{path}.{name}") };
-    let best = keys.names().into_iter().map(|name| (strsim::damerau_levenshtein(key, name), name)).min();
+    let aliases = keys.names().into_iter().filter_map(|name| keys.child(name)?.alias());
+    let best = keys
+        .names()
+        .into_iter()
+        .chain(aliases)
+        .map(|name| (strsim::damerau_levenshtein(key, name), name))
+        .min();
     let root = Keys { root: keys.root, at: keys.root };
     let elsewhere = root.names().into_iter().filter_map(|section| {
         let below = root.child(section)?;
         below.names().contains(key).then(|| format!("{section}.{key}"))
     });
     match best {
-        Some((distance, name)) if distance <= key.len() / 2 => Some(full(name)),
-        best => elsewhere.min().or_else(|| best.map(|(_, name)| full(name))),
+        Some((distance, name)) if distance <= (key.len() / 3).max(1) => Some(full(name)),
+        _ => elsewhere.min(),
     }
 }

@@ -11,82 +11,88 @@ use super::source::Preset;
 use super::units::Time;
 use crate::lifecycle::Budgets;
 
-/// What the built-in profiles change in `[node]`: `dev` stops and reconnects without waiting for anyone.
+/// The built-in profiles' values for `[node]`: `dev` stops and reconnects without delays.
 pub const PRESETS: &[Preset] = &[Preset {
     profile: "dev",
     values: "[node.stop]\npropagation = \"0s\"\n[node.reconnect]\nfirst = \"10ms\"\nmax = \"200ms\"\n",
 }];
 
-/// Who this process is and how it lives.
+/// The identity and lifecycle of this process.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct NodeConfig {
     /// This node's name, unique in the cluster: 1 to 128 letters, digits, '.', '_' and '-'. Empty: the role's name and
     /// a 1, such as linkd-1.
     pub id: String,
-    /// The cluster's name; nodes of different clusters refuse each other.
+    /// The cluster's name. Nodes of different clusters reject each other.
     pub cluster: String,
-    /// Which `[profile.NAME]` is laid over the files. `dev` is built in: no waits.
+    /// The `[profile.NAME]` table that overrides the files. `dev` is built in and removes delays.
     pub profile: String,
-    /// Addresses of the directory's servers.
+    /// Addresses of the service managers.
+    #[serde(alias = "service_manager")]
+    #[schemars(extend("x-alias" = "service_manager"))]
     pub directory: Vec<String>,
-    /// The host name or address under which others reach this node.
+    /// The host name or address that this node advertises to others.
     pub host: String,
-    /// Nodes talk without TLS and are taken at their word. Such a node listens on loopback and dials loopback only. Set
-    /// this or `[node.tls]`, not both; with neither a node does not start.
+    /// Connect nodes in plaintext, without authentication. The node then listens on and dials loopback only.
+    /// Exactly one of this and `[node.tls]` must be set.
     pub insecure: bool,
-    /// The certificates with which nodes prove to each other who they are; `linkstead cert` makes them.
+    /// Certificates for mutual TLS between nodes; `linkstead cert` creates them.
     pub tls: NodeTls,
-    /// How long whoever stops this process waits before killing it. The stop's budgets must fit in it.
+    /// How long the supervisor waits before it kills a stopping process. The `node.stop` timeouts must fit
+    /// within it.
     pub grace: Time,
-    /// How long each stage of a stop may take.
+    /// Timeouts of the stages of a graceful stop.
     pub stop: Stop,
-    /// The waits between tries to reach the directory.
+    /// Backoff between attempts to reach the service manager.
     pub reconnect: Reconnect,
-    /// Where the ops HTTP listens: probes, metrics, status. Not set: the role's own port on loopback.
+    /// Address of the ops HTTP port: probes, metrics, status. Not set: the role's default port on loopback.
     pub ops: Option<SocketAddr>,
-    /// What is logged, and how.
+    /// Logging.
     pub log: Log,
 }
 
-/// Files of a node's certificates, PEM text. They are read again when they change.
+/// A node's certificate files, in PEM format. They are reloaded when they change.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct NodeTls {
-    /// A folder as `linkstead cert` fills it: ca.pem, ID.pem and ID.key, where ID is this node's id. Empty: not set.
+    /// A directory written by `linkstead cert`: ca.pem, ID.pem and ID.key, where ID is this node's id. Empty:
+    /// not set.
     pub dir: PathBuf,
-    /// The authorities that this node believes, instead of ca.pem in `dir`. Empty: not set.
+    /// The trusted CA certificates, instead of ca.pem in `dir`. Empty: not set.
     pub ca: PathBuf,
-    /// This node's certificate, and those between it and an authority, instead of ID.pem in `dir`. Empty: not set.
+    /// This node's certificate and any intermediate certificates, instead of ID.pem in `dir`. Empty: not set.
     pub cert: PathBuf,
     /// The certificate's private key, instead of ID.key in `dir`. Only its owner may read the file: mode 0600. Empty:
     /// not set.
     pub key: PathBuf,
-    /// How often the files are looked at for changes; SIGHUP has them looked at once.
+    /// How often the files are checked for changes. SIGHUP triggers a check immediately.
+    #[serde(alias = "reload_interval")]
+    #[schemars(extend("x-alias" = "reload_interval"))]
     pub look: Time,
 }
 
-/// Budgets of a stop's stages; together below `node.grace`.
+/// Timeouts of the stages of a stop. Their sum must be below `node.grace`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Stop {
-    /// After readiness has gone off: time for balancers and peers to notice, in which everything is still served.
+    /// How long the node keeps serving after it reports not ready, so that load balancers and peers notice.
     pub propagation: Time,
-    /// Time for requests in flight to end.
+    /// Time for in-flight requests to finish.
     pub drain: Time,
-    /// Time to save what must outlive the process.
+    /// Time to flush state that must survive the process.
     pub save: Time,
     /// Time to close listeners and connections.
     pub close: Time,
 }
 
-/// Waits that double from `first` to `max`, with jitter.
+/// Exponential backoff from `first` to `max`, with jitter.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Reconnect {
-    /// The first wait.
+    /// The first delay.
     pub first: Time,
-    /// The longest wait.
+    /// The maximum delay.
     pub max: Time,
 }
 
@@ -141,16 +147,12 @@ impl NodeTls {
         [&self.dir, &self.ca, &self.cert, &self.key].iter().any(|path| !path.as_os_str().is_empty())
     }
 
-    /// The files of the node `id`: authorities, certificate, key. Refuses when one is not named.
+    /// Returns the CA, certificate and key files of node `id`, or an error if one is not configured.
     pub fn files(&self, id: &str) -> Result<[PathBuf; 3], BadSetting> {
         let file = |key, own: &Path, name: String| match (own.as_os_str(), self.dir.as_os_str()) {
             (own, _) if !own.is_empty() => Ok(PathBuf::from(own)),
             (_, dir) if !dir.is_empty() => Ok(self.dir.join(name)),
-            _ => Err(BadSetting::new(
-                "node.tls",
-                key,
-                "no file is named; name it here, or a folder in node.tls.dir",
-            )),
+            _ => Err(BadSetting::new("node.tls", key, "no file is configured; set this key or node.tls.dir")),
         };
         Ok([
             file("ca", &self.ca, "ca.pem".to_owned())?,
@@ -192,21 +194,25 @@ impl NodeConfig {
         }
     }
 
-    /// Why a node can't take other nodes on `addr`: without certificates whoever reaches it is believed.
+    /// Returns the reason this node may not listen on `addr`: without certificates, peers are not
+    /// authenticated.
     pub fn refuse_beyond_loopback(&self, addr: SocketAddr) -> Option<String> {
         let beyond = !addr.ip().to_canonical().is_loopback() && !self.tls.is_set();
         beyond.then(|| {
-            format!("{} is beyond loopback, where nodes must prove who they are; set node.tls.dir", addr.ip())
+            format!(
+                "{} is not a loopback address, so nodes must authenticate with mutual TLS; set node.tls.dir",
+                addr.ip()
+            )
         })
     }
 
-    /// Why the ops port can't listen on `addr`: it takes everybody who reaches it at their word.
+    /// Returns the reason the ops port may not listen on `addr`: it does not authenticate callers.
     pub fn refuse_ops(&self, addr: SocketAddr) -> Option<String> {
         let beyond = !addr.ip().to_canonical().is_loopback();
-        beyond.then(|| format!("{} is beyond loopback, and operators don't prove who they are", addr.ip()))
+        beyond.then(|| format!("{} is not a loopback address, and the ops port has no authentication; use a loopback address", addr.ip()))
     }
 
-    /// Back-off between tries, its jitter drawn from this node's name.
+    /// Returns the reconnect backoff, with jitter seeded by this node's name.
     pub fn backoff(&self, node: &base::NodeId) -> net::dial::Backoff {
         let seed = base::hash::bytes(node.as_str().as_bytes());
         net::dial::Backoff::new(self.reconnect.first.0, self.reconnect.max.0, seed)

@@ -1,30 +1,30 @@
-//! Reads every source of a configuration and lays them over one another:
-//! built-in profile < file < include < `[profile.NAME]` < environment < flag.
+//! Reads and merges the sources of a configuration: built-in profile < file < include < `[profile.NAME]` <
+//! environment < flag.
 
 use std::path::{Path, PathBuf};
 
-use super::problem::{Place, Problem};
-use super::schema::Keys;
+use super::problem::{Origin, Problem};
+use super::schema::{Keys, resolve_aliases};
 use super::tree::{self, Entry, Table, Value};
 use crate::files;
 
-/// What environment variables of ours begin with. `__` stands between the parts of a key: `LINKSTEAD_NODE__ID`.
-/// Variables without a `__` after it are not configuration.
+/// The prefix of configuration variables. `__` separates the parts of a key: `LINKSTEAD_NODE__ID`. Variables
+/// without `__` are not configuration.
 pub const ENV_PREFIX: &str = "LINKSTEAD_";
-/// Files may include files, this deep.
+/// Maximum nesting depth of includes.
 const INCLUDE_DEPTH_MAX: usize = 8;
-/// No configuration is larger.
+/// Maximum size of a configuration file.
 const FILE_BYTES_MAX: usize = 4 * 1024 * 1024;
 
-/// The values that a built-in profile brings along, below everything that is written anywhere.
+/// The values of a built-in profile. Every other source overrides them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Preset {
     pub profile: &'static str,
-    /// TOML, as it would stand in a file.
+    /// The values as TOML.
     pub values: &'static str,
 }
 
-/// Where a configuration comes from. Nothing is read but what is named here.
+/// The sources of a configuration. Nothing else is read.
 #[derive(Debug, Clone, Default)]
 pub struct Sources {
     /// TOML files; later ones win.
@@ -35,13 +35,13 @@ pub struct Sources {
     pub env: Vec<(String, String)>,
     /// `--set key=value`, in order.
     pub set: Vec<String>,
-    /// Built-in profiles of the sections in use; keys of unknown sections are passed over.
+    /// Built-in profiles of the sections in use. Keys of unknown sections are skipped.
     pub presets: Vec<Preset>,
-    /// Sections of other roles, which may stand in a shared file and are not looked at.
+    /// Sections of other roles, which a shared file may contain and which are ignored.
     pub tolerated: Vec<String>,
 }
 
-/// This process's environment for [`Sources::env`]. Variables that are not UTF-8 can't be settings of ours.
+/// Returns this process's environment for [`Sources::env`], without variables that are not UTF-8.
 pub fn environment() -> Vec<(String, String)> {
     std::env::vars_os()
         .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
@@ -52,30 +52,30 @@ pub fn environment() -> Vec<(String, String)> {
 pub(super) fn gather(sources: &Sources, keys: Keys<'_>, problems: &mut Vec<Problem>) -> Table {
     let mut files = Table::new();
     for path in &sources.files {
-        tree::overlay(&mut files, file(path, 0, problems));
+        tree::overlay(&mut files, file(path, 0, keys, problems));
     }
     let profiles = files.remove("profile");
     let mut outside = Table::new();
     for (name, text) in &sources.env {
-        if let Some(path) = env_path(name) {
+        if let Some(path) = env_path(name).map(|path| keys.resolve(path)) {
             let value = guess(text, &path, keys);
-            tree::overlay(&mut outside, tree::single(&path, value, &Place::Env(name.clone())));
+            tree::overlay(&mut outside, tree::single(&path, value, &Origin::Env(name.clone())));
         }
     }
     for flag in &sources.set {
-        let place = Place::Flag(flag.clone());
+        let place = Origin::Flag(flag.clone());
         match flag.split_once('=') {
             Some((key, text)) if !key.is_empty() => {
-                let path: Vec<String> = key.trim().split('.').map(str::to_owned).collect();
+                let path = keys.resolve(key.trim().split('.').map(str::to_owned).collect());
                 let value = guess(text.trim(), &path, keys);
                 tree::overlay(&mut outside, tree::single(&path, value, &place));
             }
-            _ => problems.push(Problem::Syntax { place, why: "write key=value".to_owned() }),
+            _ => problems.push(Problem::Syntax { place, why: "expected key=value".to_owned() }),
         }
     }
     if let Some(name) = &sources.profile {
         let path = ["node".to_owned(), "profile".to_owned()];
-        let place = Place::Flag(format!("node.profile={name}"));
+        let place = Origin::Flag(format!("node.profile={name}"));
         tree::overlay(&mut outside, tree::single(&path, name.clone().into(), &place));
     }
     let mut all = under_profile(sources, keys, &files, &outside, profiles, problems);
@@ -88,7 +88,7 @@ pub(super) fn gather(sources: &Sources, keys: Keys<'_>, problems: &mut Vec<Probl
     all
 }
 
-/// The files' values between what the chosen profile brings along and what its table overrides.
+/// Merges the chosen profile's built-in values, the files, and the profile's table, in that order.
 fn under_profile(
     sources: &Sources,
     keys: Keys<'_>,
@@ -101,7 +101,8 @@ fn under_profile(
     let mut tables = match profiles {
         Some(Entry { value: Value::Table(tables), .. }) => tables,
         Some(Entry { place, .. }) => {
-            let why = "profiles are tables: [profile.NAME]; the choice is node.profile".to_owned();
+            let why =
+                "define a profile as a table [profile.NAME], and select it with node.profile".to_owned();
             problems.push(Problem::BadValue { place, key: "profile".to_owned(), why });
             Table::new()
         }
@@ -115,7 +116,7 @@ fn under_profile(
     for preset in presets {
         known = true;
         let values: toml::Table = toml::from_str(preset.values).unwrap_or_default();
-        let mut values = tree::placed(values, &Place::Profile(name.clone()));
+        let mut values = tree::placed(values, &Origin::Profile(name.clone()));
         values.retain(|section, _| keys.child(section).is_some());
         tree::overlay(&mut all, values);
     }
@@ -134,7 +135,7 @@ fn under_profile(
     all
 }
 
-fn chosen(table: &Table) -> Option<(String, Place)> {
+fn chosen(table: &Table) -> Option<(String, Origin)> {
     let Some(Entry { value: Value::Table(node), .. }) = table.get("node") else { return None };
     match node.get("profile") {
         Some(Entry { place, value: Value::Leaf(toml::Value::String(name)) }) => {
@@ -144,7 +145,7 @@ fn chosen(table: &Table) -> Option<(String, Place)> {
     }
 }
 
-fn file(path: &Path, depth: usize, problems: &mut Vec<Problem>) -> Table {
+fn file(path: &Path, depth: usize, keys: Keys<'_>, problems: &mut Vec<Problem>) -> Table {
     let mut table = match read(path).and_then(|text| tree::parse(&text, path)) {
         Ok(table) => table,
         Err(problem) => {
@@ -152,24 +153,32 @@ fn file(path: &Path, depth: usize, problems: &mut Vec<Problem>) -> Table {
             return Table::new();
         }
     };
+    resolve_aliases(&mut table, keys, problems);
+    if let Some(Entry { value: Value::Table(profiles), .. }) = table.get_mut("profile") {
+        for profile in profiles.values_mut() {
+            if let Value::Table(values) = &mut profile.value {
+                resolve_aliases(values, keys, problems);
+            }
+        }
+    }
     let Some(include) = table.remove("include") else { return table };
     for included in paths(include, path, depth, problems) {
-        tree::overlay(&mut table, file(&included, depth + 1, problems));
+        tree::overlay(&mut table, file(&included, depth + 1, keys, problems));
     }
     table
 }
 
 /// The files that `include` names, relative to the file that names them.
 fn paths(include: Entry, path: &Path, depth: usize, problems: &mut Vec<Problem>) -> Vec<PathBuf> {
-    let mut complain = |place: Place, why: &str| {
+    let mut complain = |place: Origin, why: &str| {
         problems.push(Problem::BadValue { place, key: "include".to_owned(), why: why.to_owned() });
     };
     if depth >= INCLUDE_DEPTH_MAX {
-        complain(include.place, "includes go round in a circle or deeper than 8");
+        complain(include.place, "includes are circular or nested deeper than 8");
         return Vec::new();
     }
     let Value::Array(items) = include.value else {
-        complain(include.place, "write a list of files");
+        complain(include.place, "expected a list of files");
         return Vec::new();
     };
     let folder = path.parent().unwrap_or(Path::new(""));
@@ -177,7 +186,7 @@ fn paths(include: Entry, path: &Path, depth: usize, problems: &mut Vec<Problem>)
     for item in items {
         match item.value {
             Value::Leaf(toml::Value::String(name)) => found.push(folder.join(name)),
-            _ => complain(item.place, "write file names"),
+            _ => complain(item.place, "expected a file name"),
         }
     }
     found
@@ -199,7 +208,8 @@ fn env_path(name: &str) -> Option<Vec<String>> {
     (path.len() > 1 && path.iter().all(|part| !part.is_empty())).then_some(path)
 }
 
-/// A value from outside a file: TOML if it reads as such, else text. Where the schema wants text, `7` is "7".
+/// Parses a value from a flag or variable as TOML, falling back to a string. Where the schema expects a
+/// string, `7` is "7".
 fn guess(text: &str, path: &[String], keys: Keys<'_>) -> toml::Value {
     let parsed: Option<toml::Value> =
         toml::from_str::<toml::Table>(&format!("v = {text}")).ok().and_then(|mut table| table.remove("v"));

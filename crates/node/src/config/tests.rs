@@ -1,4 +1,4 @@
-//! Files in, a typed value or the printed mistakes out.
+//! Tests of loading: files in, a typed value or the printed errors out.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -119,7 +119,7 @@ fn later_sources_win() {
 
 /// Holds: BI-109.
 #[test]
-fn every_mistake_comes_out_with_line_and_nearest_key() {
+fn every_error_has_a_line_and_a_suggestion() {
     check(
         "[node]\nidd = 1\n[linkd]\nmax_conections = 7\nhandshake = 5\nframe_max = \"many\"\nports = [1, 70000]\n\
          [linkdd]\nx = 1\n[modules.chat]\nqueeu = 1\n[node.stop]\ngrace = \"1s\"\n",
@@ -129,7 +129,7 @@ fn every_mistake_comes_out_with_line_and_nearest_key() {
             a.toml:11: modules.chat.queeu: unknown key; did you mean modules.chat.queue?
             a.toml:2: node.idd: unknown key; did you mean node.id?
             a.toml:13: node.stop.grace: unknown key; did you mean node.grace?
-            a.toml:6: linkd.frame_max: "many" is not a size; write such as 64KiB, 2MB or 4096
+            a.toml:6: linkd.frame_max: "many" is not a size; use a value such as 64KiB, 2MB or 4096
             a.toml:5: linkd.handshake: invalid type: integer `5`, expected a time such as "5s" or "200ms"
             a.toml:7: linkd.ports.1: invalid value: integer `70000`, expected u16
         "#]],
@@ -155,7 +155,7 @@ fn a_syntax_error_names_its_line() {
 
 /// Holds: BI-108.
 #[test]
-fn a_file_that_can_not_be_one_is_one_line() {
+fn unusable_file_gives_a_one_line_error() {
     let folder = Folder::new(&[
         ("empty.toml", " \n"),
         ("bytes.toml", ""),
@@ -172,7 +172,7 @@ fn a_file_that_can_not_be_one_is_one_line() {
     let directory = Sources { files: vec![folder.0.path().to_owned()], ..Sources::default() };
     assert!(folder.problems(&directory).ends_with("is a directory, not a file\n"));
     let circle = folder.problems(&folder.sources("loop.toml"));
-    assert_eq!(circle, "loop.toml:1: include: includes go round in a circle or deeper than 8\n");
+    assert_eq!(circle, "loop.toml:1: include: includes are circular or nested deeper than 8\n");
 }
 
 #[test]
@@ -183,7 +183,7 @@ fn flags_and_variables_are_named_when_they_are_wrong() {
     sources.env = pairs(&[("LINKSTEAD_LINKD__MAX_CONNECTIONS", "lots"), ("LINKSTEAD_LINKD__PROTS", "[]")]);
     sources.set = vec!["nonsense".to_owned(), "node.stopp.save=1s".to_owned()];
     expect![[r#"
-        --set nonsense: write key=value
+        --set nonsense: expected key=value
         environment LINKSTEAD_LINKD__PROTS: linkd.prots: unknown key; did you mean linkd.ports?
         --set node.stopp.save=1s: node.stopp: unknown key; did you mean node.stop?
         environment LINKSTEAD_LINKD__MAX_CONNECTIONS: linkd.max_connections: invalid type: string "lots", expected u32
@@ -192,7 +192,7 @@ fn flags_and_variables_are_named_when_they_are_wrong() {
 }
 
 #[test]
-fn the_dev_profile_waits_for_nobody_unless_told() {
+fn dev_profile_has_no_delays_unless_overridden() {
     let folder = Folder::new(&[
         ("a.toml", "[node]\nprofile = \"dev\"\n[node.stop]\nsave = \"1s\"\n"),
         ("b.toml", "[node]\nprofile = \"dev\"\n[node.stop]\npropagation = \"3s\"\n"),
@@ -202,18 +202,57 @@ fn the_dev_profile_waits_for_nobody_unless_told() {
     assert_eq!((stop("a.toml").propagation, stop("a.toml").save), (Time::secs(0), Time::secs(1)));
     assert_eq!(stop("b.toml").propagation, Time::secs(3));
     expect![[r#"
-        c.toml:2: node.profile: no profile is called "devel"; known are dev, prod
+        c.toml:2: node.profile: unknown profile "devel"; known profiles: dev, prod
     "#]]
     .assert_eq(&folder.problems(&folder.sources("c.toml")));
 }
 
 #[test]
-fn nothing_at_all_is_the_default() {
+fn later_source_wins_under_a_key_or_its_alias() {
+    let text = "[node]\nservice_manager = [\"file:1\"]\n[node.tls]\nlook = \"1s\"\n\
+                [profile.p.node.tls]\nreload_interval = \"2s\"\n";
+    let folder = Folder::new(&[("a.toml", text)]);
+    let mut sources = folder.sources("a.toml");
+    let loaded = |sources: &Sources| {
+        let node = load::<Root>(sources).unwrap().config.node;
+        (node.directory.join(","), node.tls.look)
+    };
+    assert_eq!(loaded(&sources), ("file:1".to_owned(), Time::secs(1)));
+    sources.profile = Some("p".to_owned());
+    sources.env = pairs(&[("LINKSTEAD_NODE__DIRECTORY", "[\"env:1\"]")]);
+    assert_eq!(loaded(&sources), ("env:1".to_owned(), Time::secs(2)));
+    sources.set = vec!["node.service_manager=[\"flag:1\"]".to_owned()];
+    assert_eq!(loaded(&sources).0, "flag:1");
+}
+
+#[test]
+fn key_and_its_alias_in_one_table_are_rejected() {
+    check(
+        "[node.tls]\nlook = \"1s\"\nreload_interval = \"2s\"\n",
+        expect![[r#"
+            a.toml:3: reload_interval: this is another name for look, which is also set; remove one of them
+        "#]],
+    );
+}
+
+#[test]
+fn only_a_close_key_is_suggested() {
+    check(
+        "[node]\ncolour = 1\nservice_manger = 1\n",
+        expect![[r#"
+            a.toml:2: node.colour: unknown key
+            a.toml:3: node.service_manger: unknown key; did you mean node.service_manager?
+        "#]],
+    );
+}
+
+#[test]
+fn no_sources_give_the_default() {
     assert_eq!(load::<Root>(&Sources::default()).unwrap().config, Root::default());
 }
 
 #[test]
-fn what_is_printed_can_be_read_back_but_for_secrets() {
+fn printed_config_round_trips_except_secrets() {
     let mut root: Root =
         load(&Sources { set: vec!["linkd.secret=hush".to_owned()], ..Sources::default() }).unwrap().config;
     assert_eq!(root.linkd.secret.expose(), "hush");
@@ -259,7 +298,7 @@ fn the_reference_lists_every_key() {
 }
 
 #[test]
-fn units_read_as_people_write_and_print_exactly() {
+fn units_parse_and_print_exactly() {
     for (text, size) in [("64KiB", 65_536), ("2MB", 2_000_000), ("4096", 4_096), ("1GiB", 1 << 30)] {
         assert_eq!(text.parse(), Ok(Size(size)));
     }

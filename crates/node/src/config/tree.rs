@@ -1,4 +1,4 @@
-//! A configuration before it is typed: values that remember where they were written, laid over one another.
+//! The untyped configuration tree, in which each value records its origin.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -7,13 +7,13 @@ use std::sync::Arc;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-use super::problem::{Place, Problem};
+use super::problem::{Origin, Problem};
 
 pub(super) type Table = BTreeMap<String, Entry>;
 
 #[derive(Debug, Clone)]
 pub(super) struct Entry {
-    pub place: Place,
+    pub place: Origin,
     pub value: Value,
 }
 
@@ -30,24 +30,24 @@ pub(super) fn parse(text: &str, path: &Path) -> Result<Table, Problem> {
     let syntax = |error: toml::de::Error| {
         let line = error.span().map_or(0, |span| line_of(text, span.start));
         let why = error.message().to_owned();
-        Problem::Syntax { place: Place::File { path: path.clone(), line }, why }
+        Problem::Syntax { place: Origin::File { path: path.clone(), line }, why }
     };
     // Parsed twice: once for the values, once for the spans.
     let values: toml::Table = toml::from_str(text).map_err(syntax)?;
     let spans = DeTable::parse(text).map_err(syntax)?;
-    Ok(table(values, Some(spans.get_ref()), &|at| Place::File {
+    Ok(table(values, Some(spans.get_ref()), &|at| Origin::File {
         path: path.clone(),
         line: line_of(text, at),
     }))
 }
 
-/// A table of which every value comes from one place.
-pub(super) fn placed(values: toml::Table, place: &Place) -> Table {
+/// Converts a table whose values all have one origin.
+pub(super) fn placed(values: toml::Table, place: &Origin) -> Table {
     table(values, None, &|_| place.clone())
 }
 
 /// One value at a dotted path.
-pub(super) fn single(path: &[String], value: toml::Value, place: &Place) -> Table {
+pub(super) fn single(path: &[String], value: toml::Value, place: &Origin) -> Table {
     let mut inner = Entry { place: place.clone(), value: entry(value, None, &|_| place.clone()) };
     for key in path.iter().skip(1).rev() {
         inner = Entry { place: place.clone(), value: Value::Table(Table::from([(key.clone(), inner)])) };
@@ -55,7 +55,7 @@ pub(super) fn single(path: &[String], value: toml::Value, place: &Place) -> Tabl
     path.first().map(|key| Table::from([(key.clone(), inner)])).unwrap_or_default()
 }
 
-fn table(values: toml::Table, spans: Option<&DeTable<'_>>, place: &dyn Fn(usize) -> Place) -> Table {
+fn table(values: toml::Table, spans: Option<&DeTable<'_>>, place: &dyn Fn(usize) -> Origin) -> Table {
     let entry = |(key, value): (String, toml::Value)| {
         let span = spans.and_then(|table| table.get_key_value(key.as_str()));
         let at = span.map_or(0, |(key, _)| key.span().start);
@@ -65,7 +65,7 @@ fn table(values: toml::Table, spans: Option<&DeTable<'_>>, place: &dyn Fn(usize)
     values.into_iter().map(entry).collect()
 }
 
-fn entry(value: toml::Value, span: Option<&Spanned<DeValue<'_>>>, place: &dyn Fn(usize) -> Place) -> Value {
+fn entry(value: toml::Value, span: Option<&Spanned<DeValue<'_>>>, place: &dyn Fn(usize) -> Origin) -> Value {
     match value {
         toml::Value::Table(values) => {
             Value::Table(table(values, span.and_then(|value| value.get_ref().as_table()), place))
@@ -87,7 +87,7 @@ fn line_of(text: &str, at: usize) -> usize {
     text.bytes().take(at).filter(|&byte| byte == b'\n').count() + 1
 }
 
-/// Lays `over` over `under`: tables merge key by key, everything else is replaced.
+/// Merges `over` into `under`: tables merge key by key, and everything else is replaced.
 pub(super) fn overlay(under: &mut Table, over: Table) {
     for (key, new) in over {
         match under.get_mut(&key) {

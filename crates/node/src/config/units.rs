@@ -1,4 +1,4 @@
-//! Times and sizes as people write them.
+//! Human-readable durations and sizes.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -18,12 +18,12 @@ pub struct Time(pub Duration);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Size(pub u64);
 
-/// A text that is not of the unit it should be. The operator's to mend.
+/// A text that is not a valid duration or size.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BadUnit {
-    #[error("{0:?} is not a time; write such as 5s, 200ms or 1m30s")]
+    #[error("{0:?} is not a time; use a value such as 5s, 200ms or 1m30s")]
     Time(String),
-    #[error("{0:?} is not a size; write such as 64KiB, 2MB or 4096")]
+    #[error("{0:?} is not a size; use a value such as 64KiB, 2MB or 4096")]
     Size(String),
 }
 
@@ -50,7 +50,7 @@ impl Size {
         Self(n * 1024 * 1024)
     }
 
-    /// In bytes; everything addressable on a machine smaller than the number.
+    /// Returns the size in bytes, saturating at `usize::MAX`.
     pub fn bytes(self) -> usize {
         usize::try_from(self.0).unwrap_or(usize::MAX)
     }
@@ -155,7 +155,7 @@ unit!(Size, "size", "a size such as \"64KiB\"", Some(Size));
 pub struct Secret(String);
 
 impl Secret {
-    /// The text itself, for whoever must send it.
+    /// Returns the secret text.
     pub fn expose(&self) -> &str {
         &self.0
     }

@@ -1,4 +1,4 @@
-//! Claims of this node: what it asks the directory to hold, what was held and is said again to a directory that forgot.
+//! This node's claims: compare-and-set keys at the service manager, replayed if it restarts without state.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,46 +11,46 @@ use wire::code;
 use wire::directory as msg;
 
 use super::Directory;
-use super::asked::{Asked, NotAsked, WAITING_MAX};
+use super::pending::{NotQueued, PendingRequests, WAITING_MAX};
 
-/// Claims that wait for an answer at once; more are refused here with [`ClaimError::Full`].
+/// Maximum number of claims waiting for a reply. Further ones fail with [`ClaimError::Full`].
 pub const CLAIMS_WAITING_MAX: usize = WAITING_MAX;
-/// Claims that this node says again to a directory that forgot; beyond it new ones are refused, because they could be
-/// won twice after such a restart.
+/// Maximum number of held claims that this node can replay. Further ones are rejected, because they could be
+/// won twice after a restart of the service manager.
 pub const CLAIMS_KEPT_MAX: usize = 1_000_000;
-/// Claims replayed before the session looks at anything else again.
+/// Claims replayed in one batch before the session handles other events.
 const REPLAYED_PER_TURN: usize = 256;
 
-/// One thing to hold.
+/// A key to claim.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Claim {
-    /// 1 byte to the directory's `name_max`.
+    /// 1 byte to the service manager's `name_max`.
     pub key: String,
-    /// Who asks again with an equal value is who holds it. At most 256 bytes.
+    /// Identifies the holder: a claim with an equal value succeeds again. At most 256 bytes.
     pub value: Vec<u8>,
-    /// From the directory's receipt on; at most its `claim_ttl_max`.
+    /// Counted from the service manager's receipt; at most its `claim_ttl_max`.
     pub ttl: Duration,
     /// Held for the whole `ttl`, also when this node is gone.
     pub outlives_node: bool,
 }
 
-/// Why a claim is not this node's.
+/// The reason a claim failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ClaimError {
-    /// Whoever claimed first has it, for another value.
+    /// The key is already held with another value.
     #[error("the key is held for another value")]
     Taken,
-    /// Nothing was claimed: no session with a directory, or it has just restarted, or it is full. Try again.
-    #[error("no directory can decide it now; try again in a moment")]
+    /// Nothing was claimed: there is no session, or the service manager is warming up or full. Retry.
+    #[error("the service manager is unavailable; try again shortly")]
     NotNow,
-    /// The outcome is unknown. The same claim again is safe: equal values win both times.
-    #[error("the directory did not answer in time; the same claim may be tried again")]
+    /// The outcome is unknown. Repeating the claim is safe, because an equal value succeeds again.
+    #[error("the claim timed out at the service manager; it is safe to repeat")]
     Unknown,
-    /// Nothing was claimed: this node is at its bound.
-    #[error("no room for another claim; try again later")]
+    /// Nothing was claimed: this node has reached its limit.
+    #[error("this node has too many claims; try again later")]
     Full,
-    /// The claim itself is wrong.
-    #[error("the directory refuses the claim with {name}: {text}")]
+    /// The claim is invalid.
+    #[error("the service manager rejected the claim with {name}: {text}")]
     Refused { name: &'static str, text: String },
 }
 
@@ -65,17 +65,17 @@ impl ClaimError {
 
 type Answer = Result<(), ClaimError>;
 
-/// Behind the handle's lock.
+/// The claim table, guarded by the handle's lock.
 #[derive(Debug, Default)]
 pub(super) struct Claims {
-    asked: Asked<Claim, Answer>,
-    kept: BTreeMap<Arc<str>, Kept>,
+    pending: PendingRequests<Claim, Answer>,
+    kept: BTreeMap<Arc<str>, HeldClaim>,
     /// When each of `kept` ends.
     due: BTreeSet<(Mono, Arc<str>)>,
 }
 
 #[derive(Debug)]
-struct Kept {
+struct HeldClaim {
     value: Vec<u8>,
     outlives_node: bool,
     until: Mono,
@@ -84,12 +84,12 @@ struct Kept {
 impl Claims {
     fn ask(&mut self, now: Mono, claim: Claim) -> Result<oneshot::Receiver<Answer>, ClaimError> {
         self.forget_ended(now);
-        if self.kept.len() + self.asked.len() >= CLAIMS_KEPT_MAX {
+        if self.kept.len() + self.pending.len() >= CLAIMS_KEPT_MAX {
             return Err(ClaimError::Full);
         }
-        self.asked.ask(claim).map_err(|why| match why {
-            NotAsked::Closed => ClaimError::NotNow,
-            NotAsked::Full => ClaimError::Full,
+        self.pending.ask(claim).map_err(|why| match why {
+            NotQueued::Closed => ClaimError::NotNow,
+            NotQueued::Full => ClaimError::Full,
         })
     }
 
@@ -103,25 +103,25 @@ impl Claims {
 
     /// A session begins.
     pub fn open(&mut self) {
-        self.asked.open();
+        self.pending.open();
     }
 
-    /// The node lives under another epoch: what ended with the start before it is not this one's. To say it again would
-    /// take it from whoever has it now.
+    /// Drops the claims that ended with the previous epoch. Replaying them could take them from their new
+    /// holder.
     pub fn start_over(&mut self) {
         self.kept.retain(|_, kept| kept.outlives_node);
         let kept = &self.kept;
         self.due.retain(|(_, key)| kept.contains_key(key));
     }
 
-    /// The session is over: nobody will answer what waits.
+    /// Ends the session and fails all pending claims.
     pub fn close(&mut self) {
-        self.asked.close(|| Err(ClaimError::Unknown));
+        self.pending.close(|| Err(ClaimError::Unknown));
     }
 
     /// The next claim to send.
     pub fn next(&mut self) -> Option<msg::Claim> {
-        let (seq, claim) = self.asked.next()?;
+        let (seq, claim) = self.pending.next()?;
         Some(msg::Claim {
             seq,
             key: claim.key.clone(),
@@ -132,11 +132,11 @@ impl Claims {
         })
     }
 
-    /// An answer, also to whoever waits no more: what is held is held.
+    /// Handles a reply. A granted claim is recorded even if its caller has timed out.
     pub fn answered(&mut self, now: Mono, claimed: msg::Claimed) {
-        let Some((claim, sender)) = self.asked.answered(claimed.seq) else {
+        let Some((claim, sender)) = self.pending.answered(claimed.seq) else {
             if claimed.code != 0 {
-                tracing::error!(code = claimed.code, text = %claimed.text, "a claim of this node was lost");
+                tracing::error!(code = super::session::code_name(claimed.code), text = %claimed.text, "failed to restore a claim at the service manager; the claim is lost");
                 metrics::counter!("linkstead_node_directory_refusals_total", "what" => "replayed_claim")
                     .increment(1);
             }
@@ -160,8 +160,8 @@ impl Claims {
         let _ = sender.send(answer);
     }
 
-    /// Somebody else has it. If this node had it before, it is not to be said again: nobody would be told that it was
-    /// this node's once more.
+    /// Forgets a claim that another node now holds. Replaying it could silently make this node the holder
+    /// again.
     fn lost(&mut self, claim: &Claim) {
         let key: Arc<str> = Arc::from(claim.key.as_str());
         if let Some(old) = self.kept.get(&key).filter(|old| old.value == claim.value) {
@@ -176,11 +176,11 @@ impl Claims {
             self.due.remove(&(old.until, key.clone()));
         }
         self.due.insert((until, key.clone()));
-        let kept = Kept { value: claim.value, outlives_node: claim.outlives_node, until };
+        let kept = HeldClaim { value: claim.value, outlives_node: claim.outlives_node, until };
         self.kept.insert(key, kept);
     }
 
-    /// Some of what is held and comes after `last`, for a directory that may have forgotten it, and where to go on.
+    /// Returns the next batch of held claims after `last`, and the key to continue from.
     pub fn replay(&mut self, now: Mono, last: Option<&Arc<str>>) -> (Vec<msg::Claim>, Option<Arc<str>>) {
         self.forget_ended(now);
         let from = last.map_or(std::ops::Bound::Unbounded, |key| std::ops::Bound::Excluded(key.clone()));
@@ -204,15 +204,16 @@ impl Claims {
     }
 }
 
-/// At least 1: 0 would be no time at all.
+/// At least 1, because a ttl of 0 would expire immediately.
 fn millis(span: Span) -> u32 {
     u32::try_from(span.as_millis()).unwrap_or(u32::MAX).max(1)
 }
 
 impl Directory {
-    /// Claims a key, or says who else's it is: of all nodes that claim one key for different values, one wins. Waits
-    /// for the directory's answer at most `patience`. What was won is said again on every later session, so that a
-    /// directory without a memory still knows it after a restart.
+    /// Claims a key. Of all nodes that claim one key with different values, exactly one succeeds.
+    ///
+    /// Waits at most `patience` for the reply. A granted claim is replayed in every later session, so it
+    /// survives the restart of a service manager without a durable store.
     pub async fn claim(&self, claim: Claim, patience: Duration) -> Result<(), ClaimError> {
         let answer = self.shared.claims.lock().ask(self.shared.clock.now(), claim)?;
         self.shared.changed.notify_one();

@@ -1,5 +1,5 @@
-//! The session task: dials a directory, runs a session, waits, and tries the next. Tonic is only an adapter here; its
-//! streams come from `net`.
+//! The session task: dials a service manager, runs a session, backs off, and tries the next address. Tonic is
+//! only an adapter here; its streams come from `net`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,6 +11,7 @@ use net::hello::{Proof, Role};
 use net::tls::{Cause, HANDSHAKE_TIMEOUT, TlsError};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
+use tokio_stream::StreamExt;
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
 use tonic::Streaming;
@@ -22,24 +23,26 @@ use super::session::{End, session};
 use super::{Directory, Join, Shared};
 use crate::stub::directory::directory_client::DirectoryClient;
 
-/// Messages on their way to the directory. When it is full the session waits, at most as long as its lease.
+/// Size of the send queue to the service manager. When it is full the session blocks, for at most one lease.
 const OUTBOX_MESSAGES_MAX: usize = 64;
 /// A snapshot page or delta is far below this.
 const MESSAGE_BYTES_MAX: usize = 8 * 1024 * 1024;
-/// How long a directory may take from the dial to the beginning of its stream.
+/// Timeout from the dial to the start of the stream.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(5);
-/// The same at first where others can be tried: a machine that is gone answers nothing at all. It doubles with each round.
+/// The initial timeout when there are other addresses to try, because a dead machine never responds. It
+/// doubles with each round.
 const OPEN_TIMEOUT_FIRST: Duration = Duration::from_secs(1);
-/// Between two tries while several directories elect who leads. It does not grow: they take a second or two.
+/// Retry delay during a leader election. It does not grow, because an election takes a second or two.
 const ELECTION: Duration = Duration::from_millis(200);
-/// A session that lived this long begins the waits anew.
+/// A session that lasted this long resets the backoff.
 const HELD: Duration = Duration::from_secs(1);
-/// A reason that stays the same is logged again only after this.
-const SAID_AGAIN: Duration = Duration::from_secs(30);
+/// An unchanged error is logged again only after this interval.
+const LOG_REPEAT_INTERVAL: Duration = Duration::from_secs(30);
 
-/// Dials `addr` (`host:port`) through `net` for a tonic client, in clear: for the ops port, which is loopback's.
+/// Dials `addr` (`host:port`) in plaintext for a tonic client. It is meant for the ops port, which is
+/// loopback only.
 pub async fn channel(addr: &str) -> Result<Channel, tonic::transport::Error> {
-    // The port closes what is silent, also while an answer is waited for.
+    // The port closes idle connections, even while a reply is pending.
     let ping = crate::ops::SILENCE_MAX / 3;
     let endpoint = Endpoint::from_shared(format!("http://{addr}"))?.http2_keep_alive_interval(ping);
     let addr = addr.to_owned();
@@ -50,13 +53,13 @@ pub async fn channel(addr: &str) -> Result<Channel, tonic::transport::Error> {
     endpoint.connect_with_connector(connector).await
 }
 
-/// Dials a directory, which must prove that it is one of this cluster.
+/// Dials a service manager and verifies that it belongs to this cluster.
 async fn directory_channel<N: NetIo>(
     net: &N,
     join: &Join,
     addr: &str,
 ) -> Result<Channel, tonic::transport::Error> {
-    // TLS is shaken in the connector: tonic sees a plain stream either way.
+    // The connector performs the TLS handshake, so tonic always sees a plain stream.
     let endpoint = Endpoint::from_shared(format!("http://{addr}"))?;
     let (addr, security, cluster) = (addr.to_owned(), join.security.clone(), join.cluster.clone());
     let net = net.clone();
@@ -67,34 +70,35 @@ async fn directory_channel<N: NetIo>(
             security.may_dial(&addr)?;
             let stream = net.connect(&addr).await?;
             let (stream, proof) = security.dial(stream, &addr, HANDSHAKE_TIMEOUT).await?;
-            judge(&proof, &cluster, &addr)?;
+            verify_peer(&proof, &cluster, &addr)?;
             Ok::<_, TlsError>(TokioIo::new(stream))
         }
     });
     endpoint.connect_with_connector(connector).await
 }
 
-fn judge(proof: &Proof, cluster: &str, addr: &str) -> Result<(), TlsError> {
+fn verify_peer(proof: &Proof, cluster: &str, addr: &str) -> Result<(), TlsError> {
     match proof {
         Proof::Certificate(is) if is.role != Role::Directory || is.cluster != cluster => {
-            let why = format!("{addr} is {is}, and no directory of cluster {cluster:?}");
+            let why =
+                format!("{addr} identifies as {is}, which is not a service manager of cluster {cluster:?}");
             Err(TlsError::new(Cause::Identity, why))
         }
         _ => Ok(()),
     }
 }
 
-/// Keeps a session until `cancel`, leave, or a refusal that no waiting can change.
-pub(super) async fn keep<N: NetIo>(net: N, directory: Directory, cancel: CancellationToken) {
+/// Maintains a session until `cancel`, a leave, or a permanent rejection.
+pub(super) async fn maintain<N: NetIo>(net: N, directory: Directory, cancel: CancellationToken) {
     let shared = &directory.shared;
     let _ended = shared.ended.clone().drop_guard();
     let mut backoff = shared.join.reconnect.clone();
-    let mut complaints = Complaints::default();
+    let mut limiter = ErrorLogLimiter::default();
     if shared.join.directory.is_empty() {
         refuse(shared, JoinError::NoDirectory { node: shared.join.node.clone() });
         return;
     }
-    let mut round = Round::default();
+    let mut round = AddressPicker::default();
     loop {
         let (addr, timeout) = round.next(&shared.join.directory);
         let started = Instant::now();
@@ -106,25 +110,26 @@ pub(super) async fn keep<N: NetIo>(net: N, directory: Directory, cancel: Cancell
         };
         let was_in = shared.state.borrow().admitted > admitted;
         if was_in {
-            round = Round::default();
+            round = AddressPicker::default();
         }
         let wait = match end {
             End::Left => return,
-            // Once admitted, a node tries on: it serves, whoever else took its name.
+            // A node that was admitted once keeps retrying: it goes on serving even if another node took its
+            // name.
             End::Refused(error) if error.is_final() && !shared.epoch.borrow().is_given() => {
                 refuse(shared, error);
                 return;
             }
             End::Elsewhere(leader) => {
-                tracing::debug!(node = %shared.join.node, directory = %addr, ?leader, "another directory leads");
-                if round.told(leader) { Duration::ZERO } else { round.election(&shared.join.node) }
+                tracing::debug!(node = %shared.join.node, directory = %addr, ?leader, "this service manager is not the leader; redirecting");
+                if round.redirected(leader) { Duration::ZERO } else { round.election(&shared.join.node) }
             }
             end => {
                 if was_in && started.elapsed() > HELD {
                     backoff.reset();
-                    complaints = Complaints::default();
+                    limiter = ErrorLogLimiter::default();
                 }
-                if complaints.due(&addr, &end.to_string(), Instant::now()) {
+                if limiter.due(&addr, &end.to_string(), Instant::now()) {
                     log(shared, &addr, &end);
                 }
                 let (all, node) = (shared.join.directory.len(), &shared.join.node);
@@ -140,31 +145,32 @@ pub(super) async fn keep<N: NetIo>(net: N, directory: Directory, cancel: Cancell
     }
 }
 
-/// Which directory is tried next.
+/// Chooses the service manager address to try next.
 #[derive(Debug, Default)]
-struct Round {
+struct AddressPicker {
     tries: usize,
-    /// One that does not lead said where to go.
+    /// The leader's address from a follower's redirect.
     leader: Option<String>,
-    /// The last one was tried because another had said so.
-    told: bool,
+    /// The last attempt followed a redirect.
+    redirected: bool,
     elections: u64,
-    /// So many in a row have not answered.
+    /// Consecutive failed attempts.
     failures: usize,
-    /// Where the others sent us last, and whether nobody was there: they may not know yet that it is gone.
-    sent_to: Option<String>,
+    /// The target of the last redirect, and whether it was unreachable. Followers may still name a dead
+    /// leader.
+    redirect_target: Option<String>,
     gone: bool,
 }
 
-impl Round {
-    /// An address, and how long it may take to answer.
+impl AddressPicker {
+    /// Returns the next address and its timeout.
     fn next(&mut self, all: &[String]) -> (String, Duration) {
         if let Some(leader) = self.leader.take() {
-            (self.told, self.gone) = (true, false);
-            self.sent_to = Some(leader.clone());
+            (self.redirected, self.gone) = (true, false);
+            self.redirect_target = Some(leader.clone());
             return (leader, OPEN_TIMEOUT_FIRST);
         }
-        self.told = false;
+        self.redirected = false;
         let (round, at) = (self.tries / all.len(), self.tries % all.len());
         self.tries += 1;
         let timeout = match all.len() {
@@ -174,10 +180,10 @@ impl Round {
         (all[at].clone(), timeout)
     }
 
-    /// One has not answered. Whether that is true of all by now.
+    /// Records a failed attempt. Returns whether every address has now failed.
     fn failed(&mut self, all: usize) -> bool {
         self.failures += 1;
-        self.gone |= self.told;
+        self.gone |= self.redirected;
         let every = self.failures >= all;
         if every {
             self.failures = 0;
@@ -185,26 +191,27 @@ impl Round {
         every
     }
 
-    /// A try or a session is over: how long to wait for the next one. `None`: longer each time.
+    /// Returns the delay after an attempt or a session has ended. `None` means exponential backoff.
     fn over(&mut self, was_in: bool, end: &End, all: usize, node: &NodeId) -> Option<Duration> {
         match (was_in, end) {
-            // Whoever led is gone, and the others elect the next one, however short it led.
+            // The leader is gone and an election follows, however short its term was.
             (true, End::Closed(_) | End::Silent(_)) if all > 1 => Some(self.election(node)),
             (true, _) => None,
-            // Another one is tried at once, unless all have just been.
+            // Try the next address immediately, unless all have just failed.
             (false, _) => (!self.failed(all)).then_some(Duration::ZERO),
         }
     }
 
-    /// Whether to go there at once: whoever was sent on already waits, since they may not agree yet.
-    fn told(&mut self, leader: Option<String>) -> bool {
+    /// Records a redirect and returns whether to follow it immediately. A second redirect in a row waits,
+    /// because the members may not agree on the leader yet.
+    fn redirected(&mut self, leader: Option<String>) -> bool {
         self.failures = 0;
-        let gone = self.gone && leader == self.sent_to;
-        self.leader = leader.filter(|_| !self.told && !gone);
+        let gone = self.gone && leader == self.redirect_target;
+        self.leader = leader.filter(|_| !self.redirected && !gone);
         self.leader.is_some()
     }
 
-    /// Drawn by node, so that a thousand do not come at one instant.
+    /// Returns the election delay, with per-node jitter against a thundering herd.
     fn election(&mut self, node: &NodeId) -> Duration {
         self.elections += 1;
         let draw = hash::mix(hash::bytes(node.as_str().as_bytes()).wrapping_add(self.elections));
@@ -212,15 +219,16 @@ impl Round {
     }
 }
 
-/// What keeps this node from a session, by address, and when it was last said: tries go on, the log does not fill.
+/// Rate limiter for connection errors: the last error of each address, and when it was logged.
 #[derive(Debug, Default)]
-struct Complaints(BTreeMap<String, (String, Instant)>);
+struct ErrorLogLimiter(BTreeMap<String, (String, Instant)>);
 
-impl Complaints {
-    /// Whether a reason is to be said now: it is another one, or was last said long ago.
+impl ErrorLogLimiter {
+    /// Returns whether to log this error: it is new, or was last logged long ago.
     fn due(&mut self, addr: &str, why: &str, now: Instant) -> bool {
         let before = self.0.get(addr);
-        let due = before.is_none_or(|(said, at)| said != why || now.duration_since(*at) >= SAID_AGAIN);
+        let due =
+            before.is_none_or(|(logged, at)| logged != why || now.duration_since(*at) >= LOG_REPEAT_INTERVAL);
         if due {
             self.0.insert(addr.to_owned(), (why.to_owned(), now));
         }
@@ -231,14 +239,14 @@ impl Complaints {
 fn log(shared: &Shared, addr: &str, end: &End) {
     let node = &shared.join.node;
     if shared.epoch.borrow().is_given() {
-        tracing::warn!(%node, directory = %addr, %end, "no session with the directory; all known stays");
+        tracing::warn!(%node, directory = %addr, %end, "no session with the service manager; keeping the cached service list and retrying");
     } else {
-        tracing::warn!(%node, directory = %addr, %end, "waiting for the directory, without which this node can't start");
+        tracing::warn!(%node, directory = %addr, %end, "waiting for the service manager; this node cannot start without it");
     }
 }
 
 fn refuse(shared: &Shared, error: JoinError) {
-    tracing::error!(%error, "this node can't join");
+    tracing::error!(%error, "failed to join the cluster");
     shared.state.send_modify(|state| state.refused = Some(error));
 }
 
@@ -249,7 +257,11 @@ async fn once<N: NetIo>(net: &N, directory: &Directory, addr: &str, timeout: Dur
         opened = tokio::time::timeout(timeout, open(net, &directory.shared.join, addr)) => opened,
     };
     match opened {
-        Ok(Ok((to, from))) => session(directory, from, to).await,
+        Ok(Ok((to, from))) => {
+            // Tonic displays a status as a dump of its fields.
+            let from = from.map(|item| item.map_err(|status| status.message().to_owned()));
+            session(directory, from, to).await
+        }
         Ok(Err(why)) => End::Closed(why),
         Err(_) => End::Silent(timeout),
     }
@@ -263,17 +275,21 @@ async fn open<N: NetIo>(
     let channel = directory_channel(net, join, addr).await.map_err(|error| chain(&error))?;
     let (to, outbox) = mpsc::channel(OUTBOX_MESSAGES_MAX);
     let mut client = DirectoryClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
-    let from = client.session(ReceiverStream::new(outbox)).await.map_err(|status| status.to_string())?;
+    let from =
+        client.session(ReceiverStream::new(outbox)).await.map_err(|status| status.message().to_owned())?;
     Ok((to, from.into_inner()))
 }
 
-/// An error with its causes on one line: tonic says only "transport error" by itself.
+/// Formats an error with its causes on one line; tonic's own message is only "transport error". A cause that
+/// its wrapper already quotes is left out.
 pub fn chain(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
     let mut cause = error.source();
     while let Some(error) = cause {
-        text.push_str(": ");
-        text.push_str(&error.to_string());
+        let message = error.to_string();
+        if !text.contains(&message) {
+            text = format!("{text}: {message}");
+        }
         cause = error.source();
     }
     text
@@ -283,42 +299,42 @@ pub fn chain(error: &dyn std::error::Error) -> String {
 mod tests {
     use super::*;
 
-    /// Who is sent on goes there at once, but not round and round.
+    /// A redirect is followed immediately, but never in a loop.
     #[test]
-    fn each_directory_has_its_turn_and_whoever_leads_comes_first() {
+    fn addresses_rotate_and_the_leader_comes_first() {
         let all = ["a:1".to_owned(), "b:1".to_owned()];
-        let (mut round, seconds) = (Round::default(), Duration::from_secs);
+        let (mut round, seconds) = (AddressPicker::default(), Duration::from_secs);
         assert_eq!(round.next(&all), ("a:1".to_owned(), seconds(1)));
-        assert!(round.told(Some("c:1".to_owned())));
+        assert!(round.redirected(Some("c:1".to_owned())));
         assert_eq!(round.next(&all), ("c:1".to_owned(), seconds(1)));
-        assert!(!round.told(Some("a:1".to_owned())), "it was sent on before");
-        assert!(!round.told(None));
+        assert!(!round.redirected(Some("a:1".to_owned())), "a second redirect in a row");
+        assert!(!round.redirected(None));
         let next: Vec<_> = (0..8).map(|_| round.next(&all)).map(|(at, time)| (at, time.as_secs())).collect();
         let next: Vec<_> = next.iter().map(|(at, time)| (at.as_str(), *time)).collect();
         assert_eq!(next[..4], [("b:1", 1), ("a:1", 2), ("b:1", 2), ("a:1", 4)]);
         assert_eq!(next[7], ("a:1", 5));
-        assert_eq!(Round::default().next(&all[..1]).1, OPEN_TIMEOUT);
-        // Nobody goes back to a leader that is gone, until somebody else leads.
-        let mut round = Round::default();
-        assert!(round.told(Some("b:1".to_owned())));
+        assert_eq!(AddressPicker::default().next(&all[..1]).1, OPEN_TIMEOUT);
+        // A redirect to a dead leader is ignored until another member is the leader.
+        let mut round = AddressPicker::default();
+        assert!(round.redirected(Some("b:1".to_owned())));
         assert_eq!(round.next(&all).0, "b:1");
         round.failed(2);
         round.next(&all);
-        assert!(!round.told(Some("b:1".to_owned())));
+        assert!(!round.redirected(Some("b:1".to_owned())));
         round.next(&all);
-        assert!(round.told(Some("a:1".to_owned())));
-        // Who waits has asked all of them.
-        let mut round = Round::default();
+        assert!(round.redirected(Some("a:1".to_owned())));
+        // Backoff starts only after every address has failed.
+        let mut round = AddressPicker::default();
         assert_eq!([round.failed(2), round.failed(2), round.failed(2)], [false, true, false]);
-        round.told(None);
-        assert!(!round.failed(2) && Round::default().failed(1));
+        round.redirected(None);
+        assert!(!round.failed(2) && AddressPicker::default().failed(1));
     }
 
-    /// However often the leader was lost before: each time the others elect another one within a moment.
+    /// Earlier failovers do not lengthen the delay, because each election is quick.
     #[test]
-    fn who_lost_the_leader_is_there_for_the_next_one() {
+    fn delay_after_a_lost_leader_does_not_grow() {
         let (node, closed) = (NodeId::new("a").unwrap(), End::Closed(String::new()));
-        let mut round = Round::default();
+        let mut round = AddressPicker::default();
         for _ in 0..20 {
             let wait = round.over(true, &closed, 3, &node);
             assert!(wait.is_some_and(|wait| wait <= ELECTION), "{wait:?}");
@@ -330,14 +346,14 @@ mod tests {
 
     /// Holds: Z-66.
     #[tokio::test(start_paused = true)]
-    async fn a_reason_is_said_when_it_is_new_and_not_at_every_try() {
-        let mut complaints = Complaints::default();
+    async fn repeated_error_is_logged_once_per_interval() {
+        let mut limiter = ErrorLogLimiter::default();
         let began = Instant::now();
-        assert!(complaints.due("a:1", "refused", began));
-        assert!(complaints.due("b:1", "refused", began), "another directory");
-        assert!(!complaints.due("a:1", "refused", began + SAID_AGAIN / 2));
-        assert!(complaints.due("a:1", "silent", began + SAID_AGAIN / 2), "another reason");
-        assert!(!complaints.due("b:1", "refused", began + SAID_AGAIN - Duration::from_millis(1)));
-        assert!(complaints.due("b:1", "refused", began + SAID_AGAIN));
+        assert!(limiter.due("a:1", "refused", began));
+        assert!(limiter.due("b:1", "refused", began), "another address");
+        assert!(!limiter.due("a:1", "refused", began + LOG_REPEAT_INTERVAL / 2));
+        assert!(limiter.due("a:1", "silent", began + LOG_REPEAT_INTERVAL / 2), "another reason");
+        assert!(!limiter.due("b:1", "refused", began + LOG_REPEAT_INTERVAL - Duration::from_millis(1)));
+        assert!(limiter.due("b:1", "refused", began + LOG_REPEAT_INTERVAL));
     }
 }

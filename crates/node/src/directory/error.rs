@@ -1,25 +1,25 @@
-//! Why a node could not join.
+//! Errors of joining the cluster.
 
 use base::{Blame, NodeId, Retry};
 use wire::Code;
 
-/// Why a node could not join. Whoever starts the process reads it, so it says what to change.
+/// The reason a node could not join. Each message tells the operator how to fix it.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum JoinError {
-    /// A node of this id is alive; a lease that runs out or a closed connection would have let this start in.
+    /// A node with this id is alive. An expired lease or a closed connection would have admitted this one.
     #[error(
-        "node {node} is already running on {theirs}, so its second start on {ours} is refused; give each node its own \
-         node.id, or stop the other one"
+        "node {node} is already running on {theirs}, so its second start on {ours} is refused; give \
+             each node its own node.id, or stop the other one"
     )]
     DuplicateNode { node: NodeId, ours: String, theirs: String },
-    /// The directory does not take this node in.
-    #[error("the directory refuses node {node} with {name} ({number}): {text}; {remedy}")]
+    /// The service manager rejected this node.
+    #[error("the service manager rejected node {node} with {name} ({number}): {text}; {remedy}")]
     Refused { node: NodeId, number: i32, name: &'static str, text: String, remedy: &'static str },
-    /// No directory is configured.
-    #[error("node {node} has no directory to join; list its addresses in node.directory")]
+    /// No service manager is configured.
+    #[error("node {node} has no service manager to join; list its addresses in node.service_manager")]
     NoDirectory { node: NodeId },
     /// The session task was cancelled or left before it was ever admitted.
-    #[error("the node stopped before a directory admitted it")]
+    #[error("the node stopped before a service manager admitted it")]
     Ended,
 }
 
@@ -31,7 +31,7 @@ impl JoinError {
         Self::Refused { node, number, name, text, remedy }
     }
 
-    /// No waiting admits this start.
+    /// Returns whether waiting cannot help this process.
     pub(super) fn is_final(&self) -> bool {
         matches!(self, Self::DuplicateNode { .. }) || self.retry() == Retry::Never
     }

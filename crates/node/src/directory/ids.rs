@@ -1,4 +1,4 @@
-//! Numbers that are given once in the whole cluster, in blocks.
+//! Cluster-wide unique ids, allocated in blocks.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -8,19 +8,19 @@ use wire::code;
 use wire::directory as msg;
 
 use super::Directory;
-use super::asked::Asked;
+use super::pending::PendingRequests;
 
-/// Why no block was given.
+/// The reason an allocation failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum IdsError {
-    /// No session with a directory, or too many questions wait.
-    #[error("no directory can give ids now; try again in a moment")]
+    /// There is no session with a service manager, or too many requests are pending.
+    #[error("failed to allocate ids: the service manager is unavailable; try again shortly")]
     NotNow,
-    /// A block may have been given and is lost then, which costs nothing but its numbers.
-    #[error("the directory did not answer in time; try again")]
+    /// A block may have been allocated and lost, which only leaves a gap.
+    #[error("failed to allocate ids: the request timed out; try again")]
     Unknown,
-    /// The question itself is wrong, or the directory has no store.
-    #[error("the directory gives no ids: {name}: {text}")]
+    /// The request is invalid, or the service manager has no durable store.
+    #[error("failed to allocate ids: {name}: {text}")]
     Refused { name: &'static str, text: String },
 }
 
@@ -40,7 +40,7 @@ pub(super) struct Wanted {
     count: u32,
 }
 
-pub(super) type Ids = Asked<Wanted, Result<u64, IdsError>>;
+pub(super) type Ids = PendingRequests<Wanted, Result<u64, IdsError>>;
 
 impl Ids {
     pub fn next_message(&mut self) -> Option<msg::AllocateIds> {
@@ -57,24 +57,27 @@ impl Ids {
                 Err(IdsError::Refused { name, text: answer.text })
             }
         };
-        // Who asked may have given up; the block is lost then.
+        // If the caller has timed out, the block is lost.
         let _ = sender.send(given);
     }
 }
 
 impl Directory {
-    /// `count` numbers, one after another, that nobody was ever given under `name`: from 1 on, with gaps. For things
-    /// that have no table of their own. Waits for the directory's answer at most `patience`. `count` is 1 to 1,000,000.
+    /// Allocates `count` (1 to 1,000,000) consecutive numbers that were never allocated under `name`. Numbers
+    /// start at 1 and may have gaps. Use it for things that have no table. Waits at most `patience` for the
+    /// reply.
     ///
-    /// Errors: [`IdsError::Refused`] also when the directory keeps nothing on a disk (`service_manager.store`).
+    /// # Errors
+    ///
+    /// [`IdsError::Refused`] also if the service manager has no durable store (`service_manager.store`).
     pub async fn allocate_ids(
         &self,
         name: &str,
         count: u32,
         patience: Duration,
     ) -> Result<Range<u64>, IdsError> {
-        let asked = self.shared.ids.lock().ask(Wanted { name: name.to_owned(), count });
-        let answer = asked.map_err(|_| IdsError::NotNow)?;
+        let pending = self.shared.ids.lock().ask(Wanted { name: name.to_owned(), count });
+        let answer = pending.map_err(|_| IdsError::NotNow)?;
         self.shared.changed.notify_one();
         let first = match tokio::time::timeout(patience, answer).await {
             Ok(Ok(first)) => first?,

@@ -1,4 +1,4 @@
-//! How loaded nodes are: this one says it to the directory, and observes others.
+//! Load reports: this node reports its own to the service manager and observes those of others.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use wire::directory as msg;
 
 use super::Directory;
 
-/// How loaded a node is, as it last said itself.
+/// A node's most recently reported load.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Load {
     /// Players.
@@ -17,13 +17,13 @@ pub struct Load {
     /// Logins in the last second.
     pub online_new: u32,
     pub propose_max_online: u32,
-    /// Logins a second that it wants at most; 0 is no limit.
+    /// Maximum logins per second that the node wants; 0 is no limit.
     pub max_online_new: u32,
-    /// 0 none, 1 it sheds, 2 overload.
+    /// 0: normal, 1: shedding load, 2: overloaded.
     pub overload: u32,
 }
 
-/// The newest load of each node that is observed, with the start that said it.
+/// The newest load of each observed node, with the epoch that reported it.
 pub type Loads = BTreeMap<NodeId, (Epoch, Load)>;
 
 impl From<msg::Load> for Load {
@@ -40,18 +40,18 @@ impl From<Load> for msg::Load {
     }
 }
 
-/// Behind the handle's lock.
+/// The load table, guarded by the handle's lock.
 #[derive(Debug, Default)]
-pub(super) struct Board {
-    /// What this node says, and how often it has said something.
+pub(super) struct LoadTable {
+    /// This node's load, and a counter of its changes.
     own: Option<Load>,
-    said: u64,
-    /// The names under which it observes.
+    sent: u64,
+    /// The service names whose nodes are observed.
     names: BTreeSet<String>,
     seen: watch::Sender<Arc<Loads>>,
 }
 
-impl Board {
+impl LoadTable {
     pub fn observes(&self, name: &str) -> bool {
         self.names.contains(name)
     }
@@ -60,10 +60,10 @@ impl Board {
         self.names.iter().cloned().collect()
     }
 
-    /// What to say, if it was not said yet.
-    pub fn own(&self, said: &mut u64) -> Option<msg::Load> {
-        let fresh = self.said > *said;
-        *said = self.said;
+    /// Returns this node's load if it has changed since `sent`.
+    pub fn own(&self, sent: &mut u64) -> Option<msg::Load> {
+        let fresh = self.sent > *sent;
+        *sent = self.sent;
         self.own.filter(|_| fresh).map(msg::Load::from)
     }
 
@@ -75,7 +75,7 @@ impl Board {
         self.seen.send_modify(|seen| Arc::make_mut(seen).extend(new));
     }
 
-    /// Forgets whom nobody follows any more.
+    /// Drops the loads of nodes that are no longer followed.
     pub fn retain(&self, followed: impl Fn(&NodeId) -> bool) {
         self.seen.send_if_modified(|seen| {
             let gone = seen.keys().any(|node| !followed(node));
@@ -88,26 +88,26 @@ impl Board {
 }
 
 impl Directory {
-    /// Says how loaded this node is, to whoever observes it, now and on every later session. Cheap; only the newest
-    /// counts.
+    /// Reports this node's load to its observers, now and in every later session. It is cheap; only the
+    /// newest report is sent.
     pub fn report_load(&self, load: Load) {
-        let mut board = self.shared.board.lock();
-        if board.own == Some(load) {
+        let mut loads = self.shared.loads.lock();
+        if loads.own == Some(load) {
             return;
         }
-        board.own = Some(load);
-        board.said += 1;
-        drop(board);
+        loads.own = Some(load);
+        loads.sent += 1;
+        drop(loads);
         self.shared.changed.notify_one();
     }
 
-    /// Observes how loaded each node is that offers something under `name`, exact or a prefix as in
-    /// [`subscribe`](Self::subscribe), also who comes later. All receivers show all loads that this node observes.
+    /// Observes the load of every node that offers a service under `name`, now or later. `name` is exact or a
+    /// prefix, as in [`subscribe`](Self::subscribe). Every receiver shows all loads that this node observes.
     pub fn observe(&self, name: &str) -> watch::Receiver<Arc<Loads>> {
-        let mut board = self.shared.board.lock();
-        board.names.insert(name.to_owned());
-        let seen = board.seen.subscribe();
-        drop(board);
+        let mut loads = self.shared.loads.lock();
+        loads.names.insert(name.to_owned());
+        let seen = loads.seen.subscribe();
+        drop(loads);
         // Loads follow a subscription.
         drop(self.subscribe(name));
         self.shared.changed.notify_one();

@@ -1,16 +1,17 @@
-//! The client of the directory: one task keeps a session alive, and a cheap handle says what this node offers and
-//! shows what others do.
+//! Service discovery: the client of the service manager. One task maintains the session, and a cheap handle
+//! registers this node's services and watches those of others.
 //!
-//! The handle never loses what it was told: services, subscriptions and claims are replayed on every new session. Losing the
-//! directory changes nothing that was known; an empty directory that has just restarted is warming, not "all gone".
+//! Services, subscriptions and claims are replayed in every new session. The cached service list survives the
+//! loss of the service manager, and an empty list from one that is warming up after a restart removes
+//! nothing.
 
-mod asked;
 mod claims;
 mod dial;
 mod error;
 mod ids;
 mod load;
 mod offline;
+mod pending;
 mod service;
 mod session;
 pub mod view;
@@ -44,33 +45,33 @@ use view::View;
 /// How long [`Directory::nodes`] waits for its first list, and [`Directory::leave`] for its Bye to be sent.
 const PATIENCE: Duration = Duration::from_secs(2);
 
-/// What a node says of itself when it joins.
+/// The identity and settings with which a node joins.
 #[derive(Debug, Clone)]
 pub struct Join {
-    /// Both sides must name the same one.
+    /// Must match the service manager's cluster name.
     pub cluster: String,
     pub node: NodeId,
     /// "linkd", "provider", "arbiter", "directory" or "control".
     pub role: String,
-    /// Where this runs; a refused second start of a node id names both hosts.
+    /// This node's host. The rejection of a duplicate node id names both hosts.
     pub host: String,
-    /// `host:port` of each directory server, tried in turn.
+    /// `host:port` of each service manager, tried in turn.
     pub directory: Vec<String>,
     /// Where this node's ops HTTP listens.
     pub ops_address: String,
-    /// The waits between sessions.
+    /// The backoff between sessions.
     pub reconnect: Backoff,
-    /// How this node proves itself to the directory, and asks the directory to.
+    /// How this node and the service manager authenticate each other.
     pub security: Security,
 }
 
-/// A handle on this node's membership. Clones share one session.
+/// A handle to this node's session with the service manager. Clones share the session.
 #[derive(Debug, Clone)]
 pub struct Directory {
     shared: Arc<Shared>,
 }
 
-/// What the handle and the session task both touch. Locks are held for a few instructions and never across an await.
+/// State shared by the handle and the session task. Locks are held briefly and never across an await.
 #[derive(Debug)]
 pub(crate) struct Shared {
     join: Join,
@@ -81,22 +82,22 @@ pub(crate) struct Shared {
     known: Mutex<Known>,
     claims: Mutex<claims::Claims>,
     ids: Mutex<ids::Ids>,
-    board: Mutex<load::Board>,
-    heirs: Mutex<offline::Heirs>,
+    loads: Mutex<load::LoadTable>,
+    takeovers: Mutex<offline::Takeovers>,
     epoch: watch::Sender<Epoch>,
     state: watch::Sender<State>,
-    /// The node says Bye and the task ends.
+    /// Makes the task send Bye and end.
     leave: CancellationToken,
     /// The task has ended.
     ended: CancellationToken,
 }
 
-/// What the node offers and follows, however often sessions come and go.
+/// The registrations and subscriptions that persist across sessions.
 #[derive(Debug, Default)]
 struct Wanted {
-    /// What [`Directory::register`] was told last.
+    /// The services from the last [`Directory::register`].
     own: Vec<Service>,
-    /// What parts of the node offer beside that, by part.
+    /// Additional services, by the component that registered them.
     parts: BTreeMap<&'static str, Vec<Service>>,
     /// All of them.
     services: Arc<Vec<Service>>,
@@ -121,8 +122,8 @@ struct State {
     refused: Option<JoinError>,
 }
 
-/// Begins to join: spawns the session task, which runs until `cancel` or [`Directory::leave`]. Cancelling says no Bye:
-/// the directory keeps this node until its lease runs out, as after a crash.
+/// Spawns the session task, which runs until `cancel` or [`Directory::leave`]. Cancelling sends no Bye, so
+/// the node stays listed until its lease expires, as after a crash.
 pub fn join(join: Join, cancel: CancellationToken) -> Directory {
     join_over(net::Tcp, join, cancel)
 }
@@ -130,12 +131,12 @@ pub fn join(join: Join, cancel: CancellationToken) -> Directory {
 /// The same over another network than TCP: a simulated one.
 pub fn join_over<N: NetIo>(net: N, join: Join, cancel: CancellationToken) -> Directory {
     let directory = Directory::alone(join);
-    tokio::spawn(dial::keep(net, directory.clone(), cancel));
+    tokio::spawn(dial::maintain(net, directory.clone(), cancel));
     directory
 }
 
 impl Directory {
-    /// A handle without a task, for whoever runs each [`session`] over a transport of their own.
+    /// Creates a handle without a task, for a caller that runs each [`session`] over its own transport.
     pub fn alone(join: Join) -> Self {
         let shared = Shared {
             join,
@@ -145,8 +146,8 @@ impl Directory {
             known: Mutex::default(),
             claims: Mutex::default(),
             ids: Mutex::default(),
-            board: Mutex::default(),
-            heirs: Mutex::default(),
+            loads: Mutex::default(),
+            takeovers: Mutex::default(),
             epoch: watch::Sender::new(Epoch::NONE),
             state: watch::Sender::default(),
             leave: CancellationToken::new(),
@@ -155,7 +156,7 @@ impl Directory {
         Self { shared: Arc::new(shared) }
     }
 
-    /// This start's epoch; waits for the first session however long the directory is away.
+    /// Returns this process's epoch. Waits for the first session without a timeout.
     pub async fn epoch(&self) -> Result<Epoch, JoinError> {
         let mut state = self.shared.state.subscribe();
         loop {
@@ -176,7 +177,8 @@ impl Directory {
         }
     }
 
-    /// How others dial a port of this node: `addr`, or this node's host where `addr` is every address of the machine.
+    /// Returns the address at which others dial a port of this node: `addr`, or this node's host if `addr` is
+    /// unspecified.
     pub fn reachable(&self, addr: SocketAddr) -> String {
         match addr.ip().is_unspecified() {
             true => format!("{}:{}", self.shared.join.host, addr.port()),
@@ -189,14 +191,14 @@ impl Directory {
         *self.shared.epoch.borrow()
     }
 
-    /// Shows each epoch this node is given. It changes after the first only when another start of this node was
-    /// admitted meanwhile: what was done under the old one is then stale.
+    /// Watches this node's epoch. After the first, it changes only if another incarnation of this node was
+    /// admitted meanwhile; work under the old epoch is then stale.
     pub fn epoch_changes(&self) -> watch::Receiver<Epoch> {
         self.shared.epoch.subscribe()
     }
 
-    /// Waits until this node is given another epoch than its first: another start of it was admitted meanwhile, and
-    /// peers refuse the old epoch. The process ends then and is started again.
+    /// Waits until this process is superseded: another incarnation was admitted, and peers reject the first
+    /// epoch. The process must then exit and be restarted.
     pub async fn outlived(&self) {
         let mut epochs = self.epoch_changes();
         let Ok(first) = epochs.wait_for(|epoch| epoch.is_given()).await.map(|epoch| *epoch) else {
@@ -207,22 +209,22 @@ impl Directory {
         }
     }
 
-    /// A peer said hello under this epoch. A directory that forgot, and whose clock was set back, hears of it with the
-    /// next session, also when no list has shown that start: else it could give the number again.
+    /// Records the epoch from a peer's hello. The next session reports it, so that a service manager that
+    /// lost its state and whose clock went back cannot assign it again, even if it was never listed.
     pub fn met(&self, epoch: Epoch) {
         let mut known = self.shared.known.lock();
-        // Meeting somebody changes no list, so that nothing is to be done.
+        // This event changes no list, so there are no actions.
         known.view.step(self.shared.clock.now(), view::Event::Met { epoch }, &mut Vec::new());
     }
 
-    /// Replaces the set of services this node offers, now and on every later session. A refusal by the directory is
-    /// logged and counted, and leaves the set before it in place there.
+    /// Replaces the services that this node offers, now and in every later session. A rejection is logged and
+    /// counted, and leaves the previous set registered.
     pub fn register(&self, services: Vec<Service>) {
         self.offer(|wanted| wanted.own = services);
     }
 
-    /// As [`register`](Self::register), for a part of the node that offers something of its own: replaces what this part
-    /// offered before, and leaves what the node and its other parts offer.
+    /// Like [`register`](Self::register), for one component of the node: replaces only that component's
+    /// services.
     pub fn register_part(&self, part: &'static str, services: Vec<Service>) {
         self.offer(|wanted| drop(wanted.parts.insert(part, services)));
     }
@@ -237,8 +239,9 @@ impl Directory {
         self.shared.changed.notify_one();
     }
 
-    /// Follows a name, or every name under a prefix that ends in '/'; "/" is everything. The receiver shows an empty
-    /// list until the first one comes. A name once followed is followed for as long as the process lives.
+    /// Subscribes to a name, or to every name under a prefix that ends in '/'; "/" matches everything. The
+    /// receiver shows an empty list until the first snapshot arrives. A subscription lasts as long as the
+    /// process.
     pub fn subscribe(&self, name: &str) -> watch::Receiver<Arc<Services>> {
         let mut known = self.shared.known.lock();
         if let Some(watch) = known.watches.get(name) {
@@ -252,18 +255,18 @@ impl Directory {
         receiver
     }
 
-    /// A session is admitted now.
+    /// Returns whether a session is established.
     pub fn connected(&self) -> bool {
         self.shared.state.borrow().connected
     }
 
-    /// The directory has just restarted and may not yet list everyone; what it listed before is kept.
+    /// Returns whether the service manager is warming up after a restart. Earlier entries are kept meanwhile.
     pub fn warming(&self) -> bool {
         self.shared.state.borrow().warming
     }
 
-    /// Every node the directory lists, with what it offers. The first call waits up to 2 s for the list; without a
-    /// directory it shows what was known last.
+    /// Returns every listed node with its services. The first call waits up to 2 s for the list; without a
+    /// session it returns the cached one.
     pub async fn nodes(&self) -> Vec<NodeInfo> {
         let mut everything = self.subscribe("/");
         let listed = async {
@@ -274,8 +277,8 @@ impl Directory {
         by_node(&services)
     }
 
-    /// Says Bye, so that nobody waits for the lease, and ends the session for good. Returns when it is said, or after
-    /// 2 s without a directory.
+    /// Sends Bye, which ends the lease immediately, and ends the session permanently. Returns once it is
+    /// sent, or after 2 s.
     pub async fn leave(&self) {
         self.shared.leave.cancel();
         let _ = tokio::time::timeout(PATIENCE, self.shared.ended.cancelled()).await;

@@ -1,4 +1,4 @@
-//! What a node would leave behind when it is gone for good, and who goes on with it.
+//! Failover of a lost node's work to another node.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -9,16 +9,17 @@ use wire::directory as msg;
 
 use super::{Directory, Shared};
 
-/// Questions that wait for one receiver; more are declined, and asked elsewhere.
+/// Maximum number of takeover requests queued for one receiver. Further ones are declined and go to another
+/// node.
 const WAITING_MAX: usize = 64;
 
-/// A node is gone for good. [`taken`](Self::taken) says that this one goes on with what it left behind; dropping it
-/// declines, and another node is asked. Taking over may be asked twice of one thing, so it must be safe to repeat.
+/// A request to take over the work of a lost node. [`taken`](Self::taken) accepts it; dropping it declines,
+/// and another node is asked. The same work may be offered twice, so a takeover must be idempotent.
 #[derive(Debug)]
 pub struct Offline {
     pub id: String,
     pub node: NodeId,
-    /// Its last start.
+    /// The lost node's last epoch.
     pub epoch: Epoch,
     seq: u64,
     taken: bool,
@@ -34,31 +35,31 @@ impl Offline {
 impl Drop for Offline {
     fn drop(&mut self) {
         let answer = msg::OfflineTaken { seq: self.seq, taken: self.taken };
-        self.shared.heirs.lock().answers.push_back(answer);
+        self.shared.takeovers.lock().answers.push_back(answer);
         self.shared.changed.notify_one();
     }
 }
 
-/// Behind the handle's lock.
+/// The takeover table, guarded by the handle's lock.
 #[derive(Debug, Default)]
-pub(super) struct Heirs {
+pub(super) struct Takeovers {
     named: BTreeMap<String, mpsc::Sender<Offline>>,
     /// How often `named` changed.
     changes: u64,
-    /// At most one for each question that was asked.
+    /// At most one for each request.
     answers: VecDeque<msg::OfflineTaken>,
 }
 
-impl Heirs {
-    /// A new session was asked nothing yet.
+impl Takeovers {
+    /// Discards the replies to an earlier session's requests.
     pub fn open(&mut self) {
         self.answers.clear();
     }
 
-    /// The ids to name, if they were not named yet.
+    /// Returns the ids to register if they have changed since `named`.
     pub fn names(&mut self, named: &mut u64) -> Option<msg::OfflineIds> {
         let before = self.named.len();
-        self.named.retain(|_, heir| !heir.is_closed());
+        self.named.retain(|_, receiver| !receiver.is_closed());
         self.changes += u64::from(self.named.len() != before);
         let fresh = self.changes > *named;
         *named = self.changes;
@@ -71,30 +72,32 @@ impl Heirs {
 }
 
 impl Shared {
-    /// A question of the directory's. Who can't be asked declines.
-    pub(super) fn ask_heir(self: &Arc<Self>, question: msg::Offline) {
+    /// Passes a takeover request to its receiver, or declines it if there is none.
+    pub(super) fn offer_takeover(self: &Arc<Self>, question: msg::Offline) {
         let msg::Offline { seq, id, node, epoch } = question;
         let Ok(node) = NodeId::new(&node) else { return };
-        let heir = self.heirs.lock().named.get(&id).cloned();
+        let receiver = self.takeovers.lock().named.get(&id).cloned();
         let offline = Offline { id, node, epoch: Epoch(epoch), seq, taken: false, shared: self.clone() };
-        if let Some(heir) = heir {
-            // Given back when nobody takes it, and dropped here, which declines.
-            drop(heir.try_send(offline));
+        if let Some(receiver) = receiver {
+            // A full or closed channel returns the request, and dropping it declines.
+            drop(receiver.try_send(offline));
         }
     }
 }
 
 impl Directory {
-    /// Names something that this node runs, such as timers, and that others would have to go on with. When a node that
-    /// named the same id is gone for longer than the directory's `offline_linger`, one of the others hears so here and
-    /// says whether it takes over. Dropping the receiver takes the name back; naming it again replaces the receiver.
+    /// Registers work, such as timers, that another node must take over if this one is lost.
+    ///
+    /// When a node with the same id has been gone for the service manager's `offline_linger`, one of the
+    /// others receives an [`Offline`] here. Dropping the receiver unregisters the id; registering it again
+    /// replaces the receiver.
     pub fn name_offline(&self, id: &str) -> mpsc::Receiver<Offline> {
-        let (heir, asked) = mpsc::channel(WAITING_MAX);
-        let mut heirs = self.shared.heirs.lock();
-        heirs.named.insert(id.to_owned(), heir);
-        heirs.changes += 1;
-        drop(heirs);
+        let (receiver, pending) = mpsc::channel(WAITING_MAX);
+        let mut takeovers = self.shared.takeovers.lock();
+        takeovers.named.insert(id.to_owned(), receiver);
+        takeovers.changes += 1;
+        drop(takeovers);
         self.shared.changed.notify_one();
-        asked
+        pending
     }
 }

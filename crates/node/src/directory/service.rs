@@ -1,16 +1,16 @@
-//! What nodes offer each other, and its form on the wire. Only messages of `wire` travel; they are converted here.
+//! Service descriptions, and their conversion to and from the messages of `wire`.
 
 use std::collections::BTreeMap;
 
 use base::{Epoch, NodeId};
 use wire::directory as msg;
 
-/// The service under which the directory itself lists every admitted node: its address is the node's ops address, its
-/// extras are [`EXTRA_ROLE`] and [`EXTRA_HOST`]. Names that begin with '_' are the directory's.
+/// The service under which the service manager lists every admitted node. Its address is the node's ops
+/// address, and its extras are [`EXTRA_ROLE`] and [`EXTRA_HOST`]. Names that begin with '_' are reserved.
 pub const NODE_SERVICE: &str = "_node";
-/// The key in [`NODE_SERVICE`]'s extras under which the node's role stands.
+/// The key of the node's role in [`NODE_SERVICE`]'s extras.
 pub const EXTRA_ROLE: &str = "role";
-/// The key in [`NODE_SERVICE`]'s extras under which the node's host stands.
+/// The key of the node's host in [`NODE_SERVICE`]'s extras.
 pub const EXTRA_HOST: &str = "host";
 
 /// One service that this node offers.
@@ -18,7 +18,7 @@ pub const EXTRA_HOST: &str = "host";
 pub struct Service {
     /// 1 to 256 bytes, not beginning with '_' and not ending in '/'.
     pub name: String,
-    /// The offering program's own version; the directory does not look at it.
+    /// The program's own version; the service manager does not interpret it.
     pub version: u64,
     /// Where others dial it, `host:port`; empty when it is reached otherwise.
     pub address: String,
@@ -27,20 +27,20 @@ pub struct Service {
     pub extra: BTreeMap<String, String>,
 }
 
-/// A service with who offers it.
+/// A service and the node that offers it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Instance {
     pub node: NodeId,
     pub epoch: Epoch,
     pub service: Service,
-    /// The directory can't dial its address.
+    /// The service manager cannot dial its address.
     pub unreachable: bool,
 }
 
 /// Everything under one subscription, by service name and node.
 pub type Services = BTreeMap<(String, NodeId), Instance>;
 
-/// A node as the directory lists it.
+/// A node as the service manager lists it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NodeInfo {
     pub node: NodeId,
@@ -48,7 +48,7 @@ pub struct NodeInfo {
     pub epoch: Epoch,
     pub host: String,
     pub ops_address: String,
-    /// What it offers, by name.
+    /// Its services, sorted by name.
     pub services: Vec<Service>,
 }
 

@@ -1,8 +1,8 @@
-//! One session with the directory over message types: hello, then one loop. It knows no transport; `dial` gives it
-//! tonic's stream, tests and the simulation give it channels.
+//! One session with the service manager: hello, then an event loop. It is independent of the transport:
+//! `dial` passes it tonic's stream, and tests pass channels.
 
 mod admission;
-mod tell;
+mod reports;
 
 use std::collections::BTreeSet;
 use std::fmt::Display;
@@ -23,35 +23,37 @@ use super::view::{Action, Event, Key};
 use super::{Directory, Shared, Wanted};
 use admission::{admission, refusal};
 
-/// The session wire's version that we speak.
+/// The session protocol version of this release.
 pub const PROTO: u32 = 1;
-/// How long the directory may take to admit or refuse; it asks the holder of a doubled node id for at most 1 s.
+/// Timeout for admission. The service manager probes the holder of a duplicate node id for at most 1 s.
 const ADMISSION_TIMEOUT: Duration = Duration::from_secs(5);
-/// Of several directories one that has not answered for so long is left for the next, whatever its lease.
+/// With several service managers, one that does not reply for this long is abandoned for the next, regardless
+/// of the lease.
 const OVERDUE: Duration = Duration::from_secs(2);
-/// No directory makes us beat faster than this, nor wait longer for it.
-const BEAT_RANGE: (Duration, Duration) = (Duration::from_millis(10), Duration::from_secs(60));
+/// Bounds for the heartbeat interval and lease that a service manager may set.
+const HEARTBEAT_RANGE: (Duration, Duration) = (Duration::from_millis(10), Duration::from_secs(60));
 
 /// Why a session ended.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum End {
-    #[error("this node said goodbye")]
+    #[error("this node left the cluster")]
     Left,
-    #[error("the directory closed the session: {0}")]
+    #[error("the session with the service manager closed: {0}")]
     Closed(String),
-    #[error("nothing was heard from the directory for {0:?}")]
+    #[error("timed out after {0:?} without a message from the service manager")]
     Silent(Duration),
-    #[error("the directory sent something out of order: {0}")]
+    #[error("the service manager sent an unexpected message: {0}")]
     OutOfOrder(&'static str),
     /// Refused before admission, or evicted after it.
     #[error("{0}")]
     Refused(JoinError),
-    /// Another one of several directories leads; where, if that is known.
-    #[error("another directory leads{}", .0.as_ref().map_or(String::new(), |at| format!(", at {at}")))]
+    /// This service manager is a follower; the leader's address, if known.
+    #[error("another service manager is the leader{}", .0.as_ref().map_or(String::new(), |at| format!(", at {at}")))]
     Elsewhere(Option<String>),
 }
 
-/// Runs one session until it ends. `to` is bounded: a directory that does not read for the time of a lease is silent.
+/// Runs one session until it ends. `to` is bounded: a service manager that does not read for one lease counts
+/// as unresponsive.
 pub async fn session<S, E>(directory: &Directory, mut from: S, to: mpsc::Sender<msg::ToDirectory>) -> End
 where
     S: Stream<Item = Result<msg::FromDirectory, E>> + Unpin,
@@ -66,7 +68,7 @@ where
             Err(end) => return end,
         },
     };
-    tracing::info!(node = %shared.join.node, epoch = welcome.epoch, warming = welcome.warming, "in session with the directory");
+    tracing::info!(node = %shared.join.node, epoch = welcome.epoch, warming = welcome.warming, "connected to the service manager");
     let mut session = Session::begin(shared.clone(), to, &welcome);
     session.run(from).await
 }
@@ -77,33 +79,33 @@ struct Session {
     to: mpsc::Sender<msg::ToDirectory>,
     ttl: Duration,
     beat: Interval,
-    beats: u64,
-    heard: Instant,
-    /// When something was asked since; none: everything was followed by a word.
-    asked: Option<Instant>,
+    heartbeats: u64,
+    last_received: Instant,
+    /// When the oldest request since the last received message was sent.
+    pending: Option<Instant>,
     /// The last [`Wanted::seq`] sent.
     registered: u64,
     /// How many of [`Wanted::names`] the view knows.
     followed: usize,
-    /// Claims up to this one were said again; none when all were.
+    /// Progress of the claim replay; `None` once it is complete.
     replaying: Option<Replay>,
     /// The names that this session observes.
     observed: BTreeSet<String>,
-    /// How much of this node's loads and offline ids this session has said.
-    loads_said: u64,
-    heirs_named: u64,
+    /// The versions of this node's load and offline ids that this session has sent.
+    loads_sent: u64,
+    offline_ids_sent: u64,
 }
 
-/// How far claims were said again.
+/// Progress of the claim replay.
 #[derive(Default)]
 struct Replay {
     last: Option<Arc<str>>,
-    /// The directory has not read them before it answers this beat. Whoever claims something new meanwhile waits for those at
-    /// most, and not for all that this node has.
+    /// The heartbeat whose reply confirms the current batch. A new claim thus waits for one batch at most,
+    /// not for the whole replay.
     until: Option<u64>,
 }
 
-/// However a session ends, also by being dropped, the handle shows it.
+/// Updates the handle however the session ends, including by being dropped.
 impl Drop for Session {
     fn drop(&mut self) {
         self.shared.claims.lock().close();
@@ -115,11 +117,11 @@ impl Drop for Session {
 impl Session {
     fn begin(shared: Arc<Shared>, to: mpsc::Sender<msg::ToDirectory>, welcome: &msg::Welcome) -> Self {
         let given = Epoch(welcome.epoch);
-        let millis = |ms: u32| Duration::from_millis(ms.into()).clamp(BEAT_RANGE.0, BEAT_RANGE.1);
+        let millis = |ms: u32| Duration::from_millis(ms.into()).clamp(HEARTBEAT_RANGE.0, HEARTBEAT_RANGE.1);
         let every = millis(welcome.heartbeat_ms);
         let mut beat = tokio::time::interval_at(Instant::now() + every, every);
         beat.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        // Followers of the state look at the epoch, so the epoch is first.
+        // Watchers of the state read the epoch, so the epoch is set first.
         shared.claims.lock().open();
         shared.ids.lock().open();
         if shared.epoch.send_if_modified(|epoch| std::mem::replace(epoch, given) != given) {
@@ -132,24 +134,24 @@ impl Session {
         });
         let ttl = millis(welcome.ttl_ms).max(every);
         let followed = shared.known.lock().view.followed();
-        let (heard, replaying) = (Instant::now(), Some(Replay::default()));
-        shared.heirs.lock().open();
+        let (last_received, replaying) = (Instant::now(), Some(Replay::default()));
+        shared.takeovers.lock().open();
         let observed = BTreeSet::new();
-        let (registered, loads_said, heirs_named) = (0, 0, 0);
+        let (registered, loads_sent, offline_ids_sent) = (0, 0, 0);
         Self {
             shared,
             to,
             ttl,
             beat,
-            beats: 0,
-            heard,
-            asked: None,
+            heartbeats: 0,
+            last_received,
+            pending: None,
             registered,
             followed,
             replaying,
             observed,
-            loads_said,
-            heirs_named,
+            loads_sent,
+            offline_ids_sent,
         }
     }
 
@@ -165,27 +167,29 @@ impl Session {
             next = tokio::select! {
                 biased;
                 () = shared.leave.cancelled() => {
-                    // The stream ends when the directory has taken the Bye and closes.
-                    let said = self.send(To::Bye(msg::Bye {})).await;
+                    // The stream ends when the service manager has processed the Bye.
+                    let sent = self.send(To::Bye(msg::Bye {})).await;
                     let closed = async { while let Some(Ok(_)) = from.next().await {} };
                     let _ = tokio::time::timeout(ADMISSION_TIMEOUT, closed).await;
-                    Err(said.err().unwrap_or(End::Left))
+                    Err(sent.err().unwrap_or(End::Left))
                 }
                 _ = self.beat.tick() => {
-                    self.beats += 1;
-                    self.send(To::Heartbeat(msg::Heartbeat { seq: self.beats })).await
+                    self.heartbeats += 1;
+                    self.send(To::Heartbeat(msg::Heartbeat { seq: self.heartbeats })).await
                 }
                 () = shared.changed.notified() => self.sync().await,
-                // After the beat, so that a flood of changes can't make this node look dead; before silence.
+                // After the heartbeat, so that a flood of changes cannot make this node look dead; before the
+                // timeout.
                 message = from.next() => match message {
                     Some(Ok(message)) => {
-                        (self.heard, self.asked) = (Instant::now(), None);
+                        (self.last_received, self.pending) = (Instant::now(), None);
                         self.take(message).await
                     }
                     Some(Err(error)) => Err(End::Closed(error.to_string())),
                     None => Err(End::Closed("the stream ended".to_owned())),
                 },
-                // Last of what has work, so that a hundred thousand claims hold up neither beats nor answers.
+                // After all other work, so that a hundred thousand claims delay neither heartbeats nor
+                // replies.
                 () = std::future::ready(()), if self.may_replay() => self.replay_claims().await,
                 silent = silence(patience) => Err(End::Silent(silent)),
             };
@@ -193,18 +197,18 @@ impl Session {
         next.err().unwrap_or(End::Left)
     }
 
-    /// Until when the directory may say nothing, and how long that is.
+    /// Returns the deadline for the next message from the service manager, and the timeout behind it.
     fn patience(&self) -> (Instant, Duration) {
-        let lease = (self.heard + self.ttl, self.ttl);
-        let overdue = self.asked.filter(|_| self.shared.join.directory.len() > 1);
-        overdue.map_or(lease, |asked| lease.min((asked + OVERDUE, OVERDUE)))
+        let lease = (self.last_received + self.ttl, self.ttl);
+        let overdue = self.pending.filter(|_| self.shared.join.directory.len() > 1);
+        overdue.map_or(lease, |pending| lease.min((pending + OVERDUE, OVERDUE)))
     }
 
     async fn take(&mut self, message: msg::FromDirectory) -> Result<(), End> {
         match message.kind {
             Some(From::Snapshot(snapshot)) if snapshot.code != 0 => {
-                let (name, code) = (&snapshot.name, name_of(snapshot.code));
-                tracing::error!(%name, code, text = %snapshot.text, "the directory refused a subscription");
+                let (name, code) = (&snapshot.name, code_name(snapshot.code));
+                tracing::error!(%name, code, text = %snapshot.text, "the service manager rejected a subscription; no updates will arrive for this name");
                 metrics::counter!("linkstead_node_directory_refusals_total", "what" => "subscribe")
                     .increment(1);
                 Ok(())
@@ -227,8 +231,8 @@ impl Session {
             Some(From::Ping(ping)) => self.send(To::Pong(msg::Pong { nonce: ping.nonce })).await,
             Some(From::Registered(answer)) => {
                 if answer.code != 0 {
-                    let code = name_of(answer.code);
-                    tracing::error!(seq = answer.seq, code, text = %answer.text, "the directory refused this node's services");
+                    let code = code_name(answer.code);
+                    tracing::error!(seq = answer.seq, code, text = %answer.text, "the service manager rejected this node's services; the previous set stays registered");
                     metrics::counter!("linkstead_node_directory_refusals_total", "what" => "register")
                         .increment(1);
                 }
@@ -245,15 +249,15 @@ impl Session {
                 Ok(())
             }
             Some(From::Loads(loads)) => {
-                self.shared.board.lock().take(loads);
+                self.shared.loads.lock().take(loads);
                 Ok(())
             }
             Some(From::Offline(question)) => {
-                self.shared.ask_heir(question);
+                self.shared.offer_takeover(question);
                 Ok(())
             }
             Some(From::Unreachable(unreachable)) => {
-                tell::say_unreachable(&unreachable);
+                reports::log_reachability(&unreachable);
                 Ok(())
             }
             Some(From::Heartbeat(beat)) => {
@@ -262,24 +266,24 @@ impl Session {
                 }
                 Ok(())
             }
-            // A newer directory may say things we don't know yet.
+            // A newer service manager may send unknown messages.
             None => Ok(()),
         }
     }
 
-    /// Says everything again that this node had: what it offers first, so that it is missed as briefly as possible.
+    /// Resends this node's state. Services go first, so that they are missing as briefly as possible.
     async fn replay(&mut self) -> Result<(), End> {
         self.register().await?;
         self.feed(Event::Connected).await?;
         self.follow().await?;
-        self.tell().await
+        self.send_reports().await
     }
 
-    /// Sends what the handle was told since the last time.
+    /// Sends the handle's changes since the last call.
     async fn sync(&mut self) -> Result<(), End> {
         self.register().await?;
         self.follow().await?;
-        self.tell().await?;
+        self.send_reports().await?;
         while let Some(claim) = self.next_claim() {
             self.send(To::Claim(claim)).await?;
         }
@@ -300,9 +304,9 @@ impl Session {
             self.send(To::Claim(claim)).await?;
         }
         if let Some(key) = next {
-            self.beats += 1;
-            self.replaying = Some(Replay { last: Some(key), until: Some(self.beats) });
-            self.send(To::Heartbeat(msg::Heartbeat { seq: self.beats })).await?;
+            self.heartbeats += 1;
+            self.replaying = Some(Replay { last: Some(key), until: Some(self.heartbeats) });
+            self.send(To::Heartbeat(msg::Heartbeat { seq: self.heartbeats })).await?;
         }
         Ok(())
     }
@@ -327,7 +331,7 @@ impl Session {
         Ok(())
     }
 
-    /// Steps the view, publishes what changed and sends what it asks for.
+    /// Steps the view, publishes its changes and sends its requests.
     async fn feed(&mut self, event: Event) -> Result<(), End> {
         let mut actions = Vec::new();
         {
@@ -349,12 +353,12 @@ impl Session {
         }
         for action in actions {
             match action {
-                Action::Subscribe { name } => self.ask_for(name).await?,
+                Action::Subscribe { name } => self.send_subscribe(name).await?,
                 Action::Changed { name, added, removed } => {
-                    tracing::debug!(%name, ?added, ?removed, "the directory's list changed");
+                    tracing::debug!(%name, ?added, ?removed, "the service list changed");
                 }
                 Action::Gap { name, expected, previous } => {
-                    tracing::warn!(%name, expected, previous, "a change was missed; asking for the list anew");
+                    tracing::warn!(%name, expected, previous, "missed a change of the service list; requesting a new snapshot");
                     metrics::counter!("linkstead_node_directory_gaps_total").increment(1);
                 }
             }
@@ -364,7 +368,7 @@ impl Session {
 
     async fn send(&mut self, kind: To) -> Result<(), End> {
         if matches!(kind, To::Heartbeat(_) | To::Claim(_) | To::AllocateIds(_) | To::Register(_)) {
-            self.asked.get_or_insert_with(Instant::now);
+            self.pending.get_or_insert_with(Instant::now);
         }
         let message = msg::ToDirectory { kind: Some(kind) };
         match tokio::time::timeout(self.ttl, self.to.send(message)).await {
@@ -375,7 +379,7 @@ impl Session {
     }
 }
 
-/// Returns how long nothing was said when it is over.
+/// Sleeps until the deadline and returns the timeout.
 async fn silence((until, long): (Instant, Duration)) -> Duration {
     tokio::time::sleep_until(until).await;
     long
@@ -389,7 +393,7 @@ fn key(key: msg::Key) -> Option<Key> {
     Some((key.name, NodeId::new(&key.node).ok()?))
 }
 
-fn name_of(number: i32) -> &'static str {
+pub(super) fn code_name(number: i32) -> &'static str {
     Code::find(number).map_or("UNKNOWN", |code| code.name)
 }
 

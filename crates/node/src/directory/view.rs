@@ -1,5 +1,5 @@
-//! Core: merges what the directory tells into what this node believes, so that each change is seen once and in order
-//! and nothing is lost across gaps, reconnects and restarts of the directory. Never forgets because of silence.
+//! Core: merges the service manager's snapshots and deltas into this node's cached service lists. Each change
+//! is seen once and in order, across gaps, reconnects and restarts. A lost connection never removes an entry.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -8,41 +8,42 @@ use base::{Epoch, Mono, NodeId};
 
 use super::service::{Instance, Services};
 
-/// No epoch is ever beyond this. Whoever speaks of a larger one is not believed: the directory would refuse who repeats it.
+/// The largest valid epoch. A larger one is ignored, because the service manager would reject a node that
+/// reported it.
 pub const EPOCH_MAX: Epoch = Epoch(i64::MAX as u64);
 
-/// Which instance of which service.
+/// A service name and the node that offers it.
 pub type Key = (String, NodeId);
 
-/// What happened, in the order of one session.
+/// An input, in session order.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Event {
-    /// This node wants `name` followed: exact, or a prefix when it ends in '/'.
+    /// Subscribes to `name`: exact, or a prefix if it ends in '/'.
     Follow { name: String },
-    /// A session was admitted: whatever was said before it counts no more, but what is known stays.
+    /// A session was admitted. Earlier revisions no longer apply, but the cached entries stay.
     Connected,
     /// A page of the whole list of `name`; the last one has `more` false.
     Snapshot { name: String, revision: u64, warming: bool, instances: Vec<Instance>, more: bool },
-    /// What changed under `name` since `previous`.
+    /// The changes under `name` since `previous`.
     Delta { name: String, previous: u64, revision: u64, added: Vec<Instance>, removed: Vec<Key> },
-    /// The directory has waited long enough: what it did not list is gone.
+    /// The warm-up is over: entries that the service manager has not listed are gone.
     Warm,
-    /// A peer said hello under this epoch, and no list may have shown it.
+    /// A peer's hello carried this epoch, which may never have been listed.
     Met { epoch: Epoch },
 }
 
-/// What the shell does.
+/// An output for the I/O shell.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Action {
-    /// Ask the directory for a snapshot of `name` and its deltas.
+    /// Request a snapshot of `name` and its deltas.
     Subscribe { name: String },
     /// Publish [`View::services`] of `name`. Both lists are empty when the first list of a name changed nothing.
     Changed { name: String, added: Vec<Key>, removed: Vec<Key> },
-    /// A delta did not follow the one before it: the list is asked for anew.
+    /// A delta was missed, so a new snapshot is requested.
     Gap { name: String, expected: u64, previous: u64 },
 }
 
-/// What this node believes about every name it follows.
+/// The cached service list of every subscription.
 #[derive(Debug, Default)]
 pub struct View {
     follows: BTreeMap<String, Follow>,
@@ -52,11 +53,11 @@ pub struct View {
 #[derive(Debug, Default)]
 struct Follow {
     entries: Arc<Services>,
-    /// Where this session's list stands; `None` while a snapshot is awaited, and then deltas say nothing.
+    /// The list's revision in this session. `None` while a snapshot is pending; deltas are ignored then.
     revision: Option<u64>,
     /// Pages of the snapshot that is arriving.
     pages: Services,
-    /// Known from before and not listed by a warming directory: kept until it is warm.
+    /// Cached entries that a warming service manager has not listed. They are kept until the warm-up ends.
     unconfirmed: BTreeSet<Key>,
     /// A whole list has been seen at least once.
     listed: bool,
@@ -107,7 +108,7 @@ impl View {
         self.follows.get(name).map(|follow| follow.entries.clone()).unwrap_or_default()
     }
 
-    /// Whether a whole list of `name` has ever come.
+    /// Returns whether a complete snapshot of `name` has ever arrived.
     pub fn listed(&self, name: &str) -> bool {
         self.follows.get(name).is_some_and(|follow| follow.listed)
     }
@@ -117,7 +118,7 @@ impl View {
         self.follows.len()
     }
 
-    /// The highest epoch of anyone ever listed or met: a directory that forgot counts on from here.
+    /// Returns the highest epoch ever listed or met. A service manager that lost its state continues from it.
     pub fn epoch_seen_max(&self) -> Epoch {
         self.epoch_seen_max
     }
@@ -132,20 +133,21 @@ impl View {
         }
     }
 
-    /// Asserts what always holds.
+    /// Asserts the invariants.
     pub fn check(&self) {
         for (name, follow) in &self.follows {
             let known = follow.unconfirmed.iter().all(|key| follow.entries.contains_key(key));
             assert!(known, "{name}: something unconfirmed is not listed");
             assert!(follow.revision.is_none() || follow.listed, "{name}: has a revision but no list");
             let keyed = follow.entries.iter().all(|(key, instance)| *key == instance.key());
-            assert!(keyed, "{name}: an instance stands under another key");
+            assert!(keyed, "{name}: an instance is stored under the wrong key");
         }
     }
 }
 
 impl Follow {
-    /// The snapshot is whole. Old and new are compared, so that what vanished meanwhile is seen to vanish.
+    /// Applies a complete snapshot. It is compared with the old list, so that removals in between are
+    /// reported.
     fn list(&mut self, name: String, revision: u64, warming: bool, actions: &mut Vec<Action>) {
         let new = std::mem::take(&mut self.pages);
         let mut missing: BTreeSet<Key> =
@@ -173,14 +175,14 @@ impl Follow {
         (added, removed): (Vec<Instance>, Vec<Key>),
         actions: &mut Vec<Action>,
     ) {
-        // While a snapshot is awaited, it will hold whatever this delta says.
+        // The pending snapshot will include this delta.
         let Some(expected) = self.revision else { return };
-        // Said before; a doubled delta changes nothing.
+        // A duplicate delta changes nothing.
         if revision <= expected {
             return;
         }
         if previous != expected {
-            // Asked for once: the deltas until the snapshot comes are not looked at.
+            // Request the snapshot once, and ignore deltas until it arrives.
             self.revision = None;
             self.pages.clear();
             actions.push(Action::Gap { name: name.clone(), expected, previous });
@@ -199,7 +201,7 @@ impl Follow {
         self.apply(name.to_owned(), Vec::new(), gone, actions);
     }
 
-    /// Adds and removes, and says what really changed. What is in both lists stays.
+    /// Applies additions and removals and reports the effective changes. An entry in both lists stays.
     fn apply(&mut self, name: String, add: Vec<Instance>, remove: Vec<Key>, actions: &mut Vec<Action>) {
         let listed: BTreeSet<Key> = add.iter().map(Instance::key).collect();
         let gone = |key: &Key| self.entries.contains_key(key) && !listed.contains(key);

@@ -1,4 +1,4 @@
-//! Scripts in, text out; then any order of signals, requests and time.
+//! Scripted tests, and a property test over any order of signals, requests and time.
 
 use std::fmt::Write;
 
@@ -146,7 +146,7 @@ fn a_drain_that_never_ends_is_forced_and_still_saves() {
 
 /// Holds: G-06, D44.
 #[test]
-fn it_exits_within_the_sum_of_budgets_when_everything_hangs() {
+fn stop_ends_within_its_budgets_if_everything_hangs() {
     check(
         "begin
          stop
@@ -248,7 +248,7 @@ fn nothing_in_flight_is_no_wait() {
 
 /// Holds: G-07, BI-111.
 #[test]
-fn budgets_that_do_not_fit_are_refused_with_their_numbers() {
+fn oversized_budgets_are_rejected_with_their_values() {
     let why = Lifecycle::new(Budgets { grace: Span::secs(27), ..budgets() }).unwrap_err().to_string();
     assert!(why.contains("5s + close 2s + drain 15s + save 5s = 27s") && why.contains("grace 27s"), "{why}");
     assert!(Budgets::NONE.check().is_ok());
@@ -279,7 +279,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
 proptest! {
     /// Holds: G-12, G-16, G-17.
     #[test]
-    fn whatever_happens_it_counts_right_and_saves_once(steps in steps()) {
+    fn counts_are_exact_and_save_happens_once(steps in steps()) {
         let mut core = Lifecycle::new(budgets()).unwrap();
         let (mut now, mut actions) = (Mono::ZERO, Vec::new());
         let (mut open, mut refused, mut drained) = (0u64, 0u64, false);

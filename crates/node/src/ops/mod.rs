@@ -1,16 +1,16 @@
-//! The ops port of every process: probes, metrics and status over HTTP, and Admin over tonic on the same port. On
-//! loopback unless configured otherwise; it never carries a player.
+//! The ops port of every process: probes, metrics and status over HTTP, and the operator API over tonic. It
+//! listens on loopback by default and carries no player traffic.
 //!
-//! | path | answers |
+//! | path | response |
 //! |---|---|
-//! | `/livez` | 200 while the process answers at all |
-//! | `/readyz` | 200, or 503 and the reasons; off from the first moment of a stop |
-//! | `/healthz` | both in one, with the lifecycle's numbers; always 200 |
+//! | `/livez` | 200 while the process responds at all |
+//! | `/readyz` | 200, or 503 with the reasons; 503 from the start of a stop |
+//! | `/healthz` | both, with the lifecycle's counters; always 200 |
 //! | `/metrics` | Prometheus text |
-//! | `/status` | what the role says of itself, as JSON |
+//! | `/status` | the role's status as JSON |
 
-mod late;
 mod readiness;
+mod role_slot;
 
 use std::future::IntoFuture;
 use std::sync::Arc;
@@ -29,17 +29,17 @@ use crate::lifecycle;
 use crate::listen::{Bounded, Caller};
 use crate::shutdown::Shutdown;
 use crate::telemetry::{BUILD, Metrics};
-pub use late::Late;
 pub use readiness::Readiness;
+pub use role_slot::RoleSlot;
 
 /// Connections at once; more wait in the kernel's queue until one closes.
 const CONNECTIONS_MAX: usize = 256;
-/// A caller that says nothing for this long loses its place, so that probes always find one.
+/// Idle timeout, so that probes always find a free connection slot.
 pub(crate) const SILENCE_MAX: std::time::Duration = std::time::Duration::from_secs(10);
-/// How long open connections may hold up the end.
+/// How long open connections may delay the shutdown.
 const GOODBYE: std::time::Duration = std::time::Duration::from_millis(200);
 
-/// What the ops port shows beside what [`Operate`] says.
+/// The state that the ops port shows in addition to [`Operate`].
 #[derive(Debug, Clone)]
 pub struct Ops {
     pub shutdown: Shutdown,
@@ -50,7 +50,7 @@ pub struct Ops {
 
 struct Page<O> {
     ops: Ops,
-    role: Arc<Late<O>>,
+    role: Arc<RoleSlot<O>>,
 }
 
 /// Serves until `cancel`, then ends within a moment. `listener` is from `net`.
@@ -60,14 +60,14 @@ pub async fn serve<O: Operate>(
     operate: Arc<O>,
     cancel: CancellationToken,
 ) -> std::io::Result<()> {
-    serve_late(listener, ops, Arc::new(Late::there(operate)), cancel).await
+    serve_late(listener, ops, Arc::new(RoleSlot::there(operate)), cancel).await
 }
 
 /// As [`serve`], for a role that has yet to begin.
 pub async fn serve_late<O: Operate>(
     listener: TcpListener,
     ops: Ops,
-    role: Arc<Late<O>>,
+    role: Arc<RoleSlot<O>>,
     cancel: CancellationToken,
 ) -> std::io::Result<()> {
     let admin = admin::service(role.clone());
@@ -128,7 +128,7 @@ async fn healthz<O: Operate>(State(page): State<Arc<Page<O>>>) -> Json<Value> {
     Json(page_json)
 }
 
-/// What an operator should look at although the node is ready, such as certificates that could not be read again.
+/// Adds the warnings that do not affect readiness, such as a failed certificate reload.
 fn with_warnings(ops: &Ops, page: &mut Value) {
     let warnings = ops.readiness.warnings();
     if !warnings.is_empty() {
@@ -164,6 +164,10 @@ pub fn lifecycle_json(statistics: lifecycle::Statistics) -> Value {
         "forced": statistics.forced,
     })
 }
+
+#[deprecated(note = "renamed to `RoleSlot`")]
+#[doc(hidden)]
+pub type Late<O> = RoleSlot<O>;
 
 #[cfg(test)]
 mod tests;

@@ -1,5 +1,4 @@
-//! Why a node is not ready: named conditions, each met or with its reason. Beside them warnings, which an operator should
-//! see and which keep nobody out.
+//! Readiness as named conditions, each met or unmet with a reason, and warnings that do not affect it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,7 +15,7 @@ pub struct Readiness {
 }
 
 impl Readiness {
-    /// All `conditions` are unmet until [`met`](Self::met) says otherwise.
+    /// Creates readiness with all `conditions` unmet.
     pub fn new(conditions: &[&'static str]) -> Self {
         let unmet: BTreeMap<&'static str, String> =
             conditions.iter().map(|&name| (name, "not yet".to_owned())).collect();
@@ -33,12 +32,12 @@ impl Readiness {
         self.change(|unmet| unmet.insert(name, why.clone()).as_ref() != Some(&why));
     }
 
-    /// Shows a warning of this name until it is taken back.
+    /// Sets a named warning until it is cleared.
     pub fn warn(&self, name: &'static str, why: impl Into<String>) {
         self.warnings.lock().insert(name, why.into());
     }
 
-    /// Takes a warning back.
+    /// Clears a warning.
     pub fn calm(&self, name: &'static str) {
         self.warnings.lock().remove(name);
     }

@@ -94,7 +94,7 @@ async fn the_pages_are_there_and_others_are_not() {
 }
 
 #[tokio::test]
-async fn an_operator_asks_over_the_same_port() {
+async fn operator_api_shares_the_ops_port() {
     let (addr, ops, _cancel) = port(&[]).await;
     let mut client = Client::connect(&addr).await.unwrap();
     assert_eq!(client.status().await.unwrap()["sessions"], 3);
@@ -110,14 +110,14 @@ async fn an_operator_asks_over_the_same_port() {
     assert!(matches!(nobody, AdminError::Unreachable { .. }), "{nobody}");
 }
 
-/// Who waits for the directory says so and can be stopped, instead of leaving probes and operators without an answer.
+/// A node that waits for the service manager still answers probes and operators, and can be stopped.
 ///
 /// Holds: Z-66.
 #[tokio::test]
-async fn a_node_that_waits_answers_that_it_does() {
+async fn waiting_node_reports_that_it_is_waiting() {
     let shutdown = Shutdown::new(Budgets::NONE, Clock::start()).unwrap();
     let node = base::NodeId::new("linkd-1").unwrap();
-    let late = Arc::new(Late::<Role>::new(node, net::hello::Role::Linkd, shutdown.clone()));
+    let late = Arc::new(RoleSlot::<Role>::new(node, net::hello::Role::Linkd, shutdown.clone()));
     let ops = Ops { shutdown: shutdown.clone(), readiness: Readiness::new(&["epoch"]), metrics: None };
     let listener = net::Tcp::listen("127.0.0.1:0".parse().unwrap()).unwrap();
     let addr = listener.local_addr().unwrap().to_string();
@@ -132,7 +132,7 @@ async fn a_node_that_waits_answers_that_it_does() {
     assert_eq!(client.topology().await.unwrap(), json!([]));
     let kick = Kick { target: Target::LinkSid(LinkSid(7)), code: wire::code::KICKED, text: String::new() };
     let refused = client.kick(kick).await.unwrap_err();
-    assert!(refused.to_string().contains("waits for the directory"), "{refused}");
+    assert!(refused.to_string().contains("not registered with the service manager"), "{refused}");
     assert_eq!(client.stop(false).await, Ok(false));
     assert!(!shutdown.statistics().ready);
     late.serve(Role { shutdown });
@@ -141,7 +141,7 @@ async fn a_node_that_waits_answers_that_it_does() {
 }
 
 #[tokio::test]
-async fn an_operator_is_answered_however_long_the_work_takes() {
+async fn slow_operator_request_survives_the_idle_timeout() {
     let (addr, _ops, _cancel) = port(&[]).await;
     let mut client = Client::connect(&addr).await.unwrap();
     assert_eq!(client.group(Change::Snapshot).await, Ok(json!("at last")));

@@ -15,7 +15,7 @@ fn budgets() -> Budgets {
 
 /// Holds: G-03, G-13, G-14, G-16.
 #[tokio::test(start_paused = true)]
-async fn a_stop_waits_for_requests_and_saves_once_however_often_it_is_asked_for() {
+async fn repeated_stop_drains_and_saves_once() {
     let shutdown = Shutdown::new(budgets(), Clock::start()).unwrap();
     let (saves, closed_at) = (AtomicU32::new(0), Mutex::new(None));
     let begun = Instant::now();
@@ -114,7 +114,7 @@ async fn no_request_slips_in_after_the_drain_saw_zero() {
             drained.store(true, Ordering::SeqCst);
             Ok(())
         };
-        // Drain's budget is zero here: whoever is in flight at that instant is cut off, and that is said.
+        // The drain's budget is zero here, so the stop may report cut-off requests.
         let _ = shutdown.run(|| async {}, save).await;
         for caller in callers {
             caller.await.unwrap();

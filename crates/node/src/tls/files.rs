@@ -1,4 +1,4 @@
-//! Reading certificates and keys: from files that nobody else may read, and only what holds now.
+//! Reads certificates and keys, and checks file permissions and validity periods.
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
@@ -33,7 +33,7 @@ impl Files {
         Self { section, ca, pair }
     }
 
-    /// What the files hold, if it is good now, and a digest that tells one content from another.
+    /// Returns the currently valid material, and a digest for detecting changes.
     pub fn read(&self) -> Result<(Material, u64), BadSetting> {
         let ca = self.ca.as_ref().map(|path| self.of("ca", path, files::read)).transpose()?;
         let cert = self.of("cert", &self.pair.cert, files::read)?;
@@ -44,7 +44,7 @@ impl Files {
             None => Material::players(&cert, key.expose()),
         };
         let material = material.map_err(|error| self.bad(key_of(&error), error))?;
-        self.judge_time(&material)?;
+        self.check_validity(&material)?;
         Ok((material, digest))
     }
 
@@ -62,18 +62,15 @@ impl Files {
         BadSetting::new(self.section, key, format!("{}: {error}", file.display()))
     }
 
-    fn judge_time(&self, material: &Material) -> Result<(), BadSetting> {
+    fn check_validity(&self, material: &Material) -> Result<(), BadSetting> {
         let (now, (from, until)) = (unix_seconds(), material.validity());
         let file = self.pair.cert.display();
         let bad = |why: String| Err(BadSetting::new(self.section, "cert", why));
         if now >= until {
-            return bad(format!("{file} has expired on {}; issue a new one", date(until)));
+            return bad(format!("{file} expired on {}; issue a new one", date(until)));
         }
         if now < from {
-            return bad(format!(
-                "{file} does not hold before {}; is this machine's clock right?",
-                date(from)
-            ));
+            return bad(format!("{file} is not valid before {}; check this machine's clock", date(from)));
         }
         Ok(())
     }

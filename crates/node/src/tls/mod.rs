@@ -1,8 +1,8 @@
-//! Certificates in files: judged when a process starts, and read again when they change. A bad new file changes nothing
-//! and raises an alarm; connections that live never notice.
+//! Certificate files: validated at start-up and reloaded when they change. An invalid new file only sets a
+//! warning, and existing connections are never affected.
 
 mod files;
-mod keeper;
+mod reloader;
 
 use base::NodeId;
 use net::hello::Role;
@@ -12,37 +12,37 @@ use tokio::task::JoinHandle;
 use crate::config::{BadSetting, NodeConfig, Time};
 use crate::ops::Readiness;
 use files::Files;
-use keeper::{Keeper, Kept};
+use reloader::{Labels, Reloader};
 
 pub use files::Pair;
 
-/// How a node proves itself, and what keeps that fresh.
+/// A node's security settings and the files to reload them from.
 #[derive(Debug)]
-pub struct Proven {
+pub struct NodeSecurity {
     pub security: Security,
     files: Option<(Files, u64, (i64, i64), Time)>,
 }
 
-/// A players' port's certificate, and what keeps that fresh.
+/// The certificate of a players' port and the files to reload it from.
 #[derive(Debug)]
 pub struct Players {
     pub tls: ServerTls,
     files: (Files, u64, (i64, i64), Time),
 }
 
-/// How this node talks to others, as `[node]` says. The node's own certificate must be of this cluster, role and id and
-/// hold now. Without `[node.tls]` and without `insecure` it is refused, with both ways out.
-pub fn secure(config: &NodeConfig, role: Role, node: &NodeId) -> Result<Proven, BadSetting> {
+/// Loads the node's security settings from `[node]`. Its certificate must match this cluster, role and id and
+/// be currently valid. Without `[node.tls]` or `insecure` it fails with both remedies.
+pub fn secure(config: &NodeConfig, role: Role, node: &NodeId) -> Result<NodeSecurity, BadSetting> {
     let tls = &config.tls;
     if !tls.is_set() {
         return insecure(config, role, node);
     }
     if config.insecure {
-        let why = "node.tls is set too; a node either proves who it is or is taken at its word, so remove one of them";
+        let why = "node.tls is also set; a node uses either mutual TLS or plaintext, so remove one of them";
         return Err(BadSetting::new("node", "insecure", why));
     }
     if tls.look.0.is_zero() {
-        return Err(BadSetting::new("node.tls", "look", "0s would read the files without pause"));
+        return Err(BadSetting::new("node.tls", "look", "the reload interval must be greater than 0s"));
     }
     let identity = Identity::new(&config.cluster, role, node.clone())
         .map_err(|why| BadSetting::new("node", "cluster", why))?;
@@ -56,30 +56,33 @@ pub fn secure(config: &NodeConfig, role: Role, node: &NodeId) -> Result<Proven, 
     }
     let nodes = NodeTls::new(&material).map_err(|error| files.bad("cert", error))?;
     let files = Some((files, digest, material.validity(), tls.look));
-    Ok(Proven { security: Security::Tls(nodes), files })
+    Ok(NodeSecurity { security: Security::Tls(nodes), files })
 }
 
-fn insecure(config: &NodeConfig, role: Role, node: &NodeId) -> Result<Proven, BadSetting> {
+fn insecure(config: &NodeConfig, role: Role, node: &NodeId) -> Result<NodeSecurity, BadSetting> {
     if !config.insecure {
-        let (role, cluster) = (role.as_str(), &config.cluster);
+        let (role, cluster) = (role.service_name(), &config.cluster);
         let why = format!(
-            "nodes must prove who they are. Make certificates: linkstead cert init --dir certs --cluster {cluster}; \
-             linkstead cert issue --dir certs --role {role} --node {node}; and set node.tls.dir = \"certs\". Or, when \
-             all nodes run on this one machine, set node.insecure = true"
+            "nodes must authenticate each other. Create certificates: linkstead cert init --dir certs \
+                 --cluster {cluster}; linkstead cert issue --dir certs --role {role} --node {node}; and \
+                 set node.tls.dir = \"certs\". Or, if all nodes run on this machine, set node.insecure = \
+                 true"
         );
         return Err(BadSetting::new("node", "insecure", why));
     }
     match config.directory.iter().find(|addr| !net::tls::is_loopback(addr)) {
         Some(addr) => {
-            let why =
-                format!("{addr} is beyond loopback, and node.insecure is true; set node.tls.dir instead");
+            let why = format!(
+                "{addr} is not a loopback address, and node.insecure is true; set node.tls.dir instead"
+            );
             Err(BadSetting::new("node", "directory", why))
         }
-        None => Ok(Proven { security: Security::Insecure, files: None }),
+        None => Ok(NodeSecurity { security: Security::Insecure, files: None }),
     }
 }
 
-/// What `check-config` can say of `[node.tls]` without knowing the role: the files of the node `config.id`, if it has one.
+/// Validates `[node.tls]` without knowing the role, for `check-config`: the files of node `config.id`, if it
+/// is set.
 pub fn check(config: &NodeConfig) -> Result<(), BadSetting> {
     let named = !config.id.is_empty() || !config.tls.cert.as_os_str().is_empty();
     if !config.tls.is_set() || !named {
@@ -91,10 +94,10 @@ pub fn check(config: &NodeConfig) -> Result<(), BadSetting> {
     let identity = files.identity(&material)?;
     let bad = |why: String| Err(BadSetting::new("node.tls", "cert", why));
     if identity.cluster != config.cluster {
-        return bad(format!("it is {identity}, and node.cluster is {:?}", config.cluster));
+        return bad(format!("the certificate is for {identity}, but node.cluster is {:?}", config.cluster));
     }
     if !config.id.is_empty() && identity.node.as_str() != config.id {
-        return bad(format!("it is {identity}, and node.id is {:?}", config.id));
+        return bad(format!("the certificate is for {identity}, but node.id is {:?}", config.id));
     }
     NodeTls::new(&material).map(|_| ()).map_err(|error| files.bad("cert", error))
 }
@@ -102,7 +105,7 @@ pub fn check(config: &NodeConfig) -> Result<(), BadSetting> {
 /// A players' port's certificate from files. `section` is for the messages, such as `linkd.tls`.
 pub fn players(section: &'static str, pair: Pair, look: Time) -> Result<Players, BadSetting> {
     if look.0.is_zero() {
-        return Err(BadSetting::new(section, "look", "0s would read the files without pause"));
+        return Err(BadSetting::new(section, "look", "the reload interval must be greater than 0s"));
     }
     let files = Files::new(section, None, pair);
     let (material, digest) = files.read()?;
@@ -110,8 +113,8 @@ pub fn players(section: &'static str, pair: Pair, look: Time) -> Result<Players,
     Ok(Players { tls, files: (files, digest, material.validity(), look) })
 }
 
-impl Proven {
-    /// Without files: the certificates are the caller's business.
+impl NodeSecurity {
+    /// Wraps security settings whose certificates the caller manages.
     pub fn without_files(security: Security) -> Self {
         Self { security, files: None }
     }
@@ -120,28 +123,32 @@ impl Proven {
     /// there are no files.
     pub fn keep(self, readiness: Readiness) -> Option<JoinHandle<()>> {
         let (Security::Tls(tls), Some(files)) = (self.security, self.files) else { return None };
-        Some(keep(Kept { name: "node", alarm: "node_tls" }, files, move |new| tls.replace(new), readiness))
+        Some(keep(Labels { name: "node", alarm: "node_tls" }, files, move |new| tls.replace(new), readiness))
     }
 }
 
 impl Players {
-    /// As [`Proven::keep`].
+    /// As [`NodeSecurity::keep`].
     pub fn keep(self, readiness: Readiness) -> JoinHandle<()> {
         let tls = self.tls;
-        let kept = Kept { name: "players", alarm: "linkd_tls" };
-        keep(kept, self.files, move |new| tls.replace_players(new), readiness)
+        let labels = Labels { name: "players", alarm: "linkd_tls" };
+        keep(labels, self.files, move |new| tls.replace_players(new), readiness)
     }
 }
 
 fn keep(
-    kept: Kept,
+    labels: Labels,
     (files, digest, validity, look): (Files, u64, (i64, i64), Time),
     replace: impl Fn(&Material) -> Result<(), net::tls::MaterialError> + Send + 'static,
     readiness: Readiness,
 ) -> JoinHandle<()> {
-    let keeper = Keeper::new(kept, files, digest, validity, Box::new(replace), readiness);
-    tokio::spawn(keeper.run(look.0))
+    let reloader = Reloader::new(labels, files, digest, validity, Box::new(replace), readiness);
+    tokio::spawn(reloader.run(look.0))
 }
+
+#[deprecated(note = "renamed to `NodeSecurity`")]
+#[doc(hidden)]
+pub type Proven = NodeSecurity;
 
 #[cfg(test)]
 mod tests;

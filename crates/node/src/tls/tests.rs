@@ -1,4 +1,4 @@
-//! Files good and bad, at the start and while a process runs.
+//! Tests of valid and invalid certificate files, at start-up and on reload.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -47,7 +47,7 @@ fn node() -> NodeId {
 const LINKD: &str = "linkstead://dev/linkd/linkd-1";
 
 #[test]
-fn a_node_without_certificates_says_both_ways_out() {
+fn missing_tls_error_names_both_remedies() {
     let refused = |config: &NodeConfig| secure(config, Role::Linkd, &node()).unwrap_err().to_string();
     let why = refused(&NodeConfig::default());
     assert!(
@@ -65,7 +65,7 @@ fn a_node_without_certificates_says_both_ways_out() {
 
 /// Holds: BI-115.
 #[test]
-fn a_key_that_others_can_read_is_refused_by_name_and_mode() {
+fn readable_key_is_rejected_with_name_and_mode() {
     let dir = tempfile::tempdir().unwrap();
     issue(&authority(), dir.path(), LINKD, |_| {});
     assert!(secure(&config(dir.path()), Role::Linkd, &node()).unwrap().security.is_tls());
@@ -85,7 +85,7 @@ fn a_key_that_others_can_read_is_refused_by_name_and_mode() {
 
 /// Holds: BI-051, BI-112.
 #[test]
-fn certificates_that_can_not_serve_are_refused_at_the_start_by_their_cause() {
+fn unusable_certificates_are_rejected_at_start_up() {
     let dir = tempfile::tempdir().unwrap();
     let refused = |uri: &str, change: fn(&mut CertificateParams)| {
         issue(&authority(), dir.path(), uri, change);
@@ -110,7 +110,7 @@ fn certificates_that_can_not_serve_are_refused_at_the_start_by_their_cause() {
 
 /// Holds: D93, X-15.
 #[test]
-fn changed_files_are_used_and_bad_ones_raise_an_alarm() {
+fn reload_uses_valid_files_and_warns_on_bad_ones() {
     let dir = tempfile::tempdir().unwrap();
     let authority = authority();
     issue(&authority, dir.path(), LINKD, |_| {});
@@ -126,15 +126,15 @@ fn changed_files_are_used_and_bad_ones_raise_an_alarm() {
         Ok(())
     };
     let readiness = Readiness::new(&[]);
-    let kept = Kept { name: "node", alarm: "node_tls" };
-    let mut keeper = Keeper::new(kept, files, digest, validity, Box::new(replace), readiness.clone());
+    let labels = Labels { name: "node", alarm: "node_tls" };
+    let mut reloader = Reloader::new(labels, files, digest, validity, Box::new(replace), readiness.clone());
     let mut look = |expected: u32| {
-        keeper.look(false);
+        reloader.look(false);
         assert_eq!(replaced.load(std::sync::atomic::Ordering::SeqCst), expected);
         readiness.warnings().get("node_tls").cloned()
     };
     assert_eq!(look(0), None);
-    // Between the two writes of a renewal the pair does not fit; the alarm goes when it does.
+    // Between the two writes of a renewal, key and certificate do not match; the warning clears once they do.
     let key = fs::read_to_string(dir.path().join("linkd-1.key")).unwrap();
     issue(&authority, dir.path(), LINKD, |_| {});
     let new_key = fs::read_to_string(dir.path().join("linkd-1.key")).unwrap();
@@ -142,7 +142,7 @@ fn changed_files_are_used_and_bad_ones_raise_an_alarm() {
     assert!(look(0).unwrap().contains("can't be used together"));
     write_key(&dir.path().join("linkd-1.key"), &new_key);
     assert_eq!(look(1), None);
-    // Somebody else's certificate, and garbage.
+    // Another node's certificate, and garbage.
     issue(&authority, dir.path(), "linkstead://dev/linkd/linkd-2", |_| {});
     fs::copy(dir.path().join("linkd-2.pem"), dir.path().join("linkd-1.pem")).unwrap();
     write_key(&dir.path().join("linkd-1.key"), &fs::read_to_string(dir.path().join("linkd-2.key")).unwrap());
@@ -150,5 +150,5 @@ fn changed_files_are_used_and_bad_ones_raise_an_alarm() {
     fs::write(dir.path().join("linkd-1.pem"), "nothing").unwrap();
     let alarm = look(1).unwrap();
     assert!(alarm.contains("node.tls.cert") && !alarm.contains("PRIVATE"), "{alarm}");
-    assert!(readiness.reasons().is_empty(), "a bad file is no reason to serve nobody");
+    assert!(readiness.reasons().is_empty(), "a bad file must not affect readiness");
 }

@@ -121,7 +121,7 @@ fn what_is_out_of_bounds_or_order_is_refused_with_a_code() {
               s1 closed
             s2 open
             s2 hello b@d hostA
-              s2 BAD_HELLO: the node id contains '@'; allowed are letters, digits, '.', '_' and '-'
+              s2 BAD_HELLO: the node id contains '@'; use only letters, digits, '.', '_' and '-'
               s2 closed
             s3 open
             s3 hello game-1 hostA

@@ -15,7 +15,7 @@ const SAYS: Duration = Duration::from_secs(2);
 const SERVES: Duration = Duration::from_secs(5);
 /// How long nodes are left waiting.
 const MISSING: Duration = Duration::from_secs(3);
-const NO_DIRECTORY: &str = "waiting for the directory";
+const NO_DIRECTORY: &str = "waiting for the service manager";
 const NO_LINKD: &str = "waiting for linkds";
 
 /// Lines of the log that say that something is missing.

@@ -23,7 +23,7 @@ async fn stopped_in_order_everybody_ends_cleanly_and_nothing_is_in_doubt() {
         process.signal("TERM");
         assert_eq!(process.end().code(), Some(0), "{node}: {:#?}", process.seen);
         assert!(began.elapsed() < STOPS, "{node} took {:?}", began.elapsed());
-        assert!(process.seen.iter().any(|line| line.contains("stop: over")), "{node}: {:#?}", process.seen);
+        assert!(process.seen.iter().any(|line| line.contains("stop: finished")), "{node}: {:#?}", process.seen);
     };
     stop("game-1");
     players.served_within(STOPS).await;

@@ -1,4 +1,4 @@
-//! The table by itself: bounds, answers and replay.
+//! Tests of the claim table: limits, replies and replay.
 
 use super::*;
 
@@ -14,18 +14,18 @@ fn held(claims: &mut Claims, now: Mono, key: &str) {
 }
 
 #[test]
-fn without_a_session_nothing_is_claimed_and_its_end_leaves_no_doubt() {
+fn claims_fail_without_a_session_and_when_it_ends() {
     let mut claims = Claims::default();
     assert_eq!(claims.ask(Mono::ZERO, claim("a")).unwrap_err(), ClaimError::NotNow);
     claims.open();
     let mut answer = claims.ask(Mono::ZERO, claim("a")).unwrap();
     claims.close();
     assert_eq!(answer.try_recv(), Ok(Err(ClaimError::Unknown)));
-    assert_eq!((claims.next(), claims.asked.len()), (None, 0));
+    assert_eq!((claims.next(), claims.pending.len()), (None, 0));
 }
 
 #[test]
-fn waiting_claims_are_bounded_and_a_late_answer_still_counts() {
+fn pending_claims_are_bounded_and_late_replies_count() {
     let mut claims = Claims::default();
     claims.open();
     for at in 0..CLAIMS_WAITING_MAX {
@@ -39,7 +39,7 @@ fn waiting_claims_are_bounded_and_a_late_answer_still_counts() {
 }
 
 #[test]
-fn what_is_held_is_replayed_with_the_time_it_has_left() {
+fn held_claims_replay_with_their_remaining_ttl() {
     let mut claims = Claims::default();
     claims.open();
     for at in 0..=REPLAYED_PER_TURN {
@@ -54,7 +54,7 @@ fn what_is_held_is_replayed_with_the_time_it_has_left() {
 }
 
 #[test]
-fn each_refusal_says_whether_to_try_again() {
+fn each_rejection_has_a_retry_rule() {
     let mut claims = Claims::default();
     claims.open();
     for (code, expected) in
@@ -67,9 +67,9 @@ fn each_refusal_says_whether_to_try_again() {
     }
 }
 
-/// What somebody else has now is not said again: the directory would take it as held all along once it is free.
+/// A replayed lost claim would succeed once the key is free, as if it had been held all along.
 #[test]
-fn what_was_lost_is_not_replayed() {
+fn lost_claim_is_not_replayed() {
     let mut claims = Claims::default();
     claims.open();
     held(&mut claims, Mono::ZERO, "a");
@@ -78,7 +78,7 @@ fn what_was_lost_is_not_replayed() {
         let _answer = claims.ask(Mono::ZERO, Claim { value: vec![value], ..claim("a") }).unwrap();
         let seq = claims.next().unwrap().seq;
         claims.answered(Mono::ZERO, msg::Claimed { seq, code: code::TAKEN.number, ..Default::default() });
-        // Another value than the one that is held says nothing about that one.
+        // A rejection of another value does not affect the held one.
         assert_eq!(claims.replay(Mono::ZERO, None).0.len(), usize::from(value));
     }
     assert_eq!((claims.kept.len(), claims.due.len()), (1, 1));
@@ -86,7 +86,7 @@ fn what_was_lost_is_not_replayed() {
 
 /// Under another epoch this node holds no more what ended with the start before.
 #[test]
-fn what_ends_with_a_start_is_not_the_next_ones() {
+fn new_epoch_drops_claims_tied_to_the_node() {
     let mut claims = Claims::default();
     claims.open();
     held(&mut claims, Mono::ZERO, "ticket");

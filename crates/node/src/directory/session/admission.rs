@@ -1,4 +1,4 @@
-//! The first words of a session: hello, and whether the directory lets this node in.
+//! The start of a session: hello, and the service manager's admission or rejection.
 
 use std::fmt::Display;
 
@@ -34,7 +34,7 @@ where
     };
     let deadline = Instant::now() + ADMISSION_TIMEOUT;
     let hello = msg::ToDirectory { kind: Some(To::Hello(hello)) };
-    // A directory that takes nobody in says so before it has heard anything.
+    // A service manager that admits no nodes may reject and close before it reads the hello.
     let heard = to.send(hello).await.is_ok();
     let answer = tokio::time::timeout_at(deadline, from.next()).await;
     match answer.map_err(|_| End::Silent(ADMISSION_TIMEOUT))? {
@@ -43,14 +43,14 @@ where
             _ => Ok(welcome),
         },
         Some(Ok(msg::FromDirectory { kind: Some(From::Refused(refused)) })) => Err(refusal(shared, refused)),
-        Some(Ok(_)) => Err(End::OutOfOrder("something before welcome")),
+        Some(Ok(_)) => Err(End::OutOfOrder("a message before welcome")),
         Some(Err(error)) => Err(End::Closed(error.to_string())),
         None if !heard => Err(End::Closed("before hello".to_owned())),
         None => Err(End::Closed("before an answer to hello".to_owned())),
     }
 }
 
-/// Why the directory wants this node no more, or not here.
+/// Converts a rejection or a leader redirect into the end of the session.
 pub(super) fn refusal(shared: &Shared, refused: msg::Refused) -> End {
     let node = shared.join.node.clone();
     if refused.code == code::NOT_LEADER.number {

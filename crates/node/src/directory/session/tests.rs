@@ -1,4 +1,4 @@
-//! The session over channels under a paused clock: what it says, and when it gives up.
+//! Tests of the session over channels with a paused clock: its messages and timeouts.
 
 use std::convert::Infallible;
 
@@ -10,7 +10,7 @@ use wire::code;
 use super::*;
 use crate::directory::{Claim, ClaimError, Join, Service};
 
-/// The directory's side of one session.
+/// The service manager's side of one session.
 struct Peer {
     to: mpsc::Sender<Result<msg::FromDirectory, Infallible>>,
     from: mpsc::Receiver<msg::ToDirectory>,
@@ -62,11 +62,11 @@ fn service(name: &str) -> Service {
     Service { name: name.to_owned(), ..Service::default() }
 }
 
-/// Every session says everything again: services first, then each subscription once.
+/// Every session resends services first, then each subscription once.
 ///
 /// Holds: Z-22.
 #[tokio::test(start_paused = true)]
-async fn each_session_replays_all_the_node_had() {
+async fn each_session_replays_services_and_subscriptions() {
     let directory = handle();
     directory.register(vec![service("m/7")]);
     let _linkd = directory.subscribe("linkd");
@@ -85,7 +85,7 @@ async fn each_session_replays_all_the_node_had() {
             );
         }
         assert!(matches!(peer.heard().await, To::Subscribe(subscribe) if subscribe.name == "m/"));
-        // Nothing is said twice: the next thing is a beat.
+        // Nothing is sent twice: the next message is a heartbeat.
         assert!(matches!(peer.heard().await, To::Heartbeat(_)));
         assert!(directory.connected());
         drop(peer.to);
@@ -100,7 +100,7 @@ async fn each_session_replays_all_the_node_had() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_says_which_epoch_it_has_and_which_it_has_seen() {
+async fn hello_reports_own_and_highest_seen_epoch() {
     let directory = handle();
     let _all = directory.subscribe("/");
     let mut peer = Peer::admit(&directory, 7).await;
@@ -121,9 +121,9 @@ async fn a_node_says_which_epoch_it_has_and_which_it_has_seen() {
     );
 }
 
-/// Also of a peer that no list has shown, with the next session.
+/// The peer's epoch is reported in the next session although no list contained it.
 #[tokio::test(start_paused = true)]
-async fn a_node_says_the_epoch_of_whomever_it_has_met() {
+async fn hello_reports_the_epoch_of_an_unlisted_peer() {
     let directory = handle();
     let peer = Peer::admit(&directory, 7).await;
     directory.met(Epoch(95));
@@ -134,7 +134,7 @@ async fn a_node_says_the_epoch_of_whomever_it_has_met() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_directory_that_falls_silent_is_left_after_one_lease() {
+async fn unresponsive_session_ends_after_one_lease() {
     let directory = handle();
     let peer = Peer::admit(&directory, 7).await;
     let before = Instant::now();
@@ -147,7 +147,7 @@ async fn a_directory_that_falls_silent_is_left_after_one_lease() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn leaving_says_bye_and_a_refusal_names_the_hosts() {
+async fn leave_sends_bye_and_a_rejection_names_both_hosts() {
     let directory = handle();
     let mut peer = Peer::admit(&directory, 7).await;
     while !directory.connected() {
@@ -172,9 +172,9 @@ async fn leaving_says_bye_and_a_refusal_names_the_hosts() {
     );
 }
 
-/// Whatever a directory says out of turn ends the session with its reason, and never more than that.
+/// An unexpected message ends the session with a reason and has no other effect.
 #[tokio::test(start_paused = true)]
-async fn what_comes_out_of_order_ends_the_session() {
+async fn unexpected_message_ends_the_session() {
     for first in [From::Warm(msg::Warm::default()), From::Welcome(msg::Welcome::default())] {
         let mut peer = Peer::meet(&handle());
         assert!(matches!(peer.heard().await, To::Hello(_)));
@@ -186,11 +186,11 @@ async fn what_comes_out_of_order_ends_the_session() {
     assert!(matches!(peer.end.await.unwrap(), End::OutOfOrder(_)));
 }
 
-/// What was won is said again to the next directory, before anything new could be.
+/// Granted claims are replayed to the next service manager before any new one.
 ///
 /// Holds: BI-022.
 #[tokio::test(start_paused = true)]
-async fn a_claim_is_asked_answered_and_replayed() {
+async fn granted_claims_are_replayed() {
     let directory = handle();
     let claim = |key: &str| Claim {
         key: key.to_owned(),
@@ -210,32 +210,32 @@ async fn a_claim_is_asked_answered_and_replayed() {
         ("t/3", code::BUSY.number, Err(ClaimError::NotNow)),
     ] {
         let asking = directory.clone();
-        let asked = claim(key);
-        let asked = tokio::spawn(async move { asking.claim(asked, patience).await });
+        let pending = claim(key);
+        let pending = tokio::spawn(async move { asking.claim(pending, patience).await });
         let To::Claim(claim) = peer.heard().await else { panic!("a claim") };
         assert_eq!((claim.key.as_str(), claim.replay, claim.ttl_ms), (key, false, 60_000));
         peer.say(From::Claimed(msg::Claimed { seq: claim.seq, code, ..Default::default() })).await;
-        assert_eq!(asked.await.unwrap(), expected);
+        assert_eq!(pending.await.unwrap(), expected);
     }
-    // Nobody answers, then the session ends: both times nobody knows.
+    // A timeout and the end of the session both leave the outcome unknown.
     assert_eq!(directory.claim(claim("t/4"), patience).await, Err(ClaimError::Unknown));
     let asking = directory.clone();
-    let asked = claim("t/5");
-    let asked = tokio::spawn(async move { asking.claim(asked, patience).await });
+    let pending = claim("t/5");
+    let pending = tokio::spawn(async move { asking.claim(pending, patience).await });
     while !matches!(peer.heard().await, To::Claim(claim) if claim.key == "t/5") {}
     drop(peer);
-    assert_eq!(asked.await.unwrap(), Err(ClaimError::Unknown));
+    assert_eq!(pending.await.unwrap(), Err(ClaimError::Unknown));
 
     let mut peer = Peer::admit(&directory, 7).await;
     let To::Claim(claim) = peer.heard().await else { panic!("a replay") };
     assert_eq!((claim.key.as_str(), claim.replay), ("t/1", true));
     assert!(claim.ttl_ms > 50_000 && claim.ttl_ms < 60_000, "{}", claim.ttl_ms);
-    assert!(matches!(peer.heard().await, To::Heartbeat(_)), "only what was won is replayed");
+    assert!(matches!(peer.heard().await, To::Heartbeat(_)), "only granted claims are replayed");
 }
 
-/// Whoever claims something new when a session begins does not wait until all that this node has is said again.
+/// A new claim at the start of a session waits for one batch of the replay at most.
 #[tokio::test(start_paused = true)]
-async fn what_is_said_again_holds_up_nobody_for_long() {
+async fn replay_does_not_delay_new_claims() {
     let directory = handle();
     let claim = |key: String| Claim {
         key,
@@ -249,21 +249,21 @@ async fn what_is_said_again_holds_up_nobody_for_long() {
     }
     for number in 0..2_000 {
         let (asking, claim) = (directory.clone(), claim(format!("old/{number}")));
-        let asked = tokio::spawn(async move { asking.claim(claim, Duration::from_secs(9)).await });
+        let pending = tokio::spawn(async move { asking.claim(claim, Duration::from_secs(9)).await });
         let seq = loop {
             if let To::Claim(claim) = peer.heard().await {
                 break claim.seq;
             }
         };
         peer.say(From::Claimed(msg::Claimed { seq, ..Default::default() })).await;
-        asked.await.unwrap().unwrap();
+        pending.await.unwrap().unwrap();
     }
     drop(peer);
     let mut peer = Peer::admit(&directory, 7).await;
     let To::Claim(first) = peer.heard().await else { panic!("a replay") };
     assert!(first.replay);
     let (asking, new) = (directory.clone(), claim("new".to_owned()));
-    let asked = tokio::spawn(async move { asking.claim(new, Duration::from_secs(9)).await });
+    let pending = tokio::spawn(async move { asking.claim(new, Duration::from_secs(9)).await });
     let mut again = 1;
     let seq = loop {
         match peer.heard().await {
@@ -272,10 +272,10 @@ async fn what_is_said_again_holds_up_nobody_for_long() {
             _ => {}
         }
     };
-    assert!(again <= 256, "{again} claims were said again first");
+    assert!(again <= 256, "{again} claims were replayed first");
     peer.say(From::Claimed(msg::Claimed { seq, ..Default::default() })).await;
-    asked.await.unwrap().unwrap();
-    // The others follow as the directory reads.
+    pending.await.unwrap().unwrap();
+    // The remaining batches follow as the service manager acknowledges them.
     while again < 2_000 {
         match peer.heard().await {
             To::Claim(claim) if claim.replay => again += 1,

@@ -1,4 +1,4 @@
-//! Scripts in, text out; then any interleaving of losses against what the directory really lists.
+//! Scripted tests of the view, and a property test with arbitrary message loss.
 
 use std::fmt::Write;
 
@@ -88,7 +88,7 @@ fn check(script: &str, expected: Expect) {
     expected.assert_eq(&run(&mut View::default(), script));
 }
 
-/// Services that vanished while the directory was away are seen to vanish; what stayed is not announced again.
+/// Services that vanished while disconnected are reported as removed; unchanged ones are not reported again.
 ///
 /// Holds: Q21, Z-22.
 #[test]
@@ -111,12 +111,11 @@ fn a_reconnect_compares_old_and_new() {
     );
 }
 
-/// A directory that has lost everything is not "all gone": what it does not list yet is kept until it says that it has
-/// waited long enough.
+/// After the service manager lost its state, unlisted entries are kept until its warm-up ends.
 ///
 /// Holds: Q30, H-15, Z-23.
 #[test]
-fn a_warming_directory_removes_nothing_until_it_is_warm() {
+fn nothing_is_removed_during_warm_up() {
     check(
         "follow m/
          list m/ 3 game-1:m/7/1 game-2:m/7/2 game-3:m/7/3
@@ -148,7 +147,7 @@ fn a_warming_directory_removes_nothing_until_it_is_warm() {
 
 /// Holds: Z-23.
 #[test]
-fn a_session_that_missed_the_warm_notice_learns_it_from_the_next_list() {
+fn next_snapshot_replaces_a_missed_warm_notice() {
     check(
         "follow m/
          list m/ 3 game-1:m/7/1
@@ -179,7 +178,7 @@ fn a_session_that_missed_the_warm_notice_learns_it_from_the_next_list() {
 
 /// Holds: Z-22, Q69.
 #[test]
-fn a_gap_is_noticed_and_the_list_asked_for_once() {
+fn gap_triggers_one_new_subscription() {
     check(
         "follow m/
          list m/ 3 game-1:m/7/1
@@ -207,7 +206,7 @@ fn a_gap_is_noticed_and_the_list_asked_for_once() {
 }
 
 #[test]
-fn pages_count_when_the_last_has_come() {
+fn snapshot_applies_with_its_last_page() {
     check(
         "follow m/
          list m/ 3 more game-1:m/7/1
@@ -232,15 +231,15 @@ fn pages_count_when_the_last_has_come() {
 }
 
 #[test]
-fn the_highest_epoch_of_anyone_is_remembered() {
+fn highest_listed_epoch_is_remembered() {
     let mut view = View::default();
     run(&mut view, "follow m/\nlist m/ 1 a:m/1/70\ndelta m/ 1->2 +b:m/1/90\ndelta m/ 2->3 -b:m/1");
     assert_eq!(view.epoch_seen_max(), Epoch(90));
 }
 
-/// Whom this node has met and no list has shown counts as well, unless no directory could ever have given that.
+/// An unlisted peer's epoch counts too, unless it is out of range.
 #[test]
-fn the_epoch_of_whoever_is_met_is_remembered() {
+fn epoch_of_a_met_peer_is_remembered() {
     let mut view = View::default();
     run(&mut view, "follow m/\nlist m/ 1 a:m/1/70");
     let mut actions = Vec::new();
@@ -250,7 +249,7 @@ fn the_epoch_of_whoever_is_met_is_remembered() {
     assert_eq!((view.epoch_seen_max(), actions), (Epoch(80), Vec::new()));
 }
 
-/// What happens to one subscription between directory and node.
+/// An event on one subscription between service manager and node.
 #[derive(Debug, Clone)]
 enum Happening {
     Set(u8, u64),
@@ -271,12 +270,12 @@ fn happenings() -> impl Strategy<Value = Vec<Happening>> {
 }
 
 proptest! {
-    /// Whatever is lost, the view is the directory's list again as soon as the asked-for list has come, and what it
-    /// reports as added and removed adds up to it.
+    /// Despite lost deltas, the view equals the service manager's list once the requested snapshot has
+    /// arrived, and the reported changes add up to it.
     ///
     /// Holds: Z-22, Q21.
     #[test]
-    fn the_view_ends_where_the_directory_is(happenings in happenings()) {
+    fn view_converges_to_the_service_managers_list(happenings in happenings()) {
         let mut view = View::default();
         let mut actions = Vec::new();
         view.step(Mono::ZERO, Event::Follow { name: "m".to_owned() }, &mut actions);
@@ -301,8 +300,8 @@ proptest! {
                     view.step(Mono::ZERO, delta, &mut actions);
                 }
             }
-            let asked = actions.iter().any(|action| matches!(action, Action::Subscribe { .. }));
-            if asked {
+            let pending = actions.iter().any(|action| matches!(action, Action::Subscribe { .. }));
+            if pending {
                 let instances = listed.iter().map(|(node, epoch)| make(*node, *epoch)).collect();
                 let list = Event::Snapshot { name: "m".to_owned(), revision, warming: false, instances, more: false };
                 told = revision;

@@ -1,5 +1,5 @@
-//! Looks at certificate files again and again, and on SIGHUP at once: good new content is used for new handshakes, bad
-//! content leaves the old in force and raises an alarm until it is mended.
+//! Reloads certificate files periodically and on SIGHUP. Valid new content is used for new handshakes.
+//! Invalid content leaves the old certificates in use and sets a warning until it is fixed.
 
 use std::time::Duration;
 
@@ -7,25 +7,25 @@ use net::tls::{Material, MaterialError};
 
 use super::files::{Files, unix_seconds};
 use crate::ops::Readiness;
-use crate::signal::Looks;
+use crate::signal::ReloadTrigger;
 
-/// Days before the end of a certificate's time at which somebody is told.
+/// Days before a certificate's expiry at which a warning is logged.
 const DAYS: [i64; 3] = [30, 7, 1];
 const DAY: i64 = 86_400;
 
-/// How the certificates are called in logs and metrics, and in the warnings of the ops pages.
+/// The names of a set of certificates: in logs and metrics, and in the warnings of the ops port.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Kept {
+pub(super) struct Labels {
     pub name: &'static str,
     pub alarm: &'static str,
 }
 
 type Replace = Box<dyn Fn(&Material) -> Result<(), MaterialError> + Send>;
 
-pub(super) struct Keeper {
-    kept: Kept,
+pub(super) struct Reloader {
+    labels: Labels,
     files: Files,
-    /// Of the content in force.
+    /// The digest of the content in use.
     digest: u64,
     not_after: i64,
     replace: Replace,
@@ -36,9 +36,9 @@ pub(super) struct Keeper {
     warned_days: i64,
 }
 
-impl Keeper {
+impl Reloader {
     pub fn new(
-        kept: Kept,
+        labels: Labels,
         files: Files,
         digest: u64,
         (_, not_after): (i64, i64),
@@ -46,39 +46,40 @@ impl Keeper {
         readiness: Readiness,
     ) -> Self {
         let (failure, warned_days) = (None, i64::MAX);
-        Self { kept, files, digest, not_after, replace, readiness, failure, warned_days }
+        Self { labels, files, digest, not_after, replace, readiness, failure, warned_days }
     }
 
     /// Never ends by itself.
     pub async fn run(mut self, look: Duration) {
-        let mut looks = Looks::new(look);
+        let mut trigger = ReloadTrigger::new(look);
         self.look(false);
         loop {
-            let asked = looks.next().await;
-            self.look(asked);
+            let forced = trigger.next().await;
+            self.look(forced);
         }
     }
 
-    /// Looks once. `asked`: by an operator, who is answered even when nothing is new.
-    pub fn look(&mut self, asked: bool) {
+    /// Checks the files once. `forced`: an operator requested it, so the result is logged even without a
+    /// change.
+    pub fn look(&mut self, forced: bool) {
         match self.renew() {
             Ok(renewed) => {
-                if renewed || asked {
-                    let (certificates, renewed) = (self.kept.name, renewed);
-                    tracing::info!(certificates, renewed, "certificates were read again");
+                if renewed || forced {
+                    let (certificates, renewed) = (self.labels.name, renewed);
+                    tracing::info!(certificates, renewed, "reloaded the certificates");
                 }
                 if renewed {
-                    metrics::counter!("linkstead_tls_reloads_total", "use" => self.kept.name).increment(1);
+                    metrics::counter!("linkstead_tls_reloads_total", "use" => self.labels.name).increment(1);
                 }
                 self.failure = None;
-                self.readiness.calm(self.kept.alarm);
+                self.readiness.calm(self.labels.alarm);
             }
-            Err(why) => self.alarm(why, asked),
+            Err(why) => self.alarm(why, forced),
         }
         self.watch_time();
     }
 
-    /// True: newer content is in force.
+    /// Returns whether new content was installed.
     fn renew(&mut self) -> Result<bool, String> {
         let (material, digest) = self.files.read().map_err(|bad| bad.to_string())?;
         if digest == self.digest {
@@ -91,28 +92,29 @@ impl Keeper {
         Ok(true)
     }
 
-    fn alarm(&mut self, why: String, asked: bool) {
-        if asked || self.failure.as_ref() != Some(&why) {
-            metrics::counter!("linkstead_tls_reload_failed_total", "use" => self.kept.name).increment(1);
-            let certificates = self.kept.name;
-            tracing::error!(certificates, %why, "new certificates can't be used; the old ones stay in force");
+    fn alarm(&mut self, why: String, forced: bool) {
+        if forced || self.failure.as_ref() != Some(&why) {
+            metrics::counter!("linkstead_tls_reload_failed_total", "use" => self.labels.name).increment(1);
+            let certificates = self.labels.name;
+            tracing::error!(certificates, %why, "failed to reload the certificates; keeping the old ones");
         }
-        self.readiness.warn(self.kept.alarm, why.clone());
+        self.readiness.warn(self.labels.alarm, why.clone());
         self.failure = Some(why);
     }
 
     fn watch_time(&mut self) {
         let left = self.not_after - unix_seconds();
-        metrics::gauge!("linkstead_certificate_expires_seconds", "use" => self.kept.name).set(left as f64);
+        metrics::gauge!("linkstead_certificate_expires_seconds", "use" => self.labels.name).set(left as f64);
         let days = DAYS.into_iter().rev().find(|days| left < days * DAY);
         let Some(days) = days.map(|days| if left <= 0 { 0 } else { days }) else { return };
         if days < self.warned_days {
             self.warned_days = days;
-            let certificates = self.kept.name;
+            let certificates = self.labels.name;
             if days == 0 {
                 tracing::error!(
                     certificates,
-                    "the certificate has expired: connections live on, new ones are refused"
+                    "the certificate has expired: existing connections continue and new ones are \
+                         rejected; issue a new one"
                 );
             } else {
                 tracing::warn!(

@@ -1,4 +1,4 @@
-//! What a session says for the handle beside services and claims: loads, offline ids, and who observes.
+//! The session's messages other than services and claims: loads, offline ids and load subscriptions.
 
 use std::collections::BTreeSet;
 
@@ -9,42 +9,42 @@ use super::super::view::View;
 use super::{End, Session};
 
 impl Session {
-    /// Keeps the loads of whoever still offers something under a name that is observed.
+    /// Keeps only the loads of nodes that still offer a service under an observed name.
     pub(super) fn forget_loads(&self, view: &View) {
-        let board = self.shared.board.lock();
-        let offer: BTreeSet<NodeId> = board
+        let loads = self.shared.loads.lock();
+        let offer: BTreeSet<NodeId> = loads
             .observed()
             .iter()
             .flat_map(|name| view.services(name).keys().map(|(_, node)| node.clone()).collect::<Vec<_>>())
             .collect();
-        board.retain(|node| offer.contains(node));
+        loads.retain(|node| offer.contains(node));
     }
 
-    pub(super) async fn ask_for(&mut self, name: String) -> Result<(), End> {
-        let loads = self.shared.board.lock().observes(&name);
+    pub(super) async fn send_subscribe(&mut self, name: String) -> Result<(), End> {
+        let loads = self.shared.loads.lock().observes(&name);
         if loads {
             self.observed.insert(name.clone());
         }
         self.send(To::Subscribe(msg::Subscribe { name, loads })).await
     }
 
-    /// Says what was not said yet: this node's load, what it would leave behind, what it takes over; and observes.
-    pub(super) async fn tell(&mut self) -> Result<(), End> {
-        let load = self.shared.board.lock().own(&mut self.loads_said);
+    /// Sends the pending load report, offline ids, takeover replies and load subscriptions.
+    pub(super) async fn send_reports(&mut self) -> Result<(), End> {
+        let load = self.shared.loads.lock().own(&mut self.loads_sent);
         if let Some(load) = load {
             self.send(To::Load(load)).await?;
         }
-        let names = self.shared.heirs.lock().names(&mut self.heirs_named);
+        let names = self.shared.takeovers.lock().names(&mut self.offline_ids_sent);
         if let Some(names) = names {
             self.send(To::OfflineIds(names)).await?;
         }
         while let Some(answer) = self.next_answer() {
             self.send(To::OfflineTaken(answer)).await?;
         }
-        let observed = self.shared.board.lock().observed();
+        let observed = self.shared.loads.lock().observed();
         for name in observed {
             if !self.observed.contains(&name) {
-                self.ask_for(name).await?;
+                self.send_subscribe(name).await?;
             }
         }
         Ok(())
@@ -59,16 +59,17 @@ impl Session {
     }
 
     fn next_answer(&self) -> Option<msg::OfflineTaken> {
-        self.shared.heirs.lock().next_answer()
+        self.shared.takeovers.lock().next_answer()
     }
 }
 
-/// The directory can't dial what this node offers, or can again.
-pub(super) fn say_unreachable(msg::Unreachable { name, address, text }: &msg::Unreachable) {
+/// Logs whether the service manager can dial one of this node's addresses.
+pub(super) fn log_reachability(msg::Unreachable { name, address, text }: &msg::Unreachable) {
     if text.is_empty() {
-        tracing::info!(service = %name, %address, "the directory can dial this address now");
+        tracing::info!(service = %name, %address, "the service manager can dial this address now");
         return;
     }
     metrics::counter!("linkstead_node_directory_refusals_total", "what" => "unreachable").increment(1);
-    tracing::warn!(service = %name, %address, "the directory can't dial what this node offers: {text}; set node.host or the listener's address to one that others reach");
+    tracing::warn!(service = %name, %address, "the service manager failed to dial this node's service: {text}; set node.host or the listen \
+         address to one that other nodes can reach");
 }

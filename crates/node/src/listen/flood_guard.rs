@@ -1,5 +1,5 @@
-//! Counts what a connection of HTTP/2 says beside its calls: each PING and each SETTINGS wants an answer, so whoever sends
-//! nothing else makes work without end and is never refused anything. It only watches, and changes no byte.
+//! Detects HTTP/2 control-frame floods. Each PING and SETTINGS needs a reply, so a peer that sends nothing
+//! else causes unbounded work without hitting any request limit. The guard only reads the byte stream.
 
 use std::time::Duration;
 
@@ -7,11 +7,11 @@ use tokio::time::Instant;
 
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 const HEAD: usize = 9;
-/// Frames of one kind are counted for so long.
+/// The length of one counting window.
 const WINDOW: Duration = Duration::from_secs(10);
-/// Frames that carry nothing; a client of ours sends a handful.
+/// Limit of frames without content per window; a Linkstead client sends a handful.
 const IDLE_MAX: u32 = 1_000;
-/// Whoever takes in a long list says so every 32 KiB.
+/// Limit of WINDOW_UPDATE frames per window. A client that receives a long list sends one every 32 KiB.
 const UPDATES_MAX: u32 = 20_000;
 
 const DATA: u8 = 0;
@@ -20,7 +20,7 @@ const WINDOW_UPDATE: u8 = 8;
 const CONTINUATION: u8 = 9;
 
 #[derive(Debug)]
-pub(super) struct Chatter {
+pub(super) struct FloodGuard {
     reading: Reading,
     began: Instant,
     idle: u32,
@@ -29,17 +29,17 @@ pub(super) struct Chatter {
 
 #[derive(Debug)]
 enum Reading {
-    /// So much of the preface.
+    /// Bytes of the preface read so far.
     Preface(usize),
-    /// So much of the next frame's head.
+    /// The part of the next frame's head read so far.
     Head { have: usize, head: [u8; HEAD] },
-    /// What is left of a frame's body.
+    /// Remaining bytes of a frame's body.
     Body(usize),
-    /// It speaks something else.
+    /// The connection is not HTTP/2.
     Other,
 }
 
-impl Chatter {
+impl FloodGuard {
     pub fn new(now: Instant) -> Self {
         Self { reading: Reading::Preface(0), began: now, idle: 0, updates: 0 }
     }
@@ -86,7 +86,7 @@ impl Chatter {
 
     fn count(&mut self, kind: u8, len: u32) {
         match kind {
-            // What these carry is bounded where it is read.
+            // The content of these frames is limited where it is parsed.
             DATA | HEADERS | CONTINUATION if len > 0 => {}
             WINDOW_UPDATE => self.updates += 1,
             _ => self.idle += 1,
@@ -108,16 +108,16 @@ mod tests {
     /// How many frames of a kind pass, however the bytes come.
     fn passed(kind: u8, len: u8, piece: usize) -> usize {
         let now = Instant::now();
-        let mut chatter = Chatter::new(now);
-        assert!(chatter.allows(now, PREFACE));
+        let mut flood_guard = FloodGuard::new(now);
+        assert!(flood_guard.allows(now, PREFACE));
         let frame = frame(kind, len);
-        let passes = |_: &usize| frame.chunks(piece).all(|bytes| chatter.allows(now, bytes));
+        let passes = |_: &usize| frame.chunks(piece).all(|bytes| flood_guard.allows(now, bytes));
         (0..30_000).take_while(passes).count()
     }
 
     /// Holds: BI-095.
     #[test]
-    fn who_says_nothing_but_controls_is_not_heard_for_long() {
+    fn control_frame_flood_is_cut_off() {
         for piece in [1, 2, 9, 10, 64] {
             assert_eq!(passed(PING, 8, piece), 1_000);
             assert_eq!(passed(SETTINGS, 0, piece), 1_000);
@@ -129,14 +129,14 @@ mod tests {
     }
 
     #[test]
-    fn it_is_counted_anew_after_a_while_and_other_protocols_pass() {
+    fn window_resets_and_other_protocols_pass() {
         let begun = Instant::now();
-        let mut chatter = Chatter::new(begun);
+        let mut flood_guard = FloodGuard::new(begun);
         let thousand = frame(PING, 8).repeat(1_000);
-        assert!(chatter.allows(begun, &[PREFACE, &thousand].concat()));
-        assert!(chatter.allows(begun + WINDOW, &thousand));
-        assert!(!chatter.allows(begun + WINDOW, &frame(PING, 8)));
-        let mut other = Chatter::new(begun);
+        assert!(flood_guard.allows(begun, &[PREFACE, &thousand].concat()));
+        assert!(flood_guard.allows(begun + WINDOW, &thousand));
+        assert!(!flood_guard.allows(begun + WINDOW, &frame(PING, 8)));
+        let mut other = FloodGuard::new(begun);
         assert!(other.allows(begun, b"PRINT /livez HTTP/1.1\r\n\r\n"));
         assert!(other.allows(begun, &thousand.repeat(3)));
     }

@@ -1,5 +1,5 @@
-//! A role that operators can ask before it serves: until the directory has let the node in, the ops port answers that it
-//! waits, and can stop it.
+//! The operator API before a role has started. Until the service manager admits the node, the ops port
+//! reports that it is waiting and can stop it.
 
 use std::sync::{Arc, OnceLock};
 
@@ -11,27 +11,27 @@ use super::lifecycle_json;
 use crate::admin::Operate;
 use crate::shutdown::Shutdown;
 
-/// What operators reach through the ops port: a role, from the moment that there is one.
-pub struct Late<O> {
+/// The role behind the ops port, set once it has started.
+pub struct RoleSlot<O> {
     serving: OnceLock<Arc<O>>,
     /// `None`: it serves from the beginning.
     waiting: Option<Waiting>,
 }
 
-/// A node that waits for the directory.
+/// A node that is waiting for the service manager.
 struct Waiting {
     node: NodeId,
     role: Role,
     shutdown: Shutdown,
 }
 
-impl<O: Operate> Late<O> {
-    /// Nothing serves yet.
+impl<O: Operate> RoleSlot<O> {
+    /// Creates a slot for a role that has not started.
     pub fn new(node: NodeId, role: Role, shutdown: Shutdown) -> Self {
         Self { serving: OnceLock::new(), waiting: Some(Waiting { node, role, shutdown }) }
     }
 
-    /// It serves already.
+    /// Wraps a role that is already serving.
     pub fn there(operate: Arc<O>) -> Self {
         Self { serving: OnceLock::from(operate), waiting: None }
     }
@@ -46,7 +46,7 @@ impl<O: Operate> Late<O> {
         self.serving.get().map(Arc::as_ref)
     }
 
-    /// What the role says of itself, or that it waits.
+    /// Returns the role's status, or that the node is waiting.
     pub fn status(&self) -> Value {
         match (self.get(), &self.waiting) {
             (Some(role), _) => role.status(),
@@ -60,7 +60,7 @@ impl<O: Operate> Late<O> {
         }
     }
 
-    /// As [`Operate::stop`]; what only waits ends at once.
+    /// Like [`Operate::stop`]. A waiting node stops immediately.
     pub fn stop(&self, now: bool) -> bool {
         match (self.get(), &self.waiting) {
             (Some(role), _) => role.stop(now),

@@ -1,23 +1,24 @@
-//! Questions of this node to the directory that wait for their answers.
+//! Requests to the service manager that are waiting for a reply.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use tokio::sync::oneshot;
 
-/// Questions that wait at once; the directory's queue to one session holds more answers than that.
+/// Maximum number of pending requests. The service manager's send queue per session holds more replies than
+/// this.
 pub const WAITING_MAX: usize = 1_024;
 
-/// Why a question was not asked.
+/// The reason a request was not queued.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum NotAsked {
-    /// No session with a directory.
+pub(super) enum NotQueued {
+    /// There is no session with a service manager.
     Closed,
-    /// As many wait as may.
+    /// The limit of pending requests is reached.
     Full,
 }
 
 #[derive(Debug)]
-pub(super) struct Asked<Q, A> {
+pub(super) struct PendingRequests<Q, A> {
     /// A session is admitted and will send.
     open: bool,
     seq: u64,
@@ -26,23 +27,23 @@ pub(super) struct Asked<Q, A> {
     waiting: BTreeMap<u64, (Q, oneshot::Sender<A>)>,
 }
 
-impl<Q, A> Default for Asked<Q, A> {
+impl<Q, A> Default for PendingRequests<Q, A> {
     fn default() -> Self {
         Self { open: false, seq: 0, queue: VecDeque::new(), waiting: BTreeMap::new() }
     }
 }
 
-impl<Q, A> Asked<Q, A> {
+impl<Q, A> PendingRequests<Q, A> {
     pub fn len(&self) -> usize {
         self.waiting.len()
     }
 
-    pub fn ask(&mut self, question: Q) -> Result<oneshot::Receiver<A>, NotAsked> {
+    pub fn ask(&mut self, question: Q) -> Result<oneshot::Receiver<A>, NotQueued> {
         if !self.open {
-            return Err(NotAsked::Closed);
+            return Err(NotQueued::Closed);
         }
         if self.waiting.len() >= WAITING_MAX {
-            return Err(NotAsked::Full);
+            return Err(NotQueued::Full);
         }
         self.seq += 1;
         let (sender, receiver) = oneshot::channel();
@@ -56,17 +57,17 @@ impl<Q, A> Asked<Q, A> {
         self.open = true;
     }
 
-    /// The session is over: nobody will answer what waits.
+    /// Ends the session and fails all pending requests.
     pub fn close(&mut self, unanswered: impl Fn() -> A) {
         self.open = false;
         self.queue.clear();
         for (_, (_, answer)) in std::mem::take(&mut self.waiting) {
-            // Who asked may have given up.
+            // The caller may have timed out.
             let _ = answer.send(unanswered());
         }
     }
 
-    /// The next question to send, with its number.
+    /// Returns the next request to send, with its number.
     pub fn next(&mut self) -> Option<(u64, &Q)> {
         let seq = loop {
             let seq = self.queue.pop_front()?;
@@ -77,7 +78,7 @@ impl<Q, A> Asked<Q, A> {
         self.waiting.get(&seq).map(|(question, _)| (seq, question))
     }
 
-    /// An answer came, also for whoever waits no more.
+    /// Removes the request that a reply belongs to, even if its caller has timed out.
     pub fn answered(&mut self, seq: u64) -> Option<(Q, oneshot::Sender<A>)> {
         self.waiting.remove(&seq)
     }
