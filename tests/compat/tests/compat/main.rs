@@ -1,0 +1,29 @@
+//! Opens a temporary copy of each fixture with the current code, checks its contents and writes to it.
+//!
+//! The expected values are literals, so that a change to the generator cannot change them.
+
+mod global_cache;
+mod records;
+mod service_manager;
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::Result;
+use tempfile::TempDir;
+
+/// An unpacked fixture, removed on drop.
+struct Fixture {
+    /// The fixture's file or data directory.
+    path: PathBuf,
+    scratch: TempDir,
+}
+
+impl Fixture {
+    fn unpack(version: &str, name: &str) -> Result<Self> {
+        let archive = Path::new(env!("CARGO_MANIFEST_DIR")).join(version).join(format!("{name}.tar.gz"));
+        let scratch = tempfile::tempdir()?;
+        servers::program::run(Command::new("tar").arg("-xmzf").arg(archive).arg("-C").arg(scratch.path()))?;
+        Ok(Self { path: scratch.path().join(name), scratch })
+    }
+}
