@@ -246,7 +246,7 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection<S> {
     /// Hands over what was gathered. While the queue is full the connection is not read, but we stay alive for the
     /// server; its silence doesn't count against it, for we don't listen.
     async fn deliver(&mut self, events: &Outgoing) {
-        let mut gathered = std::mem::take(&mut self.reader.events);
+        let gathered = std::mem::take(&mut self.reader.events);
         for event in gathered {
             let Some(event) = events.offer(event) else { continue };
             let mut waiting = std::pin::pin!(events.put(event));

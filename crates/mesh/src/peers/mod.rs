@@ -416,7 +416,9 @@ impl Peers {
     fn tick(&mut self, now: Mono, actions: &mut Vec<Action>) {
         let heartbeat = self.rules.heartbeat;
         for (node, peer) in &mut self.nodes {
-            let Some(conn) = &mut peer.conn else { continue };
+            if peer.conn.is_none() {
+                continue;
+            }
             let (silent, generation) = (peer.silence(now), peer.generation());
             if silent >= heartbeat.times(SUSPECT_BEATS) {
                 peer.enter(node, State::Suspect, actions);

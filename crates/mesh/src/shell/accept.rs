@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::rc::Rc;
 use std::time::Duration;
 
-use net::hello::{self, HELLO_TIMEOUT, HelloError, Role};
+use net::hello::{self, HELLO_TIMEOUT, HelloError};
 use net::io::is_transient;
 use net::strangers::{Place, Strangers};
 use net::tls::HANDSHAKE_TIMEOUT;

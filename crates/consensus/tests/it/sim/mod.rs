@@ -2,6 +2,7 @@
 
 mod elections;
 mod health;
+mod history;
 mod net;
 mod restarts;
 mod runs;

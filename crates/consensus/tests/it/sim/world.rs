@@ -1,7 +1,7 @@
 //! Members of a group on simulated machines, of which each may lose its power, its line, or what it had not flushed. Whoever
 //! leads proposes all the time, and what was answered is written down outside.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -17,6 +17,7 @@ use parking_lot::Mutex;
 use store::{Batch, Durability, Store};
 use turmoil::Sim;
 
+use super::history;
 use super::net::Simulated;
 use crate::disk::{Disk, Mood};
 use crate::ledger::{Ledger, add};
@@ -249,18 +250,8 @@ impl World {
         });
         let groups = self.shared.groups.lock();
         let states: Vec<Ledger> = members.iter().map(|name| groups[name].look(Ledger::clone)).collect();
-        for state in &states {
-            assert_eq!(state, &states[0], "members hold different states");
-        }
         let acknowledged = self.shared.acknowledged.lock();
-        let lost: BTreeSet<&String> = acknowledged
-            .iter()
-            .map(|(_, command)| command)
-            .filter(|c| !states[0].sums.contains_key(*c))
-            .collect();
-        assert!(lost.is_empty(), "acknowledged and lost: {lost:?}");
-        assert!(states[0].sums.values().all(|sum| *sum == 1), "something was done twice");
-        assert_eq!(*self.shared.refused.lock(), Vec::<String>::new());
+        assert_eq!(history::check(&states, &acknowledged, &self.shared.refused.lock()), Ok(()));
         format!("{:?} {:?} {:x}", *acknowledged, self.sim.elapsed(), states[0].order)
     }
 
