@@ -1,4 +1,5 @@
-//! Calls in flight on one connection: each is answered once, times out, is cancelled, or fails with the connection.
+//! In-flight calls on one connection. Each ends exactly once: with a reply, a timeout, a cancellation or the
+//! loss of the connection.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -15,26 +16,26 @@ use wire::hello::Refusal;
 
 use crate::outbox::NotQueued;
 
-/// Calls that may wait on one connection.
+/// Maximum number of in-flight calls on one connection.
 pub const PENDING_MAX: usize = 65_536;
 
-/// How a call ended other than with its result.
+/// The reason a call returned no result.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 pub enum CallError {
-    /// The callee refused or failed it; nothing is known beyond what it says.
-    #[error("refused with code {}: {}", .0.code, .0.text)]
+    /// The callee rejected the call, or the call failed there.
+    #[error("rejected with {}", crate::link::describe(.0))]
     Refused(Refusal),
     /// The outcome is unknown: repeat it only with a request id.
-    #[error("no answer within the deadline; the outcome is unknown")]
+    #[error("the call timed out; the outcome is unknown")]
     Timeout,
     /// The outcome is unknown: repeat it only with a request id.
-    #[error("the connection broke; the outcome is unknown")]
+    #[error("the connection was lost; the outcome is unknown")]
     Broken,
     /// Nothing was sent; try again later.
-    #[error("too many calls or bytes wait for this peer; nothing was sent")]
+    #[error("too many calls or bytes are queued for this peer; nothing was sent")]
     Busy,
-    /// The answer could not be read. The peer's fault.
-    #[error("the answer could not be read")]
+    /// The peer sent a malformed reply.
+    #[error("failed to decode the reply")]
     BadAnswer,
 }
 
@@ -59,44 +60,44 @@ impl CallError {
     }
 }
 
-type Answer = Result<Bytes, CallError>;
+type Reply = Result<Bytes, CallError>;
 
-/// The table of one connection's calls. A clone is the same table.
+/// The in-flight calls of one connection. Clones share the table.
 #[derive(Debug, Clone, Default)]
 pub struct Calls(Arc<Mutex<Table>>);
 
 #[derive(Debug, Default)]
 struct Table {
     last: u64,
-    /// In the order they were made, in which they fail when the connection breaks: a simulated run repeats.
+    /// Ordered by call number, so that calls fail in a deterministic order when the connection is lost.
     pending: BTreeMap<u64, Waiting>,
     closed: bool,
 }
 
 #[derive(Debug)]
 struct Waiting {
-    sender: oneshot::Sender<Answer>,
-    /// When it has waited long enough, if the table sees to that.
+    sender: oneshot::Sender<Reply>,
+    /// The deadline, if the table enforces it.
     until: Option<Instant>,
 }
 
-/// One call's place in the table; dropping it gives the call up.
+/// A call's entry in the table. Dropping it abandons the call.
 #[derive(Debug)]
 pub struct Pending {
     pub call: u64,
     calls: Calls,
-    answer: oneshot::Receiver<Answer>,
-    /// Its answer was taken: it is in the table no more.
+    answer: oneshot::Receiver<Reply>,
+    /// The reply was taken and the entry removed.
     over: bool,
 }
 
 impl Calls {
-    /// Makes room for a call.
+    /// Registers a call.
     pub fn begin(&self) -> Result<Pending, CallError> {
         self.begin_until(None)
     }
 
-    /// As [`begin`](Self::begin), for a call that fails when [`expire`](Self::expire) is said after `until`.
+    /// Like [`begin`](Self::begin), for a call that [`expire`](Self::expire) fails after `until`.
     pub fn begin_until(&self, until: Option<Instant>) -> Result<Pending, CallError> {
         let mut table = self.0.lock();
         if table.closed {
@@ -112,13 +113,13 @@ impl Calls {
         Ok(Pending { call, calls: self.clone(), answer, over: false })
     }
 
-    /// An answer came. False: nobody waits for it any more, which the caller counts.
-    pub fn answer(&self, call: u64, answer: Answer) -> bool {
+    /// Delivers a reply. Returns false if the caller is no longer waiting.
+    pub fn answer(&self, call: u64, answer: Reply) -> bool {
         let waiting = self.0.lock().pending.remove(&call);
         waiting.is_some_and(|waiting| waiting.sender.send(answer).is_ok())
     }
 
-    /// Fails what has waited long enough; the callees of these are to be told.
+    /// Fails the calls whose deadline has passed, and returns them so that the callee can be notified.
     pub fn expire(&self, now: Instant) -> Vec<u64> {
         let mut table = self.0.lock();
         let late = |(call, waiting): (&u64, &Waiting)| {
@@ -127,21 +128,21 @@ impl Calls {
         let late: Vec<u64> = table.pending.iter().filter_map(late).collect();
         for call in &late {
             if let Some(waiting) = table.pending.remove(call) {
-                // A receiver that is gone has given its call up already.
+                // A dropped receiver has already abandoned its call.
                 let _ = waiting.sender.send(Err(CallError::Timeout));
             }
         }
         late
     }
 
-    /// The connection broke: every call fails now, and every later one.
+    /// Fails every current and future call, because the connection is lost.
     pub fn close(&self) {
         let mut table = self.0.lock();
         table.closed = true;
         let pending = std::mem::take(&mut table.pending);
         drop(table);
         for waiting in pending.into_values() {
-            // A receiver that is gone has given its call up already.
+            // A dropped receiver has already abandoned its call.
             let _ = waiting.sender.send(Err(CallError::Broken));
         }
     }
@@ -152,19 +153,19 @@ impl Calls {
 }
 
 impl Pending {
-    /// The answer. Cancel-safe.
-    pub async fn wait(&mut self) -> Answer {
+    /// Waits for the reply. Cancel-safe.
+    pub async fn wait(&mut self) -> Reply {
         std::future::poll_fn(|cx| self.poll(cx)).await
     }
 
-    /// As [`wait`](Self::wait), for a hand-written future; not after it was ready.
-    pub fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Answer> {
+    /// Like [`wait`](Self::wait), for a hand-written future. Do not poll again after it is ready.
+    pub fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Reply> {
         let answer = ready!(Pin::new(&mut self.answer).poll(cx));
         self.over = true;
         Poll::Ready(answer.unwrap_or(Err(CallError::Broken)))
     }
 
-    /// Gives the call up. True when it was still unanswered, so that the callee should be told.
+    /// Abandons the call. Returns true if it had no reply yet, so the callee should be notified.
     pub fn give_up(&self) -> bool {
         !self.over && self.calls.0.lock().pending.remove(&self.call).is_some()
     }

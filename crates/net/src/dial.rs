@@ -1,4 +1,4 @@
-//! Keeping a connection to an address: dial, run, wait longer each time it fails, never in step with others.
+//! Reconnection: dials an address, runs a session, and retries with exponential backoff and jitter.
 
 use std::future::Future;
 use std::time::Duration;
@@ -9,8 +9,8 @@ use tokio_util::sync::CancellationToken;
 
 use crate::NetIo;
 
-/// Waits that double from `first` to `max`, each drawn between half and the whole of itself, so that a thousand
-/// peers of a restarted node don't come back at one instant. Pure: the seed decides every draw.
+/// Exponential backoff from `first` to `max`. Each delay is drawn from the upper half of its range, which
+/// avoids a thundering herd after a restart. The seed determines every draw.
 #[derive(Debug, Clone)]
 pub struct Backoff {
     first: Span,
@@ -27,7 +27,7 @@ impl Backoff {
         Self { first, max: Span::from(max).max(first), next: first, seed, draws: 0 }
     }
 
-    /// The wait before the next try.
+    /// Returns the delay before the next attempt.
     pub fn wait(&mut self) -> Duration {
         let whole = self.next;
         self.next = whole.times(2).min(self.max);
@@ -37,17 +37,17 @@ impl Backoff {
         Span(half + jitter).into()
     }
 
-    /// A connection held: begin again with the first wait.
+    /// Resets the delay after a stable connection.
     pub fn reset(&mut self) {
         self.next = self.first;
     }
 }
 
-/// A connection that lived this long counts as held.
+/// A connection that lasted this long resets the backoff.
 const HELD: Duration = Duration::from_secs(5);
 
-/// Dials `addr` and runs `session` on the stream, again and again, until `cancel`. The session gets a copy of the
-/// token and ends by itself when it is cancelled, so that it can say goodbye.
+/// Repeatedly dials `addr` and runs `session` on the stream, until `cancel`. The session receives the token
+/// and ends by itself when it is cancelled, so that it can send a goodbye.
 pub async fn keep<N, S, F>(
     io: N,
     addr: String,
@@ -73,7 +73,7 @@ pub async fn keep<N, S, F>(
                     backoff.reset();
                 }
             }
-            Err(error) => tracing::debug!(%addr, %error, "dial failed"),
+            Err(error) => tracing::debug!(%addr, %error, "failed to dial; retrying"),
         }
         let wait = backoff.wait();
         tokio::select! {

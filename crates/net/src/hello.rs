@@ -1,7 +1,7 @@
-//! The first frame each way between nodes: who is at the other end. The dialling side speaks first.
+//! The hello exchange that identifies two nodes to each other. The dialling side sends first.
 //!
-//! What a hello says must be what the certificate says ([`Proof`]). Without TLS it is only claimed, so such connections
-//! are taken from loopback alone.
+//! A hello must match the peer's certificate ([`Proof`]). Without TLS it is only a claim, so such connections
+//! are accepted from loopback only.
 
 use std::io;
 use std::net::SocketAddr;
@@ -20,7 +20,7 @@ use crate::{NetIo, Secured, Security};
 
 /// How long each side waits for the other's hello.
 pub const HELLO_TIMEOUT: Duration = Duration::from_secs(5);
-/// No hello is larger.
+/// Maximum size of a hello.
 const HELLO_BYTES_MAX: usize = 4 * 1024;
 
 /// What a node does in the cluster.
@@ -62,33 +62,41 @@ impl Role {
     }
 }
 
-/// What a connection itself says of its other end, before anything is said on it.
+/// The evidence that the transport gives about the peer's identity.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Proof {
-    /// A certificate of our authority says who it is.
+    /// A certificate signed by the cluster's CA.
     Certificate(Identity),
-    /// Nothing but an address; it is believed when that is loopback.
+    /// Only an address, which is trusted if it is loopback.
     Loopback(SocketAddr),
-    /// A simulated network, whose nodes are believed.
+    /// A simulated network, whose nodes are trusted.
     Simulated,
 }
 
 impl Proof {
-    /// Whether `cluster`, `role` and `node` may be said on this connection. A node speaks for itself only.
+    #[deprecated(note = "renamed to `verify`")]
+    #[doc(hidden)]
     pub fn judge(&self, cluster: &str, role: &str, node: &str) -> Result<(), (&'static Code, String)> {
-        let said = || format!("cluster {cluster:?}, role {role:?}, node {node:?}");
+        self.verify(cluster, role, node)
+    }
+
+    /// Checks that the peer may claim this `cluster`, `role` and `node`.
+    pub fn verify(&self, cluster: &str, role: &str, node: &str) -> Result<(), (&'static Code, String)> {
+        let claimed = || format!("cluster {cluster:?}, role {role:?}, node {node:?}");
         match self {
             Proof::Simulated => Ok(()),
             Proof::Loopback(from) if from.ip().to_canonical().is_loopback() => Ok(()),
             Proof::Loopback(from) => {
                 Err((&code::NOT_LOOPBACK, format!("node {node:?} came from {from} without TLS")))
             }
-            Proof::Certificate(is) if is.role.as_str() != role => {
-                Err((&code::ROLE_VIOLATION, format!("{} says, and its certificate is {is}", said())))
-            }
-            Proof::Certificate(is) if is.cluster != cluster || is.node.as_str() != node => {
-                Err((&code::IDENTITY_MISMATCH, format!("{} says, and its certificate is {is}", said())))
-            }
+            Proof::Certificate(is) if is.role.as_str() != role => Err((
+                &code::ROLE_VIOLATION,
+                format!("the hello claims {}, but the certificate is for {is}", claimed()),
+            )),
+            Proof::Certificate(is) if is.cluster != cluster || is.node.as_str() != node => Err((
+                &code::IDENTITY_MISMATCH,
+                format!("the hello claims {}, but the certificate is for {is}", claimed()),
+            )),
             Proof::Certificate(_) => Ok(()),
         }
     }
@@ -105,9 +113,9 @@ pub struct Peer {
     pub worker: u32,
 }
 
-/// How we introduce ourselves.
+/// The identity that this node sends in its hello.
 #[derive(Debug, Clone)]
-pub struct Ours {
+pub struct LocalIdentity {
     pub cluster: String,
     pub node: NodeId,
     pub role: Role,
@@ -115,25 +123,25 @@ pub struct Ours {
     pub worker: u32,
 }
 
-/// Why no connection came of it.
+/// The reason a hello exchange failed.
 #[derive(Debug, thiserror::Error)]
 pub enum HelloError {
-    #[error("the connection broke during hello: {0}")]
+    #[error("the connection was lost during hello: {0}")]
     Io(io::Error),
     #[error(transparent)]
     Tls(TlsError),
-    #[error("no hello came within {HELLO_TIMEOUT:?}")]
+    #[error("timed out after {HELLO_TIMEOUT:?} waiting for the peer's hello")]
     Timeout,
-    #[error("the first frame is no hello")]
+    #[error("the first frame is not a hello")]
     NotHello,
-    #[error("refused by us: {}: {text}", .code.name)]
+    #[error("rejected the peer with {}: {text}", .code.name)]
     Refused { code: &'static Code, text: String },
-    #[error("refused by the peer with code {}: {}", .0.code, .0.text)]
+    #[error("rejected by the peer with {}", crate::link::describe(.0))]
     RefusedByPeer(Refusal),
 }
 
 impl From<io::Error> for HelloError {
-    /// In TLS 1.3 the dialling side hears first here that its certificate was refused.
+    /// In TLS 1.3 the dialling side learns only here that its certificate was rejected.
     fn from(error: io::Error) -> Self {
         TlsError::find(&error).map_or(Self::Io(error), Self::Tls)
     }
@@ -153,7 +161,7 @@ impl HelloError {
     }
 }
 
-impl Ours {
+impl LocalIdentity {
     fn message(&self) -> Hello {
         Hello {
             cluster: self.cluster.clone(),
@@ -166,21 +174,28 @@ impl Ours {
         }
     }
 
-    /// Judges a peer's hello: what its connection proves, same cluster, a role this port takes, a version at most one
-    /// away.
-    fn judge(&self, hello: Hello, proof: &Proof, roles: &[Role]) -> Result<Peer, HelloError> {
+    /// Validates a peer's hello: its proof, the cluster, a role that this port accepts, and a version at most
+    /// one away.
+    fn verify(&self, hello: Hello, proof: &Proof, roles: &[Role]) -> Result<Peer, HelloError> {
         proof
-            .judge(&hello.cluster, &hello.role, &hello.node)
+            .verify(&hello.cluster, &hello.role, &hello.node)
             .map_err(|(code, text)| HelloError::Refused { code, text })?;
         let refuse = |text: String| Err(HelloError::Refused { code: &code::BAD_HELLO, text });
         if hello.cluster != self.cluster {
-            return refuse(format!("cluster {:?} is not ours, {:?}", hello.cluster, self.cluster));
+            return refuse(format!(
+                "the peer's cluster {:?} differs from this node's, {:?}",
+                hello.cluster, self.cluster
+            ));
         }
         if hello.proto.abs_diff(node::PROTO) > 1 || hello.proto == 0 {
-            return refuse(format!("wire version {} is too far from ours, {}", hello.proto, node::PROTO));
+            return refuse(format!(
+                "protocol version {} is incompatible with this node's, {}",
+                hello.proto,
+                node::PROTO
+            ));
         }
         let Some(role) = Role::parse(&hello.role).filter(|role| roles.contains(role)) else {
-            let text = format!("role {:?} does not belong on this port", hello.role);
+            let text = format!("role {:?} may not connect to this port", hello.role);
             return Err(HelloError::Refused { code: &code::ROLE_VIOLATION, text });
         };
         let node = match NodeId::new(&hello.node) {
@@ -195,50 +210,57 @@ impl Ours {
     }
 }
 
-/// The accepting side: reads the peer's hello and answers with ours, or with a goodbye that says why not.
-pub async fn accept<S>(stream: &mut S, proof: &Proof, ours: &Ours, roles: &[Role]) -> Result<Peer, HelloError>
+/// The accepting side: reads the peer's hello and replies with a hello, or with a goodbye that gives the
+/// reason.
+pub async fn accept<S>(
+    stream: &mut S,
+    proof: &Proof,
+    local: &LocalIdentity,
+    roles: &[Role],
+) -> Result<Peer, HelloError>
 where
     S: AsyncRead + AsyncWrite + Unpin,
 {
-    accept_if(stream, proof, ours, roles, |_| Ok(())).await
+    accept_if(stream, proof, local, roles, |_| Ok(())).await
 }
 
-/// As [`accept`], with a last word of the caller's before the peer is told that it is welcome: `Err` says why not.
+/// Like [`accept`], with a final check by the caller before the peer is welcomed. `Err` is the reason for
+/// rejecting it.
 pub async fn accept_if<S>(
     stream: &mut S,
     proof: &Proof,
-    ours: &Ours,
+    local: &LocalIdentity,
     roles: &[Role],
     welcome: impl FnOnce(&Peer) -> Result<(), String>,
 ) -> Result<Peer, HelloError>
 where
     S: AsyncRead + AsyncWrite + Unpin,
 {
-    let judged = read(stream).await.and_then(|hello| ours.judge(hello, proof, roles)).and_then(|peer| {
+    let verified = read(stream).await.and_then(|hello| local.verify(hello, proof, roles)).and_then(|peer| {
         let refused = |text| HelloError::Refused { code: &code::BAD_HELLO, text };
         welcome(&peer).map(|()| peer).map_err(refused)
     });
-    if let Err(HelloError::Refused { code, text }) = &judged {
+    if let Err(HelloError::Refused { code, text }) = &verified {
         let refusal = Refusal { code: code.number, text: text.clone(), ..Refusal::default() };
         send(stream, Kind::GOODBYE, &refusal).await?;
         stream.shutdown().await?;
     }
-    let peer = judged?;
-    send(stream, Kind::HELLO, &ours.message()).await?;
+    let peer = verified?;
+    send(stream, Kind::HELLO, &local.message()).await?;
     Ok(peer)
 }
 
-/// Connects to the node at `address`, which must have `role`, and has both prove and say who they are. Each step has its time
-/// limit.
+/// Connects to the node at `address`, which must have `role`, and performs TLS and hello. Each step has a
+/// timeout.
 pub async fn dial<N: NetIo>(
     net: &N,
     security: &Security,
     address: &str,
-    ours: &Ours,
+    local: &LocalIdentity,
     role: Role,
 ) -> Result<(Secured<N::Stream>, Peer), HelloError> {
     security.may_dial(address).map_err(HelloError::Tls)?;
-    introduce(net.connect(address).await?, security, address, ours, role).await
+    introduce(net.connect(address).await?, security, address, local, role).await
 }
 
 /// As [`dial`], over a connection that was made to `address` already.
@@ -246,29 +268,34 @@ pub async fn introduce<S: AsyncRead + AsyncWrite + Unpin>(
     stream: S,
     security: &Security,
     address: &str,
-    ours: &Ours,
+    local: &LocalIdentity,
     role: Role,
 ) -> Result<(Secured<S>, Peer), HelloError> {
     let secured = security.dial(stream, address, HANDSHAKE_TIMEOUT).await;
     let (mut stream, proof) = secured.map_err(HelloError::Tls)?;
-    let peer = offer(&mut stream, &proof, ours, &[role]).await?;
+    let peer = offer(&mut stream, &proof, local, &[role]).await?;
     Ok((stream, peer))
 }
 
 /// The dialling side. `proof` is the accepting side's.
-pub async fn offer<S>(stream: &mut S, proof: &Proof, ours: &Ours, roles: &[Role]) -> Result<Peer, HelloError>
+pub async fn offer<S>(
+    stream: &mut S,
+    proof: &Proof,
+    local: &LocalIdentity,
+    roles: &[Role],
+) -> Result<Peer, HelloError>
 where
     S: AsyncRead + AsyncWrite + Unpin,
 {
-    send(stream, Kind::HELLO, &ours.message()).await?;
-    ours.judge(read(stream).await?, proof, roles)
+    send(stream, Kind::HELLO, &local.message()).await?;
+    local.verify(read(stream).await?, proof, roles)
 }
 
 async fn send(stream: &mut (impl AsyncWrite + Unpin), kind: Kind, message: &impl Message) -> io::Result<()> {
     let mut out = BytesMut::new();
     node::encode_message(&mut out, &Meta::notice(kind), message);
     stream.write_all(&out).await?;
-    // TLS keeps back what is not flushed.
+    // TLS buffers data until it is flushed.
     stream.flush().await
 }
 
@@ -300,25 +327,33 @@ fn decode(frame: node::Frame<'_>) -> Result<Hello, HelloError> {
     }
 }
 
+#[deprecated(note = "renamed to `LocalIdentity`")]
+#[doc(hidden)]
+pub type Ours = LocalIdentity;
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn ours(node: &str, role: Role) -> Ours {
+    fn local(node: &str, role: Role) -> LocalIdentity {
         let node = NodeId::new(node).unwrap();
-        Ours { cluster: "dev".into(), node, role, epoch: Epoch(7), worker: 0 }
+        LocalIdentity { cluster: "dev".into(), node, role, epoch: Epoch(7), worker: 0 }
     }
 
-    async fn meet(a: Ours, b: Ours, from: &str) -> (Result<Peer, HelloError>, Result<Peer, HelloError>) {
+    async fn meet(
+        a: LocalIdentity,
+        b: LocalIdentity,
+        from: &str,
+    ) -> (Result<Peer, HelloError>, Result<Peer, HelloError>) {
         let (mut near, mut far) = tokio::io::duplex(4096);
         let (from, to) = (from.parse().unwrap(), "127.0.0.1:7712".parse().unwrap());
         meet_with(a, b, (Proof::Loopback(to), Proof::Loopback(from)), &mut near, &mut far).await
     }
 
-    /// `proofs`: what is known of `b`, and what is known of `a`.
+    /// `proofs` is the evidence about `b`, then about `a`.
     async fn meet_with<S: AsyncRead + AsyncWrite + Unpin>(
-        a: Ours,
-        b: Ours,
+        a: LocalIdentity,
+        b: LocalIdentity,
         proofs: (Proof, Proof),
         near: &mut S,
         far: &mut S,
@@ -331,7 +366,7 @@ mod tests {
 
     /// Holds: D92.
     #[tokio::test]
-    async fn a_node_speaks_only_for_itself() {
+    async fn hello_must_match_the_certificate() {
         let identity = |cluster: &str, role, node: &str| {
             let node = NodeId::new(node).unwrap();
             Proof::Certificate(Identity { cluster: cluster.into(), role, node })
@@ -346,7 +381,7 @@ mod tests {
         ];
         for (of_b, of_a, expected) in cases {
             let (mut near, mut far) = tokio::io::duplex(4096);
-            let (a, b) = (ours("game-1", Role::Provider), ours("linkd-1", Role::Linkd));
+            let (a, b) = (local("game-1", Role::Provider), local("linkd-1", Role::Linkd));
             let (_, accepted) = meet_with(a, b, (of_b, of_a.clone()), &mut near, &mut far).await;
             match (accepted, expected) {
                 (Ok(_), None) => {}
@@ -354,9 +389,9 @@ mod tests {
                 other => panic!("{of_a:?}: {other:?}"),
             }
         }
-        // The dialling side judges too: another linkd answers in linkd-1's place.
+        // The dialling side validates too: another linkd replies in place of linkd-1.
         let (mut near, mut far) = tokio::io::duplex(4096);
-        let (a, b) = (ours("game-1", Role::Provider), ours("linkd-1", Role::Linkd));
+        let (a, b) = (local("game-1", Role::Provider), local("linkd-1", Role::Linkd));
         let other = identity("dev", Role::Linkd, "linkd-2");
         let (offered, _) = meet_with(a, b, (other, game()), &mut near, &mut far).await;
         assert!(
@@ -366,8 +401,9 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn two_nodes_learn_who_they_are() {
-        let (a, b) = meet(ours("game-1", Role::Provider), ours("linkd-1", Role::Linkd), "127.0.0.1:9").await;
+    async fn hello_identifies_both_nodes() {
+        let (a, b) =
+            meet(local("game-1", Role::Provider), local("linkd-1", Role::Linkd), "127.0.0.1:9").await;
         assert_eq!(a.unwrap().node.as_str(), "linkd-1");
         let peer = b.unwrap();
         assert_eq!((peer.node.as_str(), peer.role, peer.epoch), ("game-1", Role::Provider, Epoch(7)));
@@ -375,46 +411,49 @@ mod tests {
 
     /// Holds: BI-052.
     #[tokio::test]
-    async fn strangers_are_told_why_not() {
+    async fn rejected_peer_receives_the_reason() {
         let refused = |answer: Result<Peer, HelloError>| match answer {
             Err(HelloError::RefusedByPeer(refusal)) => refusal.code,
             other => panic!("{other:?}"),
         };
-        let (a, _) = meet(ours("gcm-1", Role::Arbiter), ours("linkd-1", Role::Linkd), "127.0.0.1:9").await;
+        let (a, _) = meet(local("gcm-1", Role::Arbiter), local("linkd-1", Role::Linkd), "127.0.0.1:9").await;
         assert_eq!(refused(a), code::ROLE_VIOLATION.number);
-        let (a, _) = meet(ours("game-1", Role::Provider), ours("linkd-1", Role::Linkd), "10.1.2.3:9").await;
+        let (a, _) = meet(local("game-1", Role::Provider), local("linkd-1", Role::Linkd), "10.1.2.3:9").await;
         assert_eq!(refused(a), code::NOT_LOOPBACK.number);
-        let other = Ours { cluster: "live".into(), ..ours("game-1", Role::Provider) };
-        let (a, _) = meet(other, ours("linkd-1", Role::Linkd), "127.0.0.1:9").await;
+        let other = LocalIdentity { cluster: "live".into(), ..local("game-1", Role::Provider) };
+        let (a, _) = meet(other, local("linkd-1", Role::Linkd), "127.0.0.1:9").await;
         assert_eq!(refused(a), code::BAD_HELLO.number);
-        let newborn = Ours { epoch: Epoch::NONE, ..ours("game-1", Role::Provider) };
-        let (a, _) = meet(newborn, ours("linkd-1", Role::Linkd), "127.0.0.1:9").await;
+        let newborn = LocalIdentity { epoch: Epoch::NONE, ..local("game-1", Role::Provider) };
+        let (a, _) = meet(newborn, local("linkd-1", Role::Linkd), "127.0.0.1:9").await;
         assert_eq!(refused(a), code::BAD_HELLO.number);
     }
 
     /// Holds: BI-066.
     #[test]
-    fn a_wire_version_that_is_too_far_is_told_ours() {
-        let judge = |proto| {
-            let hello = Hello { proto, ..ours("game-1", Role::Provider).message() };
+    fn incompatible_version_error_names_the_local_one() {
+        let verify = |proto| {
+            let hello = Hello { proto, ..local("game-1", Role::Provider).message() };
             let proof = Proof::Loopback("127.0.0.1:9".parse().unwrap());
-            ours("game-2", Role::Provider).judge(hello, &proof, &[Role::Provider])
+            local("game-2", Role::Provider).verify(hello, &proof, &[Role::Provider])
         };
-        assert!(judge(node::PROTO + 1).is_ok());
+        assert!(verify(node::PROTO + 1).is_ok());
         for proto in [0, node::PROTO + 2, u32::MAX] {
-            let Err(HelloError::Refused { code, text }) = judge(proto) else {
-                panic!("{proto} is not refused")
+            let Err(HelloError::Refused { code, text }) = verify(proto) else {
+                panic!("{proto} was accepted")
             };
-            assert!(code == &code::BAD_HELLO && text.ends_with(&format!("ours, {}", node::PROTO)), "{text}");
+            assert!(
+                code == &code::BAD_HELLO && text.ends_with(&format!("this node's, {}", node::PROTO)),
+                "{text}"
+            );
         }
     }
 
     #[tokio::test]
-    async fn a_web_browser_is_no_peer() {
+    async fn http_request_is_not_a_hello() {
         let (mut near, mut far) = tokio::io::duplex(4096);
         near.write_all(b"GET / HTTP/1.1\r\nHost: linkd\r\n\r\n").await.unwrap();
         let from = Proof::Loopback("127.0.0.1:9".parse().unwrap());
-        let met = accept(&mut far, &from, &ours("linkd-1", Role::Linkd), &[Role::Provider]).await;
+        let met = accept(&mut far, &from, &local("linkd-1", Role::Linkd), &[Role::Provider]).await;
         assert!(matches!(met, Err(HelloError::NotHello)), "{met:?}");
     }
 }

@@ -1,5 +1,5 @@
-//! The receiving half: frames are decoded where the system wrote them. Only the tail of an unfinished frame is kept
-//! per connection, so an idle one holds no buffer.
+//! The receiving half of a connection. Frames are decoded in place in the read buffer. Only the tail of an
+//! incomplete frame is kept per connection, so an idle one holds no buffer.
 
 use std::cell::RefCell;
 use std::io;
@@ -10,23 +10,24 @@ use std::task::{Context, Poll, ready};
 use bytes::{Buf, BytesMut};
 use tokio::io::{AsyncRead, ReadBuf};
 
-/// Room a read may fill at once: some 300 small frames. Larger reads save few system calls and make every process on
-/// the way wait for whole batches of the one before it; smaller ones split what one session sent.
+/// Size of one read: about 300 small frames. Larger reads save few system calls and make each hop wait for a
+/// whole batch of the previous one; smaller reads split one session's frames.
 pub const SCRATCH_BYTES: usize = 32 * 1024;
 
-/// Where reads land before they are decoded.
+/// The buffer that reads are decoded from.
 pub trait Scratch {
     fn with<R>(&mut self, f: impl FnOnce(&mut [u8]) -> R) -> R;
 }
 
-/// A connection's own room, for tasks that may move between threads.
+/// A per-connection buffer, for tasks that may move between threads.
 impl Scratch for Vec<u8> {
     fn with<R>(&mut self, f: impl FnOnce(&mut [u8]) -> R) -> R {
         f(self)
     }
 }
 
-/// One room for all connections of a current-thread runtime: they read and decode without awaiting in between.
+/// One buffer for all connections of a current-thread runtime. They read and decode without awaiting in
+/// between.
 #[derive(Debug, Clone)]
 pub struct SharedScratch(Rc<RefCell<Box<[u8]>>>);
 
@@ -42,7 +43,7 @@ impl Scratch for SharedScratch {
     }
 }
 
-/// What a connection has received and not yet decoded.
+/// A connection's received but undecoded bytes.
 #[derive(Debug, Default)]
 pub struct Inbox {
     rest: BytesMut,
@@ -54,8 +55,8 @@ impl Inbox {
         !self.rest.is_empty()
     }
 
-    /// Waits for bytes and hands all undecoded ones to `decode`, which answers how many it used up. `Ok(None)` is the
-    /// peer's end of stream. Cancel-safe: nothing read is lost.
+    /// Waits for bytes and passes all undecoded ones to `decode`, which returns how many it consumed.
+    /// `Ok(None)` is the end of the stream. Cancel-safe.
     pub async fn receive<R, T, E>(
         &mut self,
         io: &mut R,
@@ -79,8 +80,8 @@ impl Inbox {
     where
         R: AsyncRead + Unpin,
     {
-        // The rest of the read before goes in front, so that the frame it began is decoded in place too; only one that
-        // takes much of the room grows in a buffer of its own.
+        // The remainder of the previous read goes in front, so its frame is also decoded in place. Only a
+        // large remainder grows in a separate buffer.
         let (rest, small) = (self.rest.len(), room.len() / 8);
         let ahead = if rest <= small { rest } else { 0 };
         room[..ahead].copy_from_slice(&self.rest[..ahead]);
@@ -133,9 +134,9 @@ mod tests {
         (used, Ok(()))
     }
 
-    /// Words shorter and longer than what goes in front of a read, and than a whole read.
+    /// Words shorter and longer than the in-place remainder, and than a whole read.
     #[tokio::test]
-    async fn whatever_the_splits_the_same_frames_come_out() {
+    async fn frames_do_not_depend_on_read_boundaries() {
         let lengths = [0, 1, 3, 7, 8, 9, 20, 63, 64, 65, 200, 2, 0, 130, 5];
         let expected: Vec<String> = lengths.iter().map(|&n| "x".repeat(n)).collect();
         for split in (1..=80).chain([1_000]) {

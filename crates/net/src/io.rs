@@ -1,4 +1,4 @@
-//! The seam between us and the operating system's network. Signatures above it name no TCP type.
+//! The network abstraction. Code above it names no TCP type.
 
 use std::future::Future;
 use std::io;
@@ -29,7 +29,7 @@ pub trait NetIo: Clone + Send + Sync + 'static {
 
 /// How long a dial may take.
 pub const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
-/// Connections the kernel keeps for us before we accept them.
+/// Length of the kernel's accept queue.
 const BACKLOG: u32 = 4_096;
 
 /// TCP of the operating system, without Nagle's delay.
@@ -45,16 +45,16 @@ impl Tcp {
             socket.bind(addr)?;
             socket.listen(BACKLOG)
         };
-        bind().map_err(|error| io::Error::new(error.kind(), format!("can't listen on {addr}: {error}")))
+        bind().map_err(|error| io::Error::new(error.kind(), format!("failed to listen on {addr}: {error}")))
     }
 
     /// Dials `host:port` within [`DIAL_TIMEOUT`].
     pub async fn dial(addr: &str) -> io::Result<TcpStream> {
-        let timed_out = || io::Error::new(io::ErrorKind::TimedOut, "no answer within 2 s");
+        let timed_out = || io::Error::new(io::ErrorKind::TimedOut, "timed out after 2 s");
         let dialled = tokio::time::timeout(DIAL_TIMEOUT, TcpStream::connect(addr)).await;
         let stream = dialled
             .unwrap_or_else(|_| Err(timed_out()))
-            .map_err(|error| io::Error::new(error.kind(), format!("can't connect to {addr}: {error}")))?;
+            .map_err(|error| io::Error::new(error.kind(), format!("failed to connect to {addr}: {error}")))?;
         stream.set_nodelay(true)?;
         Ok(stream)
     }
@@ -92,8 +92,8 @@ impl NetIo for Tcp {
     }
 }
 
-/// Whether accepting failed only for now: a connection already reset, or no file descriptors left. Anything else
-/// means that the listener itself is broken.
+/// Returns whether an accept error is transient: a reset connection, or no file descriptors left. Any other
+/// error means that the listener is broken.
 pub fn is_transient(error: &io::Error) -> bool {
     use io::ErrorKind::{ConnectionAborted, ConnectionReset, Interrupted, OutOfMemory, WouldBlock};
     let out_of_files = matches!(error.raw_os_error(), Some(23 | 24 | 105));

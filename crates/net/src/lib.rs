@@ -1,22 +1,23 @@
-//! The only crate that opens sockets. Everything above it takes a stream generically, so that a simulated network
-//! can stand in for TCP.
+//! The only crate that opens sockets. The code above it is generic over streams, so a simulated network can
+//! replace TCP.
 //!
-//! | module | is |
+//! | module | purpose |
 //! |---|---|
-//! | [`io`] | the seam: bind, accept, connect |
-//! | [`port`] | a port that is kept for who listens later |
-//! | [`outbox`] | the sending half: gathers frames, bounded by bytes |
-//! | [`inbox`] | the receiving half: a buffer that frames are read from in place |
-//! | [`tls`] | a stream, plain or inside TLS, and what certificates prove |
-//! | [`preface`] | which worker a provider wants, before anything else |
-//! | [`strangers`] | how many may be here who have not said who they are |
-//! | [`hello`] | who is at the other end: [`Peer`] |
-//! | [`calls`] | calls in flight, their deadlines and cancellation |
+//! | [`io`] | the network abstraction: bind, accept, connect |
+//! | [`port`] | reserving a port for a later listener |
+//! | [`outbox`] | the send buffer: batches frames, bounded in bytes |
+//! | [`inbox`] | the receive buffer, from which frames are decoded in place |
+//! | [`tls`] | plaintext or TLS streams, and certificate identities |
+//! | [`preface`] | a provider's choice of linkd worker |
+//! | [`admission`] | limits on unauthenticated connections |
+//! | [`hello`] | identifying the peer: [`Peer`] |
+//! | [`calls`] | in-flight calls, their deadlines and cancellation |
 //! | [`link`] | a node connection: hello, inbox, outbox, calls and pings in one |
-//! | [`dial`] | keeps a connection to an address: jittered back-off |
-//! | [`proxy`] | the PROXY protocol: whose connection a balancer passes on |
+//! | [`dial`] | reconnection with jittered backoff |
+//! | [`proxy`] | the PROXY protocol: the client's address behind a load balancer |
 //! | [`ws`] | WebSocket as a byte stream |
 
+pub mod admission;
 pub mod calls;
 pub mod dial;
 pub mod hello;
@@ -27,7 +28,6 @@ pub mod outbox;
 pub mod port;
 pub mod preface;
 pub mod proxy;
-pub mod strangers;
 pub mod tls;
 pub mod ws;
 
@@ -35,3 +35,10 @@ pub use hello::Peer;
 pub use io::{NetIo, Tcp};
 pub use outbox::Outbox;
 pub use tls::{Secured, Security, ServerTls};
+
+#[deprecated(note = "renamed to `admission`")]
+#[doc(hidden)]
+pub mod strangers {
+    pub use crate::admission::{Full, PerAddress};
+    pub use crate::admission::{HandshakeLimit as Strangers, HandshakeSlot as Place, LogLimiter as Seldom};
+}

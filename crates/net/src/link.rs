@@ -1,4 +1,5 @@
-//! A node connection after its hello: notices, calls and answers out, frames in, and pings that notice silence.
+//! A node connection after its hello: sends notices, calls and replies, receives frames, and detects a dead
+//! peer with pings.
 
 mod called;
 
@@ -22,14 +23,14 @@ use called::LONG;
 
 pub use called::Called;
 
-/// Bytes that may wait for a peer before senders are refused.
+/// Limit of the send buffer, beyond which senders are rejected.
 pub const OUTBOX_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// Capacity that a drained outbox keeps.
 const OUTBOX_KEEP_BYTES: usize = 256 * 1024;
-/// A peer not heard for this long is asked; not heard for another such time, it is gone.
-pub const BEAT: Duration = Duration::from_secs(3);
+/// The ping interval. A peer that sends nothing for two intervals after a ping is considered dead.
+pub const PING_INTERVAL: Duration = Duration::from_secs(3);
 
-/// The sending side of a node connection and who is at its other end. A clone is the same connection.
+/// The sending side of a node connection, and its peer. Clones share the connection.
 #[derive(Debug, Clone)]
 pub struct Link {
     pub peer: Peer,
@@ -41,17 +42,17 @@ pub struct Link {
 /// Why a connection ended.
 #[derive(Debug, thiserror::Error)]
 pub enum Closed {
-    #[error("the peer closed it")]
+    #[error("the peer closed the connection")]
     ByPeer,
-    #[error("the peer said goodbye with code {}: {}", .0.code, .0.text)]
+    #[error("the peer closed the connection with {}", describe(.0))]
     Goodbye(Refusal),
-    #[error("the peer is silent")]
+    #[error("the peer stopped responding to pings")]
     Silent,
-    #[error("it broke: {0}")]
+    #[error("connection lost: {0}")]
     Broken(#[from] io::Error),
-    #[error("the peer sent what this wire doesn't know: {0}")]
+    #[error("the peer sent an invalid frame: {0}")]
     BadFrame(#[from] node::BadFrame),
-    #[error("closed by us: {}: {text}", .code.name)]
+    #[error("closed by this node with {}: {text}", .code.name)]
     Refused { code: &'static Code, text: String },
 }
 
@@ -59,17 +60,17 @@ pub enum Closed {
 pub trait Handler {
     /// One frame, in place. An error closes the connection with that code.
     fn frame(&mut self, frame: Frame<'_>) -> Result<(), Closed>;
-    /// Runs `batch`, which handles all frames of one read: where to set up what they share. `part` finds this handler in
-    /// `whole`, which is the handler of the connection: this one, or one that has it inside of itself.
+    /// Runs `batch`, which handles all frames of one read. Override it to set up state that they share.
+    /// `part` finds this handler in `whole`, the connection's handler, which is this one or contains it.
     fn around<W, R>(whole: &mut W, _part: impl Fn(&mut W) -> &mut Self, batch: impl FnOnce(&mut W) -> R) -> R
     where
         Self: Sized,
     {
         batch(whole)
     }
-    /// All frames of one read were handled: the moment to send what they caused.
+    /// Called after all frames of one read, to send their output.
     fn batch_end(&mut self) {}
-    /// An answer came for which nobody waits: late, or to a call that was never made.
+    /// Called for a reply without a waiting caller: late, or to an unknown call.
     fn stray_reply(&mut self) {}
     /// The caller of `call` no longer waits.
     fn cancelled(&mut self, _call: u64) {}
@@ -87,7 +88,7 @@ impl Link {
         self.outbox.push(size, |out| node::encode(out, meta, head, body))
     }
 
-    /// As [`push`](Self::push), if fewer than `bytes_max` wait then.
+    /// Like [`push`](Self::push), with `bytes_max` as the limit of the send buffer.
     pub fn push_within(
         &self,
         bytes_max: usize,
@@ -105,15 +106,15 @@ impl Link {
         self.outbox.push(size, |out| node::encode_message(out, meta, message))
     }
 
-    /// Sends a frame that wants no answer.
+    /// Sends a one-way frame.
     pub fn notice(&self, kind: Kind, head: &[u8], body: &[u8]) -> Result<(), NotQueued> {
         self.push(&Meta::notice(kind), head, body)?;
         self.outbox.wake();
         Ok(())
     }
 
-    /// Calls the peer and waits for the answer at most `timeout`. Dropping the future tells the callee that nobody
-    /// waits any more.
+    /// Calls the peer and waits at most `timeout` for the reply. Dropping the future sends a cancellation to
+    /// the callee.
     pub async fn call<A: Message + Default>(
         &self,
         kind: Kind,
@@ -138,7 +139,7 @@ impl Link {
         Called::new(self, pending, timeout).answer().await
     }
 
-    /// As [`call`](Self::call), with a head of its own and a body that is no message of ours.
+    /// Like [`call`](Self::call), with a custom head and a raw body.
     pub async fn call_with<A: Message + Default>(
         &self,
         meta: Meta,
@@ -150,7 +151,7 @@ impl Link {
         A::decode(bytes).map_err(|_| CallError::BadAnswer)
     }
 
-    /// As [`call_with`](Self::call_with), for an answer that is no message of ours either.
+    /// Like [`call_with`](Self::call_with), and returns the raw reply.
     pub async fn call_for_bytes(
         &self,
         meta: Meta,
@@ -161,8 +162,8 @@ impl Link {
         self.begin_call(meta, &mut head.to_vec(), |_| {}, body, timeout)?.answer().await
     }
 
-    /// Queues a call; what is given back waits for its answer, as bytes. Sent with what others queue in this turn, or at once
-    /// when hardly anybody else waits for an answer. `stamp` has a last word about the head, in the order in which calls leave.
+    /// Queues a call and returns a handle for its raw reply. The call is batched with others from this
+    /// scheduler turn, or sent immediately if few calls are in flight. `stamp` edits the head in send order.
     pub fn begin_call(
         &self,
         meta: Meta,
@@ -193,50 +194,51 @@ impl Link {
         self.calls.begin_until(until)
     }
 
-    /// Answers a call with its result.
+    /// Replies to a call with its result.
     pub fn reply(&self, call: u64, message: &impl Message) -> Result<(), NotQueued> {
         self.push_message(&Meta::call(Kind::REPLY, call, 0), message)?;
         self.outbox.wake();
         Ok(())
     }
 
-    /// Answers a call with a result that is no message of ours.
+    /// Replies to a call with a raw result.
     pub fn reply_bytes(&self, call: u64, body: &[u8]) -> Result<(), NotQueued> {
         self.queue_reply(call, body)?;
         self.outbox.wake();
         Ok(())
     }
 
-    /// As [`reply_bytes`](Self::reply_bytes), to leave with the batch: [`Outbox::wake`] or [`Outbox::flush`] sends it.
+    /// Like [`reply_bytes`](Self::reply_bytes), but only queues it; [`Outbox::wake`] or [`Outbox::flush`]
+    /// sends it.
     pub fn queue_reply(&self, call: u64, body: &[u8]) -> Result<(), NotQueued> {
         self.push(&Meta::call(Kind::REPLY, call, 0), &[], body)
     }
 
-    /// Answers a call with a refusal as it is, to leave with the batch.
+    /// Queues a rejection of a call, to be sent with the batch.
     pub fn queue_refusal(&self, call: u64, refusal: &Refusal) -> Result<(), NotQueued> {
         self.push(&Meta::call(Kind::REPLY, call, 0), REFUSED, &refusal.encode_to_vec())
     }
 
-    /// Answers a call with why not.
+    /// Rejects a call.
     pub fn refuse(&self, call: u64, code: &Code, text: impl Into<String>) -> Result<(), NotQueued> {
         self.refuse_with(call, &refusal(code, text))
     }
 
-    /// Answers a call with why not, in words that need not be of our registry.
+    /// Rejects a call with a refusal whose code need not be in the registry.
     pub fn refuse_with(&self, call: u64, refusal: &Refusal) -> Result<(), NotQueued> {
         self.queue_refusal(call, refusal)?;
         self.outbox.wake();
         Ok(())
     }
 
-    /// Tells the peer why, at once if the socket takes it, and closes.
+    /// Sends the reason, immediately if the socket accepts it, and closes.
     pub fn goodbye(&self, code: &Code, text: impl Into<String>) {
         let refusal = refusal(code, text);
         self.outbox.close_with(|out| node::encode_message(out, &Meta::notice(Kind::GOODBYE), &refusal));
         self.outbox.flush();
     }
 
-    /// Decodes what one read brought. Returns the bytes used up.
+    /// Decodes the bytes of one read and returns how many were consumed.
     fn decode<H: Handler>(&self, bytes: &[u8], handler: &mut H) -> (usize, Result<(), Closed>) {
         let decoded = H::around(handler, |handler| handler, |handler| self.decode_all(bytes, handler));
         handler.batch_end();
@@ -270,12 +272,12 @@ impl Link {
                         .map_or(Err(CallError::BadAnswer), |r| Err(CallError::Refused(r)))
                 };
                 if !self.calls.answer(frame.meta.call, answer) {
-                    tracing::debug!(peer = %self.peer.node, call = frame.meta.call, "stray answer dropped");
+                    tracing::debug!(peer = %self.peer.node, call = frame.meta.call, "dropped a reply without a waiting call");
                     handler.stray_reply();
                 }
             }
             Kind::PING => {
-                // A full outbox needs no pong: the bytes in it show that we live.
+                // A full outbox needs no pong: its bytes already show that this node is alive.
                 let _ = self.push(&Meta::call(Kind::PONG, frame.meta.call, 0), &[], &[]);
                 self.outbox.wake();
             }
@@ -294,10 +296,18 @@ impl Link {
 /// The head of a REPLY that refuses.
 const REFUSED: &[u8] = &[1];
 
-/// With so many calls in flight, and fewer, each leaves at once: there is nothing to send it with.
+/// With at most this many calls in flight, each is sent immediately, since there is nothing to batch it with.
 const FEW: usize = 4;
 
-/// A refusal with this code, as it travels.
+/// Formats a rejection for people: the name of its code, then its text.
+pub fn describe(refusal: &Refusal) -> String {
+    match Code::find(refusal.code) {
+        Some(code) => format!("{}: {}", code.name, refusal.text),
+        None => format!("unknown code {}: {}", refusal.code, refusal.text),
+    }
+}
+
+/// Builds the wire form of a rejection with this code.
 pub fn refusal(code: &Code, text: impl Into<String>) -> Refusal {
     let retry_after_ms = match code.retry {
         base::Retry::After(span) => u32::try_from(span.as_millis()).unwrap_or(u32::MAX),
@@ -314,8 +324,8 @@ impl Link {
     }
 }
 
-/// Receives until the connection ends, which it says why. Runs beside [`crate::outbox::drive`]. Every call still in
-/// flight fails when it ends.
+/// Receives until the connection ends, and returns the reason. Run it together with [`crate::outbox::drive`].
+/// Every in-flight call fails when it ends.
 pub async fn run<R, H>(link: &Link, read: &mut R, scratch: &mut impl Scratch, handler: &mut H) -> Closed
 where
     R: AsyncRead + Unpin,
@@ -329,8 +339,8 @@ where
     closed
 }
 
-/// As [`run`], and writes as well, as whoever was dialled does: the connection is over when either is. Nothing that waited
-/// is kept.
+/// Like [`run`], and also drives the outbox, for the accepting side. The connection ends when either half
+/// does, and queued bytes are dropped.
 pub async fn serve<R, H>(link: &Link, read: &mut R, scratch: &mut impl Scratch, handler: &mut H) -> Closed
 where
     R: AsyncRead + Unpin,
@@ -355,14 +365,14 @@ where
     H: Handler,
 {
     let mut inbox = Inbox::default();
-    let mut beat = tokio::time::interval_at(Instant::now() + BEAT, BEAT);
+    let mut beat = tokio::time::interval_at(Instant::now() + PING_INTERVAL, PING_INTERVAL);
     beat.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut silent_beats = 0;
+    let mut missed_pings = 0;
     loop {
         tokio::select! {
             biased;
             received = inbox.receive(read, scratch, |bytes| link.decode(bytes, handler)) => {
-                silent_beats = 0;
+                missed_pings = 0;
                 match received {
                     Ok(Some(Ok(()))) => {}
                     Ok(Some(Err(closed))) => return closed,
@@ -375,8 +385,8 @@ where
                     // When the outbox is full the callee's own deadline ends the call.
                     let _ = link.notice_call(Kind::CANCEL, call);
                 }
-                silent_beats += 1;
-                if silent_beats > 2 {
+                missed_pings += 1;
+                if missed_pings > 2 {
                     return Closed::Silent;
                 }
                 let _ = link.notice_call(Kind::PING, 0);
@@ -384,6 +394,10 @@ where
         }
     }
 }
+
+#[deprecated(note = "renamed to `PING_INTERVAL`")]
+#[doc(hidden)]
+pub const BEAT: Duration = PING_INTERVAL;
 
 #[cfg(test)]
 mod tests {
@@ -431,7 +445,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn calls_are_answered_or_refused() {
+    async fn calls_are_answered_or_rejected() {
         let (a, b) = tokio::io::duplex(64);
         let ((near, mut near_read), (far, mut far_read)) = (link(a), link(b));
         let (n, f) = (near.clone(), far.clone());
@@ -440,14 +454,14 @@ mod tests {
         );
         tokio::spawn(async move { run(&f.clone(), &mut far_read, &mut vec![0; 256], &mut Echo(f)).await });
         let hello = Hello { node: "x".repeat(100), ..Hello::default() };
-        let answer: Hello = near.call(Kind(100), &hello, BEAT).await.unwrap();
+        let answer: Hello = near.call(Kind(100), &hello, PING_INTERVAL).await.unwrap();
         assert_eq!(answer, hello);
-        let refused = near.call::<Hello>(Kind(101), &hello, BEAT).await.unwrap_err();
+        let refused = near.call::<Hello>(Kind(101), &hello, PING_INTERVAL).await.unwrap_err();
         assert_eq!((refused.code(), near.calls.in_flight()), (&code::BUSY, 0));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn an_unanswered_call_times_out_and_the_callee_is_told() {
+    async fn timed_out_call_is_cancelled_at_the_callee() {
         let (a, b) = tokio::io::duplex(4096);
         let ((near, _near_read), (far, mut far_read)) = (link(a), link(b));
         let timed_out = near.call::<Hello>(Kind(100), &Hello::default(), Duration::from_millis(50)).await;
@@ -460,7 +474,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_silent_peer_is_noticed_and_its_calls_fail() {
+    async fn unresponsive_peer_is_detected_and_calls_fail() {
         let (a, _b) = tokio::io::duplex(4096);
         let (near, mut read) = link(a);
         let caller = near.clone();
@@ -470,7 +484,7 @@ mod tests {
         let started = Instant::now();
         let closed = run(&near, &mut read, &mut vec![0; 256], &mut Collect::default()).await;
         assert!(matches!(closed, Closed::Silent), "{closed}");
-        assert!(started.elapsed() <= 3 * BEAT);
+        assert!(started.elapsed() <= 3 * PING_INTERVAL);
         assert_eq!(call.await.unwrap().unwrap_err(), CallError::Broken);
     }
 }

@@ -1,8 +1,8 @@
-//! The sending half of a connection: frames are appended to one buffer and leave together, bounded by bytes.
+//! The send buffer of a connection: frames are appended to one bounded buffer and written together.
 //!
-//! Any thread may push. [`Outbox::flush`] writes at once from the calling thread and is what a reader does at the end
-//! of a batch; [`Outbox::wake`] leaves the writing to the [`drive`] task, which lets other tasks of the same turn add
-//! to the same write first.
+//! Any thread may push. [`Outbox::flush`] writes immediately from the calling thread; a reader calls it at
+//! the end of a batch. [`Outbox::wake`] leaves the write to the [`drive`] task, which first lets other ready
+//! tasks add to it.
 
 mod turn;
 
@@ -20,14 +20,15 @@ use tokio::sync::Notify;
 /// A frame was not queued: the bound would be exceeded, or the connection is closing. Nothing was written of it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum NotQueued {
-    #[error("the peer reads too slowly: {queued} bytes wait, the bound is {bytes_max}")]
+    #[error("the peer reads too slowly: {queued} bytes are queued, and the limit is {bytes_max}")]
     Full { queued: usize, bytes_max: usize },
     #[error("the connection is closing")]
     Closed,
 }
 
-/// From here on a batch is sent before its end, so that the peer begins with it meanwhile. A quarter of this costs a
-/// tenth of the throughput: it splits what goes to one session, and each part is a system call here and one there.
+/// A batch of this size is sent before its end, so that the peer can start on it. A quarter of this value
+/// costs a tenth of the throughput: it splits one session's frames, and each part is a system call on both
+/// sides.
 const EARLY_BYTES: usize = 32 * 1024;
 
 /// A cheap clone of one connection's sending half.
@@ -39,7 +40,7 @@ struct Shared {
     pending: Mutex<Pending>,
     writer: Mutex<Writer>,
     wake: Notify,
-    /// Told each time everything was written, or the connection died.
+    /// Notified whenever the buffer is drained or the connection dies.
     drained: Notify,
     bytes_max: usize,
     /// Capacity a drained buffer keeps, so that idle connections cost little.
@@ -58,12 +59,12 @@ struct Writer {
     io: Option<Box<dyn AsyncWrite + Send + Unpin>>,
     buf: BytesMut,
     written: usize,
-    /// Bytes that have left since the connection began.
+    /// Total bytes written on this connection.
     moved: u64,
-    /// Something was written since the last flush: TLS keeps part of it back until then.
+    /// Bytes were written since the last flush; TLS buffers part of them until then.
     unflushed: bool,
-    /// The socket is full and the drive task waits for it. Nobody else may poll it meanwhile: that would replace
-    /// the drive task's waker.
+    /// The socket is full and the drive task is waiting for it. Polling it from elsewhere would replace that
+    /// task's waker.
     blocked: bool,
 }
 
@@ -80,7 +81,7 @@ impl Writer {
 }
 
 impl Outbox {
-    /// At most `bytes_max` bytes wait; a drained buffer keeps `keep_bytes` of capacity.
+    /// Queues at most `bytes_max` bytes. A drained buffer keeps `keep_bytes` of capacity.
     pub fn new(io: impl AsyncWrite + Send + Unpin + 'static, bytes_max: usize, keep_bytes: usize) -> Self {
         let pending = Pending { buf: BytesMut::new(), in_flight: 0, closing: false };
         let writer = Writer {
@@ -102,8 +103,8 @@ impl Outbox {
         }))
     }
 
-    /// Appends what `write` writes, which is at most `len` bytes. Doesn't send yet: [`flush`](Self::flush) or
-    /// [`wake`](Self::wake) does. A frame larger than the whole bound is taken when nothing else waits.
+    /// Appends the output of `write`, at most `len` bytes, without sending it; [`flush`](Self::flush) or
+    /// [`wake`](Self::wake) does that. A frame larger than the limit is accepted if the buffer is empty.
     pub fn push(&self, len: usize, write: impl FnOnce(&mut BytesMut)) -> Result<(), NotQueued> {
         self.push_within(len, self.0.bytes_max, write)
     }
@@ -127,7 +128,7 @@ impl Outbox {
         Ok(())
     }
 
-    /// Appends, sends and closes, in that order, whatever the bound: the last words of a connection.
+    /// Appends a final frame regardless of the limit, then sends everything and closes.
     pub fn close_with(&self, write: impl FnOnce(&mut BytesMut)) {
         let mut pending = self.0.pending.lock();
         if !pending.closing {
@@ -148,14 +149,14 @@ impl Outbox {
         self.0.pending.lock().closing
     }
 
-    /// Bytes that wait.
+    /// Returns the number of queued bytes.
     pub fn queued(&self) -> usize {
         let pending = self.0.pending.lock();
         pending.buf.len() + pending.in_flight
     }
 
-    /// Waits until fewer than `bytes` wait or the connection is closing: how a reader that feeds this connection
-    /// holds back instead of losing what it read.
+    /// Waits until fewer than `bytes` are queued or the connection is closing. A reader that feeds this
+    /// connection uses it for backpressure.
     pub async fn below(&self, bytes: usize) {
         loop {
             let drained = self.0.drained.notified();
@@ -168,33 +169,34 @@ impl Outbox {
         }
     }
 
-    /// Has the [`drive`] task write soon.
+    /// Schedules a write by the [`drive`] task.
     pub fn wake(&self) {
         self.0.wake.notify_one();
     }
 
-    /// Has this thread write when it has done what it can do at once: what others of its tasks push until then goes along.
-    /// Outside of a runtime the [`drive`] task writes.
+    /// Schedules a write on this thread after its other ready tasks have run, so that their frames join it.
+    /// Outside a runtime the [`drive`] task writes.
     pub fn flush_after_turn(&self) {
         turn::flush_after(self);
     }
 
-    /// As [`flush`](Self::flush) when much waits already, otherwise as [`wake`](Self::wake).
+    /// Flushes if much is queued, and otherwise wakes the [`drive`] task.
     pub fn flush_or_wake(&self) {
         if self.0.pending.lock().buf.len() >= EARLY_BYTES { self.flush() } else { self.wake() }
     }
 
-    /// As [`flush`](Self::flush), if much waits already: for the middle of a batch.
+    /// Flushes if much is queued. For use in the middle of a batch.
     pub fn flush_early(&self) {
         if self.0.pending.lock().buf.len() >= EARLY_BYTES {
             self.flush();
         }
     }
 
-    /// Writes what it can now. What the socket won't take is left to the [`drive`] task.
+    /// Writes as much as the socket accepts now, and leaves the rest to the [`drive`] task.
     pub fn flush(&self) {
         let Some(mut writer) = self.0.writer.try_lock() else {
-            // Someone is writing and may have looked at the buffer already: the drive task looks again.
+            // Another thread is writing and may have checked the buffer already, so the drive task checks
+            // again.
             return self.wake();
         };
         if writer.blocked {
@@ -245,7 +247,8 @@ impl Outbox {
         }
     }
 
-    /// Swaps the pending bytes into the drained writer; both buffers keep their room. False: nothing pends.
+    /// Swaps the pending bytes into the drained writer; both buffers keep their capacity. Returns false if
+    /// none are pending.
     fn take_pending(&self, writer: &mut Writer) -> bool {
         writer.buf.clear();
         writer.written = 0;
@@ -266,7 +269,7 @@ impl Outbox {
         .await
     }
 
-    /// As `write_all`, as long as some bytes leave within each `stall`.
+    /// Like `write_all`, but fails if no byte is written within `stall`.
     async fn write_moving(&self, stall: Duration) -> io::Result<()> {
         loop {
             let before = self.0.writer.lock().moved;
@@ -291,7 +294,7 @@ impl Outbox {
         }
     }
 
-    /// Marks the connection dead: what waits is dropped, pushing fails. Returns the bytes dropped.
+    /// Marks the connection dead: queued bytes are dropped and pushes fail. Returns the number dropped.
     pub fn abandon(&self) -> usize {
         let mut pending = self.0.pending.lock();
         let dropped = pending.buf.len() + pending.in_flight;
@@ -307,13 +310,13 @@ impl Outbox {
     }
 }
 
-/// Writes whatever [`Outbox::wake`] asks for until the connection closes. Ends with `Ok` after an orderly close. Every
-/// outbox needs exactly one.
+/// Performs the writes that [`Outbox::wake`] schedules, until the connection closes. Returns `Ok` after an
+/// orderly close. Every outbox needs exactly one.
 pub async fn drive(outbox: Outbox) -> io::Result<()> {
     run(outbox, None).await
 }
 
-/// As [`drive`], but fails with `TimedOut` when the peer takes nothing for `stall` while something waits for it.
+/// Like [`drive`], but fails with `TimedOut` if the peer accepts no queued byte for `stall`.
 pub async fn drive_within(outbox: Outbox, stall: Duration) -> io::Result<()> {
     run(outbox, Some(stall)).await
 }
@@ -348,7 +351,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_is_pushed_arrives_once_and_in_order_whoever_writes_it() {
+    async fn pushed_bytes_arrive_once_and_in_order() {
         let (a, mut b) = tokio::io::duplex(7);
         let outbox = Outbox::new(a, 1 << 20, 64);
         let driver = tokio::spawn(drive(outbox.clone()));
@@ -366,7 +369,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_bound_counts_what_the_writer_has_taken() {
+    async fn limit_includes_bytes_being_written() {
         let (a, _b) = tokio::io::duplex(4);
         let outbox = Outbox::new(a, 10, 64);
         push(&outbox, &[0; 8]).unwrap();
@@ -382,7 +385,7 @@ mod tests {
     ///
     /// Holds: D66.
     #[tokio::test(start_paused = true)]
-    async fn a_peer_that_takes_nothing_fails_the_driver_in_time() {
+    async fn stalled_peer_times_the_driver_out() {
         let (a, mut b) = tokio::io::duplex(4);
         let outbox = Outbox::new(a, 100, 64);
         push(&outbox, &[7; 12]).unwrap();
@@ -390,7 +393,7 @@ mod tests {
         let driver = tokio::spawn(drive_within(outbox.clone(), Duration::from_secs(10)));
         outbox.wake();
         for _ in 0..4 {
-            // Sleep: the peer's pace is what is tested; time is paused.
+            // Sleep: the test is about the peer's pace; time is paused.
             tokio::time::sleep(Duration::from_secs(8)).await;
             b.read_u8().await.unwrap();
         }
@@ -401,7 +404,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_broken_peer_ends_the_driver_and_refuses_more() {
+    async fn broken_peer_ends_the_driver_and_pushes_fail() {
         let (a, b) = tokio::io::duplex(4);
         drop(b);
         let outbox = Outbox::new(a, 10, 64);

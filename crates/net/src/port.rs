@@ -1,26 +1,30 @@
-//! Ports that must be known before anybody listens on them, or again after: those of a group's members on one machine, of a
-//! program that is told where to listen, of a node that comes back.
+//! Reserves ports that must be known before a listener exists, or reused later: for Raft members on one
+//! machine, a child process, or a restarting node.
 //!
-//! To bind port 0, read the number and let go is not enough: the system gives that port to whoever binds or dials next.
+//! Binding port 0 and closing the socket is not enough, because the kernel may give that port to the next
+//! bind or dial.
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 
 use tokio::net::TcpSocket;
 
-/// An address on loopback that the system gives to nobody by chance while this process lives. Any process may listen there by
-/// naming it, one at a time, with `SO_REUSEADDR` as [`Tcp::listen`](crate::Tcp::listen) has it; between them dials are refused.
+/// Returns a loopback address that the kernel will not assign by chance while this process lives.
 ///
-/// Each takes a file descriptor for good. Outside Linux a port can't be kept so, and is only free now.
+/// Any process may listen on it explicitly, one at a time, with `SO_REUSEADDR` as
+/// [`Tcp::listen`](crate::Tcp::listen) sets it; without a listener, dials are refused. Each reservation holds
+/// a file descriptor permanently. Outside Linux the port is merely free at this moment.
 ///
-/// Errors: the system has no port or no descriptor left.
+/// # Errors
+///
+/// Fails if no port or file descriptor is left.
 pub fn reserve() -> io::Result<SocketAddr> {
     let socket = TcpSocket::new_v4()?;
     socket.set_reuseaddr(true)?;
     socket.bind((Ipv4Addr::LOCALHOST, 0).into())?;
     let addr = socket.local_addr()?;
     if cfg!(target_os = "linux") {
-        // Bound and not listening: it keeps the port, and is in no listener's way.
+        // A bound socket that does not listen holds the port without blocking a listener.
         std::mem::forget(socket);
     }
     Ok(addr)
@@ -33,9 +37,9 @@ mod tests {
     use super::*;
     use crate::Tcp;
 
-    /// Were they let go of, about 140 of these binds would get one.
+    /// Without the reservation, about 140 of these binds would get one of the ports.
     #[tokio::test]
-    async fn a_reserved_port_goes_to_nobody_by_chance() {
+    async fn reserved_port_is_never_assigned_by_chance() {
         let reserved: BTreeSet<_> = (0..200).map(|_| reserve().unwrap()).collect();
         assert_eq!(reserved.len(), 200);
         reserved.iter().for_each(|addr| drop(Tcp::listen(*addr).unwrap()));
@@ -46,7 +50,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn one_at_a_time_listens_there_and_between_them_dials_are_refused() {
+    async fn reserved_port_takes_one_listener_at_a_time() {
         let addr = reserve().unwrap();
         let dial = async || Tcp::dial(&addr.to_string()).await.map(drop).map_err(|error| error.kind());
         for _ in 0..2 {

@@ -1,7 +1,7 @@
-//! The very first thing a provider says on a linkd's port: which worker it wants, in one bare header and in clear.
+//! A provider's first bytes on a linkd's port: one plaintext header that selects a worker.
 //!
-//! The connection moves to that worker's own runtime before TLS begins, so this can't wait for TLS. It proves nothing
-//! and decides nothing: hello repeats it, and both must be equal.
+//! The connection moves to that worker's runtime before TLS begins, so the header cannot be encrypted. It is
+//! not trusted: the hello repeats it, and both must match.
 
 use std::io;
 use std::time::Duration;
@@ -10,17 +10,17 @@ use bytes::BytesMut;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use wire::node::{self, Decoded, HEADER_BYTES, Kind, Meta};
 
-/// How long a stranger has to send its preface.
+/// Timeout for the preface.
 pub const PREFACE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Why no preface came.
+/// The reason no preface was received.
 #[derive(Debug, thiserror::Error)]
 pub enum PrefaceError {
-    #[error("the connection broke before its preface: {0}")]
+    #[error("the connection was lost before its preface: {0}")]
     Io(#[from] io::Error),
-    #[error("no preface came within {PREFACE_TIMEOUT:?}")]
+    #[error("timed out after {PREFACE_TIMEOUT:?} waiting for the preface")]
     Timeout,
-    #[error("the first bytes are no preface")]
+    #[error("the first bytes are not a preface")]
     NotPreface,
 }
 
@@ -35,7 +35,7 @@ impl PrefaceError {
     }
 }
 
-/// Asks for a worker.
+/// Requests a worker.
 pub async fn send(stream: &mut (impl AsyncWrite + Unpin), worker: u32) -> io::Result<()> {
     let mut out = BytesMut::with_capacity(HEADER_BYTES);
     node::encode(&mut out, &Meta::call(Kind::PREFACE, worker.into(), 0), &[], &[]);
@@ -43,7 +43,7 @@ pub async fn send(stream: &mut (impl AsyncWrite + Unpin), worker: u32) -> io::Re
     stream.flush().await
 }
 
-/// Reads which worker is asked for: exactly one header, nothing behind it.
+/// Reads exactly one header and returns the requested worker.
 pub async fn read(stream: &mut (impl AsyncRead + Unpin)) -> Result<u32, PrefaceError> {
     let mut header = [0; HEADER_BYTES];
     let read = tokio::time::timeout(PREFACE_TIMEOUT, stream.read_exact(&mut header)).await;
@@ -61,7 +61,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_preface_names_a_worker_and_takes_nothing_behind_it() {
+    async fn preface_names_a_worker_and_reads_no_further() {
         let (mut near, mut far) = tokio::io::duplex(4096);
         send(&mut near, 7).await.unwrap();
         near.write_all(b"hello").await.unwrap();
@@ -73,7 +73,7 @@ mod tests {
 
     /// Holds: BI-050.
     #[tokio::test(start_paused = true)]
-    async fn strangers_get_no_further() {
+    async fn other_protocols_and_idle_peers_are_rejected() {
         for said in
             [&b"GET / HTTP/1.1\r\nHost: linkd\r\n"[..], &[0x16, 3, 1, 2, 0, 1, 0, 1, 252, 3][..], &[0xff; 20]]
         {

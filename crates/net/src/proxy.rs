@@ -1,31 +1,32 @@
-//! The PROXY protocol, versions 1 and 2: a balancer's line in front of a connection that says whose it is. Read to its
-//! end and no further. Only who trusts the balancer may ask for it: the line is believed.
+//! The PROXY protocol, versions 1 and 2: a header in which a load balancer passes on the client's address. It
+//! is read exactly to its end. The header is trusted, so enable it only behind a trusted balancer.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use tokio::io::{AsyncRead, AsyncReadExt};
 
-/// What version 2 begins with.
+/// The signature of version 2.
 const SIGNATURE: [u8; 12] = *b"\r\n\r\n\0\r\nQUIT\n";
 /// No header of version 1 is longer.
 const LINE_BYTES_MAX: usize = 107;
-/// The longest header of version 2 that is read: the 16 fixed bytes, addresses, and what a balancer adds.
+/// The longest accepted version 2 header: 16 fixed bytes, the addresses, and the balancer's extensions.
 pub const HEADER_BYTES_MAX: usize = 536;
 const FIXED_BYTES: usize = 16;
 
-/// Why no address came of it. The balancer's fault, or a stranger's who came around it.
+/// An invalid header, from the balancer or from a client that bypassed it.
 #[derive(Debug, thiserror::Error)]
 pub enum BadHeader {
-    #[error("the connection broke in its PROXY header: {0}")]
+    #[error("the connection was lost in its PROXY header: {0}")]
     Io(#[from] io::Error),
     #[error("there is no PROXY header; connect through the balancer")]
     Missing,
-    #[error("the PROXY header can't be read: {0}")]
+    #[error("invalid PROXY header: {0}")]
     Unreadable(&'static str),
 }
 
-/// Whose connection it is. `None`: the balancer's own, such as a health check, or one whose owner it doesn't know.
+/// Returns the client's address, or `None` for the balancer's own connection (such as a health check) or an
+/// unknown client.
 pub async fn read(stream: &mut (impl AsyncRead + Unpin)) -> Result<Option<SocketAddr>, BadHeader> {
     let mut header = Vec::with_capacity(LINE_BYTES_MAX);
     header.resize(SIGNATURE.len(), 0);
@@ -44,7 +45,7 @@ pub async fn read(stream: &mut (impl AsyncRead + Unpin)) -> Result<Option<Socket
     if !header.starts_with(b"PROXY ") {
         return Err(BadHeader::Missing);
     }
-    // What follows the line is another's to read, so the line is read byte by byte.
+    // The bytes after the line belong to the next layer, so the line is read byte by byte.
     while !header.ends_with(b"\r\n") {
         if header.len() == LINE_BYTES_MAX {
             return Err(BadHeader::Unreadable("its line is longer than 107 bytes"));
@@ -57,7 +58,7 @@ pub async fn read(stream: &mut (impl AsyncRead + Unpin)) -> Result<Option<Socket
 /// Version 1, from `PROXY ` to the end of the line.
 fn line(header: &[u8]) -> Result<Option<SocketAddr>, BadHeader> {
     let bad = BadHeader::Unreadable;
-    let text = std::str::from_utf8(header).map_err(|_| bad("its line is no text"))?;
+    let text = std::str::from_utf8(header).map_err(|_| bad("its line is not UTF-8"))?;
     let text = text.strip_suffix("\r\n").ok_or(bad("its line has no end"))?;
     let words: Vec<&str> = text.split(' ').collect();
     let (from, to, from_port, to_port) = match words[..] {
@@ -77,11 +78,11 @@ fn line(header: &[u8]) -> Result<Option<SocketAddr>, BadHeader> {
         |text: &str| text.bytes().all(|b| b.is_ascii_digit()).then(|| text.parse::<u16>().ok()).flatten();
     match (from, to, port(from_port), port(to_port)) {
         (Some(from), Some(_), Some(port), Some(_)) => Ok(Some(SocketAddr::new(from, port))),
-        _ => Err(bad("an address or a port in its line")),
+        _ => Err(bad("an address or port in its line is invalid")),
     }
 }
 
-/// Version 2, whole. What stands behind the addresses is not looked at.
+/// Parses a complete version 2 header, ignoring the extensions after the addresses.
 fn binary(header: &[u8]) -> Result<Option<SocketAddr>, BadHeader> {
     let bad = BadHeader::Unreadable;
     let (fixed, rest) = header.split_at(FIXED_BYTES);
@@ -132,11 +133,11 @@ mod tests {
         [&SIGNATURE[..], &[command, family], &(body.len() as u16).to_be_bytes(), body].concat()
     }
 
-    /// Ports from 32,768 on, which the ancestor read as negative; both families; what a balancer adds.
+    /// Covers ports from 32,768, which Zeze read as negative, both address families, and extensions.
     ///
     /// Holds: Q12.
     #[test]
-    fn the_client_is_named_whatever_the_version() {
+    fn both_versions_give_the_client_address() {
         let v4: SocketAddr = "203.0.113.7:56324".parse().unwrap();
         let v6: SocketAddr = "[2001:db8::7]:65535".parse().unwrap();
         assert_eq!(address(b"PROXY TCP4 203.0.113.7 10.0.0.1 56324 443\r\n"), Some(v4));
@@ -159,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_header_is_refused() {
+    fn invalid_headers_are_rejected() {
         let missing = |bytes: &[u8]| matches!(parse(bytes).0, Err(BadHeader::Missing));
         assert!(missing(b"GET / HTTP/1.1\r\n") && missing(&[0; 20]) && missing(b"proxy TCP4 1.1.1.1"));
         let unreadable = |bytes: &[u8]| matches!(parse(bytes).0, Err(BadHeader::Unreadable(_)));
@@ -178,13 +179,13 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_bytes_are_answered(start in 0..3usize, bytes in prop::collection::vec(any::<u8>(), 0..700)) {
+        fn arbitrary_bytes_do_not_panic(start in 0..3usize, bytes in prop::collection::vec(any::<u8>(), 0..700)) {
             let start: &[u8] = [b"".as_slice(), b"PROXY ", &SIGNATURE][start];
             let _ = parse(&[start, &bytes[..]].concat());
         }
 
         #[test]
-        fn an_address_comes_back(ip: IpAddr, port: u16) {
+        fn address_round_trips(ip: IpAddr, port: u16) {
             let (kind, to) = if ip.is_ipv4() { ("TCP4", "10.0.0.1") } else { ("TCP6", "::1") };
             let text = format!("PROXY {kind} {ip} {to} {port} 443\r\n");
             prop_assert_eq!(address(text.as_bytes()), Some(SocketAddr::new(ip, port)));

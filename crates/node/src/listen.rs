@@ -12,8 +12,8 @@ use std::time::Duration;
 
 use axum::extract::connect_info;
 use axum::serve::IncomingStream;
+use net::admission::{HandshakeLimit, HandshakeSlot};
 use net::hello::Proof;
-use net::strangers::{Place, Strangers};
 use net::tls::{HANDSHAKE_TIMEOUT, TlsError};
 use net::{NetIo, Secured, Security, Tcp};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -121,8 +121,8 @@ impl<N: NetIo> Bounded<N> {
     /// stream is dropped.
     pub fn incoming(self, security: Security) -> Incoming<N> {
         let (listener, handshakes) = (Arc::new(self), JoinSet::new());
-        let strangers = Strangers::new(HANDSHAKES_MAX, HANDSHAKES_PER_ADDRESS_MAX);
-        Incoming { next: next(listener.clone()), listener, security, strangers, handshakes }
+        let limit = HandshakeLimit::new(HANDSHAKES_MAX, HANDSHAKES_PER_ADDRESS_MAX);
+        Incoming { next: next(listener.clone()), listener, security, limit, handshakes }
     }
 }
 
@@ -144,10 +144,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Raw<S> {
         Held::new(Secured::Plain(stream), Caller { addr, proof }, silence_max, place)
     }
 
-    async fn handshake(self, security: Security, stranger: Place) -> HandshakeResult<S> {
+    async fn handshake(self, security: Security, slot: HandshakeSlot) -> HandshakeResult<S> {
         let Raw { stream, addr, silence_max, place } = self;
         let result = security.accept(stream, addr, HANDSHAKE_TIMEOUT).await;
-        drop(stranger);
+        drop(slot);
         let (stream, proof) = result.map_err(|error| (addr, error))?;
         Ok(Held::new(stream, Caller { addr, proof }, silence_max, place))
     }
@@ -158,7 +158,7 @@ pub struct Incoming<N: NetIo = Tcp> {
     listener: Arc<Bounded<N>>,
     next: Next<N::Stream>,
     security: Security,
-    strangers: Strangers,
+    limit: HandshakeLimit,
     handshakes: JoinSet<HandshakeResult<N::Stream>>,
 }
 
@@ -175,8 +175,8 @@ fn refused(cause: &'static str) {
 impl<N: NetIo> Incoming<N> {
     /// Starts a handshake, unless too many are pending.
     fn handshake(&mut self, raw: Raw<N::Stream>) {
-        match self.strangers.enter(raw.addr.ip()) {
-            Ok(stranger) => drop(self.handshakes.spawn(raw.handshake(self.security.clone(), stranger))),
+        match self.limit.enter(raw.addr.ip()) {
+            Ok(slot) => drop(self.handshakes.spawn(raw.handshake(self.security.clone(), slot))),
             Err(full) => {
                 refused(full.label());
                 tracing::debug!(addr = %raw.addr, %full, "rejected a connection: too many pending handshakes");
@@ -209,7 +209,7 @@ impl<N: NetIo> Stream for Incoming<N> {
                 Ok(Ok(held)) => return Poll::Ready(Some(Ok(held))),
                 Ok(Err((addr, error))) => {
                     refused(error.cause.label());
-                    if let Some(not_logged) = self.strangers.log().turn() {
+                    if let Some(not_logged) = self.limit.log().turn() {
                         tracing::warn!(%addr, %error, not_logged, "rejected a connection: the TLS handshake failed");
                     }
                 }

@@ -149,7 +149,7 @@ async fn what_is_no_mesh_changes_nothing() {
             let mut rest = Vec::new();
             stream.read_to_end(&mut rest).await.unwrap();
             assert!(
-                String::from_utf8_lossy(&rest).contains("is too far from ours, 1"),
+                String::from_utf8_lossy(&rest).contains("is incompatible with this node's, 1"),
                 "our own version is named"
             );
         }

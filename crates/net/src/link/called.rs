@@ -1,4 +1,4 @@
-//! A call on its way, from its caller's side.
+//! The caller's side of an in-flight call.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -12,15 +12,15 @@ use wire::node::Kind;
 use super::Link;
 use crate::calls::{CallError, Pending};
 
-/// A call that waits at least so long is timed by the beat of its connection, not by a timer of its own.
+/// A call with at least this timeout is expired by the connection's ping timer instead of its own.
 pub(super) const LONG: Duration = Duration::from_secs(10);
 
-/// A call on its way. Dropping it tells the callee that nobody waits any more.
+/// An in-flight call. Dropping it sends a cancellation to the callee.
 #[derive(Debug)]
 pub struct Called {
     link: Link,
     pending: Pending,
-    /// `None`: the connection's beat sees to it.
+    /// `None` if the connection's ping timer enforces the deadline.
     timeout: Option<Pin<Box<Sleep>>>,
 }
 
@@ -30,12 +30,12 @@ impl Called {
         Self { link: link.clone(), pending, timeout }
     }
 
-    /// Waits for the answer, as long as the call said.
+    /// Waits for the reply until the call's timeout.
     pub async fn answer(mut self) -> Result<Bytes, CallError> {
         std::future::poll_fn(|cx| self.poll(cx)).await
     }
 
-    /// As [`answer`](Self::answer), for a hand-written future; not after it was ready.
+    /// Like [`answer`](Self::answer), for a hand-written future. Do not poll again after it is ready.
     pub fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Result<Bytes, CallError>> {
         if let Poll::Ready(answer) = self.pending.poll(cx) {
             return Poll::Ready(answer);

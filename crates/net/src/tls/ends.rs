@@ -1,5 +1,5 @@
-//! The two ends of a handshake. Their settings stand behind an `ArcSwap`: replaced ones hold for the next handshake,
-//! and no connection that lives notices.
+//! The server and client sides of a TLS handshake. Their settings are in an `ArcSwap`, so a replacement
+//! applies to the next handshake and leaves existing connections alone.
 
 use std::fmt;
 use std::sync::Arc;
@@ -17,11 +17,11 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 use super::material::{self, Material, MaterialError};
 use super::{Cause, NODE_NAME, Secured, TlsError};
 
-/// The accepting end. A clone is the same end: replacing the settings of one replaces those of all.
+/// The server side. Clones share their settings.
 #[derive(Clone)]
 pub struct ServerTls(Arc<ArcSwap<ServerConfig>>);
 
-/// The dialling end. A clone is the same end.
+/// The client side. Clones share their settings.
 #[derive(Clone)]
 pub struct ClientTls {
     config: Arc<ArcSwap<ClientConfig>>,
@@ -46,7 +46,7 @@ impl ServerTls {
         Ok(Self(Arc::new(ArcSwap::new(players(material)?))))
     }
 
-    /// New handshakes of a players' port use these. On an error the ones before stay.
+    /// Replaces the certificate of a players' port for new handshakes. On an error the old one stays.
     pub fn replace_players(&self, material: &Material) -> Result<(), MaterialError> {
         self.0.store(players(material)?);
         Ok(())
@@ -56,20 +56,20 @@ impl ServerTls {
         Ok(Self(Arc::new(ArcSwap::new(nodes(material)?))))
     }
 
-    /// Shakes hands within `deadline`. Whoever fails gets the TLS alert that says why.
+    /// Performs the handshake within `deadline`. A rejected peer receives the matching TLS alert.
     pub async fn accept<S>(&self, stream: S, deadline: Duration) -> Result<Secured<S>, TlsError>
     where
         S: AsyncRead + AsyncWrite + Unpin,
     {
         let acceptor = TlsAcceptor::from(self.0.load_full());
-        let shaken = within(deadline, acceptor.accept(stream)).await?;
-        Ok(Secured::Tls(Box::new(shaken.into())))
+        let secured = within(deadline, acceptor.accept(stream)).await?;
+        Ok(Secured::Tls(Box::new(secured.into())))
     }
 }
 
 impl ClientTls {
-    /// A player's end: `roots` is PEM text with the authorities to believe, `name` the server's DNS name or address as
-    /// its certificate carries it.
+    /// Creates a player's side. `roots` is the trusted CA certificates as PEM, and `name` the DNS name or
+    /// address in the server's certificate.
     pub fn player(roots: &[u8], name: &str) -> Result<Self, MaterialError> {
         let name = ServerName::try_from(name.to_owned())
             .map_err(|_| MaterialError::Identity(format!("{name:?} is neither a DNS name nor an address")))?;
@@ -88,24 +88,24 @@ impl ClientTls {
         Ok(Self { config: Arc::new(ArcSwap::from_pointee(config)), name })
     }
 
-    /// Shakes hands within `deadline`.
+    /// Performs the handshake within `deadline`.
     pub async fn connect<S>(&self, stream: S, deadline: Duration) -> Result<Secured<S>, TlsError>
     where
         S: AsyncRead + AsyncWrite + Unpin,
     {
         let connector = TlsConnector::from(self.config.load_full());
-        let shaken = within(deadline, connector.connect(self.name.clone(), stream)).await?;
-        Ok(Secured::Tls(Box::new(shaken.into())))
+        let secured = within(deadline, connector.connect(self.name.clone(), stream)).await?;
+        Ok(Secured::Tls(Box::new(secured.into())))
     }
 }
 
 async fn within<T>(
     deadline: Duration,
-    shaking: impl Future<Output = std::io::Result<T>>,
+    handshake: impl Future<Output = std::io::Result<T>>,
 ) -> Result<T, TlsError> {
-    match tokio::time::timeout(deadline, shaking).await {
-        Ok(shaken) => shaken.map_err(TlsError::from),
-        Err(_) => Err(TlsError::new(Cause::Deadline, format!("no handshake within {deadline:?}"))),
+    match tokio::time::timeout(deadline, handshake).await {
+        Ok(secured) => secured.map_err(TlsError::from),
+        Err(_) => Err(TlsError::new(Cause::Deadline, format!("the handshake timed out after {deadline:?}"))),
     }
 }
 
@@ -124,7 +124,8 @@ fn nodes(material: &Material) -> Result<Arc<ServerConfig>, MaterialError> {
     Ok(lean(config.map_err(unusable)?))
 }
 
-/// Without resumption: nothing is kept per client, and each connection is judged by the certificates of its own moment.
+/// Disables resumption, so that no per-client state is kept and each connection is checked against the
+/// current certificates.
 fn lean(mut config: ServerConfig) -> Arc<ServerConfig> {
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;

@@ -1,35 +1,35 @@
-//! Why a handshake came to nothing: one small cause for counters, and words for people.
+//! TLS errors: a cause for metrics, and a message for operators.
 
 use std::io;
 
 use rustls::{AlertDescription, CertificateError, Error, PeerIncompatible};
 
-/// What went wrong, as a counter tells it apart.
+/// The cause of a TLS error, as a metric label.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Cause {
-    /// A certificate's time is over.
+    /// A certificate has expired.
     Expired,
-    /// A certificate's time has not begun, or a clock is wrong.
+    /// A certificate is not valid yet, or a clock is wrong.
     NotYetValid,
-    /// A certificate was signed by somebody else.
+    /// A certificate is signed by an untrusted CA.
     UnknownAuthority,
-    /// A certificate was asked for and none was shown.
+    /// A certificate was required and none was presented.
     NoCertificate,
     /// The server's certificate is for another name.
     WrongName,
-    /// A certificate of the right authority that does not say which node it is, or says another one.
+    /// A certificate from the right CA that has no node identity, or the wrong one.
     Identity,
     /// A certificate that can't be used for another reason.
     BadCertificate,
-    /// The other end speaks no TLS 1.3.
+    /// The peer does not support TLS 1.3.
     Version,
-    /// What came is no TLS at all.
+    /// The received bytes are not TLS.
     NotTls,
-    /// The handshake took too long.
+    /// The handshake timed out.
     Deadline,
-    /// The connection broke.
+    /// The connection was lost, or could not be made.
     Broken,
-    /// The other end gave up for a reason of its own.
+    /// The peer aborted with another alert.
     Alert,
 }
 
@@ -68,13 +68,13 @@ impl Cause {
     }
 }
 
-/// No connection came of a TLS handshake. Trying again helps after [`Cause::Deadline`] and [`Cause::Broken`] only; else
-/// a certificate must be changed, at this end or at the other, as the text says.
+/// A failed connection attempt. A retry helps only after [`Cause::Deadline`] and [`Cause::Broken`]; otherwise
+/// a certificate must be changed on the side that the message names.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("TLS: {}: {why}", cause.label())]
+#[error("{}{why}", prefix(*cause))]
 pub struct TlsError {
     pub cause: Cause,
-    /// What happened, and at which end.
+    /// The error, and the side on which it occurred.
     pub why: String,
 }
 
@@ -83,10 +83,10 @@ impl TlsError {
         Self { cause, why: why.into() }
     }
 
-    /// What an I/O error of a TLS stream says about TLS; `None`: the connection broke by itself.
+    /// Extracts the TLS error from an I/O error, or returns `None` for a plain connection failure.
     pub fn find(error: &io::Error) -> Option<Self> {
         let error = error.get_ref()?.downcast_ref::<Error>()?;
-        Some(Self::new(cause(error), words(error)))
+        Some(Self::new(cause(error), describe(error)))
     }
 }
 
@@ -96,11 +96,18 @@ impl From<io::Error> for TlsError {
     }
 }
 
-fn words(error: &Error) -> String {
+/// A failed connection is not attributed to TLS, which may not even be in use.
+fn prefix(cause: Cause) -> String {
+    if cause == Cause::Broken { String::new() } else { format!("TLS error ({}): ", cause.label()) }
+}
+
+fn describe(error: &Error) -> String {
     match error {
-        Error::AlertReceived(alert) => format!("the other end refuses ours: {alert:?}"),
-        Error::NoCertificatesPresented => "the other end showed no certificate".to_owned(),
-        Error::InvalidCertificate(why) => format!("the other end's certificate: {why}"),
+        Error::AlertReceived(alert) => {
+            format!("the peer rejected the handshake with the TLS alert {alert:?}")
+        }
+        Error::NoCertificatesPresented => "the peer presented no certificate".to_owned(),
+        Error::InvalidCertificate(why) => format!("the peer's certificate is invalid: {why}"),
         other => other.to_string(),
     }
 }
@@ -110,7 +117,7 @@ fn cause(error: &Error) -> Cause {
     match error {
         Error::InvalidCertificate(C::Expired | C::ExpiredContext { .. }) => Cause::Expired,
         Error::InvalidCertificate(C::NotValidYet | C::NotValidYetContext { .. }) => Cause::NotYetValid,
-        // A stranger's authority may have our authority's name: then it is the signature that is wrong.
+        // A foreign CA may have the same name as the trusted one; then the signature is what fails.
         Error::InvalidCertificate(C::UnknownIssuer | C::BadSignature) => Cause::UnknownAuthority,
         Error::InvalidCertificate(C::NotValidForName | C::NotValidForNameContext { .. }) => Cause::WrongName,
         Error::InvalidCertificate(_) => Cause::BadCertificate,

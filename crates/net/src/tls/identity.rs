@@ -1,4 +1,4 @@
-//! Who a node is, as its certificate says it: the URI `linkstead://CLUSTER/ROLE/NODE` among its subject alternative names.
+//! A node's identity in its certificate: the subject alternative name `linkstead://CLUSTER/ROLE/NODE`.
 
 use std::fmt;
 
@@ -10,11 +10,11 @@ use x509_parser::prelude::{FromDer, X509Certificate};
 
 use crate::hello::Role;
 
-/// What identity URIs begin with.
+/// The prefix of identity URIs.
 pub const SCHEME: &str = "linkstead://";
 /// The DNS name that every node's certificate carries too, so that the usual checks of a server's name hold.
 pub const NODE_NAME: &str = "node.linkstead";
-/// What follows the cluster's name in an authority's URI: no node has such a role.
+/// The suffix after the cluster's name in a CA's URI. No node has such a role.
 pub const AUTHORITY: &str = "/authority";
 
 /// One node of one cluster in one role.
@@ -26,7 +26,7 @@ pub struct Identity {
 }
 
 impl Identity {
-    /// Refuses a cluster's name that a certificate can't carry: 1 to 128 letters, digits, '.', '_' and '-'.
+    /// Validates the cluster's name for use in a certificate: 1 to 128 letters, digits, '.', '_' and '-'.
     pub fn new(cluster: &str, role: Role, node: NodeId) -> Result<Self, String> {
         NodeId::new(cluster)
             .map_err(|error| error.to_string().replace("the node id", "the cluster's name"))?;
@@ -42,7 +42,7 @@ impl Identity {
         else {
             return Err(bad());
         };
-        let role = Role::parse(role).ok_or_else(|| format!("{uri:?} names no role: {role:?}"))?;
+        let role = Role::parse(role).ok_or_else(|| format!("{uri:?} has the unknown role {role:?}"))?;
         let node = NodeId::new(node).map_err(|error| format!("{uri:?}: {error}"))?;
         Self::new(cluster, role, node).map_err(|error| format!("{uri:?}: {error}"))
     }
@@ -52,21 +52,21 @@ impl Identity {
         Self::parse(&uri(certificate)?)
     }
 
-    /// The cluster that an authority made by `linkstead cert init` is of.
+    /// Returns the cluster of a CA certificate made by `linkstead cert init`.
     pub fn cluster_of_authority(pem: &[u8]) -> Result<String, String> {
-        let unread = |_| "there is no certificate in it".to_owned();
+        let unread = |_| "it contains no certificate".to_owned();
         let uri = uri(&CertificateDer::from_pem_slice(pem).map_err(unread)?)?;
         let cluster = uri.strip_prefix(SCHEME).and_then(|rest| rest.strip_suffix(AUTHORITY));
         cluster.map(str::to_owned).ok_or_else(|| format!("{uri:?} is not {SCHEME}CLUSTER{AUTHORITY}"))
     }
 }
 
-/// The one URI of ours among a certificate's names.
+/// Returns the single Linkstead URI among a certificate's names.
 fn uri(certificate: &CertificateDer<'_>) -> Result<String, String> {
     let parsed = X509Certificate::from_der(certificate);
-    let (_, parsed) = parsed.map_err(|_| "the certificate can't be read".to_owned())?;
+    let (_, parsed) = parsed.map_err(|_| "failed to parse the certificate".to_owned())?;
     let names = parsed.subject_alternative_name();
-    let names = names.map_err(|_| "the certificate's names can't be read".to_owned())?;
+    let names = names.map_err(|_| "failed to parse the certificate's names".to_owned())?;
     let names = names.map(|names| names.value.general_names.as_slice()).unwrap_or_default();
     let mut uris = names.iter().filter_map(|name| match name {
         GeneralName::URI(uri) if uri.starts_with(SCHEME) => Some(*uri),
@@ -75,7 +75,7 @@ fn uri(certificate: &CertificateDer<'_>) -> Result<String, String> {
     match (uris.next(), uris.next()) {
         (Some(uri), None) => Ok(uri.to_owned()),
         (None, _) => Err(format!("the certificate carries no {SCHEME}CLUSTER/ROLE/NODE")),
-        (Some(one), Some(other)) => Err(format!("the certificate says both {one:?} and {other:?}")),
+        (Some(one), Some(other)) => Err(format!("the certificate has two identities, {one:?} and {other:?}")),
     }
 }
 

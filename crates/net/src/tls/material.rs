@@ -1,4 +1,4 @@
-//! Certificates and keys as they are read from PEM text. The key never shows: not in `Debug`, not in an error.
+//! Certificates and keys parsed from PEM. The key never appears in `Debug` output or in an error.
 
 use std::fmt;
 
@@ -9,12 +9,12 @@ use x509_parser::prelude::{FromDer, X509Certificate};
 
 use super::Identity;
 
-/// Certificates or a key that can't be used. Whoever made the files must change them; the text names the part.
+/// Unusable certificates or key. The message names the part that must be replaced.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum MaterialError {
-    #[error("no {what} in it; it must be PEM text")]
+    #[error("it contains no {what} in PEM format")]
     Missing { what: &'static str },
-    #[error("the {what} can't be read: {why}")]
+    #[error("failed to parse the {what}: {why}")]
     Unreadable { what: &'static str, why: String },
     #[error("the certificate and the key can't be used together: {0}")]
     Unusable(String),
@@ -22,11 +22,11 @@ pub enum MaterialError {
     Identity(String),
 }
 
-/// What one end shows and believes.
+/// One side's certificate chain, key and trusted CAs.
 pub struct Material {
-    /// The authorities that this end believes; empty when it asks nobody.
+    /// The trusted CAs; empty if peers are not verified.
     pub(super) roots: RootCertStore,
-    /// The end's own certificate first, then those between it and an authority.
+    /// This side's certificate, then any intermediate certificates.
     pub(super) chain: Vec<CertificateDer<'static>>,
     pub(super) key: PrivateKeyDer<'static>,
     not_before: i64,
@@ -45,8 +45,8 @@ impl Material {
         Self::read(RootCertStore::empty(), cert, key)
     }
 
-    /// For a node: the authorities it believes, its own chain and its key. `ca` may hold several authorities, so that
-    /// one can be exchanged for another without a moment in which neither is believed.
+    /// Parses a node's trusted CAs, chain and key. `ca` may hold several CAs, so that one can be rotated
+    /// without a gap.
     pub fn node(ca: &[u8], cert: &[u8], key: &[u8]) -> Result<Self, MaterialError> {
         let material = Self::read(roots(ca)?, cert, key)?;
         material.identity()?;
@@ -58,7 +58,7 @@ impl Material {
         let key = PrivateKeyDer::from_pem_slice(key).map_err(|error| match error {
             rustls::pki_types::pem::Error::NoItemsFound => MaterialError::Missing { what: "private key" },
             // The error's own text could quote the file.
-            _ => MaterialError::Unreadable { what: "private key", why: "it is no PEM".to_owned() },
+            _ => MaterialError::Unreadable { what: "invalid PEM", why: "it is no PEM".to_owned() },
         })?;
         let unreadable = |why: String| MaterialError::Unreadable { what: "certificate", why };
         let first = chain.first().ok_or(MaterialError::Missing { what: "certificate" })?;
@@ -68,32 +68,31 @@ impl Material {
         Ok(Self { roots, chain, key, not_before, not_after })
     }
 
-    /// Which node the certificate says this is.
+    /// Returns the node identity in the certificate.
     pub fn identity(&self) -> Result<Identity, MaterialError> {
         let first = self.chain.first().ok_or(MaterialError::Missing { what: "certificate" })?;
         Identity::of_certificate(first).map_err(MaterialError::Identity)
     }
 
-    /// Unix seconds from which and until which the end's own certificate holds.
+    /// Returns the start and end of the certificate's validity, in Unix seconds.
     pub fn validity(&self) -> (i64, i64) {
         (self.not_before, self.not_after)
     }
 }
 
-/// The authorities in a PEM text.
+/// Parses the CA certificates in a PEM text.
 pub(super) fn roots(pem: &[u8]) -> Result<RootCertStore, MaterialError> {
     let mut roots = RootCertStore::empty();
-    for certificate in certificates(pem, "authority's certificate")? {
-        roots.add(certificate).map_err(|error| MaterialError::Unreadable {
-            what: "authority's certificate",
-            why: error.to_string(),
-        })?;
+    for certificate in certificates(pem, "CA certificate")? {
+        roots
+            .add(certificate)
+            .map_err(|error| MaterialError::Unreadable { what: "CA certificate", why: error.to_string() })?;
     }
     Ok(roots)
 }
 
 fn certificates(pem: &[u8], what: &'static str) -> Result<Vec<CertificateDer<'static>>, MaterialError> {
     let read: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
-    let read = read.map_err(|_| MaterialError::Unreadable { what, why: "it is no PEM".to_owned() })?;
+    let read = read.map_err(|_| MaterialError::Unreadable { what, why: "invalid PEM".to_owned() })?;
     if read.is_empty() { Err(MaterialError::Missing { what }) } else { Ok(read) }
 }

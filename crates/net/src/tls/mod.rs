@@ -1,16 +1,16 @@
-//! TLS under any stream: who is at the other end is proven before a byte of ours is read. It opens no socket and reads
-//! no file.
+//! TLS 1.3 over any stream. The peer is authenticated before any application byte is read. This module opens
+//! no socket and reads no file.
 //!
-//! Two uses. *Nodes* show each other certificates of one authority, and the certificate says which node of which cluster
-//! in which role it is ([`Identity`]). *Players* show none; they see the server's own certificate. Both are TLS 1.3 only.
+//! *Nodes* use mutual TLS with certificates of one CA, each of which names a cluster, role and node
+//! ([`Identity`]). *Players* present no certificate and verify the server's.
 //!
-//! | item | is |
+//! | item | purpose |
 //! |---|---|
-//! | [`Secured`] | a stream, plain or inside TLS |
-//! | [`ServerTls`], [`ClientTls`] | one end's settings; replacing them changes new handshakes only |
-//! | [`Security`] | how a node proves itself to others: certificates, or loopback alone |
-//! | [`Material`] | certificates and key, read from PEM |
-//! | [`TlsError`], [`Cause`] | why a handshake came to nothing |
+//! | [`Secured`] | a plaintext or TLS stream |
+//! | [`ServerTls`], [`ClientTls`] | one side's settings; replacing them affects new handshakes only |
+//! | [`Security`] | how nodes authenticate: certificates, or loopback only |
+//! | [`Material`] | certificates and key, parsed from PEM |
+//! | [`TlsError`], [`Cause`] | handshake errors |
 
 mod ends;
 mod failure;
@@ -34,9 +34,10 @@ pub use identity::{AUTHORITY, Identity, NODE_NAME, SCHEME};
 pub use material::{Material, MaterialError};
 pub use security::{HANDSHAKE_TIMEOUT, NodeTls, Security, is_loopback};
 
-/// A stream, plain or inside TLS.
+/// A plaintext or TLS stream.
 ///
-/// TLS holds back what was written until it is flushed: whoever writes flushes, as [`Outbox`](crate::Outbox) does.
+/// TLS buffers written data until it is flushed, so every writer must flush, as [`Outbox`](crate::Outbox)
+/// does.
 #[derive(Debug)]
 pub enum Secured<S> {
     Plain(S),
@@ -48,7 +49,7 @@ impl<S> Secured<S> {
         matches!(self, Secured::Tls(_))
     }
 
-    /// The stream below: for looking at its addresses, not for reading.
+    /// Returns the underlying stream, for its addresses. Do not read from it.
     pub fn transport(&self) -> &S {
         match self {
             Secured::Plain(stream) => stream,
@@ -56,14 +57,14 @@ impl<S> Secured<S> {
         }
     }
 
-    /// Who the other end's certificate says it is. The certificate itself was checked in the handshake.
+    /// Returns the identity in the peer's certificate, which the handshake has verified.
     pub fn identity(&self) -> Result<Identity, TlsError> {
         let Secured::Tls(stream) = self else {
-            return Err(TlsError::new(Cause::NoCertificate, "the connection is not inside TLS"));
+            return Err(TlsError::new(Cause::NoCertificate, "the connection does not use TLS"));
         };
         let certificates = stream.get_ref().1.peer_certificates().unwrap_or_default();
         let Some(certificate) = certificates.first() else {
-            return Err(TlsError::new(Cause::NoCertificate, "the peer showed no certificate"));
+            return Err(TlsError::new(Cause::NoCertificate, "the peer presented no certificate"));
         };
         Identity::of_certificate(certificate).map_err(|why| TlsError::new(Cause::Identity, why))
     }

@@ -1,4 +1,4 @@
-//! How a node proves itself to other nodes and asks them to: certificates, or loopback alone.
+//! Authentication between nodes: mutual TLS, or plaintext on loopback only.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -13,18 +13,18 @@ use crate::hello::Proof;
 /// How long a handshake between nodes may take.
 pub const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// One node's way to talk to others. A clone is the same.
+/// A node's transport security. Clones share the certificates.
 #[derive(Debug, Clone)]
 pub enum Security {
-    /// In clear; whoever calls is believed, so both ends are on loopback.
+    /// Plaintext without authentication, so both sides must be on loopback.
     Insecure,
     Tls(NodeTls),
-    /// In clear, and whoever calls is believed wherever it is: for simulated networks, whose addresses are no loopback.
-    /// No configuration leads here.
+    /// Plaintext without any check, for simulated networks, whose addresses are not loopback. No
+    /// configuration selects it.
     Simulated,
 }
 
-/// A node's certificates, at both ends. A clone is the same: replaced ones hold for the next handshake of all.
+/// A node's certificates for both directions. Clones share them, including replacements.
 #[derive(Debug, Clone)]
 pub struct NodeTls(Arc<ArcSwap<Ends>>);
 
@@ -40,19 +40,19 @@ impl NodeTls {
         Ok(Self(Arc::new(ArcSwap::from_pointee(Ends::new(material)?))))
     }
 
-    /// The next handshakes use these; connections that live go on. A certificate of another identity is refused, and
-    /// then as with every other error the ones before stay.
+    /// Replaces the certificates for new handshakes; existing connections continue. A certificate for another
+    /// identity is rejected. On any error the old ones stay.
     pub fn replace(&self, material: &Material) -> Result<(), MaterialError> {
         let (ends, now) = (Ends::new(material)?, self.identity());
         if ends.identity != now {
-            let why = format!("the certificate is {}, and this node is {now}", ends.identity);
+            let why = format!("the certificate is for {}, but this node is {now}", ends.identity);
             return Err(MaterialError::Identity(why));
         }
         self.0.store(Arc::new(ends));
         Ok(())
     }
 
-    /// Who this node is.
+    /// Returns this node's identity.
     pub fn identity(&self) -> Identity {
         self.0.load().identity.clone()
     }
@@ -66,7 +66,7 @@ impl Ends {
 }
 
 impl Security {
-    /// The accepting side: the stream to go on with, and what it proves of the other end.
+    /// The accepting side: returns the secured stream and the evidence of the peer's identity.
     pub async fn accept<S>(
         &self,
         stream: S,
@@ -112,19 +112,21 @@ impl Security {
         Ok((secured, Proof::Certificate(identity)))
     }
 
-    /// Whether a node may dial `addr`: without certificates only what is loopback by its very name. To be asked before
-    /// the dial.
+    /// Checks before a dial that `addr` is allowed. Without certificates it must be a literal loopback
+    /// address or `localhost`.
     pub fn may_dial(&self, addr: &str) -> Result<(), TlsError> {
         match self {
             Security::Insecure if !is_loopback(addr) => Err(TlsError::new(
                 Cause::NoCertificate,
-                format!("{addr} is beyond loopback and node.insecure is true; give this node certificates"),
+                format!(
+                    "{addr} is not a loopback address and node.insecure is true; give this node certificates"
+                ),
             )),
             _ => Ok(()),
         }
     }
 
-    /// Whether a node may take others on `addr`.
+    /// Returns whether this node may listen for other nodes on `addr`.
     pub fn may_listen(&self, addr: SocketAddr) -> bool {
         !matches!(self, Security::Insecure) || addr.ip().to_canonical().is_loopback()
     }
@@ -134,7 +136,7 @@ impl Security {
     }
 }
 
-/// Whether `host:port` is this machine by its very name: `localhost` or an address of loopback. Nothing is looked up.
+/// Returns whether `host:port` is `localhost` or a loopback address, without a DNS lookup.
 pub fn is_loopback(addr: &str) -> bool {
     let host = addr.rsplit_once(':').map_or(addr, |(host, _)| host);
     let host = host.trim_start_matches('[').trim_end_matches(']');

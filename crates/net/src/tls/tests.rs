@@ -1,4 +1,4 @@
-//! Handshakes that must hold and handshakes that must not, over memory streams.
+//! Handshakes that must succeed or fail, over in-memory streams.
 
 use std::time::Duration;
 
@@ -54,7 +54,8 @@ const GAME: &str = "linkstead://dev/provider/game-1";
 
 type Met = (Result<Proof, TlsError>, Result<Proof, TlsError>);
 
-/// Both ends' views after a handshake and one byte each way: in TLS 1.3 the dialling end learns only then.
+/// Returns both sides' results after a handshake and one byte, because a TLS 1.3 client learns of a rejection
+/// only then.
 async fn meet(server: &Security, client: &Security) -> Met {
     let (near, far) = tokio::io::duplex(4096);
     let from = "10.1.2.3:9".parse().unwrap();
@@ -77,7 +78,7 @@ fn cause(result: Result<Proof, TlsError>) -> Cause {
 }
 
 #[tokio::test]
-async fn two_nodes_of_one_authority_prove_who_they_are() {
+async fn nodes_of_one_ca_authenticate_each_other() {
     let authority = Authority::new();
     let (near, far) = meet(&authority.security(LINKD), &authority.security(GAME)).await;
     let is = |proof: Proof| match proof {
@@ -91,7 +92,7 @@ async fn two_nodes_of_one_authority_prove_who_they_are() {
 
 /// Holds: BI-051, D91.
 #[tokio::test]
-async fn certificates_that_do_not_hold_are_refused_by_cause_at_both_ends() {
+async fn invalid_certificates_fail_with_their_cause() {
     let (authority, stranger) = (Authority::new(), Authority::new());
     let node = |authority: &Authority, change: fn(&mut CertificateParams)| {
         Security::Tls(NodeTls::new(&authority.material(GAME, change)).unwrap())
@@ -113,7 +114,7 @@ async fn certificates_that_do_not_hold_are_refused_by_cause_at_both_ends() {
 
 /// Holds: D91, BI-050.
 #[tokio::test]
-async fn who_shows_no_certificate_is_nobody() {
+async fn client_without_a_certificate_is_rejected() {
     let authority = Authority::new();
     let linkd = authority.security(LINKD);
     let (near, far) = tokio::io::duplex(4096);
@@ -123,7 +124,7 @@ async fn who_shows_no_certificate_is_nobody() {
         stream.read_exact(&mut [0]).await?;
         Ok::<_, TlsError>(())
     };
-    // Whoever is let in all the same finds the connection closed, so that nobody waits.
+    // Drop a wrongly accepted connection, so that the client does not hang.
     let accepting = async { linkd.accept(far, "10.1.2.3:9".parse().unwrap(), SOON).await.map(|_closed| ()) };
     let (dialled, accepted) = tokio::join!(dialling, accepting);
     assert_eq!(accepted.unwrap_err().cause, Cause::NoCertificate);
@@ -131,7 +132,7 @@ async fn who_shows_no_certificate_is_nobody() {
 }
 
 #[test]
-fn a_certificate_says_exactly_one_identity() {
+fn certificate_needs_exactly_one_identity() {
     let authority = Authority::new();
     let read = |uris: &[&str]| {
         let issued = authority.issue(uris, |_| {});
@@ -155,9 +156,9 @@ fn a_certificate_says_exactly_one_identity() {
 }
 
 proptest::proptest! {
-    /// Whatever stands in a certificate or in its URI, it is an identity or it is refused.
+    /// Any certificate or URI either parses as an identity or is rejected.
     #[test]
-    fn strange_identities_are_refused_or_read_as_they_were_written(
+    fn identities_round_trip_or_are_rejected(
         uri in "linkstead://[a-z./%_-]{0,12}(/linkd|/provider|)?/?[a-z0-9./ -]{0,12}",
         bytes in proptest::collection::vec(proptest::prelude::any::<u8>(), 0..600),
     ) {
@@ -194,7 +195,7 @@ async fn a_hello_in_single_bytes_meets_the_deadline() {
 
 /// Holds: D93, X-15.
 #[tokio::test]
-async fn replaced_certificates_hold_for_new_handshakes_and_cut_nobody() {
+async fn reload_affects_new_handshakes_only() {
     let (old, new) = (Authority::new(), Authority::new());
     let issued = old.issue(&["linkstead://dev/linkd/linkd-1"], |_| {});
     let material = Material::players(issued.cert.as_bytes(), issued.key.as_bytes()).unwrap();
@@ -209,7 +210,7 @@ async fn replaced_certificates_hold_for_new_handshakes_and_cut_nobody() {
     let issued = new.issue(&["linkstead://dev/linkd/linkd-1"], |_| {});
     let renewed = Material::players(issued.cert.as_bytes(), issued.key.as_bytes()).unwrap();
     server.replace_players(&renewed).unwrap();
-    // A certificate with somebody else's key changes nothing.
+    // A certificate with the wrong key changes nothing.
     let mixed = Material::players(issued.cert.as_bytes(), old.issue(&[], |_| {}).key.as_bytes()).unwrap();
     assert!(matches!(server.replace_players(&mixed), Err(MaterialError::Unusable(_))));
     assert_eq!(dial(&old).await.unwrap_err().cause, Cause::UnknownAuthority);
@@ -237,9 +238,9 @@ fn keys_never_show() {
     assert!(!format!("{why} {why:?}").contains(secret), "{why}");
 }
 
-/// An outbox inside TLS sends what it was given, all of it, without being asked again.
+/// An outbox over TLS sends all its bytes without a further flush.
 #[tokio::test]
-async fn an_outbox_flushes_what_tls_keeps_back() {
+async fn outbox_flushes_the_tls_buffer() {
     let authority = Authority::new();
     let (linkd, game) = (authority.security(LINKD), authority.security(GAME));
     // So small that no record fits at once.

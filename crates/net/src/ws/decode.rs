@@ -1,15 +1,15 @@
-//! Reads the frames of a WebSocket client where the system wrote them: what they carry is unmasked and moved to the
-//! front of the same buffer. A connection keeps a header at most, never a message. Pure.
+//! A sans-I/O decoder of a WebSocket client's frames. Payloads are unmasked and moved to the front of the
+//! read buffer, so a connection buffers at most a header, never a message.
 
-/// A masked header's most bytes.
+/// Maximum size of a masked header.
 const HEADER_BYTES_MAX: usize = 14;
-/// A control frame carries no more.
+/// Maximum payload of a control frame.
 const CONTROL_BYTES_MAX: u64 = 125;
 
-/// How a client breaks the protocol, and what the close frame says.
+/// A client's protocol violation, which determines the close code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Violation {
-    #[error("a text message; this port speaks binary")]
+    #[error("a text message; this port accepts binary messages only")]
     Text,
     #[error("a message of {announced} bytes, more than the {limit} allowed")]
     TooLarge { announced: u64, limit: u64 },
@@ -17,9 +17,9 @@ pub enum Violation {
     Unmasked,
     #[error("a frame with reserved bits or an unknown kind")]
     Reserved,
-    #[error("a fragment where none belongs")]
+    #[error("an unexpected fragment")]
     Fragment,
-    #[error("a control frame that is too long or in pieces")]
+    #[error("a control frame that is too long or fragmented")]
     Control,
 }
 
@@ -34,20 +34,20 @@ impl Violation {
     }
 }
 
-/// What stood between the data of one read.
+/// The control frames found in one read.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Found {
     /// Pings and pongs.
     pub controls: u32,
-    /// What the last ping carried, which the pong repeats.
+    /// The payload of the last ping, which the pong repeats.
     pub ping: Option<Vec<u8>>,
     pub end: Option<End>,
 }
 
-/// No data comes any more.
+/// The end of the data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum End {
-    /// The client said goodbye, with this code if it gave one.
+    /// The client sent a close frame, with this code if it had one.
     Close(Option<u16>),
     Violation(Violation),
 }
@@ -60,7 +60,7 @@ enum Kind {
     Close,
 }
 
-/// Where in the stream of frames a connection is.
+/// The decoding state of one connection.
 #[derive(Debug)]
 pub struct Decoder {
     message_bytes_max: u64,
@@ -70,12 +70,12 @@ pub struct Decoder {
     in_message: bool,
     header: [u8; HEADER_BYTES_MAX],
     header_len: usize,
-    /// The frame at hand.
+    /// The current frame.
     kind: Kind,
     mask: [u8; 4],
     /// Payload bytes still to come.
     left: u64,
-    /// What the control frame at hand has brought so far; empty between them.
+    /// The payload of the current control frame so far; empty between control frames.
     control: Vec<u8>,
 }
 
@@ -94,8 +94,8 @@ impl Decoder {
         }
     }
 
-    /// Takes all of `bytes`, which follow those of the last call, and leaves their data at the front. Answers how many
-    /// data bytes there are. After an end nothing may be decoded any more.
+    /// Consumes all of `bytes`, moves their data to the front and returns its length. Do not call it again
+    /// after an end.
     pub fn decode(&mut self, bytes: &mut [u8], found: &mut Found) -> usize {
         let (mut at, mut data) = (0, 0);
         while at < bytes.len() && found.end.is_none() {
@@ -122,7 +122,7 @@ impl Decoder {
         data
     }
 
-    /// Reads on in the header. Answers the bytes used.
+    /// Continues reading the header and returns the bytes consumed.
     fn take_header(&mut self, bytes: &[u8], found: &mut Found) -> usize {
         let before = self.header_len;
         for &byte in bytes {
@@ -142,7 +142,7 @@ impl Decoder {
         bytes.len()
     }
 
-    /// Bytes of the header, as far as its first two tell.
+    /// Returns the header's length according to its first two bytes.
     fn header_need(&self) -> usize {
         let extended = match self.header[1] & 0x7f {
             126 => 2,
@@ -271,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn data_comes_out_and_controls_are_told_apart() {
+    fn data_and_control_frames_are_separated() {
         let mut bytes = frame(0x02, b"one ");
         bytes.extend(frame(0x89, b"are you there"));
         bytes.extend(frame(0x80, b"two "));
@@ -289,7 +289,7 @@ mod tests {
     }
 
     #[test]
-    fn each_way_to_break_the_protocol_has_its_name_and_code() {
+    fn each_violation_has_a_name_and_a_close_code() {
         assert_eq!(violation(&frame(0x81, b"hi")), Violation::Text);
         assert_eq!(violation(&[0x82, 1, 5]), Violation::Unmasked);
         assert_eq!(violation(&frame(0xc2, b"x")), Violation::Reserved);
@@ -305,7 +305,7 @@ mod tests {
         assert_eq!(codes.map(Violation::close_code), [1003, 1009, 1002]);
     }
 
-    /// The announced size is judged, fragments summed up, before any of it comes.
+    /// The announced size, summed over fragments, is checked before the payload arrives.
     #[test]
     fn a_message_has_a_limit() {
         let huge = [0x82, 0x80 | 127, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0];
@@ -317,13 +317,13 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_bytes_are_answered_and_splits_change_nothing(bytes in prop::collection::vec(any::<u8>(), 0..400), pieces in 1..50usize) {
+        fn decoding_does_not_depend_on_read_boundaries(bytes in prop::collection::vec(any::<u8>(), 0..400), pieces in 1..50usize) {
             let (whole, split) = (decode(&bytes, bytes.len().max(1)), decode(&bytes, pieces));
             prop_assert_eq!(whole, split);
         }
 
         #[test]
-        fn what_was_masked_comes_back(messages in prop::collection::vec(prop::collection::vec(any::<u8>(), 0..300), 0..8), pieces in 1..50usize) {
+        fn masked_data_round_trips(messages in prop::collection::vec(prop::collection::vec(any::<u8>(), 0..300), 0..8), pieces in 1..50usize) {
             let bytes: Vec<u8> = messages.iter().flat_map(|m| frame(0x82, m)).collect();
             let (data, found) = decode(&bytes, pieces);
             prop_assert_eq!(data, messages.concat());

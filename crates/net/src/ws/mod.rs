@@ -1,13 +1,13 @@
-//! WebSocket: binary messages as a byte stream, so that a session is the same on every transport.
+//! WebSocket binary messages as a byte stream, so that a session is the same on every transport.
 //!
-//! | module | is |
+//! | module | purpose |
 //! |---|---|
-//! | [`upgrade`](mod@upgrade) | the HTTP request that begins it |
-//! | [`decode`] | the client's frames, read in place |
+//! | [`upgrade`](mod@upgrade) | the HTTP upgrade request |
+//! | [`decode`] | the client's frames, decoded in place |
 //! | [`stream`] | [`WebSocket`]: reads and writes bytes |
 //!
-//! `tungstenite` parses the upgrade; the frames are read here, since its reader keeps a buffer of the largest message
-//! for each connection. Messages are only envelopes: where one ends means nothing to the bytes in it.
+//! `tungstenite` parses the upgrade. Frames are decoded here, because its reader keeps a buffer of the
+//! largest message per connection. Message boundaries have no meaning for the byte stream.
 
 pub mod decode;
 pub mod stream;
@@ -19,8 +19,8 @@ pub use upgrade::{Origins, Refused};
 
 use tokio::io::{AsyncRead, AsyncWrite};
 
-/// Takes a client's request for a WebSocket. The deadline is the caller's. Refused: the client was told in HTTP, and
-/// the stream is closed.
+/// Accepts a client's WebSocket upgrade. The caller enforces the deadline. On a rejection the client has
+/// received an HTTP error and the stream is closed.
 pub async fn accept<S>(
     mut stream: S,
     origins: &Origins,

@@ -1,5 +1,5 @@
-//! A WebSocket as a stream of bytes: each write is one binary message, reads bring what messages carry. Pings are
-//! answered here; who must know of them watches the [`Pulse`].
+//! A WebSocket as a byte stream: each write is one binary message, and reads return the messages' payloads.
+//! Pings are answered here and reported through [`Pulse`].
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
@@ -12,20 +12,20 @@ use tokio::sync::Notify;
 
 use super::decode::{Decoder, End, Found, Violation};
 
-/// A header of ours: no mask, so at most 10 bytes.
+/// Maximum size of a server's header, which has no mask.
 const HEADER_BYTES_MAX: usize = 10;
 const BINARY: u8 = 0x82;
 const CLOSE: u8 = 0x88;
 const PONG: u8 = 0x8a;
-/// A close without a complaint.
+/// The close code for a normal closure.
 const NORMAL: u16 = 1000;
 
-/// Pings and pongs of a client, which the bytes don't show. A clone watches the same connection.
+/// Reports a client's pings and pongs, which the byte stream hides. Clones watch the same connection.
 #[derive(Debug, Clone, Default)]
-pub struct Pulse(Arc<Beats>);
+pub struct Pulse(Arc<ControlFrames>);
 
 #[derive(Debug, Default)]
-struct Beats {
+struct ControlFrames {
     count: AtomicU32,
     bell: Notify,
 }
@@ -36,7 +36,8 @@ impl Pulse {
         self.0.bell.notify_one();
     }
 
-    /// Waits for control frames and answers how many came since the last time. Cancel-safe. One watcher only.
+    /// Waits for control frames and returns how many arrived since the last call. Cancel-safe. It supports
+    /// one watcher.
     pub async fn beats(&self) -> u32 {
         loop {
             match self.0.count.swap(0, Ordering::Relaxed) {
@@ -58,7 +59,7 @@ pub struct WebSocket<S> {
     header: [u8; HEADER_BYTES_MAX],
     header_at: usize,
     header_len: usize,
-    /// Payload bytes that the frame being written still owes.
+    /// Remaining payload bytes of the frame being written.
     left: usize,
     /// A pong or close, encoded, that waits for the end of the frame being written.
     control: Vec<u8>,
@@ -71,10 +72,10 @@ pub struct WebSocket<S> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Reading {
     Open,
-    /// The client broke the protocol; the next read says so.
+    /// The client violated the protocol; the next read reports it.
     Broken(Violation),
-    /// Nothing that comes is looked at any more.
-    Deaf,
+    /// Further input is discarded.
+    Discarding,
     /// The client closed.
     Over,
 }
@@ -86,7 +87,7 @@ enum Close {
     Sent,
 }
 
-/// Why reading failed, if it was the client that broke the WebSocket protocol.
+/// Returns the WebSocket protocol violation behind a read error, if there is one.
 pub fn violation(error: &io::Error) -> Option<Violation> {
     error.get_ref()?.downcast_ref().copied()
 }
@@ -170,7 +171,7 @@ impl<S> WebSocket<S> {
         match found.end {
             Some(End::Close(code)) => {
                 if let Close::Unsent(ours) = &mut self.close {
-                    // A code that may not travel is not repeated.
+                    // A code that is not allowed on the wire is not echoed.
                     *ours = code
                         .filter(|code| matches!(code, 1000..=1003 | 1007..=1014 | 3000..=4999))
                         .unwrap_or(NORMAL);
@@ -190,7 +191,7 @@ impl<S> WebSocket<S> {
 }
 
 impl<S: AsyncWrite + Unpin> WebSocket<S> {
-    /// Sends what waits beside the data, if no frame is in the middle.
+    /// Sends queued control frames, unless a data frame is partly written.
     fn poll_control(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         while self.control_at < self.control.len() && !self.in_frame() {
             let sent = ready!(Pin::new(&mut self.inner).poll_write(cx, &self.control[self.control_at..]))?;
@@ -231,7 +232,7 @@ impl<S: AsyncWrite + Unpin> WebSocket<S> {
             if sent > 0 {
                 self.left -= sent;
                 if !self.in_frame() && !self.control.is_empty() {
-                    // A pong waited for the end of this frame. What fails here fails the next write too.
+                    // A pong was waiting for the end of this frame. An error here also fails the next write.
                     let _ = self.poll_control(cx);
                 }
                 return Poll::Ready(Ok(sent));
@@ -260,7 +261,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for WebSocket<S> {
         let this = self.get_mut();
         loop {
             if !this.blocked && !this.control.is_empty() {
-                // What the socket won't take now goes with the next read or write.
+                // Bytes that the socket does not accept now are sent with the next read or write.
                 if let Poll::Ready(Err(error)) = this.poll_control(cx) {
                     return Poll::Ready(Err(error));
                 }
@@ -268,10 +269,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for WebSocket<S> {
             match this.reading {
                 Reading::Over => return Poll::Ready(Ok(())),
                 Reading::Broken(violation) => {
-                    this.reading = Reading::Deaf;
+                    this.reading = Reading::Discarding;
                     return Poll::Ready(Err(io::Error::new(io::ErrorKind::InvalidData, violation)));
                 }
-                Reading::Open | Reading::Deaf => {}
+                Reading::Open | Reading::Discarding => {}
             }
             let room = buf.initialize_unfilled();
             if room.is_empty() {
@@ -284,7 +285,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for WebSocket<S> {
                 this.reading = Reading::Over;
                 continue;
             }
-            if this.reading == Reading::Deaf {
+            if this.reading == Reading::Discarding {
                 continue;
             }
             let mut found = Found::default();
@@ -292,7 +293,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for WebSocket<S> {
             this.take(found);
             if data > 0 {
                 buf.advance(data);
-                // What was found beside the data shows at the next read; only its answer leaves at once.
+                // A close or violation found with the data is reported by the next read; only its reply is
+                // sent now.
                 if !this.blocked && !this.control.is_empty() {
                     let _ = this.poll_control(cx)?;
                 }

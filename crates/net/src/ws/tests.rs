@@ -39,7 +39,7 @@ async fn next(client: &mut Client) -> Option<Message> {
 }
 
 #[tokio::test]
-async fn bytes_go_both_ways_whatever_the_room() {
+async fn bytes_flow_both_ways_with_any_buffer_size() {
     for room in [3, 64, 100_000] {
         let (server, mut client) = pair(room).await;
         let (outbox, mut read) = serve(server);
@@ -72,11 +72,11 @@ async fn bytes_go_both_ways_whatever_the_room() {
 }
 
 #[tokio::test]
-async fn a_ping_is_answered_and_felt_even_in_the_middle_of_a_frame() {
+async fn ping_is_answered_and_reported_mid_frame() {
     let (server, mut client) = pair(32).await;
     let pulse = server.pulse();
     let (outbox, mut read) = serve(server);
-    // More than the room: the frame stays in the middle until the client reads.
+    // More than the buffer holds, so the frame stays partly written until the client reads.
     outbox.push(100, |out| out.extend_from_slice(&[1; 100])).unwrap();
     outbox.flush();
     let reader = tokio::spawn(async move { read.read_u8().await });
@@ -89,7 +89,7 @@ async fn a_ping_is_answered_and_felt_even_in_the_middle_of_a_frame() {
 }
 
 #[tokio::test]
-async fn what_breaks_the_protocol_is_an_error_once_and_then_nothing_is_heard() {
+async fn violation_is_reported_once_then_input_is_dropped() {
     let (server, mut client) = pair(1_000).await;
     let (outbox, mut read) = serve(server);
     send(&mut client, Message::Binary(vec![1, 2].into())).await;
@@ -123,7 +123,7 @@ async fn a_close_of_the_client_is_returned_and_ends_the_stream() {
 
 /// Holds: BI-049.
 #[tokio::test]
-async fn data_after_a_close_is_not_heard() {
+async fn data_after_a_close_is_ignored() {
     let (ours, mut raw) = tokio::io::duplex(1_000);
     let mut server = WebSocket::new(ours, 1_000);
     let close_then_data = [0x88, 0x80, 0, 0, 0, 0, 0x82, 0x81, 0, 0, 0, 0, 7];
@@ -139,9 +139,9 @@ async fn data_after_a_close_is_not_heard() {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
-    /// Whatever the sizes of writes and of the room, another implementation reads the same bytes.
+    /// Another implementation reads the same bytes for any write and buffer sizes.
     #[test]
-    fn what_is_written_is_read(writes in prop::collection::vec(1..500usize, 1..20), room in 1..200usize) {
+    fn written_bytes_reach_another_implementation(writes in prop::collection::vec(1..500usize, 1..20), room in 1..200usize) {
         let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
         runtime.block_on(async {
             let (ours, theirs) = tokio::io::duplex(room);

@@ -1,4 +1,4 @@
-//! The HTTP request that begins a WebSocket: read to its end and no further, judged, answered.
+//! The WebSocket upgrade: reads the HTTP request exactly to its end, validates it and responds.
 
 use std::io;
 use std::sync::Arc;
@@ -7,12 +7,12 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tungstenite::handshake::machine::TryParse;
 use tungstenite::handshake::server::{Request, Response, create_response, write_response};
 
-/// The request's line and headers together have no more bytes.
+/// Maximum size of the request line and headers.
 pub const HEAD_BYTES_MAX: usize = 8 * 1024;
-/// What ends the head of a request.
+/// The end of a request's head.
 const END: &[u8] = b"\r\n\r\n";
 
-/// Which pages may connect. Browsers say where a page came from; other clients don't, and are not asked.
+/// The allowed page origins. Only browsers send an origin; other clients are not checked.
 #[derive(Debug, Clone)]
 pub enum Origins {
     Any,
@@ -20,14 +20,14 @@ pub enum Origins {
     Only(Arc<[String]>),
 }
 
-/// Why a request became no WebSocket. Whoever asked was told in HTTP.
+/// The reason an upgrade was rejected. The client has received an HTTP error.
 #[derive(Debug, thiserror::Error)]
 pub enum Refused {
-    #[error("the connection broke during the upgrade: {0}")]
+    #[error("the connection was lost during the upgrade: {0}")]
     Io(#[from] io::Error),
     #[error("the upgrade's head has more than {HEAD_BYTES_MAX} bytes")]
     TooLarge,
-    #[error("no request for a WebSocket: {0}")]
+    #[error("not a WebSocket upgrade request: {0}")]
     NotWebSocket(String),
     #[error("a page of {0:?} may not connect; list it in linkd.websocket.origins")]
     Origin(String),
@@ -61,7 +61,7 @@ impl Origins {
         let origin = origin.to_str().unwrap_or("");
         match list.iter().any(|allowed| allowed.eq_ignore_ascii_case(origin)) {
             true => Ok(()),
-            // Only what is shown is cut: it is a stranger's text.
+            // The origin is untrusted text, so the copy in the error is truncated.
             false => Err(Refused::Origin(origin.chars().take(100).collect())),
         }
     }
@@ -72,11 +72,11 @@ pub async fn upgrade<S>(stream: &mut S, origins: &Origins) -> Result<(), Refused
 where
     S: AsyncRead + AsyncWrite + Unpin,
 {
-    let judged = async {
+    let validated = async {
         let head = read_head(stream).await?;
-        judge(&head, origins)
+        validate(&head, origins)
     };
-    match judged.await {
+    match validated.await {
         Ok(response) => {
             let mut out = Vec::with_capacity(200);
             write_response(&mut out, &response).map_err(|e| Refused::NotWebSocket(e.to_string()))?;
@@ -92,7 +92,7 @@ where
     }
 }
 
-/// Answers in HTTP that there will be no WebSocket, and closes.
+/// Rejects the upgrade with an HTTP error and closes.
 pub async fn refuse<S: AsyncWrite + Unpin>(stream: &mut S, status: &str, why: &str) -> io::Result<()> {
     let (length, close) = (why.len() + 1, "Connection: close\r\nUpgrade: websocket\r\n");
     let head = format!("HTTP/1.1 {status}\r\nContent-Type: text/plain; charset=utf-8\r\n{close}");
@@ -102,11 +102,11 @@ pub async fn refuse<S: AsyncWrite + Unpin>(stream: &mut S, status: &str, why: &s
     stream.shutdown().await
 }
 
-fn judge(head: &[u8], origins: &Origins) -> Result<Response, Refused> {
+fn validate(head: &[u8], origins: &Origins) -> Result<Response, Refused> {
     let not = |why: &dyn std::fmt::Display| Refused::NotWebSocket(why.to_string());
     let (_, request) = Request::try_parse(head)
         .map_err(|error| not(&error))?
-        .ok_or_else(|| not(&"the request's head could not be read"))?;
+        .ok_or_else(|| not(&"failed to parse the request's head"))?;
     let response = create_response(&request).map_err(|error| not(&error))?;
     origins.admit(&request)?;
     Ok(response)
@@ -127,7 +127,9 @@ async fn read_head(stream: &mut (impl AsyncRead + Unpin)) -> Result<Vec<u8>, Ref
         if let Some(end) = head[searched..].windows(END.len()).position(|window| window == END) {
             return match searched + end + END.len() == head.len() {
                 true => Ok(head),
-                false => Err(Refused::NotWebSocket("bytes follow the request before its answer".into())),
+                false => {
+                    Err(Refused::NotWebSocket("the client sent data before the upgrade response".into()))
+                }
             };
         }
     }
@@ -151,7 +153,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_request_is_answered_and_a_page_from_elsewhere_is_not_let_in() {
+    async fn upgrade_succeeds_only_from_allowed_origins() {
         let only = Origins::Only(["https://game.example".to_string()].into());
         let (result, answer) = ask(&format!("{GOOD}\r\n"), &only).await;
         assert!(result.is_ok());
@@ -168,7 +170,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_is_no_request_is_refused_in_http() {
+    async fn invalid_request_gets_an_http_error() {
         let cases = [
             ("GET / HTTP/1.1\r\nHost: x\r\n\r\n".to_string(), "426"),
             ("POST / HTTP/1.1\r\n\r\n".to_string(), "426"),
