@@ -4,17 +4,28 @@
 use tests::records::{self, Setting, Tally};
 use tests::sim::Keep;
 
-/// Runs some seeds of a setting, and shows the first that breaks a promise. A planted fault may be one that few runs can
-/// show: it is looked for longer.
+/// A seed of `Setting::Pauses` that exposes a provider which flushes the commits of a lost session under the
+/// fencing token of its next session. Seeds 0 to 10 miss that bug.
+const STALE_FLUSH_SEED: u64 = 11;
+
+/// A seed of `Setting::CallsKilled` that exposes a caller which retries a call with an unknown outcome on
+/// another provider, so that the call runs twice. Seeds 0 and 1 miss that bug.
+const DUPLICATE_CALL_SEED: u64 = 2;
+
+/// Runs one seed of a setting, and panics with its trace if it violates an invariant.
+fn check_seed(setting: Setting, seed: u64) -> Tally {
+    let outcome = records::examine(setting, seed);
+    assert!(outcome.violation.is_none(), "{outcome}");
+    outcome.tally
+}
+
+/// Checks the first seeds of a setting and returns their combined counters.
 fn hold(setting: Setting) -> Tally {
-    let planted = std::env::var_os(tests::planted::VARIABLE).is_some();
     let mut tally = Tally::default();
     // A run with calls is several times as long as one without.
     let seeds = if setting.has_calls() { 2 } else { 6 };
-    for seed in 0..if planted { 60 } else { seeds } {
-        let outcome = records::examine(setting, seed);
-        assert!(outcome.violation.is_none(), "{outcome}");
-        tally.add(&outcome.tally);
+    for seed in 0..seeds {
+        tally.add(&check_seed(setting, seed));
     }
     assert!(tally.commits > 500 && tally.answered > 500, "{tally:?}");
     tally
@@ -38,6 +49,7 @@ fn records_hold_over_a_slow_network() {
 fn records_hold_when_providers_stand_still() {
     let tally = hold(Setting::Pauses);
     assert!(tally.evicted > 0, "{tally:?}");
+    check_seed(Setting::Pauses, STALE_FLUSH_SEED);
 }
 
 /// Holds: I1, I2, I8, I9, I11, Z-52, Z-54.
@@ -150,6 +162,7 @@ fn records_hold_while_providers_that_call_are_cut_off() {
 fn records_hold_while_providers_that_call_die() {
     let tally = hold(Setting::CallsKilled);
     assert!(tally.called > 200 && tally.in_doubt > 0, "{tally:?}");
+    check_seed(Setting::CallsKilled, DUPLICATE_CALL_SEED);
 }
 
 /// Holds: Z-36, Z-39, Z-41, C-35, D105.

@@ -197,7 +197,7 @@ impl Op {
             Self::Scratch => notes.scratch = Some(shelves.scratch(tx)?),
             Self::Called { once, key } => {
                 notes.before = shelves.done(tx, *once)?;
-                if notes.before.is_none() || base::planted::is("called_transactions_are_forgotten") {
+                if notes.before.is_none() {
                     Self::Bump { key: *key }.run(shelves, tx, id, notes)?;
                     shelves.put_done(tx, *once, id)?;
                 }
