@@ -154,3 +154,6 @@ impl Ledger {
 fn undisturbed(plan: &Plan) -> bool {
     matches!(plan.theme, Theme::Calm | Theme::LostDirectory)
 }
+
+#[cfg(test)]
+pub mod tests;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use base::Retry;
-use client::{Client, Event, Options, Reconnect};
+use client::{Client, Event, Options, Reconnect, Stats};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
@@ -12,7 +12,7 @@ use crate::game::{Ask, Desk, Note, Told};
 use crate::ledger::{ANSWER_MAX, Shared};
 use crate::net::Simulated;
 use crate::plan::{LINKDS, OPEN, Plan};
-use tests::sim::Rng;
+use ::tests::sim::Rng;
 
 /// How a player who was turned away waits.
 const AGAIN: Duration = Duration::from_millis(200);
@@ -72,15 +72,21 @@ async fn ask(client: Client, account: &'static str, ask: Ask, began: Instant, le
     let answer = client.request(Desk::ASK, ask).await;
     tracing::info!(account, number, ?answer, "answered");
     let end = match answer {
-        Ok(Told { number: told, account: of }) => {
-            if (told, of.as_str()) != (number, account) {
-                ledger.lock().wrong(format!("{account}'s request {number} got the answer of {of}'s {told}"));
-            }
+        Ok(reply) => {
+            check_reply(account, number, reply, &ledger);
             Ok(())
         }
         Err(error) => Err(error),
     };
     ledger.lock().ended(account, number, at, end);
+}
+
+/// Records a violation if `reply` belongs to another request.
+fn check_reply(account: &str, number: u64, reply: Told, ledger: &Shared) {
+    let Told { number: told, account: of } = reply;
+    if (told, of.as_str()) != (number, account) {
+        ledger.lock().wrong(format!("{account}'s request {number} got the answer of {of}'s {told}"));
+    }
 }
 
 /// What comes unasked.
@@ -136,16 +142,97 @@ impl Heard {
         while let Some(event) = client.events().ready() {
             self.hear(event);
         }
+        self.check_totals(client.stats());
+    }
+
+    /// Records a violation for each missing push, and for replies that match no request.
+    fn check_totals(&self, stats: Stats) {
         let answered = self.ledger.lock().answered(self.account);
         for number in answered.difference(&self.pushed) {
             let wrong = format!("{}'s request {number} was answered and its push never came", self.account);
             self.ledger.lock().wrong(wrong);
         }
-        let stats = client.stats();
         let given_up = self.ledger.lock().given_up(self.account);
         if stats.late_replies > given_up || stats.unexpected > 0 || stats.ignored > 0 {
             let wrong = format!("{} gave up {given_up} requests and counts {stats:?}", self.account);
             self.ledger.lock().wrong(wrong);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use client::{Cause, Push, Report};
+    use prost::Message;
+    use wire::code;
+
+    use super::*;
+    use crate::ledger::tests::{PLAYER, check, serve};
+    use crate::plan::Theme;
+
+    /// Like `check`, for a history of the events that one player receives.
+    #[track_caller]
+    fn check_player<T>(message: &str, values: [T; 2], build: impl Fn(&mut Heard, T)) {
+        check(Theme::Calm, message, values, |ledger, value| {
+            let (began, shared) = (Instant::now(), Shared::default());
+            let mut player =
+                Heard { account: PLAYER, began, last: 0, pushed: BTreeSet::new(), ledger: shared };
+            build(&mut player, value);
+            *ledger = std::mem::take(&mut *player.ledger.lock());
+        });
+    }
+
+    fn push(number: u64) -> Event {
+        let type_id = <Note as wire::Push>::TYPE_ID;
+        Event::Push(Push { type_id, body: Note { number }.encode_to_vec().into() })
+    }
+
+    #[test]
+    fn reply_to_another_request_is_rejected() {
+        for bad in [("bob", 1), (PLAYER, 2)] {
+            check_player("got the answer of", [(PLAYER, 1), bad], |player, (account, number)| {
+                check_reply(PLAYER, 1, Told { number, account: account.into() }, &player.ledger);
+            });
+        }
+    }
+
+    #[test]
+    fn repeated_or_reordered_push_is_rejected() {
+        for bad in [2, 1] {
+            check_player("after push 2", [3, bad], |player, number| {
+                player.hear(push(2));
+                player.hear(push(number));
+            });
+        }
+    }
+
+    #[test]
+    fn missing_push_is_rejected() {
+        check_player("its push never came", [1, 2], |player, number| {
+            serve(&mut player.ledger.lock(), PLAYER, 1, Duration::ZERO);
+            player.hear(push(number));
+            player.check_totals(Stats::default());
+        });
+    }
+
+    #[test]
+    fn permanent_disconnect_or_report_is_rejected() {
+        let report =
+            |number: i32| Event::Report(Report { from: 0, number: number.into(), text: String::new() });
+        let events = [report(code::PROVIDER_BROKEN.number), report(i32::MAX)];
+        check_player("ann is told", events, Heard::hear);
+        let events = [Event::Lost(Cause::ByServer), Event::Closed(Cause::ByServer)];
+        check_player("ann is sent away", events, Heard::hear);
+    }
+
+    #[test]
+    fn unsolicited_frames_are_rejected() {
+        for (message, bad) in [
+            ("late_replies: 1", Stats { late_replies: 1, ..Stats::default() }),
+            ("unexpected: 1", Stats { unexpected: 1, ..Stats::default() }),
+            ("ignored: 1", Stats { ignored: 1, ..Stats::default() }),
+        ] {
+            check_player(message, [Stats::default(), bad], |player, stats| player.check_totals(stats));
         }
     }
 }

@@ -39,13 +39,20 @@ pub fn run(seed: u64) -> Outcome {
     let ledger = std::mem::take(&mut *ledger.lock());
     let (answered, asked) = ledger.counts();
     let mut wrong = Ledger::judge(ledger, &plan);
+    wrong.extend(check_completion(ran, answered));
+    Outcome { lines: trace.lines(), plan, wrong, answered, asked }
+}
+
+/// Returns the violations of a run that did not finish, or served too few requests to test anything.
+fn check_completion(ran: turmoil::Result, answered: usize) -> Vec<String> {
+    let mut wrong = Vec::new();
     if let Err(error) = ran {
         wrong.push(format!("the run did not end: {error}"));
     }
     if answered < ANSWERED_MIN {
         wrong.push(format!("only {answered} requests were answered, so nothing is shown"));
     }
-    Outcome { lines: trace.lines(), plan, wrong, answered, asked }
+    wrong
 }
 
 fn simulate(plan: &Plan, trace: &Trace, ledger: &Shared) -> turmoil::Result {
@@ -137,4 +144,11 @@ impl fmt::Display for Outcome {
         wrong.iter().try_for_each(|wrong| writeln!(f, "WRONG: {wrong}"))?;
         write!(f, "{asked} requests, {answered} answered; {} lines of trace", lines.len())
     }
+}
+
+#[test]
+fn unfinished_or_idle_run_is_rejected() {
+    assert!(check_completion(Ok(()), ANSWERED_MIN).is_empty());
+    assert_eq!(check_completion(Err("timed out".into()), ANSWERED_MIN), ["the run did not end: timed out"]);
+    assert_eq!(check_completion(Ok(()), 99), ["only 99 requests were answered, so nothing is shown"]);
 }

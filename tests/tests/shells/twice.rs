@@ -22,6 +22,11 @@ pub fn examine(seed: u64) -> Result<Vec<String>, String> {
         let other = scope.spawn(|| run(seed));
         (run(seed), other.join().expect("a run in another process"))
     });
+    compare(seed, one, &other)
+}
+
+/// Returns the trace if both runs of `seed` printed the same lines and violated no invariant.
+fn compare(seed: u64, one: Printed, other: &Printed) -> Result<Vec<String>, String> {
     let replay = format!("replay: {VARIABLE}={seed} cargo turmoil");
     let longest = one.lines.len().max(other.lines.len());
     if let Some(at) = (0..longest).find(|&at| one.lines.get(at) != other.lines.get(at)) {
@@ -45,4 +50,28 @@ fn run(seed: u64) -> Printed {
     // How long it took is the runner's own line.
     let lines = text.lines().filter(|line| !line.starts_with("test result:")).map(str::to_owned).collect();
     Printed { lines, kept: out.status.success() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn printed(lines: &[&str], kept: bool) -> Printed {
+        Printed { lines: lines.iter().map(|line| (*line).to_owned()).collect(), kept }
+    }
+
+    #[test]
+    fn different_traces_are_rejected() {
+        let against = |lines| compare(7, printed(&["a", "b"], true), &printed(lines, true));
+        assert_eq!(against(&["a", "b"]).unwrap(), ["a", "b"]);
+        assert!(against(&["a", "c"]).unwrap_err().contains("two runs differ at line 1"));
+        assert!(against(&["a", "b", "c"]).unwrap_err().contains("two runs differ at line 2"));
+    }
+
+    #[test]
+    fn identical_failed_runs_are_rejected() {
+        let both = |kept| compare(7, printed(&["a"], kept), &printed(&["a"], kept));
+        assert!(both(true).is_ok());
+        assert!(both(false).unwrap_err().starts_with(&format!("a\nreplay: {VARIABLE}=7")));
+    }
 }

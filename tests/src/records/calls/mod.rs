@@ -16,8 +16,12 @@ mod wires;
 use base::Span;
 
 pub use book::{Book, Told};
+#[cfg(test)]
+pub use book::{Executing, Sight, View};
 pub use office::Office;
 pub use talk::Event;
+#[cfg(test)]
+pub use talk::Reply;
 pub use wires::Wires;
 
 /// Hashes that are called.

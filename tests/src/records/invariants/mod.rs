@@ -20,6 +20,8 @@ mod i10_every_wait_ends;
 mod i11_prefix;
 mod i12_nothing_left;
 mod serializable;
+#[cfg(test)]
+mod tests;
 
 use std::collections::BTreeMap;
 use std::fmt;

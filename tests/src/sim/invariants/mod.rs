@@ -15,6 +15,8 @@ mod only_silence_kills;
 mod progress;
 mod session_fifo;
 mod stale_connections_change_nothing;
+#[cfg(test)]
+mod tests;
 mod told;
 mod views_converge;
 
