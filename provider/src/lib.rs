@@ -34,80 +34,53 @@
 //! on the thread that received it, so it must not block: no `std::fs`, no `block_in_place`; put long computations into
 //! `tokio::task::spawn_blocking`. A handler that panics answers EXCEPTION and harms nobody else.
 
-mod answer;
-mod auth;
-mod bind;
-mod broadcast;
-#[cfg(feature = "cluster")]
-mod cluster;
-mod config;
-mod conn;
-mod conns;
-mod control;
-mod counted;
-mod cx;
-mod dial;
-mod disable;
-mod discovery;
-mod error;
-mod fast;
-mod hub;
-mod intake;
-mod job;
-mod kick;
-pub mod kicks;
-mod leaderboard;
-pub mod linkds;
-mod links;
-pub mod load;
-mod meters;
-mod module;
-mod online;
-mod outbox;
-pub mod overload;
+// A folder imports only from those before it: shared, records, types, gateway, api, redirect, tx, dispatch, runtime.
+mod api;
+mod dispatch;
+mod gateway;
 mod records;
 mod redirect;
-mod room;
-mod run;
-mod running;
-mod send;
-mod session;
-pub mod sessions;
-mod setup;
+mod runtime;
+mod shared;
 #[doc(hidden)]
 pub mod sim;
-mod start;
-mod table;
-mod threads;
 mod tx;
 mod types;
 
-pub use auth::{AuthRequest, Authenticator};
+pub use api::cx::Cx;
+pub use api::links::Links;
 pub use base::{Account, AppVersion, Epoch, LinkSid, NodeId, Role, Secret, ServerId};
-pub use broadcast::{Audience, Reached};
 /// The Rust client and bots, so that a game's tests and load tests need no second dependency.
 pub use client;
-#[cfg(feature = "cluster")]
-pub use cluster::Nodes;
-pub use config::{Choice, Config, ModuleConfig, Overload, PRESETS};
-pub use cx::Cx;
-pub use disable::Acknowledged;
-pub use error::{Error, Result};
-pub use linkds::Linkd;
-pub use links::{Checked, LinkRef, Links};
+pub use dispatch::methods::{Methods, Redirected};
+pub use dispatch::module::{Handlers, Module, Payload};
+pub use gateway::auth::{AuthRequest, Authenticator};
+pub use gateway::broadcast::{Audience, Reached};
+pub use gateway::delivery::Checked;
+pub use gateway::dial_plan::Linkd;
+pub use gateway::disable::Acknowledged;
+pub use gateway::link_ref::LinkRef;
+pub use gateway::online::Online;
+pub use gateway::{dial_plan as linkds, kick_tracker as kicks, load, request_queue as sessions};
 #[cfg(feature = "cluster")]
 pub use mesh::{Config as MeshConfig, Dial, Failure, Registration, Service, State as NodeState};
-pub use module::{Descriptor, Handlers, Module, Payload, Protocol};
 pub use node::Directory;
 pub use node::config::BadSetting;
-pub use online::Online;
-pub use records::{Arbiter, BackendKind, RecordsConfig};
-pub use redirect::{Answer, Answers, Argument, Caller, Calls, Method, Methods, Redirected, Way};
+pub use redirect::{Answer, Answers, Argument, Caller, Calls};
 pub use redirect_macros::{handler, module, on_broken, redirect_all, redirect_hash, redirect_to_server};
-pub use run::{Operator, Root};
-pub use running::{Running, Status};
-pub use setup::{OnlineHandle, Setup};
-pub use start::{Builder, Env, Linkds, StartError};
+#[cfg(feature = "cluster")]
+pub use runtime::cluster::Nodes;
+pub use runtime::handle::{Running, Status};
+pub use runtime::program::{Operator, Root};
+pub use runtime::setup::{OnlineHandle, Setup};
+pub use runtime::start::{Builder, Env, Linkds};
+pub use shared::config::{Choice, Config, ModuleConfig, Overload, PRESETS};
+pub use shared::descriptor::{Descriptor, Protocol};
+pub use shared::error::{Error, Result};
+pub use shared::method::{Method, Way};
+pub use shared::overload;
+pub use shared::records_config::{Arbiter, BackendKind, RecordsConfig};
+pub use shared::start_error::StartError;
 pub use tables::history;
 pub use tables::rank::{Place, Score, Scored, Standing, Top};
 pub use tables::{AutoKey, Changed, Db, Durability, EntryId, Key, Outbox, Record, Shape, Table, TableId};
@@ -130,8 +103,8 @@ pub mod private {
     pub use base::hash::hash32;
     pub use tables::private::{Fields, Scalar, kept};
 
+    pub use crate::dispatch::table::type_id;
     pub use crate::redirect::{GROUPS, TIMEOUT, server};
-    pub use crate::table::type_id;
     pub use serde;
 
     /// Whether a number stands in a list.

@@ -2,5 +2,5 @@
 
 pub use crate::redirect::desk::{Action, Arrival, Caller, Desk, Event, Origin, Ticket};
 pub use crate::redirect::tries::{Next, Tries, Unsent};
-pub use crate::redirect::{Members, Number, Numbers, Offer, Place};
-pub use crate::tx::once::{Asked, CALLS_KEPT, Standing, judge};
+pub use crate::redirect::{CALLS_KEPT, Members, Number, Numbers, Offer, Place};
+pub use crate::tx::once::{Asked, Standing, judge};

@@ -8,8 +8,8 @@ use node::config::BadSetting;
 use tables::Backend;
 use tables::backend::{self, BackendError, Database, DatabaseSettings, LocalKind, Trouble};
 
-use super::config::{BackendKind, RecordsConfig};
-use crate::start::StartError;
+use crate::shared::records_config::{BackendKind, RecordsConfig};
+use crate::shared::start_error::StartError;
 
 /// Between two tries to reach a server.
 const AGAIN: Duration = Duration::from_millis(500);

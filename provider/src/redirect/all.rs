@@ -7,10 +7,10 @@ use std::task::{Context, Poll};
 use tokio_stream::Stream;
 
 use super::ask::{Asking, Request};
-use super::called::Within;
 use super::method::Argument;
 use super::run;
-use crate::error::Result;
+use crate::api::call_context::Within;
+use crate::shared::error::Result;
 
 /// Groups that are asked at once; the rest follow as those answer.
 pub const TOGETHER_MAX: usize = 64;

@@ -16,16 +16,17 @@ use wire::code::{self, Code};
 use wire::node::Meta;
 use wire::redirect::{self, CALL, DEPTH_MAX, Head, method as type_id};
 
-use super::called::{Neighbour, Within};
-use super::method::{Argument, Method, Way};
+use super::Redirects;
+use super::method::Argument;
 use super::numbers::Number;
 use super::owners::Place;
 use super::pooled::Here;
 use super::run;
 use super::tries::{Next, Tries, Unsent};
-use crate::error::{Error, Result};
-use crate::hub::Hub;
-use crate::module::Descriptor;
+use crate::api::call_context::{Neighbour, Within};
+use crate::shared::descriptor::Descriptor;
+use crate::shared::error::{Error, Result};
+use crate::shared::method::{Method, Way};
 
 /// What most heads take at most.
 const HEAD_BYTES: usize = 64;
@@ -62,7 +63,7 @@ impl<A: Argument> Future for Answer<A> {
 #[doc(hidden)]
 #[derive(Clone)]
 pub struct Request {
-    pub(crate) hub: Arc<Hub>,
+    pub(crate) redirects: Arc<Redirects>,
     pub(crate) module: &'static Descriptor,
     pub(crate) method: &'static Method,
     pub(crate) place: u32,
@@ -83,7 +84,7 @@ impl Request {
 
     /// Who is to do it.
     fn target(&self) -> Result<Target> {
-        let office = &self.hub.office;
+        let office = &self.redirects.office;
         let members = office.members(self.module.id);
         let name = self.module.name;
         let node = match self.method.way {
@@ -92,7 +93,7 @@ impl Request {
             }
             Way::Server { or_other } => {
                 let server = members.server(ServerId(self.place));
-                let reached = server.filter(|node| !or_other || office.is_reached(&self.hub, node));
+                let reached = server.filter(|node| !or_other || office.is_reached(&self.redirects, node));
                 let anybody = Place { module: self.module.id, groups: 0, group: self.place };
                 let other = || if or_other { members.owner(anybody) } else { None };
                 reached.or_else(other)
@@ -105,7 +106,7 @@ impl Request {
             };
             return Err(Error::framework(&code::SERVER_NOT_FOUND, text));
         };
-        if *node == self.hub.identity.node {
+        if *node == self.redirects.common.identity.node {
             return Ok(Target::Here);
         }
         office.reach(node).map(Target::There)
@@ -140,8 +141,8 @@ enum State {
 impl Asking {
     /// `at_once`: if it runs here, its first steps are done by whoever polls or sends it.
     pub fn new(request: Request, within: Within, at_once: bool) -> Result<Box<Self>> {
-        let Request { hub, module, method, place, .. } = &request;
-        hub.meters.calls.add(1);
+        let Request { redirects, module, method, place, .. } = &request;
+        redirects.common.meters.calls.add(1);
         if within.depth >= DEPTH_MAX {
             let text = format!("{} would be the {}th call within another", method.name, DEPTH_MAX + 1);
             return Err(Error::framework(&code::DEPTH, text));
@@ -152,7 +153,7 @@ impl Asking {
             let text = format!("{} of {place} is called within a call that has it", method.name);
             return Err(Error::framework(&code::REENTRANT, text));
         }
-        let numbers = &hub.office.numbers;
+        let numbers = &redirects.office.numbers;
         let once = if method.transaction && !method.idempotent {
             let group = method.group(*place).unwrap_or(*place);
             let busy = || format!("too many calls of {} in group {group} have no answer", method.name);
@@ -197,7 +198,7 @@ impl Asking {
                 }
                 let mut bytes = Vec::with_capacity(HEAD_BYTES);
                 self.head().encode(&mut bytes);
-                let (numbers, number) = (&self.request.hub.office.numbers, &mut self.number);
+                let (numbers, number) = (&self.request.redirects.office.numbers, &mut self.number);
                 // In the order in which calls leave: what is older than all that the callee remembers was done.
                 let stamp = |head: &mut [u8]| {
                     redirect::stamp(head, *number.get_or_insert_with(|| numbers.call()));
@@ -208,12 +209,12 @@ impl Asking {
                 State::There(called)
             }
             Target::Here => {
-                let us = &self.request.hub.identity;
+                let us = &self.request.redirects.common.identity;
                 if !self.tries.may_go(&us.node, us.epoch) {
                     return Err(CallError::Broken.into());
                 }
-                let from = Neighbour::ourselves(&self.request.hub);
-                let (office, head) = (&self.request.hub.office, self.head());
+                let from = Neighbour::ourselves(&self.request.redirects.gateways);
+                let (office, head) = (&self.request.redirects.office, self.head());
                 State::Here(office.call_here(from, &head, &self.request, self.until, self.at_once)?)
             }
         };
@@ -226,7 +227,7 @@ impl Asking {
             let answer = match &mut self.state {
                 State::New => match self.send() {
                     Ok(()) => continue,
-                    Err(error) => match self.tries.unsent(self.request.hub.clock.now()) {
+                    Err(error) => match self.tries.unsent(self.request.redirects.common.clock.now()) {
                         Unsent::Told => return Poll::Ready(Err(error)),
                         Unsent::Unknown => return Poll::Ready(Err(self.told(CallError::Broken))),
                         Unsent::Waits => {
@@ -248,9 +249,9 @@ impl Asking {
                 Err(failed) => failed,
             };
             let left = Span::from(self.until.saturating_duration_since(Instant::now()));
-            match self.tries.failed(self.request.hub.clock.now(), left, failed) {
+            match self.tries.failed(self.request.redirects.common.clock.now(), left, failed) {
                 Next::Told(failed) => return Poll::Ready(Err(self.told(failed))),
-                Next::Again => self.request.hub.meters.calls_again.add(1),
+                Next::Again => self.request.redirects.common.meters.calls_again.add(1),
             }
             self.agree();
         }
@@ -259,10 +260,10 @@ impl Asking {
     /// Gives views of who owns what some time to agree.
     fn agree(&mut self) {
         let agree = AGREE.min(self.until.saturating_duration_since(Instant::now()));
-        let hub = self.request.hub.clone();
+        let redirects = self.request.redirects.clone();
         self.state = State::Agreeing(Box::pin(async move {
             // Whether it was the change that ended the wait is for the next try to see.
-            let _ = tokio::time::timeout(agree, hub.office.changed()).await;
+            let _ = tokio::time::timeout(agree, redirects.office.changed()).await;
         }));
     }
 

@@ -5,22 +5,22 @@ use std::sync::Arc;
 use bytes::Bytes;
 use serde::Serialize;
 
+use super::Redirects;
 use super::all::Answers;
 use super::ask::{Answer, Asking, Request};
-use super::called::Within;
-use super::method::{Argument, Method};
+use super::method::Argument;
 use super::run;
-use crate::cx::Cx;
-use crate::error::Result;
-use crate::hub::Hub;
-use crate::module::Descriptor;
-use crate::tx::Tx;
+use crate::api::call_context::Within;
+use crate::api::cx::Cx;
+use crate::shared::descriptor::Descriptor;
+use crate::shared::error::Result;
+use crate::shared::method::Method;
 
 /// Reaches the methods of one module, wherever they run. The macro writes a type of its own around it, with one function per
 /// method: see [`Setup::redirect`](crate::Setup::redirect).
 #[derive(Clone)]
 pub struct Calls {
-    hub: Arc<Hub>,
+    redirects: Arc<Redirects>,
     module: &'static Descriptor,
 }
 
@@ -43,15 +43,14 @@ pub trait Caller: sealed::Sealed {
     fn each<A: Argument>(&self, request: Result<Request>) -> Self::Answers<A>;
 }
 
-mod sealed {
+pub(crate) mod sealed {
     pub trait Sealed {}
-    impl Sealed for crate::Cx {}
-    impl Sealed for crate::Tx {}
+    impl Sealed for super::Cx {}
 }
 
 impl Calls {
-    pub(crate) fn new(hub: Arc<Hub>, module: &'static Descriptor) -> Self {
-        Self { hub, module }
+    pub(crate) fn new(redirects: Arc<Redirects>, module: &'static Descriptor) -> Self {
+        Self { redirects, module }
     }
 
     /// One call: of the owner of a hash, or of a server. `place`: which.
@@ -79,7 +78,7 @@ impl Calls {
 
     fn request<Q: Serialize>(&self, method: &'static Method, place: u32, arguments: &Q) -> Result<Request> {
         let body: Bytes = run::write(arguments)?;
-        Ok(Request { hub: self.hub.clone(), module: self.module, method, place, body })
+        Ok(Request { redirects: self.redirects.clone(), module: self.module, method, place, body })
     }
 }
 
@@ -96,24 +95,6 @@ impl Caller for Cx {
     }
 }
 
-impl Caller for Tx {
-    type Answer<A: Argument> = Result<()>;
-    type Answers<A: Argument> = Result<()>;
-
-    fn one<A: Argument>(&self, request: Result<Request>) -> Result<()> {
-        self.queue(Queued::new(request?));
-        Ok(())
-    }
-
-    fn each<A: Argument>(&self, request: Result<Request>) -> Result<()> {
-        let request = request?;
-        for place in 0..request.method.groups().unwrap_or(0) {
-            self.one::<A>(Ok(Request { place, ..request.clone() }))?;
-        }
-        Ok(())
-    }
-}
-
 /// A call that is made after a commit.
 pub(crate) struct Queued {
     request: Request,
@@ -121,7 +102,7 @@ pub(crate) struct Queued {
 }
 
 impl Queued {
-    fn new(request: Request) -> Self {
+    pub fn new(request: Request) -> Self {
         let elsewhere = request.is_elsewhere();
         Self { request, elsewhere }
     }
@@ -134,20 +115,20 @@ impl Queued {
     /// Nobody waits for it: what becomes of it is counted, and its failure is in the log.
     pub fn leave(self, cx: &Cx) {
         let (request, within) = (self.request, Within::after(cx));
-        let (hub, method) = (request.hub.clone(), request.method.name);
+        let (redirects, method) = (request.redirects.clone(), request.method.name);
         // It leaves before what is said after it.
         let begun = Asking::new(request, within, false).and_then(|mut asking| {
             asking.send()?;
             Ok(asking)
         });
-        let there = hub.clone();
-        there.spawn(async move {
+        let there = redirects.clone();
+        there.common.spawn(async move {
             let answer = match begun {
                 Ok(mut asking) => std::future::poll_fn(|cx| asking.poll_answer(cx)).await,
                 Err(error) => Err(error),
             };
             if let Err(error) = answer {
-                hub.meters.calls_lost.add(1);
+                redirects.common.meters.calls_lost.add(1);
                 tracing::warn!(method, %error, "a call after a commit came to nothing");
             }
         });

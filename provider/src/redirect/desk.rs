@@ -9,7 +9,7 @@ use base::request::{Seen, Window};
 use base::{Epoch, Generation, Mono, NodeId, RequestId};
 use wire::code::{self, Code};
 
-use crate::fast::FastMap;
+use crate::shared::fast_map::FastMap;
 
 /// Calls that are here together, of all callers; the next one is refused.
 pub const CALLS_MAX: usize = 65_536;

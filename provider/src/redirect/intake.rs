@@ -12,28 +12,29 @@ use wire::code;
 use wire::node::Frame;
 use wire::redirect::{self, CALL};
 
-use super::called::{Neighbour, Within};
+use super::Redirects;
 use super::desk::{Caller, Event, Origin};
 use super::method::{TIMEOUT, TIMEOUT_MAX};
 use super::office::{Budget, Job};
 use super::outcome::digest;
 use super::run::Ask;
-use crate::hub::Hub;
+use crate::api::call_context::{Neighbour, Within};
 
 /// A batch that has used this much runs nothing more itself: others wait behind it.
 const INLINE_BUDGET: Span = Span::millis(1);
 
 /// What takes the frames of redirect on each connection that comes in.
 #[derive(Clone)]
-pub(crate) struct Desks(pub Arc<Hub>);
+pub(crate) struct Desks(pub Arc<Redirects>);
 
 impl Desks {
     /// The reader of one connection.
     pub fn open(&self, link: &Link) -> Intake {
-        let hub = self.0.clone();
-        let caller = hub.office.met(link);
-        let from = Arc::new(Neighbour::new(hub, link.peer.node.clone(), link.peer.epoch));
-        Intake { from, link: link.clone(), caller, began: None, now: Mono::ZERO, unclocked: 0 }
+        let redirects = self.0.clone();
+        let caller = redirects.office.met(link);
+        let from =
+            Arc::new(Neighbour::new(redirects.gateways.clone(), link.peer.node.clone(), link.peer.epoch));
+        Intake { redirects, from, link: link.clone(), caller, began: None, now: Mono::ZERO, unclocked: 0 }
     }
 }
 
@@ -42,6 +43,7 @@ const CALLS_PER_CLOCK: u32 = 8;
 
 /// Receives the calls of one connection.
 pub(crate) struct Intake {
+    redirects: Arc<Redirects>,
     from: Arc<Neighbour>,
     link: Link,
     caller: Option<Caller>,
@@ -57,7 +59,7 @@ impl Handler for Intake {
     fn around<W, R>(whole: &mut W, part: impl Fn(&mut W) -> &mut Self, batch: impl FnOnce(&mut W) -> R) -> R {
         let from = part(whole).from.clone();
         // Whatever a method spawns or waits for belongs to the pool, where it would go on.
-        let _pool = from.hub.pool().enter();
+        let _pool = from.gateways.common.pool().enter();
         batch(whole)
     }
 
@@ -73,8 +75,8 @@ impl Handler for Intake {
             let text = "a later start of the node has called".to_owned();
             return Err(Closed::Refused { code: &code::STALE_EPOCH, text });
         };
-        let hub = self.from.hub.clone();
-        let (began, at) = self.clocked(&hub);
+        let redirects = self.redirects.clone();
+        let (began, at) = self.clocked(&redirects);
         let until = at + left(frame.meta.deadline_ms);
         let body = Bytes::copy_from_slice(frame.body);
         let ask = Ask {
@@ -90,7 +92,7 @@ impl Handler for Intake {
         let job = Box::new(Job { from: self.from.clone(), method: head.method, within, body, ask, until });
         let origin = Origin { connection: self.link.generation, call: frame.meta.call };
         let budget = Budget { now: Some(self.now), until: began + INLINE_BUDGET, batch: true };
-        let speaks = hub.office.methods().and_then(|methods| methods.get(head.method));
+        let speaks = redirects.office.methods().and_then(|methods| methods.get(head.method));
         if let Some(entry) = speaks.filter(|entry| !entry.method.speaks(head.version_min, head.version)) {
             let method = entry.method;
             let text = format!(
@@ -101,31 +103,35 @@ impl Handler for Intake {
             let _ = self.link.refuse(frame.meta.call, &code::VERSION_MISMATCH, text);
             return Ok(());
         }
-        hub.office.arrived(&hub, caller, origin, RequestId(head.request), job, budget);
+        redirects.office.arrived(&redirects, caller, origin, RequestId(head.request), job, budget);
         Ok(())
     }
 
     fn batch_end(&mut self) {
         let Some((began, _)) = self.began.take() else { return };
         self.link.outbox.flush();
-        let hub = &self.from.hub;
-        hub.gauge.note(hub.clock.now().since(began));
+        let redirects = &self.redirects;
+        redirects.common.gauge.note(redirects.common.clock.now().since(began));
     }
 
     fn cancelled(&mut self, call: u64) {
         let origin = Origin { connection: self.link.generation, call };
-        let hub = self.from.hub.clone();
-        hub.office.step(&hub, Event::Cancelled(origin), Budget { now: None, until: Mono::ZERO, batch: true });
+        let redirects = self.redirects.clone();
+        redirects.office.step(
+            &redirects,
+            Event::Cancelled(origin),
+            Budget { now: None, until: Mono::ZERO, batch: true },
+        );
     }
 }
 
 impl Intake {
     /// When the batch began, and the time now, by a clock that is looked at now and then.
-    fn clocked(&mut self, hub: &Hub) -> (Mono, Instant) {
+    fn clocked(&mut self, redirects: &Redirects) -> (Mono, Instant) {
         self.unclocked += 1;
         if self.began.is_none() || self.unclocked >= CALLS_PER_CLOCK {
             self.unclocked = 0;
-            self.now = hub.clock.now();
+            self.now = redirects.common.clock.now();
         }
         *self.began.get_or_insert_with(|| (self.now, Instant::now()))
     }
@@ -134,7 +140,7 @@ impl Intake {
 impl Drop for Intake {
     fn drop(&mut self) {
         // What runs here runs on: its caller may come again over another connection.
-        self.from.hub.office.left(&self.link);
+        self.redirects.office.left(&self.link);
     }
 }
 

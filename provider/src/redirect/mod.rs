@@ -18,36 +18,37 @@
 //! | [`owners`] | a group's calls run at one provider only |
 //! | [`run`] | arguments and results, and how a transaction is run for another node |
 
+mod admission;
 mod all;
 mod ask;
-mod called;
 mod calls;
 pub(crate) mod desk;
 #[cfg(feature = "cluster")]
 mod intake;
 mod members;
-mod method;
+pub(crate) mod method;
 mod numbers;
 mod office;
 mod outcome;
 mod owners;
 mod pooled;
-mod run;
+pub(crate) mod run;
+mod state;
 pub(crate) mod tries;
 
 pub use all::Answers;
 pub use ask::Answer;
-pub(crate) use called::Called;
-pub(crate) use calls::Queued;
+pub(crate) use ask::Request;
 pub use calls::{Caller, Calls};
+pub(crate) use calls::{Queued, sealed};
 #[cfg(feature = "cluster")]
 pub(crate) use intake::{Desks, Intake};
 pub use members::{Members, Offer};
 pub(crate) use method::MethodTable;
-pub use method::{Argument, GROUPS, Method, Methods, Redirected, TIMEOUT, Way, server};
-pub use numbers::{Number, Numbers};
-pub(crate) use office::Office;
+pub use method::{Argument, GROUPS, TIMEOUT, server};
+pub use numbers::{CALLS_KEPT, Number, Numbers};
 #[cfg(feature = "cluster")]
 pub(crate) use office::Web;
 pub use owners::Place;
 pub(crate) use owners::{Owner, Owners};
+pub(crate) use state::Redirects;

@@ -7,7 +7,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 
-use crate::tx::once::CALLS_KEPT;
+/// Results that are kept of what one node asks of one group of a module.
+pub const CALLS_KEPT: u64 = 256;
 
 /// Both kinds of numbers. A clone counts on.
 #[derive(Debug, Clone, Default)]

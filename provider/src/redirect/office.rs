@@ -16,24 +16,24 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use wire::code;
-use wire::hello::Refusal;
 use wire::redirect::{Head, Held};
 
+use super::Redirects;
 use super::ask::Request;
-use super::called::{Called, Neighbour, Within};
 use super::desk::{Action, Arrival, Caller, Desk, Event, Origin, Ticket};
 use super::members::Members;
-use super::method::{Method, MethodTable, Way};
+use super::method::MethodTable;
 use super::numbers::Numbers;
 use super::outcome::{Outcome, digest, push, refusal, told};
 use super::owners::Owners;
 use super::pooled::{Here, Pooled, poll};
 use super::run::Ask;
-use crate::cx::Cx;
-use crate::error::{Error, Result};
-use crate::fast::FastMap;
-use crate::hub::Hub;
-use crate::room;
+use crate::api::call_context::{Called, Neighbour, Within};
+use crate::api::cx::Cx;
+use crate::gateway::backpressure;
+use crate::shared::common::Common;
+use crate::shared::error::{Error, Result};
+use crate::shared::fast_map::FastMap;
 
 type Desks = Desk<Box<Job>, Outcome>;
 type Todo = VecDeque<Action<Box<Job>, Outcome>>;
@@ -172,8 +172,8 @@ impl Office {
         Err(Error::framework(&code::SERVER_NOT_FOUND, text))
     }
 
-    pub(super) fn is_reached(&self, hub: &Hub, node: &NodeId) -> bool {
-        *node == hub.identity.node || self.reach(node).is_ok()
+    pub(super) fn is_reached(&self, redirects: &Redirects, node: &NodeId) -> bool {
+        *node == redirects.common.identity.node || self.reach(node).is_ok()
     }
 
     /// One start of a node that calls over a connection.
@@ -198,9 +198,10 @@ impl Office {
         until: Instant,
         at_once: bool,
     ) -> Result<Here> {
-        let hub = from.hub.clone();
+        let redirects = request.redirects.clone();
         let pending = self.waiting.begin()?;
-        let (identity, origin) = (&hub.identity, Origin { connection: HERE, call: pending.call });
+        let (identity, origin) =
+            (&redirects.common.identity, Origin { connection: HERE, call: pending.call });
         let within = Within {
             session: head.on_behalf.cloned(),
             depth: head.depth,
@@ -217,89 +218,53 @@ impl Office {
         };
         let job = Box::new(Job { from, method: head.method, within, body: request.body.clone(), ask, until });
         let us = self.us.get_or_init(|| self.desk.lock().caller(&identity.node, identity.epoch));
-        let budget = if at_once { inline(&hub) } else { Budget::NOTHING };
+        let budget = if at_once { inline(&redirects.common) } else { Budget::NOTHING };
         match *us {
-            Some(caller) => self.arrived(&hub, caller, origin, RequestId(head.request), job, budget),
-            None => self.answer(&hub, origin, Err(refusal(&code::STALE_EPOCH, "this start is over")), budget),
+            Some(caller) => self.arrived(&redirects, caller, origin, RequestId(head.request), job, budget),
+            None => self.answer(
+                &redirects,
+                origin,
+                Err(refusal(&code::STALE_EPOCH, "this start is over")),
+                budget,
+            ),
         }
         let timeout = Box::pin(tokio::time::sleep_until(until));
-        Ok(Here { hub, pending, timeout })
+        Ok(Here { redirects, pending, timeout })
     }
 
     /// Takes a call in, or refuses it.
     pub(super) fn arrived(
         &self,
-        hub: &Arc<Hub>,
+        redirects: &Arc<Redirects>,
         caller: Caller,
         origin: Origin,
         request: RequestId,
         job: Box<Job>,
         budget: Budget,
     ) {
-        let method = match self.admit(hub, &job) {
+        let method = match self.admit(redirects, &job) {
             Ok(method) => method,
-            Err(refusal) => return self.answer(hub, origin, Err(refusal), budget),
+            Err(refusal) => return self.answer(redirects, origin, Err(refusal), budget),
         };
         let lane = method.held(job.ask.module, job.ask.place).map(|Held { module, hash }| (module, hash));
         let arrival = Arrival { origin, caller, request, digest: job.ask.digest, lane, job };
-        self.step(hub, Event::Arrived(arrival), budget);
-    }
-
-    /// The method that is called, if the call belongs here.
-    fn admit(&self, hub: &Hub, job: &Job) -> Result<&'static Method, Refusal> {
-        let Some(entry) = self.methods().and_then(|methods| methods.get(job.method)) else {
-            return Err(refusal(&code::METHOD_NOT_FOUND, format!("there is no method {} here", job.method)));
-        };
-        let method = entry.method;
-        if job.within.depth > wire::redirect::DEPTH_MAX {
-            return Err(refusal(&code::DEPTH, format!("{} is called too deep", method.name)));
-        }
-        if let Some(held) = method.held(job.ask.module, job.ask.place)
-            && job.within.chain.contains(held)
-        {
-            return Err(refusal(&code::REENTRANT, format!("{} would wait for its caller", method.name)));
-        }
-        if !hub.gauge.pressure().admits(wire::Level::Normal) {
-            return Err(refusal(&code::BUSY, "the provider is overloaded"));
-        }
-        let Some(place) = method.owned(job.ask.module, job.ask.place) else {
-            let ours = hub.identity.server_id.0;
-            if job.ask.place == ours || method.way == (Way::Server { or_other: true }) {
-                return Ok(method);
-            }
-            // Its number was another's a moment ago.
-            let text = format!("{} is for server {}, and this is {ours}", method.name, job.ask.place);
-            return Err(refusal(&code::NOT_OWNER, text));
-        };
-        if matches!(method.way, Way::All { .. }) && job.ask.place >= place.groups {
-            let text = format!("{} has {} groups and none {}", method.name, place.groups, job.ask.place);
-            return Err(refusal(&code::BAD_MESSAGE, text));
-        }
-        let members = self.members(job.ask.module);
-        match members.owner(place) {
-            Some(owner) if *owner == hub.identity.node => Ok(method),
-            Some(owner) => Err(refusal(
-                &code::NOT_OWNER,
-                format!("group {} of {} is {owner}'s", place.group, method.name),
-            )),
-            None => Err(refusal(&code::NOT_OWNER, format!("{} is not offered here now", method.name))),
-        }
+        self.step(redirects, Event::Arrived(arrival), budget);
     }
 
     /// Lets something happen at the desk, and does what comes of it.
-    pub(super) fn step(&self, hub: &Arc<Hub>, event: Event<Box<Job>, Outcome>, budget: Budget) {
+    pub(super) fn step(&self, redirects: &Arc<Redirects>, event: Event<Box<Job>, Outcome>, budget: Budget) {
         let mut room = ROOM.take();
-        self.desk_step(hub, event, budget, &mut room);
+        self.desk_step(redirects, event, budget, &mut room);
         while let Some(action) = room.todo.pop_front() {
             match action {
                 Action::Run { ticket, job } => {
-                    if let Some(result) = self.run(hub, ticket, job, budget) {
-                        self.desk_step(hub, Event::Ended { ticket, result }, budget, &mut room);
+                    if let Some(result) = self.run(redirects, ticket, job, budget) {
+                        self.desk_step(redirects, Event::Ended { ticket, result }, budget, &mut room);
                     }
                 }
-                Action::Answer { origin, result } => self.answer(hub, origin, result, budget),
+                Action::Answer { origin, result } => self.answer(redirects, origin, result, budget),
                 Action::Refuse { origin, code } => {
-                    self.answer(hub, origin, Err(refusal(code, code.what)), budget);
+                    self.answer(redirects, origin, Err(refusal(code, code.what)), budget);
                 }
                 Action::Stop { ticket } => {
                     if let Some(stop) = self.stops.lock().get(&ticket) {
@@ -311,18 +276,30 @@ impl Office {
         ROOM.set(room);
     }
 
-    fn desk_step(&self, hub: &Hub, event: Event<Box<Job>, Outcome>, budget: Budget, room: &mut Room) {
-        let now = budget.now.unwrap_or_else(|| hub.clock.now());
+    fn desk_step(
+        &self,
+        redirects: &Redirects,
+        event: Event<Box<Job>, Outcome>,
+        budget: Budget,
+        room: &mut Room,
+    ) {
+        let now = budget.now.unwrap_or_else(|| redirects.common.clock.now());
         self.desk.lock().step(now, event, &mut room.actions);
         room.todo.extend(room.actions.drain(..));
     }
 
     /// Runs a call; its result, if it is there at once. What does not end at once goes to the pool.
-    fn run(&self, hub: &Arc<Hub>, ticket: Ticket, job: Box<Job>, budget: Budget) -> Option<Outcome> {
+    fn run(
+        &self,
+        redirects: &Arc<Redirects>,
+        ticket: Ticket,
+        job: Box<Job>,
+        budget: Budget,
+    ) -> Option<Outcome> {
         let Some(entry) = self.methods().and_then(|methods| methods.get(job.method)) else {
             return Some(Err(refusal(&code::METHOD_NOT_FOUND, "it was here before")));
         };
-        hub.meters.calls_served.add(1);
+        redirects.common.meters.calls_served.add(1);
         let owned = entry.method.owned(job.ask.module, job.ask.place);
         let held = self.owners.get().is_some();
         let owned = owned.filter(|_| held);
@@ -336,12 +313,13 @@ impl Office {
         let cx = Cx::of_call(Arc::new(Called { from: job.from, within }));
         let mut running = match (entry.start)(cx, &job.body, job.ask) {
             Ok(running) => running,
-            Err(error) => return Some(Err(told(hub, method, &error))),
+            Err(error) => return Some(Err(told(&redirects.common, method, &error))),
         };
-        if waits.is_none() && budget.now.unwrap_or_else(|| hub.clock.now()) < budget.until {
-            let polled = poll(hub, method, &mut running, &mut Context::from_waker(Waker::noop()));
+        if waits.is_none() && budget.now.unwrap_or_else(|| redirects.common.clock.now()) < budget.until {
+            let polled =
+                poll(&redirects.common, method, &mut running, &mut Context::from_waker(Waker::noop()));
             if let Poll::Ready(result) = polled {
-                return Some(result.map_err(|error| told(hub, method, &error)));
+                return Some(result.map_err(|error| told(&redirects.common, method, &error)));
             }
         }
         let stop = CancellationToken::new();
@@ -351,30 +329,30 @@ impl Office {
             stop.cancel();
         }
         let pooled = Pooled { ticket, method, running, hold, waits, until, stop };
-        hub.spawn(pooled.run(hub.clone()));
+        redirects.common.spawn(pooled.run(redirects.clone()));
         None
     }
 
-    fn answer(&self, hub: &Arc<Hub>, origin: Origin, outcome: Outcome, budget: Budget) {
+    fn answer(&self, redirects: &Arc<Redirects>, origin: Origin, outcome: Outcome, budget: Budget) {
         if origin.connection == HERE {
             // Nobody waits for a call that was given up.
             self.waiting.answer(origin.call, outcome.map_err(CallError::Refused));
             return;
         }
         let Some(link) = self.links.read().get(&origin.connection).cloned() else {
-            hub.meters.calls_unheard.add(1);
+            redirects.common.meters.calls_unheard.add(1);
             return;
         };
         match push(&link, origin.call, &outcome) {
             Ok(()) if budget.batch => {}
             Ok(()) => link.outbox.wake(),
-            Err(NotQueued::Closed) => hub.meters.calls_unheard.add(1),
+            Err(NotQueued::Closed) => redirects.common.meters.calls_unheard.add(1),
             Err(NotQueued::Full { .. }) => {
-                let there = hub.clone();
-                hub.spawn(async move {
-                    let sent = room::retry(&link.outbox, || push(&link, origin.call, &outcome)).await;
+                let there = redirects.clone();
+                redirects.common.spawn(async move {
+                    let sent = backpressure::retry(&link.outbox, || push(&link, origin.call, &outcome)).await;
                     link.outbox.wake();
-                    sent.unwrap_or_else(|_| there.meters.calls_unheard.add(1));
+                    sent.unwrap_or_else(|_| there.common.meters.calls_unheard.add(1));
                 });
             }
         }
@@ -382,6 +360,6 @@ impl Office {
 }
 
 /// What may be done at once for a call that begins here.
-fn inline(hub: &Hub) -> Budget {
-    Budget { now: None, until: hub.clock.now() + Span::micros(200), batch: false }
+fn inline(common: &Common) -> Budget {
+    Budget { now: None, until: common.clock.now() + Span::micros(200), batch: false }
 }

@@ -7,8 +7,8 @@ use net::outbox::NotQueued;
 use wire::code::{self, Code};
 use wire::hello::Refusal;
 
-use crate::error::{Error, Result};
-use crate::hub::Hub;
+use crate::shared::common::Common;
+use crate::shared::error::{Error, Result};
 
 /// A result as it travels, or why there is none.
 pub(super) type Outcome = Result<Bytes, Refusal>;
@@ -32,8 +32,8 @@ pub(super) fn refusal(code: &Code, text: impl Into<String>) -> Refusal {
 }
 
 /// An error as it travels: a game's own code as it is.
-pub(super) fn told(hub: &Hub, method: &str, error: &Error) -> Refusal {
-    hub.meters.errors.add(1);
+pub(super) fn told(common: &Common, method: &str, error: &Error) -> Refusal {
+    common.meters.errors.add(1);
     tracing::debug!(method, %error, "a call is refused");
     match error {
         Error::Game { code, text } => Refusal { game: *code, ..refusal(&code::EXCEPTION, text) },

@@ -13,28 +13,29 @@ use tokio::time::{Instant, Sleep};
 use tokio_util::sync::CancellationToken;
 use wire::code;
 
+use super::Redirects;
 use super::desk::{Event, Origin, Ticket};
 use super::method::Running;
 use super::office::{Budget, HERE};
 use super::outcome::{Outcome, refusal, told};
 use super::owners::Place;
-use crate::error::{Error, Result};
-use crate::hub::Hub;
-use crate::job;
+use crate::gateway::job;
+use crate::shared::common::Common;
+use crate::shared::error::{Error, Result};
 
 /// How often a call that waits is looked at, whether its group is still this provider's.
 const LOOK: Duration = Duration::from_millis(100);
 
 /// Polls once; a panic is an error.
 pub(super) fn poll(
-    hub: &Hub,
+    common: &Common,
     method: &str,
     running: &mut Running,
     cx: &mut Context<'_>,
 ) -> Poll<Result<Bytes>> {
     job::poll(running, cx).map(|polled| {
         polled.unwrap_or_else(|text| {
-            hub.meters.panics.add(1);
+            common.meters.panics.add(1);
             tracing::error!(method, "the method panicked: {text}");
             Err(Error::framework(&code::EXCEPTION, "the method panicked"))
         })
@@ -43,7 +44,7 @@ pub(super) fn poll(
 
 /// A call that this provider waits for, of itself.
 pub(super) struct Here {
-    pub hub: Arc<Hub>,
+    pub redirects: Arc<Redirects>,
     pub pending: Pending,
     pub timeout: Pin<Box<Sleep>>,
 }
@@ -62,7 +63,7 @@ impl Drop for Here {
     fn drop(&mut self) {
         if self.pending.give_up() {
             let origin = Origin { connection: HERE, call: self.pending.call };
-            self.hub.office.step(&self.hub, Event::Cancelled(origin), Budget::NOTHING);
+            self.redirects.office.step(&self.redirects, Event::Cancelled(origin), Budget::NOTHING);
         }
     }
 }
@@ -80,23 +81,23 @@ pub(super) struct Pooled {
 }
 
 impl Pooled {
-    pub async fn run(self, hub: Arc<Hub>) {
+    pub async fn run(self, redirects: Arc<Redirects>) {
         let Self { ticket, method, running, hold, waits, until, stop } = self;
-        let mut ending = Ending { hub: hub.clone(), ticket, result: None };
+        let mut ending = Ending { redirects: redirects.clone(), ticket, result: None };
         let work = async {
-            let hold = match (waits, hub.office.owners()) {
+            let hold = match (waits, redirects.office.owners()) {
                 (Some(place), Some(owners)) => {
                     let left = until.saturating_duration_since(Instant::now());
                     Some(owners.hold(place, left).await?)
                 }
                 _ => hold,
             };
-            Guarded { running, hold }.run(&hub, method).await
+            Guarded { running, hold }.run(&redirects, method).await
         };
         let result = tokio::select! {
             biased;
             () = stop.cancelled() => Err(refusal(&code::TIMEOUT, "the caller gave it up")),
-            result = work => result.map_err(|error| told(&hub, method, &error)),
+            result = work => result.map_err(|error| told(&redirects.common, method, &error)),
             () = tokio::time::sleep_until(until) => Err(refusal(&code::TIMEOUT, "the caller no longer waits")),
         };
         ending.result = Some(result);
@@ -105,18 +106,18 @@ impl Pooled {
 
 /// Tells the desk how a call ended, whatever ended it.
 struct Ending {
-    hub: Arc<Hub>,
+    redirects: Arc<Redirects>,
     ticket: Ticket,
     result: Option<Outcome>,
 }
 
 impl Drop for Ending {
     fn drop(&mut self) {
-        let office = &self.hub.office;
+        let office = &self.redirects.office;
         office.no_more_stops(self.ticket);
         let stopped = || Err(refusal(&code::UNAVAILABLE, "the provider stops"));
         let result = self.result.take().unwrap_or_else(stopped);
-        office.step(&self.hub, Event::Ended { ticket: self.ticket, result }, Budget::NOTHING);
+        office.step(&self.redirects, Event::Ended { ticket: self.ticket, result }, Budget::NOTHING);
     }
 }
 
@@ -127,7 +128,7 @@ struct Guarded {
 }
 
 impl Guarded {
-    async fn run(mut self, hub: &Hub, method: &str) -> Result<Bytes> {
+    async fn run(mut self, redirects: &Redirects, method: &str) -> Result<Bytes> {
         let mut look = tokio::time::interval(LOOK);
         std::future::poll_fn(move |cx| {
             if let Some(hold) = &self.hold {
@@ -137,7 +138,7 @@ impl Guarded {
                     return Poll::Ready(Err(Error::framework(&code::TIMEOUT, text)));
                 }
             }
-            poll(hub, method, &mut self.running, cx)
+            poll(&redirects.common, method, &mut self.running, cx)
         })
         .await
     }

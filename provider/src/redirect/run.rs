@@ -1,20 +1,14 @@
 //! Arguments and results as they travel, and how a transaction is run for another node.
 
 use std::cell::RefCell;
-use std::future::Future;
 
 use base::{Epoch, NodeId};
 use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use tables::Durability;
 use wire::code;
 
-use super::method::Method;
-use crate::cx::Cx;
-use crate::error::{Error, Result};
-use crate::tx::drive::{Ended, Way, drive};
-use crate::tx::{Tx, once};
+use crate::shared::error::{Error, Result};
 
 /// What is known of a call beside its arguments.
 #[derive(Debug, Clone)]
@@ -70,32 +64,6 @@ pub(crate) fn read<T: DeserializeOwned>(bytes: &[u8]) -> Result<T> {
     rmp_serde::from_slice(bytes).map_err(|error| {
         Error::framework(&code::BAD_MESSAGE, format!("what another provider wrote: {error}"))
     })
-}
-
-/// Runs a method that is a transaction; its result as it travels.
-pub(crate) async fn transaction<A, F>(
-    cx: Cx,
-    method: &'static Method,
-    ask: Ask,
-    handler: impl FnMut(Tx) -> Result<F>,
-) -> Result<Bytes>
-where
-    A: Serialize,
-    F: Future<Output = Result<A>>,
-{
-    let table = cx.hub().once.get().filter(|_| ask.once > 0);
-    let once = table.map(|table| {
-        let group = method.group(ask.place).unwrap_or(ask.place);
-        let (node, epoch) = (&ask.caller.0, ask.caller.1);
-        once::of_call(table, (node, epoch), (ask.module, group), ask.once, ask.digest)
-    });
-    let durability = if ask.elsewhere { Durability::Sync } else { Durability::Memory };
-    let encode = |result: &A| write(result).map(Vec::from);
-    let way = Way { protocol: method.name, once, durability, encode };
-    match drive(&cx, &way, handler).await {
-        Ended::Ran(result) => write(&result?),
-        Ended::Before(reply) => Ok(reply.into()),
-    }
 }
 
 #[cfg(test)]

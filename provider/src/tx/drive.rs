@@ -15,8 +15,8 @@ use tables::tx::{Attempt, Committed, End, Options};
 use super::effects::Effects;
 use super::once::{self, Once};
 use super::{Inner, Slot, Tx};
-use crate::cx::Cx;
-use crate::error::{Error, Result};
+use crate::api::cx::Cx;
+use crate::shared::error::{Error, Result};
 
 /// How a handler is run.
 pub(crate) struct Way<A> {
@@ -42,9 +42,9 @@ pub(crate) async fn drive<A, F>(cx: &Cx, way: &Way<A>, mut handler: impl FnMut(T
 where
     F: Future<Output = Result<A>>,
 {
-    let hub = cx.hub();
-    let meters = &hub.meters;
-    let Some(db) = hub.db.get() else {
+    let common = cx.common();
+    let meters = &common.meters;
+    let Some(db) = common.db.get() else {
         return Ended::Ran(Err(Error::from(tables::Error::Stopping)));
     };
     let mut attempt = db.attempt(Options { durability: way.durability, ..Options::default() });
@@ -168,9 +168,9 @@ impl Drop for Leaving<'_> {
     fn drop(&mut self) {
         let Some(effects) = self.effects.take().filter(|effects| !effects.is_empty()) else { return };
         let (cx, committed) = (self.cx.clone(), self.committed);
-        let hub = cx.hub().clone();
-        let Some(db) = hub.db.get().cloned() else { return };
-        hub.spawn(async move {
+        let common = cx.common().clone();
+        let Some(db) = common.db.get().cloned() else { return };
+        common.spawn(async move {
             match db.durable(committed).await {
                 Ok(()) => effects.leave(&cx),
                 Err(error) => {
@@ -183,7 +183,7 @@ impl Drop for Leaving<'_> {
 
 /// It can't be committed, and who watches the metrics sees for which reasons that is.
 fn given_up<A>(cx: &Cx, error: tables::Error) -> Run<A> {
-    let meters = &cx.hub().meters;
+    let meters = &cx.common().meters;
     match error {
         tables::Error::Conflict { .. } => meters.conflicts.add(1),
         tables::Error::Timeout(_) => meters.timeouts.add(1),

@@ -6,13 +6,14 @@ use std::pin::Pin;
 use base::{Role, TypeId};
 use bytes::BytesMut;
 use parking_lot::Mutex;
-use wire::Level;
+use wire::{Level, Push};
 
-use crate::broadcast::{self, Audience};
-use crate::cx::Cx;
-use crate::links::LinkRef;
-use crate::meters::Drop;
-use crate::{Push, kick, redirect, send};
+use crate::api::cx::Cx;
+use crate::gateway::broadcast::{self, Audience};
+use crate::gateway::link_ref::LinkRef;
+use crate::gateway::{kick_sender, send};
+use crate::redirect;
+use crate::shared::metrics::Drop;
 
 type Task = Box<dyn FnOnce(Cx) -> Pin<Box<dyn Future<Output = ()> + Send>> + Send>;
 
@@ -92,11 +93,11 @@ impl Effects {
     /// Sends everything: who plays first, then calls of other providers, then the rest, each in the order in which it was
     /// said.
     pub fn leave(self, cx: &Cx) {
-        let hub = cx.hub();
+        let gateways = cx.gateways();
         if let Some(role) = self.role
             && let Err(error) = cx.set_role(role)
         {
-            hub.meters.dropped(Drop::RoleNotSet);
+            gateways.common.meters.dropped(Drop::RoleNotSet);
             tracing::debug!(%error, "a role could not be set after a commit");
         }
         for call in self.calls.into_inner() {
@@ -106,17 +107,17 @@ impl Effects {
             match effect {
                 Effect::Push { links, level, frame } => drop(cx.links().send_all(&links, level, &frame)),
                 Effect::Broadcast { audience, level, frame } => {
-                    broadcast::cast(hub, audience, level, &frame);
+                    broadcast::cast(gateways, audience, level, &frame);
                 }
                 Effect::Kick { link, code, text } => {
-                    let there = hub.clone();
-                    hub.spawn(async move {
-                        if let Err(error) = kick::kick(&there, &link, code, &text).await {
+                    let there = gateways.clone();
+                    gateways.common.spawn(async move {
+                        if let Err(error) = kick_sender::kick(&there, &link, code, &text).await {
                             tracing::debug!(%link, %error, "a kick after a commit is not confirmed");
                         }
                     });
                 }
-                Effect::Task(task) => drop(hub.spawn(task(cx.clone()))),
+                Effect::Task(task) => drop(gateways.common.spawn(task(cx.clone()))),
             }
         }
     }

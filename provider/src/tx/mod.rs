@@ -6,6 +6,7 @@
 //! | [`drive`] | runs a handler until it is done |
 //! | [`once`] | a request that is sent again is answered again, and not done again |
 
+mod calls;
 pub(crate) mod drive;
 mod effects;
 pub(crate) mod once;
@@ -16,13 +17,12 @@ use std::sync::Arc;
 
 use base::{Account, AppVersion, Role, ServerId};
 use parking_lot::Mutex;
+use wire::Push;
 
-use crate::Push;
-use crate::broadcast::Audience;
-use crate::cx::Cx;
-use crate::links::LinkRef;
+use crate::api::cx::Cx;
+use crate::gateway::broadcast::Audience;
+use crate::gateway::link_ref::LinkRef;
 use effects::{Effect, Effects};
-pub(crate) use once::Done;
 
 /// One run of a handler that is a transaction. It may run again, so its code has no effects but those of this type: they
 /// happen once, after the commit, in the order in which they were said, and before the reply. See [`tables::Tx`] for what a

@@ -8,32 +8,16 @@
 use std::cmp::Ordering;
 
 use base::{Epoch, NodeId};
-use tables::{Record, Table};
+use tables::Table;
 use wire::{code, skim};
 
-use crate::cx::Cx;
-use crate::error::{Error, Result};
+use crate::api::cx::Cx;
+use crate::redirect::CALLS_KEPT;
+use crate::shared::error::{Error, Result};
+use crate::shared::stored_result::Done;
 
 /// Results that are kept of each account.
 const RESULTS_MAX: u64 = base::request::RESULTS_MAX as u64;
-
-/// The last result in one place of an account.
-#[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(crate = "tables", table = "_once", id = 0xF000_0002, key = (String, u64), durability = "sync")]
-pub(crate) struct Done {
-    /// Which request.
-    #[prost(fixed64, tag = "1")]
-    pub request: u64,
-    /// What it said.
-    #[prost(fixed64, tag = "2")]
-    pub digest: u64,
-    /// What it was answered.
-    #[prost(bytes = "vec", tag = "3")]
-    pub reply: Vec<u8>,
-    /// Which start of the node it is a request of; 0: a client's.
-    #[prost(fixed64, tag = "4")]
-    pub epoch: u64,
-}
 
 /// One request that is done once.
 pub(crate) struct Once {
@@ -56,7 +40,7 @@ pub(crate) fn of(protocol: &str, field: u32, cx: &Cx, body: &[u8]) -> Result<Opt
         return Ok(None);
     }
     let (Ok(Some(skim::Key::Number(request @ 1..))), Some(table)) =
-        (skim::field(body, field), cx.hub().once.get())
+        (skim::field(body, field), cx.common().once.get())
     else {
         let text = format!("field {field} of {protocol} says which request it is: 1 or more");
         return Err(Error::framework(&code::DECODE_ERROR, text));
@@ -66,9 +50,6 @@ pub(crate) fn of(protocol: &str, field: u32, cx: &Cx, body: &[u8]) -> Result<Opt
     let place = (account, request % RESULTS_MAX);
     Ok(Some(Once { table: table.clone(), place, epoch: 0, request, digest }))
 }
-
-/// Results that are kept of what one node asks of one group of a module.
-pub const CALLS_KEPT: u64 = 256;
 
 /// Another provider's call: `request` is its number among those for one group, in this start of the node.
 pub(crate) fn of_call(

@@ -5,7 +5,7 @@ use std::fmt::{Display, Write};
 
 use super::shapes::{Field, Kind, Shapes};
 use super::{TypesError, last, named};
-use crate::module::{Descriptor, Protocol};
+use crate::shared::descriptor::{Descriptor, Protocol};
 
 const HEAD: &str = "\
 // @ts-check

@@ -3,12 +3,10 @@
 //! The modules know the protocols and the names of their messages; the fields come from the game's `.proto` files, as
 //! compiled descriptors.
 
-mod js;
-mod shapes;
+pub(crate) mod js;
+pub(crate) mod shapes;
 
-use crate::module::Descriptor;
-use crate::start::Builder;
-use shapes::Shapes;
+use crate::shared::descriptor::Descriptor;
 
 /// Why types can't be written. The game programmer's to mend.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -33,29 +31,6 @@ pub enum TypesError {
     Unsupported(String, String),
     #[error("`{0}` can't be a name in JavaScript; give the module another with `name = \"…\"`")]
     Name(String),
-}
-
-impl Builder {
-    /// Tells what the messages look like: a compiled `FileDescriptorSet` of the game's `.proto` files. Only the verb
-    /// `types` reads it; a game without clients in other languages needs none.
-    ///
-    /// ```ignore
-    /// const DESCRIPTORS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin"));
-    /// linkstead::provider("tavern").descriptors(DESCRIPTORS)
-    /// ```
-    pub fn descriptors(mut self, compiled: &'static [u8]) -> Self {
-        self.descriptors = Some(compiled);
-        self
-    }
-
-    /// The JavaScript module of this provider's protocols, for `clients/js`. The verb `types js` prints it.
-    ///
-    /// # Errors
-    /// Every message of a protocol must stand in the descriptors, once, in `proto3`.
-    pub fn types_js(&self) -> Result<String, TypesError> {
-        let shapes = Shapes::read(self.descriptors.ok_or(TypesError::NoDescriptors)?)?;
-        js::module(&self.modules, &shapes)
-    }
 }
 
 /// A message that a protocol names, and the protocol, for errors.

@@ -8,7 +8,7 @@ use prost_types::{DescriptorProto, FieldDescriptorProto, FileDescriptorProto, Fi
 use super::TypesError;
 use super::js::module;
 use super::shapes::Shapes;
-use crate::module::{Descriptor, Protocol};
+use crate::shared::descriptor::{Descriptor, Protocol};
 
 const SAY: Protocol = Protocol {
     id: 5,

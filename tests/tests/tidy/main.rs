@@ -13,6 +13,7 @@ mod markdown;
 mod metrics;
 mod pages;
 mod promises;
+mod provider_folders;
 mod purity;
 mod required_crates;
 mod rust;

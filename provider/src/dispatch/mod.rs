@@ -1,0 +1,7 @@
+//! Dispatches requests and redirect calls to the game's modules.
+
+pub(crate) mod dynamic;
+pub(crate) mod methods;
+pub(crate) mod module;
+pub(crate) mod reader;
+pub(crate) mod table;

@@ -1,0 +1,159 @@
+//! What a module is to the framework: its description and its handlers. `#[module]` writes the implementation.
+
+use std::future::Future;
+use std::sync::Arc;
+
+use base::{ModuleId, ProtocolId, TypeId};
+use prost::Message;
+use tables::Durability;
+use wire::Rpc;
+use wire::code;
+
+use super::methods::Methods;
+use crate::api::cx::Cx;
+use crate::gateway::job::Work;
+use crate::gateway::reply::Answer;
+use crate::shared::descriptor::{Descriptor, Protocol};
+use crate::shared::error::{Error, Result};
+use crate::tx::drive::{Ended, Way, drive};
+use crate::tx::{Tx, once};
+
+/// A numbered group of protocols that gateways route to a provider. Written by `#[module]`.
+pub trait Module: Send + Sync + Sized + 'static {
+    /// What is announced to every gateway.
+    const DESCRIPTOR: Descriptor;
+
+    /// Puts each handler into the table.
+    fn handlers(handlers: &mut Handlers<Self>);
+
+    /// Puts each method that other providers call into the table.
+    fn methods(_methods: &mut Methods<Self>) {}
+}
+
+/// What a request, a reply or a push may be: anything that derives `prost::Message`.
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` can't travel between a client and a handler",
+    label = "not a protobuf message",
+    note = "derive it: `#[derive(Clone, PartialEq, prost::Message)]`, each field with `#[prost(…, tag = \"…\")]`"
+)]
+pub trait Payload: Message + Default + 'static {}
+
+#[diagnostic::do_not_recommend]
+impl<M: Message + Default + 'static> Payload for M {}
+
+/// Begins one request: reads the body where it was received and builds the work that ends with the answer.
+pub(crate) type Start = Box<dyn Fn(Cx, Answer, &[u8]) -> Result<Work, prost::DecodeError> + Send + Sync>;
+/// Runs when a session is over.
+pub(crate) type Hook = Arc<dyn Fn(Cx) -> Work + Send + Sync>;
+
+/// One row of the dispatch table.
+pub(crate) struct Entry {
+    pub type_id: TypeId,
+    pub protocol: &'static Protocol,
+    pub start: Start,
+}
+
+/// The handlers of one module, as `#[module]` lists them.
+pub struct Handlers<M> {
+    pub(crate) module: Arc<M>,
+    pub(crate) entries: Vec<Entry>,
+    pub(crate) hook: Option<Hook>,
+    /// Some handlers are transactions.
+    pub(crate) transactional: bool,
+}
+
+impl<M: Module> Handlers<M> {
+    pub(crate) fn of(module: M) -> Self {
+        let mut handlers =
+            Self { module: Arc::new(module), entries: Vec::new(), hook: None, transactional: false };
+        M::handlers(&mut handlers);
+        handlers
+    }
+
+    /// Adds a handler, which gives the session back with its result: the reply needs it.
+    pub fn request<Q, A, F, R>(&mut self, protocol: &'static Protocol, _rpc: Rpc<Q, A>, handler: F)
+    where
+        Q: Payload,
+        A: Payload,
+        F: Fn(Arc<M>, Cx, Q) -> R + Send + Sync + Copy + 'static,
+        R: Future<Output = (Cx, Result<A>)> + Send + 'static,
+    {
+        let type_id = TypeId::new(ModuleId(M::DESCRIPTOR.id), ProtocolId(protocol.id));
+        let module = self.module.clone();
+        let start: Start = Box::new(move |cx, answer, body| {
+            let request = Q::decode(body)?;
+            let module = module.clone();
+            Ok(Box::pin(async move {
+                let (cx, result) = handler(module, cx, request).await;
+                if let Err(unsent) = answer.finish(cx.session(), protocol, result) {
+                    // In a box of its own: every request carries the room for what is written here.
+                    Box::pin(answer.wait(cx.session(), unsent)).await;
+                }
+            }))
+        });
+        self.entries.push(Entry { type_id, protocol, start });
+    }
+
+    /// Adds a handler that is a transaction. `field`: the request's that says which request it is, if it is done once.
+    pub fn transaction<Q, A, F, R>(
+        &mut self,
+        protocol: &'static Protocol,
+        field: u32,
+        _rpc: Rpc<Q, A>,
+        handler: F,
+    ) where
+        Q: Payload,
+        A: Payload,
+        F: Fn(Arc<M>, Tx, Q) -> R + Send + Sync + Copy + 'static,
+        R: Future<Output = Result<A>> + Send + 'static,
+    {
+        let type_id = TypeId::new(ModuleId(M::DESCRIPTOR.id), ProtocolId(protocol.id));
+        let module = self.module.clone();
+        let start: Start = Box::new(move |cx, answer, body| {
+            let mut first = Some(Q::decode(body)?);
+            let (module, body) = (module.clone(), body.to_vec());
+            Ok(Box::pin(async move {
+                let run = |tx| {
+                    // The first run has what was decoded to see whether it can be.
+                    let request = first.take().map_or_else(|| Q::decode(body.as_slice()), Ok);
+                    let request =
+                        request.map_err(|error| Error::framework(&code::DECODE_ERROR, error.to_string()))?;
+                    Ok(handler(module.clone(), tx, request))
+                };
+                let ended = match once::of(protocol.name, field, &cx, &body) {
+                    Ok(once) => {
+                        let encode = |reply: &A| Ok(reply.encode_to_vec());
+                        let durability = Durability::Memory;
+                        let way = Way { protocol: protocol.name, once, durability, encode };
+                        drive(&cx, &way, run).await
+                    }
+                    Err(error) => Ended::Ran(Err(error)),
+                };
+                let result = match ended {
+                    Ended::Ran(result) => result,
+                    Ended::Before(reply) => A::decode(reply.as_slice()).map_err(|error| {
+                        Error::framework(
+                            &code::EXCEPTION,
+                            format!("a reply that was kept can't be read: {error}"),
+                        )
+                    }),
+                };
+                if let Err(unsent) = answer.finish(cx.session(), protocol, result) {
+                    Box::pin(answer.wait(cx.session(), unsent)).await;
+                }
+            }))
+        });
+        self.entries.push(Entry { type_id, protocol, start });
+        self.transactional = true;
+    }
+
+    /// Adds what runs after the last request of a session that ended.
+    pub fn broken<F, R>(&mut self, handler: F)
+    where
+        F: Fn(Arc<M>, Cx) -> R + Send + Sync + Copy + 'static,
+        R: Future<Output = ()> + Send + 'static,
+    {
+        let module = self.module.clone();
+        self.hook = Some(Arc::new(move |cx| Box::pin(handler(module.clone(), cx))));
+    }
+}

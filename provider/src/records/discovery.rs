@@ -1,0 +1,24 @@
+//! Discovers the global cache through the service manager.
+
+use node::{Directory, Instance};
+use tables::slots::{self, EXTRA_GROUP};
+use tokio::sync::watch;
+
+use crate::shared::subscription::follow;
+
+/// The service that arbiters offer.
+const ARBITER: &str = "arbiter";
+
+/// Where the first group of arbiters is, which gives sessions. Of those that are alone it is the latest start, since two of them
+/// know nothing of each other; of a group all, which send us to whoever leads.
+pub(crate) fn arbiters(directory: &Directory) -> watch::Receiver<Vec<String>> {
+    follow(directory, ARBITER, |services| {
+        let group = |one: &Instance| one.service.extra.get(EXTRA_GROUP).cloned();
+        let first = |one: &&Instance| group(one).is_none_or(|group| group == slots::FIRST);
+        let all = || services.values().filter(|one| one.service.name == ARBITER).filter(first);
+        let Some(latest) = all().max_by_key(|one| one.epoch) else { return Vec::new() };
+        let grouped = group(latest).is_some();
+        let theirs = all().filter(|one| one.node == latest.node || grouped && group(one).is_some());
+        theirs.map(|one| one.service.address.clone()).collect()
+    })
+}

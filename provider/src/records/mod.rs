@@ -1,0 +1,159 @@
+//! `[provider.records]`: where this provider keeps its records, and how its database begins and ends.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use node::config::BadSetting;
+use tables::arbiter::client::{self, Client, Place};
+use tables::outbox::OutboxStatus;
+use tables::{Backend, Db, OpenError, Settings};
+use tokio_util::sync::CancellationToken;
+
+use self::metrics::Meters;
+use crate::shared::common::Common;
+use crate::shared::records_config::Arbiter;
+use crate::shared::start_error::StartError;
+
+mod discovery;
+mod metrics;
+mod open;
+
+pub(crate) use open::shared;
+
+/// A provider's database and its way to the arbiter.
+pub(crate) struct Records {
+    db: Db,
+    client: Option<Arc<Client>>,
+    meters: Meters,
+}
+
+impl Records {
+    /// Begins: opens the storage, unless the process has one open already, and logs in at the arbiter.
+    pub fn begin(common: &Common, shared: Option<Arc<dyn Backend>>) -> Result<Self, StartError> {
+        let (config, identity) = (&common.config.records, &common.identity);
+        let backend = match shared {
+            Some(backend) => backend,
+            None => open::own(config)?,
+        };
+        let settings = Settings {
+            node: identity.node.clone(),
+            cache_bytes_max: usize::try_from(config.cache_max.0).unwrap_or(usize::MAX),
+            flush_interval: Duration::from(config.flush_interval.span()),
+            ..Settings::new(identity.node.clone())
+        };
+        if config.arbiter == Arbiter::Embedded {
+            let db = Db::embedded(settings, backend, identity.epoch).map_err(no_thread)?;
+            return Ok(Self { db, client: None, meters: Meters::new() });
+        }
+        let Some(directory) = &common.directory else {
+            let why = "this provider has no directory that could list an arbiter";
+            return Err(BadSetting::new("provider", "records.arbiter", why).into());
+        };
+        let storages = backend.id().map(|id| (backend.name().to_owned(), id)).into_iter().collect();
+        let env = client::Env {
+            cluster: identity.cluster.clone(),
+            node: identity.node.clone(),
+            epoch: identity.epoch,
+            security: common.security.clone(),
+            clock: common.clock,
+            storages,
+            place: Place::Watched(discovery::arbiters(directory)),
+        };
+        let client = Arc::new(Client::new(env).with_groups(client::groups(directory)));
+        let opening = Db::with(settings, backend, client.clone(), common.clock).map_err(no_thread)?;
+        client.start(opening.hear()).map_err(StartError::from)?;
+        Ok(Self { db: opening.done(), client: Some(client), meters: Meters::new() })
+    }
+
+    pub fn db(&self) -> &Db {
+        &self.db
+    }
+
+    /// Waits until all tables are registered at the storage, however long it is away: nobody hears of the provider before.
+    ///
+    /// Errors: one does not fit, or it is cancelled; the records have ended then.
+    pub async fn registered(&self, cancel: &CancellationToken) -> Result<(), StartError> {
+        let registered = tokio::select! {
+            biased;
+            registered = self.db.registered() => registered,
+            () = cancel.cancelled() => Err(tables::Error::Stopping),
+        };
+        let Err(error) = registered else { return Ok(()) };
+        self.end().await;
+        Err(match error {
+            tables::Error::Schema(words) => StartError::Schema(words),
+            _ => StartError::Stopped,
+        })
+    }
+
+    /// Writes what is committed and gives back what is held.
+    pub async fn end(&self) {
+        self.db.stop().await;
+        if let Some(client) = &self.client {
+            client.leave().await;
+        }
+    }
+
+    /// Tells the metrics how it stands. One caller, now and then.
+    pub fn look(&self) {
+        self.meters.look(&self.db.status());
+    }
+
+    /// What `/status` shows.
+    pub fn json(&self) -> serde_json::Value {
+        let status = self.db.status();
+        let arbiter = self.client.as_ref().map(|client| {
+            let status = client.status();
+            serde_json::json!({
+                "connected": status.connected,
+                "fence": status.fence.map(|fence| fence.to_string()),
+                "lease_left_ms": status.left.as_millis(),
+                "words_dropped": status.words_dropped,
+            })
+        });
+        let outbox = |outbox: &OutboxStatus| {
+            serde_json::json!({
+                "name": outbox.name,
+                "delivered": outbox.delivered,
+                "failed": outbox.failed,
+                "waiting": outbox.waiting,
+                "failing": outbox.failing,
+                "last_error": outbox.last_error,
+            })
+        };
+        let outboxes: Vec<_> = status.outboxes.iter().map(outbox).collect();
+        serde_json::json!({
+            "backend": status.storage,
+            "arbiter": arbiter,
+            "records": status.records,
+            "bytes": status.bytes,
+            "leased": status.leased,
+            "unwritten": status.unwritten,
+            "flush_lag_ms": status.flush_lag.as_millis(),
+            "write_errors": status.write_errors,
+            "failing": status.failing,
+            "asked": status.asked,
+            "reduced": status.reduced,
+            "loads": status.loads,
+            "load_errors": status.load_errors,
+            "evicted": status.evicted,
+            "losses": status.losses,
+            "lost_commits": status.lost,
+            "refused_batches": status.refused,
+            "unknown_dropped": status.unknown_dropped,
+            "schema": { "revision": status.schema.revision, "tables": status.schema.tables },
+            "outboxes": outboxes,
+            "outbox_unclaimed": status.unclaimed,
+            "removals": {
+                "removed": status.removals.removed,
+                "late": status.removals.late,
+                "failed": status.removals.failed,
+                "left": status.removals.left,
+            },
+        })
+    }
+}
+
+fn no_thread(error: OpenError) -> StartError {
+    StartError::Threads(error.to_string())
+}

@@ -1,0 +1,127 @@
+//! The directory as a provider sees it: each module is offered under its own name, and linkds are found by theirs.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use base::ServerId;
+use node::{Directory, Instance, Service, Services};
+use tokio::sync::watch;
+
+use crate::gateway::dial_plan::Linkd;
+use crate::redirect::{Members, Offer, Redirects};
+use crate::shared::config::Config;
+use crate::shared::descriptor::Descriptor;
+use crate::shared::subscription::follow;
+
+/// The service that linkds offer.
+const LINKD: &str = "linkd";
+/// How many workers a linkd has.
+const EXTRA_WORKERS: &str = "workers";
+
+/// A provider's number.
+const EXTRA_SERVER: &str = "server_id";
+
+/// One service per module: prefix and module id.
+pub(crate) fn services(config: &Config, modules: &[Descriptor]) -> Vec<Service> {
+    let service = |module: &Descriptor| Service {
+        name: format!("{}{}", config.prefix, module.id),
+        version: config.version().0,
+        address: String::new(),
+        region: config.region.clone(),
+        extra: BTreeMap::from([(EXTRA_SERVER.to_owned(), config.server_id.to_string())]),
+    };
+    modules.iter().map(service).collect()
+}
+
+/// Keeps who offers a module in step with the directory, for as long as the provider lives. `ours`: this provider does.
+pub(crate) fn follow_members(redirects: &Arc<Redirects>, module: &'static Descriptor, ours: bool) {
+    let identity = &redirects.common.identity;
+    let us = Offer { node: identity.node.clone(), server: identity.server_id };
+    let us = ours.then_some(us);
+    let Some(directory) = &redirects.common.directory else {
+        return redirects.office.set_members(module.id, Members::new(us.into_iter().collect()));
+    };
+    let mut services = directory.subscribe(&format!("{}{}", redirects.common.config.prefix, module.id));
+    let first = offers(&services.borrow_and_update(), us.as_ref());
+    redirects.office.set_members(module.id, Members::new(first.clone()));
+    let (redirects, mut last) = (Arc::downgrade(redirects), first);
+    let Some(pool) = redirects.upgrade().map(|redirects| redirects.common.pool().clone()) else { return };
+    pool.spawn(async move {
+        while services.changed().await.is_ok() {
+            let now = offers(&services.borrow_and_update(), us.as_ref());
+            let Some(redirects) = redirects.upgrade() else { return };
+            if now != last {
+                redirects.office.set_members(module.id, Members::new(now.clone()));
+                last = now;
+            }
+        }
+    });
+}
+
+/// In the order of their nodes, as all providers have them.
+fn offers(services: &Services, us: Option<&Offer>) -> Vec<Offer> {
+    let offer = |instance: &Instance| {
+        let server = instance.service.extra.get(EXTRA_SERVER).and_then(|text| text.parse().ok());
+        Offer { node: instance.node.clone(), server: ServerId(server.unwrap_or(0)) }
+    };
+    let others = services.values().map(offer).filter(|offer| us.is_none_or(|us| us.node != offer.node));
+    let mut all: Vec<_> = others.chain(us.cloned()).collect();
+    all.sort_by(|a, b| a.node.cmp(&b.node));
+    all
+}
+
+/// The list of linkds, kept up to date.
+pub(crate) fn linkds(directory: &Directory) -> watch::Receiver<Arc<Vec<Linkd>>> {
+    follow(directory, LINKD, |services| Arc::new(list(services)))
+}
+
+fn list(services: &Services) -> Vec<Linkd> {
+    let linkd = |instance: &Instance| {
+        let workers = instance.service.extra.get(EXTRA_WORKERS).and_then(|text| text.parse().ok());
+        if workers.is_none() {
+            tracing::warn!(linkd = %instance.node, "the linkd does not say how many workers it has; taken as one");
+        }
+        let address = instance.service.address.clone();
+        Linkd { node: instance.node.clone(), epoch: instance.epoch, address, workers: workers.unwrap_or(1) }
+    };
+    services.values().filter(|instance| instance.service.name == LINKD).map(linkd).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use base::{Epoch, NodeId};
+
+    const MODULE: Descriptor = Descriptor {
+        id: 7,
+        name: "Rank",
+        choice: "request",
+        dynamic: false,
+        package: "game",
+        protocols: &[],
+        pushes: &[],
+        methods: &[],
+    };
+
+    /// Holds: Z-19.
+    #[test]
+    fn a_module_is_offered_under_prefix_and_id() {
+        let config = Config { region: "eu".into(), app_version: "1.2".into(), ..Config::default() };
+        let services = services(&config, &[MODULE, Descriptor { id: -8, ..MODULE }]);
+        let names: Vec<_> = services.iter().map(|service| service.name.as_str()).collect();
+        assert_eq!(names, ["module/7", "module/-8"]);
+        assert_eq!((services[0].version, services[0].region.as_str()), (config.version().0, "eu"));
+    }
+
+    #[test]
+    fn linkds_are_listed_with_their_workers() {
+        let node = NodeId::new("linkd-1").unwrap();
+        let extra = BTreeMap::from([("workers".to_owned(), "3".to_owned())]);
+        let service =
+            Service { name: LINKD.into(), address: "127.0.0.1:7712".into(), extra, ..Service::default() };
+        let instance = Instance { node: node.clone(), epoch: Epoch(4), service, unreachable: false };
+        let listed = list(&Services::from([((LINKD.to_owned(), node.clone()), instance)]));
+        let expected = Linkd { node, epoch: Epoch(4), address: "127.0.0.1:7712".into(), workers: 3 };
+        assert_eq!(listed, [expected]);
+    }
+}

@@ -1,0 +1,16 @@
+//! Builds, starts and stops a provider, and wires the other folders together.
+
+#[cfg(feature = "cluster")]
+pub(crate) mod cluster;
+pub(crate) mod control;
+pub(crate) mod dial;
+pub(crate) mod discovery;
+pub(crate) mod handle;
+pub(crate) mod js_types;
+pub(crate) mod leaderboard;
+pub(crate) mod outbox;
+pub(crate) mod parts;
+pub(crate) mod program;
+pub(crate) mod setup;
+pub(crate) mod start;
+pub(crate) mod threads;

@@ -1,0 +1,151 @@
+//! What modules are given while they are built.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use base::{Epoch, NodeId, ServerId};
+use parking_lot::Mutex;
+use tables::{Backend, Db, Key, Record};
+use wire::code;
+
+use super::parts::Parts;
+use crate::api::call_context::Called;
+use crate::api::cx::Cx;
+use crate::api::links::Links;
+use crate::dispatch::methods::Redirected;
+use crate::gateway::online::Online;
+use crate::gateway::state::Gateways;
+use crate::records::Records;
+use crate::redirect::Calls;
+use crate::shared::descriptor::Descriptor;
+use crate::shared::error::{Error, Result};
+
+/// What a module can ask for while it is built.
+///
+/// ```no_run
+/// # struct Clock { links: linkstead::Links }
+/// # #[linkstead::module(id = 1)] impl Clock {}
+/// linkstead::provider("clock").module(|setup| Ok(Clock { links: setup.links() }));
+/// ```
+pub struct Setup {
+    pub(crate) parts: Arc<Parts>,
+    storage: Option<Arc<dyn Backend>>,
+    records: Mutex<Option<Arc<Records>>>,
+    /// Modules whose methods somebody here calls.
+    pub(crate) called: Mutex<BTreeMap<i32, &'static Descriptor>>,
+}
+
+impl Setup {
+    pub(crate) fn new(parts: Arc<Parts>, storage: Option<Arc<dyn Backend>>) -> Self {
+        Self { parts, storage, records: Mutex::new(None), called: Mutex::default() }
+    }
+
+    /// This provider's configured number.
+    pub fn server_id(&self) -> ServerId {
+        self.parts.common.identity.server_id
+    }
+
+    /// This node's name.
+    pub fn node(&self) -> &NodeId {
+        &self.parts.common.identity.node
+    }
+
+    /// Which start of this node this is; larger each time.
+    pub fn epoch(&self) -> Epoch {
+        self.parts.common.identity.epoch
+    }
+
+    /// Reaches sessions from outside a handler.
+    pub fn links(&self) -> Links {
+        Links(self.parts.gateways.clone())
+    }
+
+    /// The table of a record, for this module. Other modules are given it, if they use it too.
+    ///
+    /// Errors: the storage can't be opened; another record has the same id.
+    pub fn table<K: Key, V: Record<Key = K>>(&self) -> Result<tables::Table<K, V>> {
+        let db = self.db()?;
+        db.table().map_err(|error| Error::framework(&code::EXCEPTION, error.to_string()))
+    }
+
+    /// Numbers for the keys of new records: each once in the whole cluster, for ever.
+    ///
+    /// Errors: the storage can't be opened.
+    pub fn auto_key(&self, name: &str) -> Result<tables::AutoKey> {
+        Ok(self.db()?.auto_key(name))
+    }
+
+    /// The records of this provider, for transactions outside of handlers.
+    ///
+    /// Errors: the storage can't be opened.
+    pub fn db(&self) -> Result<Db> {
+        let mut records = self.records.lock();
+        if let Some(records) = &*records {
+            return Ok(records.db().clone());
+        }
+        let begun = Arc::new(Records::begin(&self.parts.common, self.storage.clone())?);
+        let db = begun.db().clone();
+        let once = db.table().map_err(|error| Error::framework(&code::EXCEPTION, error.to_string()))?;
+        // Nobody else has put one there: it is put there under the lock.
+        let _ = (
+            self.parts.common.db.set(db.clone()),
+            self.parts.common.once.set(once),
+            self.parts.records.set(begun.clone()),
+        );
+        *records = Some(begun);
+        Ok(db)
+    }
+
+    /// Calls the methods of a module, wherever they run: this one's own, or another's.
+    ///
+    /// ```
+    /// use linkstead::{Result, Tx, module};
+    /// # #[derive(Clone, PartialEq, prost::Message)] pub struct Submit { #[prost(uint64, tag = "1")] pub score: u64 }
+    ///
+    /// pub struct Rank {
+    ///     calls: RankCalls,
+    /// }
+    ///
+    /// #[module(id = 7)]
+    /// impl Rank {
+    ///     #[handler]
+    ///     async fn submit(&self, tx: &mut Tx, request: Submit) -> Result<()> {
+    ///         // Leaves for the owner of 5 when this transaction is committed.
+    ///         self.calls.update(tx, 5, request.score)
+    ///     }
+    ///
+    ///     #[redirect_hash]
+    ///     async fn update(&self, tx: &mut Tx, hash: u32, score: u64) -> Result<()> {
+    ///         Ok(())
+    ///     }
+    /// }
+    /// # fn main() { linkstead::provider("rank").module(|setup| Ok(Rank { calls: setup.redirect::<Rank>() })); }
+    /// ```
+    pub fn redirect<M: Redirected>(&self) -> M::Calls {
+        let module: &'static Descriptor = &M::DESCRIPTOR;
+        self.called.lock().insert(module.id, module);
+        M::calls(Calls::new(self.parts.redirects.clone(), module))
+    }
+
+    /// A context for calls that no client begins: timers, tasks.
+    pub fn cx(&self) -> Cx {
+        Called::of_nobody(&self.parts.gateways)
+    }
+
+    /// Who is here, now and later.
+    pub fn online(&self) -> OnlineHandle {
+        OnlineHandle(self.parts.gateways.clone())
+    }
+}
+
+/// [`Online`], to be kept by a module.
+#[derive(Clone)]
+pub struct OnlineHandle(Arc<Gateways>);
+
+impl std::ops::Deref for OnlineHandle {
+    type Target = Online;
+
+    fn deref(&self) -> &Online {
+        &self.0.online
+    }
+}

@@ -1,0 +1,348 @@
+//! From modules, configuration and surroundings to a running provider.
+
+use std::collections::BTreeSet;
+use std::pin::Pin;
+use std::sync::Arc;
+
+use base::{Epoch, NodeId};
+use net::dial::Backoff;
+use net::{NetIo, Security};
+use node::directory::JoinError;
+use node::lifecycle::Budgets;
+use node::{Clock, Directory, Home, Shutdown};
+use tables::Backend;
+use tokio::sync::{mpsc, watch};
+use tokio_util::sync::CancellationToken;
+
+use super::control::{self, Control};
+use super::discovery;
+use super::handle::Running;
+use super::parts::Parts;
+use super::setup::Setup;
+use super::threads::{self, Io, Pool};
+use crate::dispatch::module::Module;
+use crate::dispatch::table::Table;
+use crate::gateway::auth::{Authenticator, Judge};
+use crate::gateway::dial_plan::Linkd;
+use crate::records;
+use crate::redirect::{Owner, Owners};
+use crate::shared::common::{Common, Identity};
+use crate::shared::config::Config;
+use crate::shared::descriptor::Descriptor;
+use crate::shared::error::{Error, Result};
+use crate::shared::records_config::Arbiter;
+use crate::shared::start_error::StartError;
+
+/// Ends of connections on their way to the control thread. When it is full, diallers wait: nothing depends on them.
+const ENDED_MAX: usize = 256;
+
+/// Where linkds are found.
+#[derive(Debug, Clone)]
+pub enum Linkds {
+    /// By a directory, which also gives this provider its epoch.
+    Directory(Directory),
+    /// As listed, under an epoch of the caller's.
+    Fixed { epoch: Epoch, linkds: watch::Receiver<Arc<Vec<Linkd>>> },
+}
+
+impl Linkds {
+    /// The directory, if there is one; the epoch, once it is given; the list, if it needs no directory.
+    async fn found(self) -> Result<(Option<Directory>, Epoch, Option<LinkdList>), JoinError> {
+        Ok(match self {
+            Linkds::Directory(directory) => {
+                let epoch = directory.epoch().await?;
+                (Some(directory), epoch, None)
+            }
+            Linkds::Fixed { epoch, linkds } => (None, epoch, Some(linkds)),
+        })
+    }
+}
+
+type LinkdList = watch::Receiver<Arc<Vec<Linkd>>>;
+
+/// The surroundings of a provider that is started in another program's process.
+#[derive(Debug, Clone)]
+pub struct Env {
+    /// Must be the linkds' too.
+    pub cluster: String,
+    /// This node's name, unique in the cluster.
+    pub node: NodeId,
+    pub linkds: Linkds,
+    /// How long each stage of a stop may take.
+    pub budgets: Budgets,
+    /// The waits between tries to reach a linkd.
+    pub reconnect: Backoff,
+    /// How this provider and the linkds prove to each other who they are.
+    pub security: Security,
+    /// An open storage that this provider shares with others of its process, instead of the one of its configuration.
+    pub storage: Option<Arc<dyn Backend>>,
+}
+
+impl Env {
+    /// With budgets for a process that nobody waits for, waits of 50 ms to 1 s between dials, and without certificates:
+    /// for one machine.
+    pub fn new(cluster: &str, node: NodeId, linkds: Linkds) -> Self {
+        let seed = base::hash::bytes(node.as_str().as_bytes());
+        let millis = std::time::Duration::from_millis;
+        let reconnect = Backoff::new(millis(50), millis(1_000), seed);
+        let (budgets, security) = (Budgets::NONE, Security::Insecure);
+        Self { cluster: cluster.to_owned(), node, linkds, budgets, reconnect, security, storage: None }
+    }
+}
+
+type Make = Box<dyn FnOnce(&Setup, &mut Table) -> Result<(), StartError> + Send>;
+
+/// A provider that has not started yet. Begin with [`provider`](crate::provider).
+pub struct Builder {
+    pub(crate) name: String,
+    makes: Vec<Make>,
+    pub(crate) modules: Vec<Descriptor>,
+    /// What the messages look like, for the verb `types`.
+    pub(crate) descriptors: Option<&'static [u8]>,
+    judge: Option<Judge>,
+}
+
+impl Builder {
+    pub(crate) fn new(name: &str) -> Self {
+        Self { name: name.to_owned(), makes: Vec::new(), modules: Vec::new(), descriptors: None, judge: None }
+    }
+
+    /// Adds a module, built once at the start. An error of `make` fails the start.
+    pub fn module<M: Module>(mut self, make: impl FnOnce(&Setup) -> Result<M> + Send + 'static) -> Self {
+        self.modules.push(M::DESCRIPTOR);
+        self.makes.push(Box::new(move |setup, table| {
+            let name = M::DESCRIPTOR.name;
+            let module = make(setup).map_err(|error| StartError::Module { name, why: error.to_string() })?;
+            table.add(module)
+        }));
+        self
+    }
+
+    /// Judges logins, for gateways with `linkd.auth = "module"`. The last one given counts.
+    pub fn authenticator(mut self, authenticator: impl Authenticator) -> Self {
+        self.judge = Some(Judge::new(authenticator));
+        self
+    }
+
+    /// Starts inside the caller's process. Waits for an epoch from the directory, not for linkds. `cancel` stops it
+    /// without waits; [`Running::stop`] in order.
+    ///
+    /// ```no_run
+    /// # async fn example(directory: linkstead::Directory) -> linkstead::Result<()> {
+    /// use linkstead::{Config, Env, Linkds, NodeId};
+    ///
+    /// let node = NodeId::new("game-1").expect("a plain name");
+    /// let env = Env::new("test", node, Linkds::Directory(directory));
+    /// # struct Empty;
+    /// # #[linkstead::module(id = 1)] impl Empty {}
+    /// let running = linkstead::provider("game")
+    ///     .module(|_| Ok(Empty))
+    ///     .start(Config::default(), env, Default::default())
+    ///     .await?;
+    /// running.ready().await;
+    /// running.stop().await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub async fn start(self, config: Config, env: Env, cancel: CancellationToken) -> Result<Running> {
+        let shutdown = Shutdown::new(env.budgets, Clock::start()).map_err(StartError::from)?;
+        self.begin_over_tcp(config, env, shutdown, cancel).await.map_err(Error::from)
+    }
+
+    /// Starts on the caller's current-thread runtime, inside its `LocalSet`, and over a network of the caller's: a
+    /// simulated one, in which a whole game runs the same way each time. Starts no thread.
+    pub async fn start_over<N: NetIo>(
+        self,
+        net: N,
+        config: Config,
+        env: Env,
+        cancel: CancellationToken,
+    ) -> Result<Running> {
+        let shutdown = Shutdown::new(env.budgets, Clock::start()).map_err(StartError::from)?;
+        self.begin(net, Home::Here, config, env, shutdown, cancel).await.map_err(Error::from)
+    }
+
+    /// Boxed and never inlined, so that the provider is compiled once, in this crate, and not in every game.
+    #[inline(never)]
+    pub(crate) fn begin_over_tcp(
+        self,
+        config: Config,
+        env: Env,
+        shutdown: Shutdown,
+        cancel: CancellationToken,
+    ) -> Pin<Box<dyn Future<Output = Result<Running, StartError>> + Send>> {
+        Box::pin(self.begin(net::Tcp, Home::Threads, config, env, shutdown, cancel))
+    }
+
+    /// `shutdown` was made with the budgets of `env`.
+    pub(crate) async fn begin<N: NetIo>(
+        self,
+        net: N,
+        home: Home,
+        config: Config,
+        env: Env,
+        shutdown: Shutdown,
+        cancel: CancellationToken,
+    ) -> Result<Running, StartError> {
+        config.check()?;
+        if self.makes.is_empty() {
+            return Err(StartError::NoModules);
+        }
+        let Env { cluster, node, reconnect, budgets, security, linkds, storage } = env;
+        let (directory, epoch, linkds) = linkds.found().await?;
+        let storage = records::shared(storage, &config.records).await?;
+        let identity = Identity { cluster, node, epoch, server_id: config.server_id() };
+        let pool = Pool::new(home, config.worker_count())?;
+        let common = Common::new(identity, security, directory.clone(), config, pool.handle.clone());
+        let parts = Parts::new(common, self.judge);
+        let table = match raise(net.clone(), home, self.makes, &parts, storage, &cancel).await {
+            Ok(table) => Arc::new(table),
+            Err(error) => {
+                pool.end();
+                return Err(error);
+            }
+        };
+        let linkds = list(&parts, &table, directory.as_ref(), linkds);
+        let (ended, ended_receiver) = mpsc::channel(ENDED_MAX);
+        let io =
+            Io { net, gateways: parts.gateways.clone(), table: table.clone(), backoff: reconnect, ended };
+        let worker = |index| threads::io_worker(home, index, io.clone());
+        let workers = (0..parts.common.config.io_workers).map(worker).collect::<std::io::Result<Vec<_>>>()?;
+        drop(io);
+        // Nobody has stopped it yet, so it is let in.
+        let pass = shutdown.enter().map_err(|refused| StartError::Threads(refused.to_string()))?;
+        let (wanted, wanted_receiver) = watch::channel(BTreeSet::new());
+        let (stopped, stopped_receiver) = watch::channel(None);
+        let control = Control {
+            parts: parts.clone(),
+            linkds,
+            workers,
+            ended: ended_receiver,
+            wanted,
+            shutdown: shutdown.clone(),
+            pass,
+            directory,
+            // Half of what the save may take; the rest is for the directory.
+            settle: std::time::Duration::from(budgets.save) / 2,
+            cancel,
+        };
+        home.run(
+            "linkstead-control",
+            move || control::control(control),
+            move |outcome| {
+                stopped.send_replace(Some(outcome));
+                pool.end();
+            },
+        )?;
+        Ok(Running::new(parts, table, shutdown, wanted_receiver, stopped_receiver))
+    }
+}
+
+/// All that stands before anybody is told of this provider: its modules, their records, the way to other providers.
+async fn raise<N: NetIo>(
+    net: N,
+    home: Home,
+    makes: Vec<Make>,
+    parts: &Arc<Parts>,
+    storage: Option<Arc<dyn Backend>>,
+    cancel: &CancellationToken,
+) -> Result<Table, StartError> {
+    let table = build(makes, parts, storage)?;
+    if let Some(records) = parts.records.get() {
+        records.registered(cancel).await?;
+    }
+    #[cfg(feature = "cluster")]
+    if let Err(error) = super::cluster::join(net, home, parts).await {
+        if let Some(records) = parts.records.get() {
+            records.end().await;
+        }
+        return Err(error);
+    }
+    #[cfg(not(feature = "cluster"))]
+    let _ = (net, home);
+    Ok(table)
+}
+
+/// The linkds to dial; a directory hears what this provider offers.
+fn list(parts: &Parts, table: &Table, directory: Option<&Directory>, fixed: Option<LinkdList>) -> LinkdList {
+    if let Some(directory) = directory {
+        directory.register(discovery::services(&parts.common.config, &table.modules));
+        return discovery::linkds(directory);
+    }
+    fixed.unwrap_or_else(|| watch::channel(Arc::default()).1)
+}
+
+fn build(
+    makes: Vec<Make>,
+    parts: &Arc<Parts>,
+    storage: Option<Arc<dyn Backend>>,
+) -> Result<Table, StartError> {
+    let setup = Setup::new(parts.clone(), storage);
+    let mut table = Table::default();
+    for make in makes {
+        make(&setup, &mut table)?;
+    }
+    if table.transactional {
+        let name = "with transactions";
+        setup.db().map_err(|error| StartError::Module { name, why: error.to_string() })?;
+    }
+    warn_about_choices(&table, parts);
+    open_office(&setup, &mut table)?;
+    Ok(table)
+}
+
+/// Others can call the modules' methods from now on, once they find this provider; and it knows whom it may call.
+fn open_office(setup: &Setup, table: &mut Table) -> Result<(), StartError> {
+    let parts = &setup.parts;
+    let called = std::mem::take(&mut *setup.called.lock());
+    for module in called.into_values().filter(|module| !table.methods.has(module)) {
+        discovery::follow_members(&parts.redirects, module, false);
+    }
+    for module in table.methods.modules() {
+        discovery::follow_members(&parts.redirects, module, true);
+    }
+    let failed = |name| move |error: Error| StartError::Module { name, why: error.to_string() };
+    let grouped = || {
+        table
+            .modules
+            .iter()
+            .flat_map(|module| module.methods)
+            .filter_map(|method| Some((method.name, method.groups()?)))
+    };
+    let owners = match grouped().next() {
+        Some((name, _)) if parts.common.config.records.arbiter != Arbiter::Embedded => {
+            Some(Owners::new(setup.table::<(i64, u32), Owner>().map_err(failed(name))?))
+        }
+        _ => None,
+    };
+    if parts.common.db.get().is_some() {
+        for (name, groups) in grouped() {
+            setup.groups(name, groups).map_err(failed(name))?;
+        }
+    }
+    parts.redirects.office.open(std::mem::take(&mut table.methods), owners);
+    Ok(())
+}
+
+/// The first request binds every static module of the chosen provider, so modules that are chosen differently surprise.
+fn warn_about_choices(table: &Table, parts: &Parts) {
+    let fixed =
+        table.modules.iter().filter(|module| !module.dynamic).map(|module| parts.common.describe(module));
+    let choices: Vec<_> = fixed.map(|module| (module.name, module.choice)).collect();
+    if choices.windows(2).any(|pair| pair[0].1 != pair[1].1) {
+        let list: Vec<_> = choices.iter().map(|(name, choice)| format!("{name} by {choice}")).collect();
+        tracing::warn!(
+            modules = list.join(", "),
+            "static modules are chosen differently; whichever is asked first decides for all"
+        );
+    }
+    for name in parts
+        .common
+        .config
+        .modules
+        .keys()
+        .filter(|name| !table.modules.iter().any(|module| module.name == *name))
+    {
+        tracing::warn!(key = format!("provider.modules.{name}"), "no module here has this name");
+    }
+}

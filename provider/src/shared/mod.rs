@@ -1,0 +1,14 @@
+//! Types and state that every other folder uses: errors, configuration, descriptors and metrics.
+
+pub(crate) mod common;
+pub(crate) mod config;
+pub(crate) mod descriptor;
+pub(crate) mod error;
+pub(crate) mod fast_map;
+pub(crate) mod method;
+pub(crate) mod metrics;
+pub mod overload;
+pub(crate) mod records_config;
+pub(crate) mod start_error;
+pub(crate) mod stored_result;
+pub(crate) mod subscription;

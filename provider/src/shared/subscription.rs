@@ -1,0 +1,30 @@
+//! Values derived from a service list of the service manager.
+
+use node::{Directory, Services};
+use tokio::sync::watch;
+
+/// What a service's list comes to, kept up to date by a task that ends with its last reader.
+pub(crate) fn follow<T: PartialEq + Send + Sync + 'static>(
+    directory: &Directory,
+    service: &str,
+    read: impl Fn(&Services) -> T + Send + 'static,
+) -> watch::Receiver<T> {
+    let mut services = directory.subscribe(service);
+    let (sender, receiver) = watch::channel(read(&services.borrow_and_update()));
+    tokio::spawn(async move {
+        loop {
+            tokio::select! {
+                biased;
+                changed = services.changed() => if changed.is_err() { return },
+                () = sender.closed() => return,
+            }
+            let now = read(&services.borrow_and_update());
+            sender.send_if_modified(|last| {
+                let changed = *last != now;
+                *last = now;
+                changed
+            });
+        }
+    });
+    receiver
+}
