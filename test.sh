@@ -105,7 +105,7 @@ docs() {
 quick_lane() {
     stage packages install_packages "${common_packages[@]}" "${test_packages[@]}"
     stage fmt cargo fmt --all --check
-    stage build build --workspace --bins --tests
+    stage build build --workspace --lib --bins --tests
     stage clippy no_warnings
     stage tests run_tests
     stage doctests cargo_linted test --workspace --doc
@@ -177,7 +177,7 @@ rounds() {
 long_lane() {
     local setting
     stage packages install_packages "${common_packages[@]}" "${test_packages[@]}"
-    stage build build --workspace --bins --tests
+    stage build build --workspace --lib --bins --tests
     stage kills rounds 1000 what_a_log_acknowledged_survives_kill_9
     stage power rounds 100 survives_a_power_cut
     stage disks rounds 200 a_disk_that_fills_up a_full_disk_ends_a_member

@@ -21,7 +21,7 @@ const CARD: &[(&str, u32)] = &[
 ];
 
 /// Not production: these only test or show.
-const ASIDE: &[&str] = &["tests/", "examples/", "crates/cli/src/bench"];
+const ASIDE: &[&str] = &["tests/", "examples/", "bench/"];
 
 fn rule(landed: u32, files: &[Rust]) -> Vec<Complaint> {
     let production = |file: &&Rust| !file.is_test && !ASIDE.iter().any(|path| file.path.starts_with(path));

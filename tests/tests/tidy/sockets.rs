@@ -6,7 +6,7 @@ use crate::rust::Rust;
 use crate::tree::{judge, sample};
 
 /// `tests/` plays hostile clients; the benches dial baselines.
-const EXEMPT: &[&str] = &["crates/net/", "tests/", "crates/cli/src/bench"];
+const EXEMPT: &[&str] = &["crates/net/", "tests/", "bench/"];
 
 const SOCKETS: &[&str] =
     &["TcpListener", "TcpStream", "UdpSocket", "TcpSocket", "UnixListener", "UnixStream"];
