@@ -1,4 +1,4 @@
-//! Changes that are made together or not at all.
+//! Atomic write batches.
 
 use crate::{KEY_BYTES_MAX, StoreError, VALUE_BYTES_MAX};
 
@@ -32,7 +32,7 @@ impl Batch {
         self
     }
 
-    /// A key that isn't there is no error.
+    /// Removes a key. A missing key is not an error.
     pub fn remove(&mut self, key: impl Into<Vec<u8>>) -> &mut Self {
         let key = key.into();
         self.bytes += key.len();
@@ -40,7 +40,7 @@ impl Batch {
         self
     }
 
-    /// Adds all changes of `other` behind these.
+    /// Appends all changes of `other`.
     pub fn append(&mut self, mut other: Batch) {
         self.bytes += other.bytes;
         self.changes.append(&mut other.changes);
@@ -58,12 +58,12 @@ impl Batch {
         self.changes.is_empty()
     }
 
-    /// Of all keys and values.
+    /// Total size of all keys and values.
     pub fn bytes(&self) -> usize {
         self.bytes
     }
 
-    /// Whether a store may take it.
+    /// Validates key and value lengths.
     pub(crate) fn check(&self) -> Result<(), StoreError> {
         for change in &self.changes {
             let (key, value) = match change {

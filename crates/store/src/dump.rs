@@ -1,8 +1,8 @@
-//! A whole store as one file: for backups, and for moving between kinds of stores. The file is checked whole before any
-//! of it is believed.
+//! Export and import of a whole store as one file, for backups and for migrating between store kinds. An
+//! import verifies the whole file before using any of it.
 //!
-//! Layout, little endian: `LSDUMP01`; the store's id (16 bytes); per record key length u32, value length u32, key, value;
-//! `u32::MAX`; the number of records u64; the checksum of everything before it u64.
+//! Layout, little endian: `LSDUMP01`; the store's id (16 bytes); per record key length u32, value length u32,
+//! key, value; `u32::MAX`; the number of records u64; the checksum of everything before it u64.
 
 use std::fs::File;
 use std::io::{self, BufReader, BufWriter, Read, Write};
@@ -11,29 +11,29 @@ use std::path::Path;
 
 use base::hash;
 
-use crate::home::{self, Kind, Opened, Options, StoreId};
+use crate::data_dir::{self, Kind, Opened, Options, StoreId};
 use crate::{Batch, Durability, KEY_BYTES_MAX, Store, StoreError, VALUE_BYTES_MAX};
 
 const MAGIC: &[u8; 8] = b"LSDUMP01";
 /// Bytes of records that are imported in one batch.
 const BATCH_BYTES: usize = 1024 * 1024;
 
-/// What was exported, imported or verified.
+/// Totals of an export, import or verification.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Counted {
     pub records: u64,
-    /// Of keys and values.
+    /// Total size of keys and values.
     pub bytes: u64,
 }
 
-/// A file that is being written.
+/// An export file being written.
 pub struct Dump<'a> {
     out: Summed<BufWriter<&'a mut File>>,
     counted: Counted,
 }
 
 impl Dump<'_> {
-    /// One more key and its value; both are bounded far below 4 GiB.
+    /// Appends a record. Keys and values are bounded far below 4 GiB.
     pub fn put(&mut self, key: &[u8], value: &[u8]) -> io::Result<()> {
         self.counted.records += 1;
         self.counted.bytes += (key.len() + value.len()) as u64;
@@ -44,14 +44,14 @@ impl Dump<'_> {
     }
 }
 
-/// Writes what `fill` puts to `file`, which is there whole or not at all. `id`: of the store that it is of.
+/// Atomically writes the records that `fill` provides to `file`. `id` identifies the source store.
 pub fn save(
     id: StoreId,
     file: &Path,
     fill: impl FnOnce(&mut Dump<'_>) -> io::Result<()>,
 ) -> Result<Counted, StoreError> {
     let mut counted = Counted { records: 0, bytes: 0 };
-    home::replace(file, |out| {
+    data_dir::replace(file, |out| {
         let mut out = Summed::new(BufWriter::new(out));
         out.write_all(MAGIC)?;
         out.write_all(&id.0.to_le_bytes())?;
@@ -68,7 +68,7 @@ pub fn save(
     Ok(counted)
 }
 
-/// Writes everything that `opened` holds to `file`, which is there whole or not at all.
+/// Atomically writes all records of `opened` to `file`.
 pub fn export(opened: &Opened, file: &Path) -> Result<Counted, StoreError> {
     let mut read = Ok(());
     let written = save(opened.id, file, |dump| {
@@ -87,25 +87,25 @@ pub fn export(opened: &Opened, file: &Path) -> Result<Counted, StoreError> {
         }
         failed.map_or(Ok(()), Err)
     });
-    // Why it could not be read says more than that it was not written.
+    // A read error is the root cause, so it takes precedence.
     read.and(written)
 }
 
-/// Makes a store of `kind` in `dir`, which must not hold one yet, with everything that `file` holds. The directory is
-/// there whole or not at all; the new store has an id of its own.
+/// Atomically creates a store of `kind` in `dir` from the export `file`. `dir` must not contain a store yet.
+/// The new store gets a new id.
 pub fn import(file: &Path, dir: &Path, kind: Kind, options: &Options) -> Result<Counted, StoreError> {
     let other = |found: String| StoreError::OtherKind {
         path: dir.to_owned(),
         found,
-        wanted: "nothing yet".to_owned(),
+        wanted: "an empty directory".to_owned(),
     };
-    if let Some(found) = home::kind(dir)? {
+    if let Some(found) = data_dir::kind(dir)? {
         return Err(other(format!("a {found} store")));
     }
     if dir.read_dir().is_ok_and(|mut entries| entries.next().is_some()) {
         return Err(other("other files".to_owned()));
     }
-    // First all is checked, then it is read again and believed.
+    // The first pass verifies, the second imports.
     let counted = read(file, |_, _| Ok(()))?;
     let part = dir.with_extension("importing");
     let cleared = match std::fs::remove_dir_all(&part) {
@@ -113,7 +113,7 @@ pub fn import(file: &Path, dir: &Path, kind: Kind, options: &Options) -> Result<
         _ => Ok(()),
     };
     cleared.map_err(|error| StoreError::io(&part, &error))?;
-    let opened = home::open(&part, kind, options)?;
+    let opened = data_dir::open(&part, kind, options)?;
     let mut batch = Batch::default();
     read(file, |key, value| {
         batch.put(key, value);
@@ -129,13 +129,13 @@ pub fn import(file: &Path, dir: &Path, kind: Kind, options: &Options) -> Result<
             std::fs::remove_dir(dir)?;
         }
         std::fs::rename(&part, dir)?;
-        home::sync_dir(dir)
+        data_dir::sync_dir(dir)
     };
     moved().map_err(|error| StoreError::io(dir, &error))?;
     Ok(counted)
 }
 
-/// Reads every record of a store and checks it. The first damage ends it.
+/// Verifies the checksum of every record. Stops at the first corruption.
 pub fn verify(store: &dyn Store) -> Result<Counted, StoreError> {
     let mut counted = Counted { records: 0, bytes: 0 };
     store.range(Bound::Unbounded, Bound::Unbounded, &mut |key, value| {
@@ -146,7 +146,7 @@ pub fn verify(store: &dyn Store) -> Result<Counted, StoreError> {
     Ok(counted)
 }
 
-/// Whose export `file` is, and how much it holds. Checks all of it.
+/// Verifies the export `file` and returns its source store and totals.
 pub fn inspect(file: &Path) -> Result<(StoreId, Counted), StoreError> {
     let counted = read(file, |_, _| Ok(()))?;
     let mut head = [0; 24];
@@ -156,21 +156,20 @@ pub fn inspect(file: &Path) -> Result<(StoreId, Counted), StoreError> {
     Ok((StoreId(u128::from_le_bytes(*id)), counted))
 }
 
-/// Reads an export from its beginning to its checksum. What it gives is believed only once all of it was read well: see
-/// [`inspect`].
+/// Streams the records of an export. They are verified only once this returns `Ok`; see [`inspect`].
 pub fn read(
     path: &Path,
     mut each: impl FnMut(&[u8], &[u8]) -> Result<(), StoreError>,
 ) -> Result<Counted, StoreError> {
     let ended = |error: io::Error| match error.kind() {
-        io::ErrorKind::UnexpectedEof => StoreError::damaged(path, "it ends early"),
+        io::ErrorKind::UnexpectedEof => StoreError::damaged(path, "unexpected end of file"),
         _ => StoreError::io(path, &error),
     };
     let file = File::open(path).map_err(|error| StoreError::io(path, &error))?;
     let mut input = Summed::new(BufReader::new(file));
     let mut counted = Counted { records: 0, bytes: 0 };
     if input.take::<8>().map_err(ended)? != *MAGIC {
-        return Err(StoreError::damaged(path, "it is no export of a store"));
+        return Err(StoreError::damaged(path, "not a store export"));
     }
     input.take::<16>().map_err(ended)?;
     let (mut key, mut value) = (Vec::new(), Vec::new());
@@ -182,7 +181,7 @@ pub fn read(
         let value_len = u32::from_le_bytes(input.take().map_err(ended)?);
         let lengths = (key_len as usize, value_len as usize);
         if lengths.0 == 0 || lengths.0 > KEY_BYTES_MAX || lengths.1 > VALUE_BYTES_MAX {
-            return Err(StoreError::damaged(path, "a record is longer than any may be"));
+            return Err(StoreError::damaged(path, "record length out of range"));
         }
         key.resize(lengths.0, 0);
         value.resize(lengths.1, 0);
@@ -196,15 +195,15 @@ pub fn read(
     let sum = input.sum;
     let wanted = u64::from_le_bytes(input.take().map_err(ended)?);
     if records != counted.records || wanted != sum {
-        return Err(StoreError::damaged(path, "its checksum is wrong"));
+        return Err(StoreError::damaged(path, "checksum mismatch"));
     }
     match input.inner.read(&mut [0]).map_err(ended)? {
         0 => Ok(counted),
-        _ => Err(StoreError::damaged(path, "it goes on after its end")),
+        _ => Err(StoreError::damaged(path, "trailing data after the checksum")),
     }
 }
 
-/// Sums up what goes through.
+/// A reader or writer that maintains a running checksum.
 struct Summed<T> {
     inner: T,
     sum: u64,
@@ -216,7 +215,7 @@ impl<T> Summed<T> {
     }
 
     fn add(&mut self, bytes: &[u8]) {
-        // Nothing is written for an empty value, but it is read.
+        // An empty value causes a read but no write, so it must not affect the sum.
         if bytes.is_empty() {
             return;
         }
@@ -240,7 +239,7 @@ impl<T: Read> Summed<T> {
 
 impl<T: Write> Write for Summed<T> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        // Whole pieces, so that both sides sum the same ones.
+        // Write whole slices, so that reader and writer hash the same chunks.
         self.inner.write_all(bytes)?;
         self.add(bytes);
         Ok(bytes.len())

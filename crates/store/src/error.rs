@@ -1,4 +1,4 @@
-//! Why a store did not do what it was asked.
+//! Store errors.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -7,49 +7,47 @@ use base::{Blame, Retry};
 
 use crate::{KEY_BYTES_MAX, VALUE_BYTES_MAX};
 
-/// Cheap to clone, since one failed flush fails everybody who waited for it.
+/// A store error. Cheap to clone, since one failed flush fails all its waiters.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum StoreError {
-    /// The caller's: nothing was changed.
+    /// A caller error. Nothing was changed.
     #[error(
-        "a key has 1 to {KEY_BYTES_MAX} bytes and a value up to {VALUE_BYTES_MAX}; these have {key} and {value}"
+        "invalid record size: key of {key} bytes (allowed: 1 to {KEY_BYTES_MAX}), value of {value} \
+             bytes (allowed: up to {VALUE_BYTES_MAX})"
     )]
     Bounds { key: usize, value: usize },
-    /// The operator's.
+    /// Another process holds the directory lock. Needs operator action.
     #[error("{path} is in use by another process; a data directory belongs to one process at a time")]
     InUse { path: PathBuf },
-    /// The operator's.
-    #[error(
-        "{path} holds {found}, the configuration says {wanted}; name another directory, or export and import it"
-    )]
+    /// The directory has a different kind of store. Needs operator action.
+    #[error("{path} contains {found}, expected {wanted}; use another directory, or export and import it")]
     OtherKind { path: PathBuf, found: String, wanted: String },
-    /// The operator's.
+    /// The directory belongs to another node. Needs operator action.
     #[error(
-        "{path} holds the data of {found}, this is {wanted}; name the folder of this node, or give the node its old name"
+        "{path} contains the data of {found}, but this is {wanted}; use this node's data directory, \
+             or restore the node's old name"
     )]
     OtherNode { path: PathBuf, found: String, wanted: String },
-    /// The operator's.
-    #[error(
-        "{path} was written by a newer release (format {found}, this one knows {known}); start that release"
-    )]
+    /// The format is too new. Needs operator action.
+    #[error("{path} was written by a newer release (format {found}, supported: {known}); run that release")]
     Newer { path: PathBuf, found: u32, known: u32 },
     #[error(
-        "{path} is damaged: {what}; see what `linkstead store verify` says, then import an export or take the \
-             directory away and let the node rebuild it"
+        "{path} is damaged: {what}; run `linkstead store verify`, then import an export or remove the \
+             directory and let the node rebuild it"
     )]
     Damaged { path: PathBuf, what: String },
-    /// What was asked for last may be on the disk or not.
-    #[error("the disk of {path} is full, or a quota or limit is reached; make room and start again")]
+    /// The last write may or may not be on disk.
+    #[error("the disk of {path} is full, or a quota or limit is reached; free some space and restart")]
     Full { path: PathBuf },
     #[error("{path}: {text}")]
     Io { path: PathBuf, text: String },
-    #[error("opening {path} took longer than {timeout_s} s; if the disk is well, allow more time")]
+    #[error("opening {path} timed out after {timeout_s} s; if the disk is healthy, increase the timeout")]
     Slow { path: PathBuf, timeout_s: u64 },
-    /// It failed before, with this; or its thread is gone.
-    #[error("the store has failed and must be opened again: {0}")]
+    /// The store failed earlier with this error, or its writer thread has exited.
+    #[error("the store has failed and must be reopened: {0}")]
     Failed(String),
-    /// The writer holds as many batches as it may.
-    #[error("{waiting} batches wait for the disk")]
+    /// The writer's queue is full.
+    #[error("write queue is full: {waiting} batches are waiting for the disk")]
     Busy { waiting: usize },
 }
 
@@ -68,7 +66,7 @@ impl StoreError {
         StoreError::Damaged { path: path.to_owned(), what: what.to_string() }
     }
 
-    /// Whether the store can be used further.
+    /// Whether the store is unusable after this error.
     pub fn is_fatal(&self) -> bool {
         !matches!(self, StoreError::Bounds { .. } | StoreError::Busy { .. })
     }

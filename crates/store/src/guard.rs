@@ -1,5 +1,5 @@
-//! What stands around a store that panics on damage instead of saying so, and whose state is unknown after an error of
-//! the disk: one failure ends its use.
+//! Fail-stop wrapper for storage engines that panic on corruption and whose state is unknown after an I/O
+//! error. The first failure makes the store unusable.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
@@ -16,11 +16,11 @@ pub(crate) struct Guard {
     failed: RwLock<Option<StoreError>>,
 }
 
-/// What went wrong inside.
-pub(crate) enum Trouble {
-    /// The store itself.
+/// The scope of a failure.
+pub(crate) enum Failure {
+    /// The whole store is affected.
     Store(StoreError),
-    /// One record: the others can still be read.
+    /// One record is affected; the others are still readable.
     Record(StoreError),
 }
 
@@ -34,26 +34,28 @@ impl Guard {
     }
 
     /// Runs `work` unless the store has failed; a failure or a panic is remembered.
-    pub fn run<T>(&self, work: impl FnOnce() -> Result<T, Trouble>) -> Result<T, StoreError> {
+    pub fn run<T>(&self, work: impl FnOnce() -> Result<T, Failure>) -> Result<T, StoreError> {
         if let Some(failed) = &*self.failed.read() {
             return Err(StoreError::Failed(failed.to_string()));
         }
         let error = match catch_unwind(AssertUnwindSafe(work)) {
             Ok(Ok(done)) => return Ok(done),
-            Ok(Err(Trouble::Record(error))) => return Err(error),
-            Ok(Err(Trouble::Store(error))) => error,
-            Err(panic) => StoreError::damaged(&self.path, panic_text(&*panic).unwrap_or("it panicked")),
+            Ok(Err(Failure::Record(error))) => return Err(error),
+            Ok(Err(Failure::Store(error))) => error,
+            Err(panic) => {
+                StoreError::damaged(&self.path, panic_text(&*panic).unwrap_or("the storage engine panicked"))
+            }
         };
-        tracing::error!(%error, "the store has failed");
+        tracing::error!(%error, "store failed; rejecting all operations until it is reopened");
         *self.failed.write() = Some(error.clone());
         Err(error)
     }
 
-    /// The value of a stored one.
-    pub fn unsealed<'a>(&self, key: &[u8], sealed: &'a [u8]) -> Result<&'a [u8], Trouble> {
+    /// Verifies and strips the checksum of a stored value.
+    pub fn unsealed<'a>(&self, key: &[u8], sealed: &'a [u8]) -> Result<&'a [u8], Failure> {
         unseal(key, sealed).ok_or_else(|| {
-            let what = format!("the checksum of the record {} is wrong", key.escape_ascii());
-            Trouble::Record(StoreError::damaged(&self.path, what))
+            let what = format!("checksum mismatch in record {}", key.escape_ascii());
+            Failure::Record(StoreError::damaged(&self.path, what))
         })
     }
 }

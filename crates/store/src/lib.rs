@@ -1,19 +1,19 @@
-//! Keys and values on one machine: what must outlive a process is written here.
+//! Persistent key-value storage on one machine.
 //!
-//! | module | is |
+//! | module | purpose |
 //! |---|---|
-//! | [`Store`] | the contract: get, range, atomic ordered writes |
-//! | [`home`] | a data directory: which kind of store it holds, whose it is, opened once |
-//! | [`sled`], [`redb`], [`memory`] | the stores; `sled` is guarded, since it is no longer maintained and panics on damage |
-//! | [`seal`] | the checksum that stands with each record |
-//! | [`writer`] | a thread that writes for many and flushes once for all of them |
+//! | [`Store`] | the interface: get, range, atomic ordered writes |
+//! | [`data_dir`] | a data directory: store kind, id and lock |
+//! | [`sled`], [`redb`], [`memory`] | the engines; `sled` is guarded, since it is unmaintained and panics on corruption |
+//! | [`seal`] | per-record checksums |
+//! | [`writer`] | a group-commit writer thread |
 //! | [`dump`] | a whole store as one checksummed file: export, import, verify |
 
 mod batch;
+pub mod data_dir;
 pub mod dump;
 mod error;
 mod guard;
-pub mod home;
 pub mod memory;
 pub mod redb;
 pub mod seal;
@@ -25,8 +25,8 @@ use std::ops::{Bound, ControlFlow};
 use bytes::Bytes;
 
 pub use batch::{Batch, Change};
+pub use data_dir::{Kind, Opened, Options, StoreId, open};
 pub use error::StoreError;
-pub use home::{Kind, Opened, Options, StoreId, open};
 pub use memory::Memory;
 pub use writer::Writer;
 
@@ -35,40 +35,41 @@ pub const KEY_BYTES_MAX: usize = 1_100;
 /// The longest value, in bytes.
 pub const VALUE_BYTES_MAX: usize = 4 * 1024 * 1024;
 
-/// What a finished write means.
+/// The guarantee that a completed write gives.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Durability {
-    /// Later reads see it. A crash may take it, and then everything written after it too.
+    /// Visible to later reads. A crash may lose it, together with all later writes.
     Buffered,
-    /// It and everything before it is on the disk: neither `kill -9` nor a power cut takes it.
+    /// This and all earlier writes are on disk, and survive `kill -9` and power loss.
     Durable,
 }
 
 /// An ordered map of bytes.
 ///
-/// Every call may block on the disk: async code goes through [`Writer`] or a thread of its own. All stores pass one
-/// suite, `store/tests/contract.rs`.
+/// Every call may block on the disk, so async code uses [`Writer`] or a dedicated thread. All stores pass the
+/// same suite, `store/tests/it/contract.rs`.
 ///
-/// Errors: [`StoreError`] says whether the store can be used further. A store that has failed stays failed: what is
-/// on its disk is then only known by opening it again.
+/// # Errors
+///
+/// [`StoreError::is_fatal`] reports whether the store is still usable. A failed store stays failed; its
+/// on-disk state is known only after reopening it.
 pub trait Store: Send + Sync + std::fmt::Debug {
-    /// The value of `key`, its checksum checked.
+    /// Returns the value of `key` after verifying its checksum.
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError>;
 
-    /// Calls `each` for every key between the bounds, in order, until it breaks. What is written meanwhile may or may
-    /// not be seen; `each` must not write to this store.
+    /// Calls `each` for every key between the bounds, in order, until it breaks. Concurrent writes may or may
+    /// not be seen. `each` must not write to this store.
     fn range(&self, from: Bound<&[u8]>, to: Bound<&[u8]>, each: &mut Each<'_>) -> Result<(), StoreError>;
 
-    /// Makes all changes of the batch, or none. Batches are visible and durable in the order of the calls; of several
-    /// changes of one key the last one counts. A key or value beyond the bounds, or an empty key, is refused and
-    /// changes nothing.
+    /// Applies the batch atomically. Batches become visible and durable in call order, and the last change to
+    /// a key wins. A batch with an empty key or an oversized key or value is rejected and changes nothing.
     fn write(&self, batch: &Batch, durability: Durability) -> Result<(), StoreError>;
 
-    /// What it takes of the disk, in bytes.
+    /// Disk usage in bytes.
     fn size_bytes(&self) -> Result<u64, StoreError>;
 }
 
-/// Takes one key and its value.
+/// Callback for one key and its value.
 pub type Each<'a> = dyn FnMut(&[u8], &[u8]) -> ControlFlow<()> + 'a;
 
 /// Calls `each` for every key that begins with `prefix`, in order, with the prefix cut off.
@@ -86,9 +87,13 @@ pub fn range_prefix(
     })
 }
 
-/// Bounds between which there is nothing, which ordered maps panic about.
+/// Whether the range is empty. Ordered maps panic on such bounds.
 fn is_empty(from: Bound<&[u8]>, to: Bound<&[u8]>) -> bool {
     let (Bound::Included(a) | Bound::Excluded(a)) = from else { return false };
     let (Bound::Included(b) | Bound::Excluded(b)) = to else { return false };
     a > b || a == b && !matches!((from, to), (Bound::Included(_), Bound::Included(_)))
 }
+
+#[deprecated(note = "renamed to `data_dir`")]
+#[doc(hidden)]
+pub use self::data_dir as home;

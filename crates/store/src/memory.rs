@@ -1,4 +1,4 @@
-//! A store that a process takes with it. For tests it can be cut off like a machine: what was not durable is gone.
+//! A volatile store that can simulate power loss in tests.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -8,7 +8,7 @@ use parking_lot::RwLock;
 
 use crate::{Batch, Change, Durability, Each, Store, StoreError, is_empty};
 
-/// See the module.
+/// An in-memory [`Store`].
 #[derive(Debug, Default)]
 pub struct Memory(RwLock<Inner>);
 
@@ -21,7 +21,7 @@ struct Inner {
 }
 
 impl Memory {
-    /// The power goes and comes back: everything after the last durable write is gone.
+    /// Simulates power loss: discards everything after the last durable write.
     pub fn crash(&self) {
         let mut inner = self.0.write();
         inner.buffered.clear();

@@ -1,4 +1,4 @@
-//! The redb store: what to take for data of which there is only one copy, on one machine. It too panics on some damage,
+//! The redb store, recommended for unreplicated data on one machine. Like sled, it panics on some corruption,
 //! so every call is guarded.
 
 use std::fs::File;
@@ -8,18 +8,18 @@ use std::path::Path;
 use ::redb::{Database, Durability as Committed, ReadableDatabase, TableDefinition, TableError};
 use bytes::Bytes;
 
-use crate::guard::{Guard, Trouble};
-use crate::home::Options;
+use crate::data_dir::Options;
+use crate::guard::{Failure, Guard};
 use crate::is_empty;
 use crate::seal::seal;
 use crate::{Batch, Change, Durability, Each, Store, StoreError};
 
-/// Everything; callers keep apart by prefixes.
+/// The only table. Callers separate their keys by prefix.
 const TABLE: TableDefinition<'static, &[u8], &[u8]> = TableDefinition::new("records");
 
 type Records = ::redb::ReadOnlyTable<&'static [u8], &'static [u8]>;
 
-/// See the module.
+/// A [`Store`] backed by redb.
 #[derive(Debug)]
 pub struct Redb {
     db: Database,
@@ -32,16 +32,16 @@ impl Redb {
         let path = dir.join("records.redb");
         let cache_bytes = usize::try_from(options.cache_bytes).unwrap_or(usize::MAX);
         let opened = Database::builder().set_cache_size(cache_bytes).create(&path);
-        let db = opened.map_err(|error| judge(&path, error))?;
+        let db = opened.map_err(|error| map_error(&path, error))?;
         Ok(Self { db, guard: Guard::new(path), _lock: lock })
     }
 
-    fn at<T, E: Into<::redb::Error>>(&self, done: Result<T, E>) -> Result<T, Trouble> {
-        done.map_err(|error| Trouble::Store(judge(self.guard.path(), error)))
+    fn at<T, E: Into<::redb::Error>>(&self, done: Result<T, E>) -> Result<T, Failure> {
+        done.map_err(|error| Failure::Store(map_error(self.guard.path(), error)))
     }
 
     /// `None`: nothing was ever written.
-    fn records(&self) -> Result<Option<Records>, Trouble> {
+    fn records(&self) -> Result<Option<Records>, Failure> {
         let reading = self.at(self.db.begin_read())?;
         match reading.open_table(TABLE) {
             Ok(table) => Ok(Some(table)),
@@ -51,7 +51,7 @@ impl Redb {
     }
 }
 
-fn judge(path: &Path, error: impl Into<::redb::Error>) -> StoreError {
+fn map_error(path: &Path, error: impl Into<::redb::Error>) -> StoreError {
     match error.into() {
         ::redb::Error::Io(error) => StoreError::io(path, &error),
         ::redb::Error::DatabaseAlreadyOpen => StoreError::InUse { path: path.to_owned() },

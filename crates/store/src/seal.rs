@@ -1,16 +1,15 @@
-//! The checksum that stands with each record on the disk, over key and value: neither store of ours detects every
-//! damage by itself.
+//! Per-record checksums over key and value. Neither engine detects all corruption by itself.
 
 use base::hash;
 
-/// What a seal takes in front of the value.
+/// Size of the checksum that precedes the value.
 pub const SEAL_BYTES: usize = 8;
 
 fn checksum(key: &[u8], value: &[u8]) -> [u8; SEAL_BYTES] {
     hash::parts([key, value]).to_le_bytes()
 }
 
-/// The value as it is stored.
+/// Prepends the checksum to a value.
 pub fn seal(key: &[u8], value: &[u8]) -> Vec<u8> {
     let mut sealed = Vec::with_capacity(SEAL_BYTES + value.len());
     sealed.extend(checksum(key, value));
@@ -18,7 +17,7 @@ pub fn seal(key: &[u8], value: &[u8]) -> Vec<u8> {
     sealed
 }
 
-/// The value of a stored one; `None`: it is damaged, or another key's.
+/// Verifies and strips the checksum. Returns `None` if the value is corrupt or belongs to another key.
 pub fn unseal<'a>(key: &[u8], sealed: &'a [u8]) -> Option<&'a [u8]> {
     let (sum, value) = sealed.split_first_chunk::<SEAL_BYTES>()?;
     (*sum == checksum(key, value)).then_some(value)
@@ -29,7 +28,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_flipped_bit_anywhere_breaks_it() {
+    fn any_flipped_bit_is_detected() {
         let sealed = seal(b"key", b"value");
         assert_eq!(unseal(b"key", &sealed), Some(&b"value"[..]));
         for bit in 0..sealed.len() * 8 {

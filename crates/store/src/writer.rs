@@ -1,5 +1,4 @@
-//! A thread that writes for many: whatever waits while the disk is busy goes out with the next flush, in the order it
-//! came.
+//! Group commit: batches queued while the disk is busy are written in order with the next flush.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -9,11 +8,11 @@ use crossbeam::channel::{Receiver, Sender, TrySendError, bounded};
 
 use crate::{Batch, Durability, Store, StoreError};
 
-/// Batches that one flush takes together, and their bytes.
+/// Maximum number and total size of batches per flush.
 const GROUP_MAX: usize = 1_024;
 const GROUP_BYTES_MAX: usize = 4 * 1024 * 1024;
 
-/// Called once, on the writer's thread, in the order in which the batches came: it must not block.
+/// Completion callback. Called once, on the writer thread, in submission order. It must not block.
 pub type Done = Box<dyn FnOnce(Result<(), StoreError>) + Send>;
 
 struct Job {
@@ -21,7 +20,7 @@ struct Job {
     done: Done,
 }
 
-/// The sending half of a writer's thread. Dropping it waits until everything that was taken is written.
+/// Handle to the writer thread. Dropping it waits until all accepted batches are written.
 pub struct Writer {
     jobs: Option<Sender<Job>>,
     thread: Option<JoinHandle<()>>,
@@ -37,9 +36,11 @@ impl std::fmt::Debug for Writer {
 }
 
 impl Writer {
-    /// At most `waiting_max` batches wait, at least one.
+    /// Starts the thread with a queue of `waiting_max` batches (at least one).
     ///
-    /// Errors: the system gives no thread.
+    /// # Errors
+    ///
+    /// Fails if the thread cannot be spawned.
     pub fn start(store: Arc<dyn Store>, waiting_max: usize) -> std::io::Result<Self> {
         let waiting_max = waiting_max.max(1);
         let (jobs, receiver) = bounded(waiting_max);
@@ -50,17 +51,20 @@ impl Writer {
         Ok(Self { jobs: Some(jobs), thread: Some(thread), waiting_max, failed })
     }
 
-    /// Has the batch written and flushed, then calls `done`. After a failure nothing more is written: what comes later
-    /// would be durable without what came before.
+    /// Queues the batch and calls `done` once it is flushed. Nothing is written after a failure, since later
+    /// batches would be durable without earlier ones.
     ///
-    /// Errors: [`StoreError::Busy`] at the bound, [`StoreError::Failed`] after a failure; `done` is not called then.
+    /// # Errors
+    ///
+    /// [`StoreError::Busy`] if the queue is full, [`StoreError::Failed`] after a failure. `done` is not
+    /// called in either case.
     pub fn submit(
         &self,
         batch: Batch,
         done: impl FnOnce(Result<(), StoreError>) + Send + 'static,
     ) -> Result<(), StoreError> {
         batch.check()?;
-        let over = || StoreError::Failed("its writer has ended".to_owned());
+        let over = || StoreError::Failed("its writer thread has stopped".to_owned());
         if self.has_failed() {
             return Err(over());
         }
@@ -84,7 +88,7 @@ impl Drop for Writer {
         if let Some(thread) = self.thread.take()
             && thread.join().is_err()
         {
-            tracing::error!("the writer of a store panicked");
+            tracing::error!("store writer thread panicked");
         }
     }
 }
@@ -98,7 +102,7 @@ fn run(store: &dyn Store, jobs: &Receiver<Job>, failed: &AtomicBool) {
             None => store.write(&batch, Durability::Durable),
         };
         if let (Err(error), None) = (&written, &broken) {
-            tracing::error!(%error, "a store can't be written any more");
+            tracing::error!(%error, "failed to write to the store; rejecting all further writes");
             broken = Some(error.clone());
             failed.store(true, Ordering::Release);
         }
@@ -106,7 +110,7 @@ fn run(store: &dyn Store, jobs: &Receiver<Job>, failed: &AtomicBool) {
     }
 }
 
-/// What waits, as one batch.
+/// Merges queued jobs into one batch.
 fn group(first: Job, jobs: &Receiver<Job>) -> (Batch, Vec<Done>) {
     let (mut batch, mut waiters) = (first.batch, vec![first.done]);
     while waiters.len() < GROUP_MAX && batch.bytes() < GROUP_BYTES_MAX {
@@ -127,7 +131,7 @@ mod tests {
     use super::*;
     use crate::{Each, Memory};
 
-    /// A disk that writes when it is let, and is full from some write on.
+    /// A disk that writes on signal and is full after `full_after` writes.
     #[derive(Debug)]
     struct Disk {
         memory: Memory,
@@ -161,7 +165,7 @@ mod tests {
 
     struct World {
         disk: Arc<Disk>,
-        /// Gone before the writer, which waits for it: a test that fails ends.
+        /// Dropped before the writer, which waits on it, so that a failing test terminates.
         go: Sender<()>,
         writer: Writer,
         told: Receiver<(u8, Result<(), StoreError>)>,
@@ -187,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn what_waits_goes_out_with_one_flush_in_order_and_the_queue_is_bounded() {
+    fn queue_is_bounded_and_flushed_together_in_order() {
         let world = world(100);
         world.submit(0).unwrap();
         while world.disk.writes.lock().is_empty() {
@@ -205,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn after_a_failure_nothing_more_is_written() {
+    fn nothing_is_written_after_a_failure() {
         let world = world(1);
         world.submit(1).unwrap();
         world.go.send(()).unwrap();
@@ -218,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn dropping_it_writes_what_it_took() {
+    fn drop_writes_accepted_batches() {
         let world = world(100);
         let disk = world.disk.clone();
         for n in 0..3 {

@@ -216,7 +216,7 @@ async fn a_torn_tail_costs_nothing_that_was_acknowledged() {
 async fn without_room_nothing_is_acknowledged_and_with_room_all_is_there_again() {
     for store in STORES {
         let dir = tempfile::tempdir().unwrap();
-        refused(cramped(store, &dir.path().join("none"), 0), &["full", "make room"]);
+        refused(cramped(store, &dir.path().join("none"), 0), &["full", "free some space"]);
 
         let data = dir.path().join("some");
         filled(store, &data).await;
@@ -226,7 +226,7 @@ async fn without_room_nothing_is_acknowledged_and_with_room_all_is_there_again()
         assert!(held.len() < 20_000, "{store}: there was room enough");
         assert!(!process.end().success());
         let said = process.said().join("\n");
-        assert!(said.contains("full") && said.contains("make room"), "{said}");
+        assert!(said.contains("full") && said.contains("free some space"), "{said}");
 
         let (process, addr) = start(command(store, &data, &[]));
         is_held(&addr, &held).await;

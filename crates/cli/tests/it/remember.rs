@@ -198,5 +198,5 @@ fn a_store_that_does_not_fit_fails_the_start_and_names_the_key() {
         "service_manager.listen=127.0.0.1:0",
         "node.ops=127.0.0.1:0",
     ]);
-    assert!(other.contains("holds sled, the configuration says redb"), "{other}");
+    assert!(other.contains("contains sled, expected redb"), "{other}");
 }

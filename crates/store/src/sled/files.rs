@@ -1,19 +1,20 @@
-//! sled's own files, made durable. On Linux its flush is a `sync_file_range`, which neither saves the size of a file nor empties
-//! the disk's cache (spacejam/sled#1452), and large values go into files that it never flushes.
+//! Makes sled's own files durable. On Linux its flush is a `sync_file_range`, which neither persists the file
+//! size nor flushes the disk cache (spacejam/sled#1452), and large values go into files that it never
+//! flushes.
 //!
-//! It also reuses room as soon as it believes the newer copy to be safe, which no later `fsync` of ours can make up for. So the
-//! file system is asked to make each write to them synchronous.
+//! sled also reuses space as soon as it considers the newer copy safe, which a later `fsync` cannot repair.
+//! The files are therefore marked for synchronous writes.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// Its log, and the folder of its large values, which are written once.
+/// sled's log, and the directory of its write-once large values.
 const LOG: &str = "db";
 const BLOBS: &str = "blobs";
 
-/// See the module.
+/// Tracks which of sled's files have been synced.
 #[derive(Debug)]
 pub(super) struct Files {
     dir: PathBuf,
@@ -21,26 +22,26 @@ pub(super) struct Files {
 }
 
 impl Files {
-    /// Of a sled that has just been opened in `dir`.
+    /// Marks and syncs the files of a sled just opened in `dir`.
     pub fn open(dir: &Path) -> io::Result<Self> {
         let mut paths = list(dir)?;
         paths.insert(dir.to_owned());
         let marked = paths.iter().try_for_each(|path| make_synchronous(&File::open(path)?));
         if let Err(error) = marked {
             let dir = dir.display();
-            tracing::warn!(%dir, %error, "no synchronous files here: a power cut may damage sled; ext4 and XFS have them");
+            tracing::warn!(%dir, %error, "failed to enable synchronous writes; power loss may corrupt sled; use ext4 or XFS");
         }
         paths.iter().try_for_each(|path| sync(path))?;
         Ok(Self { dir: dir.to_owned(), synced_blobs: BTreeSet::new() })
     }
 
-    /// Returns when all that sled has written is on the disk, on whatever file system.
+    /// Syncs everything that sled has written, on any file system.
     pub fn sync(&mut self) -> io::Result<()> {
         self.sync_blobs()?;
         sync(&self.dir.join(LOG))
     }
 
-    /// The same of its large values alone.
+    /// Syncs only the large values.
     pub fn sync_blobs(&mut self) -> io::Result<()> {
         let folder = self.dir.join(BLOBS);
         let blobs = list(&folder)?;
@@ -52,7 +53,8 @@ impl Files {
     }
 }
 
-/// Removes what an opening has left that was cut short: sled would take it for its newest snapshot, and call that damaged.
+/// Removes partial snapshots left by an interrupted open. sled would treat one as its newest snapshot and
+/// report corruption.
 pub(super) fn remove_drafts(dir: &Path) -> io::Result<()> {
     fs::create_dir_all(dir)?;
     let is_draft = |path: &PathBuf| path.extension().is_some_and(|end| end == "generating");
@@ -65,13 +67,13 @@ fn list(dir: &Path) -> io::Result<BTreeSet<PathBuf>> {
 
 fn sync(path: &Path) -> io::Result<()> {
     match File::open(path) {
-        // sled has let go of it meanwhile.
+        // sled has deleted the file in the meantime.
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         opened => opened?.sync_all(),
     }
 }
 
-/// As `chattr +S`; new files have it from their folder.
+/// Like `chattr +S`. New files inherit the flag from their directory.
 #[cfg(target_os = "linux")]
 fn make_synchronous(file: &File) -> io::Result<()> {
     use rustix::fs::{IFlags, ioctl_getflags, ioctl_setflags};

@@ -1,5 +1,5 @@
-//! The file with the number of the batch that was flushed last. It is not flushed itself, so after a power cut it may say less
-//! than the store holds, never more.
+//! The file with the number of the last flushed batch. It is not synced itself, so after power loss it may
+//! lag behind the store, but is never ahead.
 
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt;
@@ -9,12 +9,12 @@ use super::{NUMBER, read_number};
 use crate::StoreError;
 use crate::seal::{seal, unseal};
 
-/// See the module.
+/// A lower bound on the number of durable batches.
 #[derive(Debug)]
 pub(super) struct Flushed(File);
 
 impl Flushed {
-    /// With the number that it says.
+    /// Opens the file and returns the recorded number.
     pub fn open(path: &Path) -> Result<(Self, u64), StoreError> {
         let open = || {
             let text = fs::read(path).or_else(|error| match error.kind() {
@@ -25,11 +25,11 @@ impl Flushed {
             Ok((text, file))
         };
         let (sealed, file) = open().map_err(|error| StoreError::io(path, &error))?;
-        // Empty or zeroes: made, and never written before the power went.
+        // Empty or all zeroes: created, but not written before power loss.
         let number = match unseal(NUMBER, &sealed) {
             Some(value) => read_number(value),
             None if sealed.iter().all(|byte| *byte == 0) => 0,
-            None => return Err(StoreError::damaged(path, "its checksum is wrong")),
+            None => return Err(StoreError::damaged(path, "checksum mismatch")),
         };
         Ok((Self(file), number))
     }

@@ -1,14 +1,14 @@
-//! The batches that sled may not have on the disk yet. One write and one `fdatasync` make a batch durable; the file is written
-//! over lap after lap, so that the file system has nothing of its own to note.
+//! Write-ahead log of batches that sled may not have on disk yet. One write and one `fdatasync` make a batch
+//! durable. The file is overwritten in place, lap after lap, to avoid file system metadata updates.
 //!
-//! | part | is, in little endian |
+//! | part | layout, little endian |
 //! |---|---|
-//! | file | the salt of the lap u32, then records, then zeroes or what is left of earlier laps |
-//! | record | CRC-32 of the rest, begun with the salt; the batch's number u64; its changes as a field |
-//! | change | 1, key and value as fields; or 0 and the key, which is removed |
+//! | file | the lap's salt u32, then records, then zeroes or remains of earlier laps |
+//! | record | CRC-32 of the rest, seeded with the salt; the batch number u64; its changes as a field |
+//! | change | 1, key and value as fields; or 0 and the key to remove |
 //! | field | length u64, bytes |
 //!
-//! The salt is random, so that nothing in a value of an earlier lap can pass for a record.
+//! The salt is random, so that data from an earlier lap cannot be mistaken for a record.
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -17,31 +17,33 @@ use std::path::Path;
 
 use crate::{Batch, Change};
 
-/// A lap is over when it has so many bytes: that and one batch are done again after a crash.
+/// Size at which a lap ends. Recovery replays at most this much plus one batch.
 const LAP_BYTES: u64 = 1 << 20;
-/// The file grows by so many bytes at a time.
+/// Increment by which the file grows.
 const GROWTH_BYTES: u64 = 64 << 10;
 
 const PUT: u8 = 1;
 const REMOVE: u8 = 0;
 
-/// See the module.
+/// The write-ahead log file.
 #[derive(Debug)]
 pub(super) struct Journal {
     file: File,
     file_bytes: u64,
-    /// Of this lap.
+    /// Bytes written in the current lap.
     used_bytes: u64,
     salt: u32,
 }
 
 impl Journal {
-    /// With the batches of the last lap and their numbers, up to the first that is not whole. The next one begins a new lap.
+    /// Opens the log and returns the numbered batches of the last lap, up to the first incomplete one. The
+    /// next append starts a new lap.
     pub fn open(path: &Path) -> io::Result<(Self, Vec<(u64, Batch)>)> {
         let mut file = File::options().create(true).truncate(false).read(true).write(true).open(path)?;
-        // Who was killed may have left a batch in the system's memory only, and sled gets none that a power cut could take.
+        // A killed process may have left a batch in the page cache only, and sled must receive only durable
+        // batches.
         file.sync_all()?;
-        crate::home::sync_dir(path)?;
+        crate::data_dir::sync_dir(path)?;
         let mut bytes = Vec::new();
         let file_bytes = file.read_to_end(&mut bytes)? as u64;
         Ok((Self { file, file_bytes, used_bytes: 0, salt: 0 }, read_lap(&bytes)))
@@ -69,12 +71,12 @@ impl Journal {
         self.used_bytes >= LAP_BYTES
     }
 
-    /// Begins a new lap: all that it holds is durable elsewhere.
+    /// Starts a new lap. All logged batches must be durable in sled.
     pub fn rewind(&mut self) {
         self.used_bytes = 0;
     }
 
-    /// The same, and gives its room back.
+    /// Like `rewind`, and also truncates the file.
     pub fn clear(&mut self) -> io::Result<()> {
         (self.used_bytes, self.file_bytes) = (0, 0);
         self.file.set_len(0)
@@ -155,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn it_ends_before_the_first_batch_that_is_torn_or_damaged() {
+    fn replay_stops_at_first_torn_or_corrupt_batch() {
         let (written, mut bytes) = ([1, 2, 3].map(numbered), 7u32.to_le_bytes().to_vec());
         let ends = written.each_ref().map(|(number, batch)| {
             write_record(&mut bytes, 7, *number, batch);
@@ -174,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_of_an_earlier_lap_comes_back() {
+    fn earlier_laps_are_not_replayed() {
         let file = tempfile::NamedTempFile::new().unwrap();
         for lap in [&[1, 2, 3].map(numbered)[..], &[numbered(1)]] {
             let (mut journal, _) = Journal::open(file.path()).unwrap();

@@ -1,11 +1,14 @@
-//! The sled store, guarded. sled is no longer maintained: it panics on some damage instead of saying so, and after an
-//! error of the disk its state is unknown. So every call is guarded, and one failure ends the use of the store.
+//! The sled store. sled is unmaintained and needs three safeguards.
 //!
-//! Worse, when its log is damaged it drops everything after the damage and opens as if nothing had been there. So each
-//! batch is numbered, and a file beside it says which number was flushed last: with fewer it does not open.
+//! It panics on some corruption, and its state is unknown after an I/O error. Every call is therefore
+//! guarded, and the first failure makes the store unusable.
 //!
-//! And what it calls flushed does not survive a power cut (`files`). So a batch is durable in the `journal` before sled hears of it,
-//! and the journal is written over only after a checkpoint, at which sled has everything on the disk.
+//! If its log is corrupt, it silently drops everything after the corruption. Batches are therefore numbered,
+//! a separate file records the last flushed number, and opening fails if batches are missing.
+//!
+//! Its flush does not survive power loss (see `files`). A batch is therefore made durable in the `journal`
+//! before sled receives it, and the journal is overwritten only after a checkpoint has synced all of sled's
+//! files.
 
 mod files;
 mod flushed;
@@ -20,8 +23,8 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 
-use crate::guard::{Guard, Trouble};
-use crate::home::Options;
+use crate::data_dir::Options;
+use crate::guard::{Failure, Guard};
 use crate::is_empty;
 use crate::seal::seal;
 use crate::{Batch, Change, Durability, Each, Store, StoreError};
@@ -29,32 +32,32 @@ use files::Files;
 use flushed::Flushed;
 use journal::Journal;
 
-/// Where the number of the last batch before the last checkpoint stands among the records; no caller's key is empty.
+/// Key of the last checkpointed batch number. Callers cannot use the empty key.
 const NUMBER: &[u8] = b"";
 /// The file with the number that was flushed last.
 const FLUSHED: &str = "FLUSHED";
 const JOURNAL: &str = "JOURNAL";
 
-/// How often a file is tried that sled has not let go of.
+/// Retry interval while sled still holds its file lock.
 const LOCK_RETRY: Duration = Duration::from_millis(5);
 
-/// See the module. One tree holds everything; callers keep apart by prefixes.
+/// A [`Store`] backed by one sled tree. Callers separate their keys by prefix.
 #[derive(Debug)]
 pub struct Sled {
     db: Arc<::sled::Db>,
-    /// Dropped after `db`, which tells the thread that closes a failed sled that it is the last to hold it.
+    /// Dropped after `db`. This signals the thread that closes a failed sled that it has the last reference.
     closing: Option<mpsc::Sender<()>>,
     guard: Guard,
     writing: Mutex<Writing>,
-    /// Held while a batch goes in change by change. sled's own batches cost two more writes to the disk each.
+    /// Held while a batch is applied change by change. sled's own batches cost two extra disk writes each.
     applying: RwLock<()>,
     _lock: File,
 }
 
-/// What one writer at a time has.
+/// State guarded by the write lock.
 #[derive(Debug)]
 struct Writing {
-    /// Of the last batch, and of the last one that sled has on the disk.
+    /// Numbers of the last batch and of the last checkpointed batch.
     number: u64,
     checkpointed: u64,
     journal: Journal,
@@ -68,26 +71,28 @@ impl Sled {
         let config = ::sled::Config::new()
             .path(&path)
             .cache_capacity(options.cache_bytes)
-            // Only our own flush counts.
+            // Flush only at checkpoints.
             .flush_every_ms(None);
         let io = |error| StoreError::io(dir, &error);
         files::remove_drafts(&path).map_err(io)?;
-        // A panic in here is the opener's to catch.
-        let db = open_when_let_go(&config, options.open_timeout).map_err(|error| judge(&path, error))?;
+        // The caller catches panics.
+        let db =
+            open_when_unlocked(&config, options.open_timeout).map_err(|error| map_error(&path, error))?;
         let files = Files::open(&path).map_err(io)?;
         let (flushed, least) = Flushed::open(&dir.join(FLUSHED))?;
         let (journal, lap) = Journal::open(&dir.join(JOURNAL)).map_err(io)?;
         let writing = Mutex::new(Writing { number: 0, checkpointed: 0, journal, flushed, files });
         let (db, guard) = (Arc::new(db), Guard::new(path));
         let store = Self { db, closing: None, guard, writing, applying: RwLock::new(()), _lock: lock };
-        // Any trouble fails the store, so that its end leaves the journal as it is.
-        let fatal = |(Trouble::Store(error) | Trouble::Record(error))| Trouble::Store(error);
+        // Any error fails the store, so that dropping it leaves the journal intact.
+        let fatal = |(Failure::Store(error) | Failure::Record(error))| Failure::Store(error);
         store.guard.run(|| store.recover(lap, least).map_err(fatal))?;
         Ok(store)
     }
 
-    /// Does again what came after the last checkpoint; sled may have any beginning of that. There were `least` batches at least.
-    fn recover(&self, mut lap: Vec<(u64, Batch)>, least: u64) -> Result<(), Trouble> {
+    /// Replays the batches after the last checkpoint; sled may already have any prefix of them. At least
+    /// `least` batches must exist.
+    fn recover(&self, mut lap: Vec<(u64, Batch)>, least: u64) -> Result<(), Failure> {
         let checkpointed = match self.at(self.db.get(NUMBER))? {
             Some(sealed) => read_number(self.guard.unsealed(NUMBER, &sealed)?),
             None => 0,
@@ -96,8 +101,8 @@ impl Sled {
         let found = checkpointed + lap.len() as u64;
         let wanted = lap.last().map_or(least, |(last, _)| least.max(*last));
         if found < wanted {
-            let what = format!("it should hold {wanted} batches and holds {found}");
-            return Err(Trouble::Store(StoreError::damaged(self.guard.path(), what)));
+            let what = format!("expected {wanted} batches, found {found}");
+            return Err(Failure::Store(StoreError::damaged(self.guard.path(), what)));
         }
         lap.iter().try_for_each(|(_, batch)| self.apply(batch))?;
         let mut writing = self.writing.lock();
@@ -105,7 +110,7 @@ impl Sled {
         self.checkpoint(&mut writing)
     }
 
-    fn apply(&self, batch: &Batch) -> Result<(), Trouble> {
+    fn apply(&self, batch: &Batch) -> Result<(), Failure> {
         for change in batch.changes() {
             self.at(match change {
                 Change::Put { key, value } => self.db.insert(key, seal(key, value)),
@@ -115,9 +120,9 @@ impl Sled {
         Ok(())
     }
 
-    fn checkpoint(&self, writing: &mut Writing) -> Result<(), Trouble> {
+    fn checkpoint(&self, writing: &mut Writing) -> Result<(), Failure> {
         if writing.checkpointed < writing.number {
-            // sled passes over a large value whose file is lost, and would still find the number.
+            // sled skips a large value whose file is lost, but would still find the batch number.
             self.at(writing.files.sync_blobs())?;
             self.at(self.db.insert(NUMBER, seal(NUMBER, &writing.number.to_le_bytes())))?;
         }
@@ -128,24 +133,24 @@ impl Sled {
         Ok(())
     }
 
-    fn at<T>(&self, done: Result<T, impl Into<::sled::Error>>) -> Result<T, Trouble> {
-        done.map_err(|error| Trouble::Store(judge(self.guard.path(), error.into())))
+    fn at<T>(&self, done: Result<T, impl Into<::sled::Error>>) -> Result<T, Failure> {
+        done.map_err(|error| Failure::Store(map_error(self.guard.path(), error.into())))
     }
 }
 
 impl Drop for Sled {
     fn drop(&mut self) {
         let mut writing = self.writing.lock();
-        // The guard tells of a failure; the next start then finds everything in the journal.
+        // The guard logs any failure. The next start then recovers from the journal.
         let closed = self.guard.run(|| {
             self.checkpoint(&mut writing)?;
             self.at(writing.journal.clear())
         });
         if closed.is_err() {
-            // When it could not write a large value, sled's last flush never returns.
+            // After failing to write a large value, sled's final flush never returns.
             let (db, (closing, last)) = (self.db.clone(), mpsc::channel());
             self.closing = Some(closing);
-            // Without a thread it is closed here after all.
+            // If the thread cannot be spawned, sled is closed here.
             drop(
                 std::thread::Builder::new().name("store-close".into()).spawn(move || drop((last.recv(), db))),
             );
@@ -153,9 +158,9 @@ impl Drop for Sled {
     }
 }
 
-/// The lock of the directory is ours, so if sled's own file is locked, an earlier store of this process is just ending:
-/// sled lets go of its file some time after it was dropped.
-fn open_when_let_go(config: &::sled::Config, timeout: Duration) -> ::sled::Result<::sled::Db> {
+/// Opens sled, retrying while its file is locked. This process holds the directory lock, so the holder is an
+/// earlier store of this process: sled releases its file some time after being dropped.
+fn open_when_unlocked(config: &::sled::Config, timeout: Duration) -> ::sled::Result<::sled::Db> {
     let began = Instant::now();
     loop {
         match config.open() {
@@ -173,7 +178,7 @@ fn read_number(value: &[u8]) -> u64 {
     value.first_chunk().map_or(0, |bytes| u64::from_le_bytes(*bytes))
 }
 
-fn judge(path: &Path, error: ::sled::Error) -> StoreError {
+fn map_error(path: &Path, error: ::sled::Error) -> StoreError {
     match error {
         ::sled::Error::Io(error) => StoreError::io(path, &error),
         other => StoreError::damaged(path, other),
@@ -207,10 +212,10 @@ impl Store for Sled {
         })
     }
 
-    /// Every batch is durable: sled may put half of one on the disk at any time.
+    /// Always durable, because sled may write part of a batch to disk at any time.
     fn write(&self, batch: &Batch, _: Durability) -> Result<(), StoreError> {
         batch.check()?;
-        // Each lock before the guard, so that who waited for it hears of a failure.
+        // Lock before entering the guard, so that a waiter sees a failure of the previous holder.
         let writing = &mut *self.writing.lock();
         self.guard.run(|| {
             if writing.journal.is_full() {
@@ -238,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn an_opening_that_was_cut_short_does_not_hinder_the_next() {
+    fn interrupted_open_does_not_block_next_open() {
         let dir = tempfile::tempdir().unwrap();
         open(dir.path()).write(Batch::default().put("key", "value"), Durability::Durable).unwrap();
         std::fs::write(dir.path().join("sled/snap.7FFFFFFFFFFFFFFF.generating"), [7; 40]).unwrap();
@@ -246,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn a_store_that_could_not_write_a_large_value_ends() {
+    fn store_closes_after_failed_large_write() {
         let dir = tempfile::tempdir().unwrap();
         let store = open(dir.path());
         std::fs::remove_dir(dir.path().join("sled/blobs")).unwrap();

@@ -1,4 +1,4 @@
-//! What every store promises, whichever it is.
+//! Contract tests that every store must pass.
 
 use std::collections::BTreeMap;
 use std::ops::{Bound, ControlFlow};
@@ -45,7 +45,7 @@ fn each(test: impl Fn(&str, Arc<dyn Store>, &mut dyn FnMut(Arc<dyn Store>) -> Ar
 }
 
 #[test]
-fn what_is_written_is_read_also_after_opening_again() {
+fn writes_are_readable_after_reopen() {
     each(|name, store, again| {
         assert_eq!(store.get(b"a").unwrap(), None, "{name}");
         assert!(everything(&*store).is_empty());
@@ -68,7 +68,7 @@ fn what_is_written_is_read_also_after_opening_again() {
 }
 
 #[test]
-fn a_range_has_the_bounds_it_was_given_and_ends_when_told() {
+fn range_respects_bounds_and_break() {
     each(|name, store, _| {
         let mut batch = Batch::default();
         for key in 0..10u8 {
@@ -105,7 +105,7 @@ fn a_range_has_the_bounds_it_was_given_and_ends_when_told() {
 }
 
 #[test]
-fn what_is_out_of_bounds_is_refused_and_changes_nothing() {
+fn oversized_batch_is_rejected_atomically() {
     each(|name, store, _| {
         for (key, value) in [(0, 1), (KEY_BYTES_MAX + 1, 1), (1, VALUE_BYTES_MAX + 1)] {
             let mut batch = Batch::default();
@@ -124,7 +124,7 @@ fn what_is_out_of_bounds_is_refused_and_changes_nothing() {
 }
 
 #[test]
-fn a_directory_belongs_to_one_process_and_to_one_kind() {
+fn directory_is_exclusive_to_one_process_and_kind() {
     for kind in Kind::ALL {
         let dir = tempfile::tempdir().unwrap();
         let first = store::open(dir.path(), kind, &Options::default()).unwrap();
@@ -144,7 +144,7 @@ fn a_directory_belongs_to_one_process_and_to_one_kind() {
 }
 
 #[test]
-fn damage_is_an_error_that_names_the_file_and_never_a_wrong_value() {
+fn corruption_is_an_error_that_names_the_file() {
     for kind in Kind::ALL {
         let dir = tempfile::tempdir().unwrap();
         let store = open(dir.path(), kind);
@@ -186,11 +186,11 @@ fn damage_is_an_error_that_names_the_file_and_never_a_wrong_value() {
     }
 }
 
-/// A file that is gone is damage: a store that opened as a new one would have forgotten all that it acknowledged.
+/// A missing file is corruption: opening as a new store would lose all acknowledged writes.
 ///
 /// Holds: BI-117.
 #[test]
-fn a_file_that_is_gone_is_noticed() {
+fn missing_file_is_detected() {
     for (kind, gone) in [
         (Kind::Redb, "records.redb"),
         (Kind::Redb, "STORE"),
@@ -244,7 +244,7 @@ fn flip(dir: &Path, round: usize) {
     }
     let (_, path) = largest(dir);
     let mut bytes = std::fs::read(&path).unwrap();
-    // Only where something stands: the rest of the file is room.
+    // Flip only non-zero bytes; the rest of the file is free space.
     let used: Vec<usize> = (0..bytes.len()).filter(|&at| bytes[at] != 0).collect();
     let at = used[used.len() * (2 * round + 1) / 48];
     bytes[at] ^= 0x10;
@@ -269,14 +269,14 @@ fn an_export_moves_everything_to_another_kind() {
     assert_eq!(store::dump::import(&file, &dir, Kind::Redb, &Options::default()).unwrap(), exported);
     let new = store::open(&dir, Kind::Redb, &Options::default()).unwrap();
     assert_eq!(everything(&*new.store), everything(&*opened.store));
-    assert_ne!(new.id, opened.id, "two stores never pose as one");
+    assert_ne!(new.id, opened.id, "store ids must be unique");
     drop(new);
     let again = store::dump::import(&file, &dir, Kind::Redb, &Options::default());
     assert!(matches!(again, Err(StoreError::OtherKind { .. })), "{again:?}");
 }
 
 #[test]
-fn a_damaged_export_is_refused_before_anything_is_made_of_it() {
+fn corrupt_export_is_rejected_before_import() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("backup");
     let opened = store::open(&dir.path().join("from"), Kind::Redb, &Options::default()).unwrap();
@@ -321,7 +321,7 @@ fn step() -> impl Strategy<Value = Step> {
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(16))]
-    /// Whatever is done, a store is an ordered map; what is buffered is there after an orderly end too.
+    /// A store behaves like an ordered map, and buffered writes survive a clean shutdown.
     #[test]
     fn a_store_is_a_map(steps in prop::collection::vec(step(), 1..20)) {
         each(|name, mut store, again| {
@@ -356,7 +356,7 @@ proptest! {
     }
 }
 
-/// Gives the only handle away, so that the store closes.
+/// Moves the only handle out, so that the store can close.
 trait CloneOut {
     fn clone_out(&mut self) -> Arc<dyn Store>;
 }

@@ -1,4 +1,4 @@
-//! `kill -9` or a power cut in the middle of writing: what was acknowledged is there, and no batch is there by half.
+//! After `kill -9` or power loss during writes, acknowledged batches survive and no batch is partial.
 
 use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
@@ -6,15 +6,15 @@ use std::process::{Command, Stdio};
 
 use store::{Batch, Durability, Kind, Options};
 
-/// Tells a child of this test where to write; without it the child's test does nothing.
+/// The directory that the child process writes to. Without it, `child` does nothing.
 const DIR: &str = "LINKSTEAD_STORE_TEST_DIR";
 const KIND: &str = "LINKSTEAD_STORE_TEST_KIND";
-/// More rounds than the usual 8, for the long lane.
+/// Overrides the default of 8 rounds, for the long test run.
 const ROUNDS: &str = "LINKSTEAD_KILL_ROUNDS";
 /// Records of one batch, all with the batch's number.
 const WIDTH: u8 = 16;
 
-/// Not a test by itself: what the next one kills.
+/// Entry point of the child process that the tests kill.
 #[test]
 fn child() {
     let (Ok(dir), Ok(kind)) = (std::env::var(DIR), std::env::var(KIND)) else { return };
@@ -27,7 +27,7 @@ fn child() {
             batch.put([key], number.to_be_bytes());
         }
         batch.put([&[255][..], &number.to_be_bytes()].concat(), vec![0; 100]);
-        // So that journals come round, room is used again, and sled gives some values a file of their own.
+        // Large enough to wrap the journal, reuse space, and make sled store some values in separate files.
         let times = if number.is_multiple_of(9) { 20_000 } else { 2_500 };
         batch.put([254, number as u8 % 32], number.to_be_bytes().repeat(times));
         opened.store.write(&batch, Durability::Durable).unwrap();
@@ -39,12 +39,12 @@ fn child() {
     }
 }
 
-/// The batch whose records are there; panics when they are of several.
+/// Returns the number of the last batch. Panics if it is partial.
 fn last(store: &dyn store::Store) -> u64 {
     let values: Vec<u64> = (0..WIDTH)
         .map(|key| store.get(&[key]).unwrap().map_or(0, |v| u64::from_be_bytes(v[..].try_into().unwrap())))
         .collect();
-    assert!(values.iter().all(|value| *value == values[0]), "a batch is there by half: {values:?}");
+    assert!(values.iter().all(|value| *value == values[0]), "partial batch: {values:?}");
     let mut logged = 0;
     store::range_prefix(store, &[255], |key, _| {
         logged += 1;
@@ -62,7 +62,7 @@ fn last(store: &dyn store::Store) -> u64 {
     values[0]
 }
 
-/// `after`: what else happens when the writer is dead.
+/// `after` runs each time the writer has been killed.
 fn killed(kind: Kind, dir: &Path, after: impl Fn()) {
     let mut total = 0;
     for round in 0..std::env::var(ROUNDS).map_or(8, |rounds| rounds.parse().unwrap()) {
@@ -85,17 +85,18 @@ fn killed(kind: Kind, dir: &Path, after: impl Fn()) {
         after();
         let opened = store::open(dir, kind, &Options::default()).unwrap();
         let found = last(&*opened.store);
-        assert!(found >= acknowledged, "round {round}: {acknowledged} was acknowledged, {found} is there");
+        assert!(found >= acknowledged, "round {round}: batch {acknowledged} was acknowledged, found {found}");
         assert!(found > total, "round {round} wrote nothing");
         total = found;
     }
 }
 
-/// An ext4 of its own, in a file. It needs root.
+/// A loop-mounted ext4 file system. Needs root.
 struct Disk(tempfile::TempDir);
 
 impl Disk {
-    /// It saves nothing unasked. Each time on a new device: another test's mount namespace may keep the one before.
+    /// Mounts without periodic commits, on a new device each time: another test's mount namespace may still
+    /// hold the previous one.
     const MOUNT: &str = "device=$(/sbin/losetup --find --show image) && mount -o commit=600 $device mounted \
                          && /sbin/losetup --detach $device";
 
@@ -131,23 +132,23 @@ impl Drop for Disk {
 }
 
 #[test]
-fn what_sled_acknowledged_survives_kill_9() {
+fn sled_survives_kill_9() {
     killed(Kind::Sled, tempfile::tempdir().unwrap().path(), || {});
 }
 
 #[test]
-fn what_sled_acknowledged_survives_a_power_cut_needs_mount() {
+fn sled_survives_power_loss_needs_mount() {
     let disk = Disk::new();
     killed(Kind::Sled, &disk.path(), || disk.cut_power());
 }
 
 #[test]
-fn what_redb_acknowledged_survives_kill_9() {
+fn redb_survives_kill_9() {
     killed(Kind::Redb, tempfile::tempdir().unwrap().path(), || {});
 }
 
 #[test]
-fn what_redb_acknowledged_survives_a_power_cut_needs_mount() {
+fn redb_survives_power_loss_needs_mount() {
     let disk = Disk::new();
     killed(Kind::Redb, &disk.path(), || disk.cut_power());
 }

@@ -1,4 +1,4 @@
-//! A data directory: which kind of store it holds, whose data it is, and that one process opens it at a time.
+//! Data directories: the store's kind and id, and the lock that admits one process at a time.
 
 use std::fs::{self, File, TryLockError};
 use std::io::{self, Write};
@@ -12,12 +12,12 @@ use base::fault::panic_text;
 
 use crate::{Store, StoreError, redb, sled};
 
-/// The layout of a data directory.
+/// Format version of a data directory.
 const FORMAT: u32 = 1;
 const LABEL: &str = "STORE";
 const LOCK: &str = "LOCK";
 
-/// A store that lives on the disk.
+/// An on-disk storage engine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
     Sled,
@@ -35,7 +35,7 @@ impl Kind {
         }
     }
 
-    /// What is there from the moment on that a directory is labelled.
+    /// Files that must exist once the directory is labelled.
     const fn files(self) -> &'static [&'static str] {
         match self {
             Kind::Sled => &["sled/db", "FLUSHED"],
@@ -57,18 +57,20 @@ impl FromStr for Kind {
         Kind::ALL
             .into_iter()
             .find(|kind| kind.as_str() == name)
-            .ok_or_else(|| format!("no store is named {name:?}"))
+            .ok_or_else(|| format!("unknown store kind {name:?}"))
     }
 }
 
-/// Names one store for as long as it lives, also on another disk: two directories never pose as one.
+/// A store's unique id. It stays the same when the store moves to another disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct StoreId(pub u128);
 
 impl StoreId {
-    /// One that no other store has.
+    /// Generates a random id.
     ///
-    /// Errors: the system gives no random numbers.
+    /// # Errors
+    ///
+    /// Fails if the OS random number generator does.
     pub fn fresh() -> io::Result<Self> {
         let mut bytes = [0; 16];
         getrandom::fill(&mut bytes).map_err(|error| io::Error::other(error.to_string()))?;
@@ -85,9 +87,9 @@ impl std::fmt::Display for StoreId {
 /// How a store is opened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Options {
-    /// What it may keep in memory of what is on the disk, in bytes.
+    /// Cache size in bytes.
     pub cache_bytes: u64,
-    /// Longer than this, opening has failed.
+    /// Time limit for opening the store.
     pub open_timeout: Duration,
 }
 
@@ -98,7 +100,7 @@ impl Default for Options {
     }
 }
 
-/// A store and whose data it holds.
+/// An open store and its identity.
 #[derive(Debug, Clone)]
 pub struct Opened {
     pub store: Arc<dyn Store>,
@@ -108,10 +110,13 @@ pub struct Opened {
     pub fresh: bool,
 }
 
-/// Opens the store in `dir`, which is made if it is not there. It is closed when the last clone is dropped.
+/// Opens the store in `dir`, creating it if necessary. It is closed when the last clone is dropped.
 ///
-/// Errors: [`StoreError::InUse`], [`OtherKind`](StoreError::OtherKind), [`Newer`](StoreError::Newer),
-/// [`Damaged`](StoreError::Damaged), [`Slow`](StoreError::Slow), or what the disk says. Nothing was changed then.
+/// # Errors
+///
+/// [`StoreError::InUse`], [`OtherKind`](StoreError::OtherKind), [`Newer`](StoreError::Newer),
+/// [`Damaged`](StoreError::Damaged), [`Slow`](StoreError::Slow), or an I/O error. Nothing is changed on
+/// error.
 pub fn open(dir: &Path, kind: Kind, options: &Options) -> Result<Opened, StoreError> {
     fs::create_dir_all(dir).map_err(|error| StoreError::io(dir, &error))?;
     let lock = lock(dir)?;
@@ -122,9 +127,9 @@ pub fn open(dir: &Path, kind: Kind, options: &Options) -> Result<Opened, StoreEr
         let (found, wanted) = (label.kind.clone(), kind.to_string());
         return Err(StoreError::OtherKind { path: dir.to_owned(), found, wanted });
     }
-    whole(dir, kind, label.is_some())?;
+    check_files(dir, kind, label.is_some())?;
     let (path, options) = (dir.to_owned(), *options);
-    let store = within(dir, options.open_timeout, move || -> Result<Arc<dyn Store>, StoreError> {
+    let store = with_timeout(dir, options.open_timeout, move || -> Result<Arc<dyn Store>, StoreError> {
         Ok(match kind {
             Kind::Sled => Arc::new(sled::Sled::open(&path, lock, &options)?),
             Kind::Redb => Arc::new(redb::Redb::open(&path, lock, &options)?),
@@ -132,7 +137,7 @@ pub fn open(dir: &Path, kind: Kind, options: &Options) -> Result<Opened, StoreEr
     })?;
     let fresh = label.is_none();
     if fresh && !is_empty(&*store)? {
-        return Err(StoreError::damaged(&dir.join(LABEL), "it is missing, and there are records"));
+        return Err(StoreError::damaged(&dir.join(LABEL), "the file is missing, but the store has records"));
     }
     let id = match label {
         Some(label) => label.id,
@@ -141,17 +146,17 @@ pub fn open(dir: &Path, kind: Kind, options: &Options) -> Result<Opened, StoreEr
     Ok(Opened { store, id, kind, fresh })
 }
 
-/// A labelled directory has the files of its kind, and another has none of the other kind: a store opens as empty where its
-/// files are gone, and forgets all that it acknowledged.
-fn whole(dir: &Path, kind: Kind, labelled: bool) -> Result<(), StoreError> {
+/// Checks that a labelled directory has all files of its kind, and that an unlabelled one has none of another
+/// kind. An engine whose files are missing would open as empty and lose acknowledged writes.
+fn check_files(dir: &Path, kind: Kind, labelled: bool) -> Result<(), StoreError> {
     let there = |file: &&&str| dir.join(file).exists();
     if labelled && let Some(gone) = kind.files().iter().find(|file| !there(file)) {
-        return Err(StoreError::damaged(&dir.join(gone), "it is missing"));
+        return Err(StoreError::damaged(&dir.join(gone), "the file is missing"));
     }
     let others = Kind::ALL.into_iter().filter(|other| *other != kind).flat_map(Kind::files);
     match others.into_iter().find(there) {
         Some(other) if !labelled => {
-            Err(StoreError::damaged(&dir.join(LABEL), format!("it is missing, and {other} is there")))
+            Err(StoreError::damaged(&dir.join(LABEL), format!("the file is missing, but {other} exists")))
         }
         _ => Ok(()),
     }
@@ -166,13 +171,13 @@ fn is_empty(store: &dyn Store) -> Result<bool, StoreError> {
     Ok(empty)
 }
 
-/// Which kind of store `dir` holds; `None`: none yet.
+/// Returns the kind of store in `dir`, or `None` if there is none yet.
 pub fn kind(dir: &Path) -> Result<Option<Kind>, StoreError> {
     let Some(label) = Label::read(dir)? else { return Ok(None) };
     label.kind.parse().map(Some).map_err(|what| StoreError::damaged(&dir.join(LABEL), what))
 }
 
-/// Held as long as the store is open. The system lets go of it when the process ends, however it ends.
+/// Takes the directory lock, held while the store is open. The OS releases it when the process exits.
 fn lock(dir: &Path) -> Result<File, StoreError> {
     let path = dir.join(LOCK);
     let file = File::options().create(true).truncate(false).write(true).open(&path);
@@ -184,16 +189,16 @@ fn lock(dir: &Path) -> Result<File, StoreError> {
     }
 }
 
-/// Runs `open` on a thread of its own: a store that never comes back from its recovery must not hang the start, and one
-/// that panics on damage must not end the process.
-fn within<T: Send + 'static>(
+/// Runs `open` on its own thread, so that a hung recovery cannot block startup and a panic on corruption
+/// cannot end the process.
+fn with_timeout<T: Send + 'static>(
     dir: &Path,
     timeout: Duration,
     open: impl FnOnce() -> Result<T, StoreError> + Send + 'static,
 ) -> Result<T, StoreError> {
     let (sender, receiver) = crossbeam::channel::bounded(1);
     let thread = std::thread::Builder::new().name("store-open".into()).spawn(move || {
-        // Nobody waits for what comes too late.
+        // The receiver is gone after a timeout.
         let _ = sender.send(open());
     });
     let thread = thread.map_err(|error| StoreError::io(dir, &error))?;
@@ -206,13 +211,13 @@ fn within<T: Send + 'static>(
             let panic = thread.join().err();
             Err(StoreError::damaged(
                 dir,
-                panic.as_deref().and_then(panic_text).unwrap_or("opening it ended early"),
+                panic.as_deref().and_then(panic_text).unwrap_or("the opening thread exited unexpectedly"),
             ))
         }
     }
 }
 
-/// The file that says what a data directory is.
+/// The metadata file of a data directory.
 #[derive(Debug, PartialEq, Eq)]
 struct Label {
     kind: String,
@@ -226,7 +231,7 @@ impl Label {
             Ok(text) => text,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             Err(error) if error.kind() == io::ErrorKind::InvalidData => {
-                return Err(StoreError::damaged(&path, "it is no text"));
+                return Err(StoreError::damaged(&path, "not valid UTF-8"));
             }
             Err(error) => return Err(StoreError::io(&path, &error)),
         };
@@ -236,7 +241,7 @@ impl Label {
     fn parse(path: &Path, text: &str) -> Result<Self, StoreError> {
         let field = |name: &str| {
             let line = text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
-            line.ok_or_else(|| StoreError::damaged(path, format!("it names no {name}")))
+            line.ok_or_else(|| StoreError::damaged(path, format!("missing field {name}")))
         };
         let format: u32 = field("linkstead-store")?.parse().map_err(|e| StoreError::damaged(path, e))?;
         if format > FORMAT {
@@ -246,7 +251,7 @@ impl Label {
         Ok(Self { kind: field("kind")?.to_owned(), id: StoreId(id) })
     }
 
-    /// Labels a new store. Whoever dies before this has written nothing that anybody was promised.
+    /// Labels a new store. No write is acknowledged before this, so an earlier crash loses nothing.
     fn write(dir: &Path, kind: Kind) -> Result<StoreId, StoreError> {
         let id = StoreId::fresh().map_err(|error| StoreError::io(dir, &error))?;
         let text = format!("linkstead-store {FORMAT}\nkind {kind}\nid {id}\n");
@@ -255,15 +260,17 @@ impl Label {
     }
 }
 
-/// Writes a file that is there whole or not at all, whatever happens, and on the disk when this returns.
+/// Atomically and durably replaces a file.
 ///
-/// Errors: those of `write` and the disk's; `path` is a link, a device or a folder.
+/// # Errors
+///
+/// Fails if `write` or the disk does, or if `path` is a symlink, a device or a directory.
 pub fn replace(path: &Path, write: impl FnOnce(&mut File) -> io::Result<()>) -> Result<(), StoreError> {
     let mut part = path.as_os_str().to_owned();
     part.push(".part");
     let written = || {
         if fs::symlink_metadata(path).is_ok_and(|there| !there.is_file()) {
-            return Err(io::Error::other("it is there and is no plain file; name another"));
+            return Err(io::Error::other("exists and is not a regular file; use another path"));
         }
         let mut file = File::create(&part)?;
         write(&mut file)?;
@@ -272,13 +279,13 @@ pub fn replace(path: &Path, write: impl FnOnce(&mut File) -> io::Result<()>) -> 
         sync_dir(path)
     };
     written().map_err(|error| {
-        // What is left of a try is of no use, and its loss of no harm.
+        // Best-effort cleanup of the temporary file.
         let _ = fs::remove_file(&part);
         StoreError::io(path, &error)
     })
 }
 
-/// A rename is durable when the directory is.
+/// Syncs the parent directory, which makes a rename durable.
 pub(crate) fn sync_dir(path: &Path) -> io::Result<()> {
     let parent: PathBuf = path.parent().map_or_else(|| ".".into(), Path::to_owned);
     let parent = if parent.as_os_str().is_empty() { PathBuf::from(".") } else { parent };
@@ -290,7 +297,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_label_is_read_as_it_was_written_and_a_newer_one_refused() {
+    fn label_round_trips_and_newer_format_is_rejected() {
         let dir = tempfile::tempdir().unwrap();
         assert_eq!(Label::read(dir.path()).unwrap(), None);
         let id = Label::write(dir.path(), Kind::Redb).unwrap();
@@ -313,7 +320,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_is_replaced_whole_or_not_at_all_and_a_link_never() {
+    fn replace_is_atomic_and_rejects_symlinks() {
         let dir = tempfile::tempdir().unwrap();
         let (file, link) = (dir.path().join("file"), dir.path().join("link"));
         replace(&file, |out| out.write_all(b"old")).unwrap();
@@ -321,20 +328,20 @@ mod tests {
         replace(&file, |out| out.write_all(b"ne").and(Err(io::ErrorKind::StorageFull.into()))).unwrap_err();
         replace(&link, |out| out.write_all(b"new")).unwrap_err();
         assert_eq!((fs::read(&file).unwrap(), link.is_symlink()), (b"old".to_vec(), true));
-        assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 2, "a draft is left");
+        assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 2, "a temporary file is left");
     }
 
     #[test]
-    fn an_open_that_hangs_or_panics_is_an_error() {
+    fn open_that_hangs_or_panics_is_an_error() {
         let dir = Path::new("/d");
         let (_hold, held) = crossbeam::channel::bounded::<()>(0);
-        let hangs = within(dir, Duration::from_millis(10), move || {
+        let hangs = with_timeout(dir, Duration::from_millis(10), move || {
             let _ = held.recv();
             Ok(())
         });
         assert!(matches!(hangs, Err(StoreError::Slow { .. })), "{hangs:?}");
         let panics =
-            within(dir, Duration::from_secs(60), || -> Result<(), StoreError> { panic!("bad page") });
+            with_timeout(dir, Duration::from_secs(60), || -> Result<(), StoreError> { panic!("bad page") });
         assert_eq!(panics, Err(StoreError::damaged(dir, "bad page")));
     }
 }
