@@ -1,4 +1,4 @@
-//! Numbers that no record has had: for keys of new ones.
+//! Cluster-wide unique IDs for the keys of new records.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -10,16 +10,16 @@ use redirect_macros::Record;
 use crate::error::Error;
 use crate::record::Durability;
 use crate::table::Table;
-use crate::tx::{Attempt, Home, Options, Tx};
+use crate::tx::{Attempt, CacheHandle, Options, Tx};
 
-/// Numbers taken in one go, at first, at least and at most.
+/// Minimum (and initial) and maximum size of a reserved range.
 const STEP_MIN: u64 = 16;
 const STEP_MAX: u64 = 65_536;
-/// Who needs more within this takes twice as many; who needs none for so long half.
+/// The range size doubles if a range is used up within `SOON`, and halves if it lasts longer than `LATE`.
 const SOON: Span = Span::secs(1);
 const LATE: Span = Span::secs(120);
 
-/// How far the numbers of a name are given out.
+/// The highest reserved ID of a named sequence.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(crate = "crate", table = "_autokey", id = 0xF000_0001, key = String, durability = "sync")]
 pub struct Given {
@@ -27,10 +27,10 @@ pub struct Given {
     pub upto: u64,
 }
 
-/// Gives out the numbers of one name, from 1 on: each once in the whole cluster, for ever, whatever crashes. A provider takes
-/// them in ranges, and what is left of a range when it ends is lost; so they grow, and have gaps.
+/// A named sequence of IDs starting at 1. Each ID is issued at most once in the cluster, even across crashes.
+/// Providers reserve ranges and lose the unused rest on exit, so IDs have gaps.
 ///
-/// Errors of [`next`](Self::next) are to be given on with `?`, as a table's.
+/// Propagate errors of [`next`](Self::next) with `?`, like table errors.
 #[derive(Clone)]
 pub struct AutoKey {
     shared: Arc<Shared>,
@@ -39,18 +39,18 @@ pub struct AutoKey {
 struct Shared {
     name: String,
     table: Table<String, Given>,
-    home: Home,
+    cache_handle: CacheHandle,
     range: Mutex<Range>,
-    /// Numbers of runs that came to nothing.
+    /// IDs returned by uncommitted attempts.
     spare: Mutex<BTreeSet<u64>>,
-    /// One takes the next range; others wait for it.
+    /// Serializes range reservations.
     taking: tokio::sync::Mutex<()>,
 }
 
 #[derive(Debug, Default)]
 struct Range {
     next: u64,
-    /// Not included.
+    /// Exclusive.
     end: u64,
     step: u64,
     taken: Mono,
@@ -63,14 +63,14 @@ impl std::fmt::Debug for AutoKey {
 }
 
 impl AutoKey {
-    pub(crate) fn new(name: &str, table: Table<String, Given>, home: Home) -> Self {
+    pub(crate) fn new(name: &str, table: Table<String, Given>, cache_handle: CacheHandle) -> Self {
         let (name, range) = (name.to_owned(), Mutex::new(Range { step: STEP_MIN, ..Range::default() }));
         let (spare, taking) = (Mutex::default(), tokio::sync::Mutex::new(()));
-        Self { shared: Arc::new(Shared { name, table, home, range, spare, taking }) }
+        Self { shared: Arc::new(Shared { name, table, cache_handle, range, spare, taking }) }
     }
 
-    /// The next number. One that a transaction took which is not committed is given again: a run that waits for the record
-    /// of its number leaves it to the next run, or none would ever find its record at hand.
+    /// Returns the next ID. The ID of an uncommitted attempt is reused: otherwise each retry would get a new
+    /// key and hit another cache miss.
     pub fn next(&self, tx: &mut Tx) -> Result<u64, Error> {
         let spare = self.shared.spare.lock().pop_first();
         let number = spare.map_or_else(|| self.fresh(tx), Ok)?;
@@ -78,8 +78,7 @@ impl AutoKey {
         Ok(number)
     }
 
-    /// The next number, and one that is larger than all that were given here before, by which those who take a number can be put
-    /// in order.
+    /// Returns the next ID and an ordering number that is larger than any issued by this provider before.
     pub(crate) fn next_in_order(&self, tx: &mut Tx) -> Result<(u64, u64), Error> {
         let order = self.fresh(tx)?;
         let number = self.shared.spare.lock().pop_first().unwrap_or(order);
@@ -87,13 +86,13 @@ impl AutoKey {
         Ok((number, order))
     }
 
-    /// It goes back with the run, unless that is committed.
+    /// Returns the ID to the spare pool unless the attempt commits.
     fn take(&self, tx: &mut Tx, number: u64) {
         let mut taken = Taken { shared: self.shared.clone(), number };
         tx.on_commit(move || taken.used());
     }
 
-    /// Larger than each that was given here before, and lost if it is not taken.
+    /// Returns an ID larger than any issued by this provider before. It is lost unless passed to `take`.
     fn fresh(&self, tx: &mut Tx) -> Result<u64, Error> {
         if let Some(number) = self.shared.take() {
             return Ok(number);
@@ -103,10 +102,10 @@ impl AutoKey {
     }
 }
 
-/// A number that a run has taken: it goes back with the run, unless that is committed.
+/// Guard that returns an ID to the spare pool unless the attempt commits.
 struct Taken {
     shared: Arc<Shared>,
-    /// 0: it is used.
+    /// 0 once committed.
     number: u64,
 }
 
@@ -135,7 +134,7 @@ impl Shared {
         Some(number)
     }
 
-    /// Takes the next range: it is durable before any number of it is used.
+    /// Reserves the next range. The reservation is durable before any of its IDs is used.
     async fn take_range(&self) -> Result<(), Error> {
         let _taking = self.taking.lock().await;
         let step = {
@@ -143,7 +142,7 @@ impl Shared {
             if range.next < range.end {
                 return Ok(());
             }
-            let now = self.home.now();
+            let now = self.cache_handle.now();
             let since = now.since(range.taken);
             range.step = match since {
                 since if range.end > 0 && since < SOON => (range.step * 2).min(STEP_MAX),
@@ -154,8 +153,8 @@ impl Shared {
             range.step
         };
         let options = Options { durability: Durability::Sync, ..Options::default() };
-        // In a box: a transaction that waits for one is not to be as large as both.
-        let mut attempt = Attempt::new(self.home.clone(), options);
+        // Boxed, so that the waiting transaction's future does not embed this one.
+        let mut attempt = Attempt::new(self.cache_handle.clone(), options);
         let taken = Box::pin(attempt.run(|tx| {
             let given = self.table.get_or_default(tx, &self.name)?;
             given.upto += step;

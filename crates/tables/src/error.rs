@@ -1,62 +1,64 @@
-//! Why a transaction did not commit, or is not known to have.
+//! Transaction errors.
 
 use base::{Blame, Retry, Span};
 use wire::code::{self, Code};
 
 use crate::backend::{BackendError, RECORD_BYTES_MAX};
 
-/// See each: whose fault it is, and whether to run the transaction again.
+/// Why a transaction did not commit, or may not have. See [`retry`](Self::retry) and [`blame`](Self::blame)
+/// for how to handle it.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// Nobody's: a record is not at hand yet. Give it on: the transaction is run again when the record is there.
-    #[error("a record is not at hand yet; the transaction is run again when it is")]
+    /// A cache miss. Propagate it with `?`; the transaction is retried once the record is available.
+    #[error("a record is not cached yet; the transaction is retried once it is loaded")]
     NotYet,
-    /// Ours: others changed what it read, each time that it ran. Again later.
-    #[error("others changed the same records in each of {runs} runs; try again")]
+    /// Every attempt conflicted with another transaction. Retry later.
+    #[error("transaction conflicted with concurrent changes in all {runs} attempts; try again")]
     Conflict { runs: u32 },
-    /// The arbiter does not grant a record now: a number of the code registry. Again after this time.
-    #[error("the arbiter refuses a record: {}; try again after {retry_after}", name(*.code))]
+    /// The global cache denied an acquire with this error code. Retry after `retry_after`.
+    #[error("failed to acquire a record from the global cache: {}; retry after {retry_after}", name(*.code))]
     Denied { code: i32, retry_after: Span },
-    /// Ours: the arbiter can't be reached, or has not been, so others may hold the records by now. Nothing was committed.
-    #[error("this provider has no lease from the arbiter; try again when it is back")]
+    /// The global cache is or was unreachable, so other providers may hold the records. Nothing was
+    /// committed.
+    #[error("this provider has no lease from the global cache; try again when it is reachable")]
     NoLease,
-    /// Ours: a record did not come in time.
-    #[error("a record did not come within {0}; try again")]
+    /// A record did not become available in time.
+    #[error("timed out after {0} waiting for a record; try again")]
     Timeout(Span),
-    /// Ours: it is committed here, and the storage does not answer, or the session with the arbiter ended before it did.
-    /// Whether it is durable must be read again.
-    #[error("the commit may be durable or not: the storage did not answer in time; read it again")]
+    /// The transaction committed in memory, but the storage did not acknowledge it in time or before the
+    /// session ended. Read the records again to learn whether it is durable.
+    #[error("commit outcome unknown: the storage did not acknowledge it in time; read the records again")]
     Unknown,
-    /// The storage's: the record could not be read.
+    /// The storage failed to load a record.
     #[error("{0}")]
     Storage(#[from] BackendError),
-    /// The caller's: a record has at most 1 MiB.
-    #[error("a record of table {table} has {bytes} bytes; at most {RECORD_BYTES_MAX}")]
+    /// A record exceeds 1 MiB.
+    #[error("a record of table {table} is too large: {bytes} bytes, the limit is {RECORD_BYTES_MAX}")]
     TooLarge { table: &'static str, bytes: usize },
-    /// The caller's: a key has 1 to 1,024 bytes.
-    #[error("a key of table {table} has {bytes} bytes; it has 1 to 1,024")]
+    /// A key is empty or exceeds 1,024 bytes.
+    #[error("a key of table {table} has {bytes} bytes; it must have 1 to 1,024")]
     Key { table: &'static str, bytes: usize },
-    /// The caller's: split it.
+    /// The transaction touches too many records and must be split.
     #[error("a transaction touches more than {max} records; split it")]
     TooMany { max: usize },
-    /// The caller's: the level is for reading only.
-    #[error("a transaction that only reads can't change table {table}")]
+    /// The transaction wrote at a read-only isolation level.
+    #[error("a read-only transaction cannot change table {table}")]
     ReadOnly { table: &'static str },
-    /// The caller's: it reads or writes records of two storages, which can't be made durable together.
+    /// The transaction uses two storages, which cannot commit atomically together.
     #[error("one transaction can't use the storages of {one} and of {other}; split it")]
     CrossStore { one: &'static str, other: &'static str },
-    /// The caller's: its own code failed without a word of its own.
+    /// The transaction's code panicked.
     #[error("the transaction's code panicked: {0}")]
     Panicked(String),
-    /// The programmer's: a table does not fit beside what is registered at the storage. Which, where, and the way out.
+    /// A table is incompatible with the registered schema. The text names the table, the field and the fix.
     #[error("{0}")]
     Schema(String),
-    /// The caller's: see what it says.
-    #[error("table {table} can't do that: {what}")]
+    /// The table does not support the operation or its arguments.
+    #[error("invalid operation on table {table}: {what}")]
     Unfit { table: &'static str, what: &'static str },
-    /// Ours: this provider stops.
-    #[error("this provider stops and begins no transaction any more")]
+    /// This provider is shutting down.
+    #[error("this provider is shutting down and accepts no new transactions")]
     Stopping,
 }
 
@@ -65,7 +67,7 @@ fn name(number: i32) -> String {
 }
 
 impl Error {
-    /// The entry of the code registry that tells a client of it.
+    /// The error code reported to clients.
     pub fn code(&self) -> &'static Code {
         match self {
             Self::Denied { code, .. } => Code::find(*code).unwrap_or(&code::BUSY),
@@ -85,6 +87,7 @@ impl Error {
         }
     }
 
+    /// Which side is at fault.
     pub fn blame(&self) -> Blame {
         match self {
             Self::Storage(error) => error.blame(),

@@ -1,4 +1,4 @@
-//! What a table is keyed by.
+//! Record keys and their order-preserving encoding.
 
 use std::fmt::Debug;
 use std::hash::Hash;
@@ -6,20 +6,21 @@ use std::hash::Hash;
 use base::{Account, NodeId, Role, ServerId};
 use bytes::Bytes;
 
-/// The key of a record. Its bytes sort as its values do, and no key's bytes begin another's of the same type, so that keys
-/// can be put one behind another: a tuple sorts by its first, then by its second.
+/// The key of a record. The encoding preserves order and is prefix-free, so keys can be concatenated: a tuple
+/// sorts by its first element, then by its second.
 ///
 /// | type | bytes |
 /// |---|---|
 /// | `u8` to `u128`, [`ServerId`], [`Role`] | big-endian |
-/// | `i8` to `i128` | big-endian with the sign bit turned over, so that -1 stands before 0 |
+/// | `i8` to `i128` | big-endian with the sign bit flipped, so that -1 sorts before 0 |
 /// | `bool` | 0 or 1 |
-/// | `char` | its number, as `u32` |
-/// | `String`, `Vec<u8>`, [`Bytes`], [`Account`], [`NodeId`] | as they are, each 00 written as 00 FF, then 00 01 |
-/// | `[u8; N]` | as they are; at least one |
-/// | tuples of one to four | one behind another |
+/// | `char` | its code point, as `u32` |
+/// | `String`, `Vec<u8>`, [`Bytes`], [`Account`], [`NodeId`] | the bytes with each 00 escaped as 00 FF, then 00 01 |
+/// | `[u8; N]` | the bytes; at least one |
+/// | tuples of one to four | concatenated |
 ///
-/// These bytes are kept at the storage, so they never change. `usize` and `isize` are none: machines differ in them.
+/// The encoding is persisted and never changes. `usize` and `isize` are not keys, since their size depends on
+/// the platform.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` can't be the key of a table",
     label = "no key",
@@ -27,20 +28,21 @@ use bytes::Bytes;
             NodeId, and tuples of one to four of these"
 )]
 pub trait Key: Clone + Eq + Ord + Hash + Debug + Send + Sync + 'static {
-    /// Appends its bytes: 1 to [`KEY_BYTES_MAX`](crate::backend::KEY_BYTES_MAX) for a whole key. What is longer is refused
-    /// where the key is used.
+    /// Appends the encoding. A whole key must have 1 to [`KEY_BYTES_MAX`](crate::backend::KEY_BYTES_MAX)
+    /// bytes; longer keys are rejected on use.
     fn encode(&self, out: &mut Vec<u8>);
 
-    /// Takes one off the front of some bytes; `None`: they are no such key. One value has one spelling: what is taken is
-    /// what [`encode`](Self::encode) writes.
+    /// Decodes a key from the front of `bytes`, or returns `None` if they are invalid. It must accept only
+    /// the canonical encoding that [`encode`](Self::encode) writes.
     fn decode(bytes: &mut &[u8]) -> Option<Self>;
 
-    /// What these bytes are called in the schema of the storage, for all time: `u64`, `text`, `(u64,text)`. A type of your own
-    /// that is written as another one has its name: `u64::shape()`; any other has a name that nobody else has.
+    /// The encoding's permanent name in the stored schema, such as `u64`, `text` or `(u64,text)`. A custom
+    /// type that is encoded like another uses that type's name, such as `u64::shape()`; otherwise it needs a
+    /// unique name.
     fn shape() -> String;
 }
 
-/// Takes so many bytes off the front.
+/// Takes `N` bytes from the front.
 fn take<const N: usize>(bytes: &mut &[u8]) -> Option<[u8; N]> {
     let (head, rest) = bytes.split_first_chunk()?;
     *bytes = rest;
@@ -67,7 +69,7 @@ macro_rules! unsigned {
 
 unsigned!(u8, u16, u32, u64, u128);
 
-/// `MIN` has the sign bit alone: turning it over puts the negative numbers below the others.
+/// XOR with `MIN` flips the sign bit, which sorts negative numbers first.
 macro_rules! signed {
     ($($number:ty),*) => {$(
         impl Key for $number {
@@ -88,7 +90,7 @@ macro_rules! signed {
 
 signed!(i8, i16, i32, i64, i128);
 
-/// A type of one number is kept as the number.
+/// A numeric newtype is encoded as its number.
 macro_rules! number {
     ($($name:ident($inner:ty)),*) => {$(
         impl Key for $name {
@@ -141,11 +143,11 @@ impl Key for char {
     }
 }
 
-/// The byte that means something in a key of no fixed length: what comes behind it says what.
+/// The escape byte in variable-length keys.
 const ESCAPE: u8 = 0x00;
-/// Behind [`ESCAPE`]: the byte 00 itself. Above every other meaning, so that "a" with more behind it sorts behind "a".
+/// After [`ESCAPE`]: a literal 00. It is greater than `END`, so an extension of "a" sorts after "a".
 const ZERO: u8 = 0xff;
-/// Behind [`ESCAPE`]: the end. No byte of a longer text stands below it, so the shorter one comes first.
+/// After [`ESCAPE`]: the terminator. It sorts below any continuation, so the shorter key comes first.
 const END: u8 = 0x01;
 
 fn encode_text(text: &[u8], out: &mut Vec<u8>) {
@@ -215,7 +217,7 @@ impl Key for String {
     }
 }
 
-/// An id that is a text of certain characters: others are no such key.
+/// A validated text id. Decoding rejects invalid characters.
 macro_rules! id {
     ($($name:ty),*) => {$(
         impl Key for $name {
@@ -252,7 +254,7 @@ impl<const N: usize> Key for [u8; N] {
     }
 }
 
-/// A tuple of one is written as that one, and one inside of another as its parts.
+/// Names a tuple. One-element and nested tuples are flattened, as in the encoding.
 fn side_by_side(parts: &[String]) -> String {
     let bare = |part: &String| {
         let inside = part.strip_prefix('(').and_then(|part| part.strip_suffix(')'));
@@ -297,13 +299,13 @@ mod tests {
         out
     }
 
-    /// Whatever two keys of one type promise each other.
+    /// Checks the encoding invariants for two keys of one type.
     fn pair<K: Key>(a: &K, b: &K) -> Result<(), TestCaseError> {
         let (bytes, others) = (encoded(a), encoded(b));
         prop_assert!(!bytes.is_empty());
         prop_assert_eq!(a.cmp(b), bytes.cmp(&others));
         prop_assert!(a == b || !others.starts_with(&bytes), "{:?} begins {:?}", a, b);
-        // One behind another, each is read where the one before it ends.
+        // Concatenated keys decode at the right boundary.
         let both = [bytes.as_slice(), &others].concat();
         let mut rest = both.as_slice();
         let read = K::decode(&mut rest);
@@ -314,7 +316,7 @@ mod tests {
         Ok(())
     }
 
-    /// What any bytes are: no key, or one that is written as it stood there.
+    /// Arbitrary bytes are either rejected or canonical.
     fn foreign<K: Key>(bytes: &[u8]) -> Result<(), TestCaseError> {
         let mut rest = bytes;
         if let Some(key) = K::decode(&mut rest) {
@@ -323,7 +325,7 @@ mod tests {
         Ok(())
     }
 
-    /// Bytes that mean something in a text, more often than others.
+    /// Random bytes, biased toward the escape sequences.
     fn byte() -> impl Strategy<Value = u8> {
         prop_oneof![Just(0x00), Just(0x01), Just(0xff), Just(b'a'), any::<u8>()]
     }
@@ -342,7 +344,7 @@ mod tests {
         prop::collection::vec(letter, 1..6).prop_map(String::from_iter)
     }
 
-    /// Near each other, so that they meet.
+    /// Biased toward small values, so that keys collide.
     fn near() -> impl Strategy<Value = i64> {
         prop_oneof![-3..3i64, any::<i64>()]
     }
@@ -362,7 +364,7 @@ mod tests {
         }
 
         #[test]
-        fn the_negative_ones_come_first(a in near(), b in near(), c: bool, d: bool, e: char, f: char) {
+        fn negative_numbers_sort_first(a in near(), b in near(), c: bool, d: bool, e: char, f: char) {
             pair(&a, &b)?;
             pair(&(a as i32), &(b as i32))?;
             pair(&(a as i16), &(b as i16))?;
@@ -374,7 +376,7 @@ mod tests {
         }
 
         #[test]
-        fn texts_sort_by_value_and_end_somewhere(a in bytes(), b in bytes(), c in text(), d in text()) {
+        fn texts_sort_by_value_and_are_prefix_free(a in bytes(), b in bytes(), c in text(), d in text()) {
             pair(&a, &b)?;
             pair(&c, &d)?;
             pair(&Bytes::from(a.clone()), &Bytes::from(b.clone()))?;
@@ -392,7 +394,7 @@ mod tests {
         }
 
         #[test]
-        fn any_bytes_are_no_key_or_one_that_is_written_so(bytes in prop::collection::vec(byte(), 0..24)) {
+        fn only_canonical_bytes_decode(bytes in prop::collection::vec(byte(), 0..24)) {
             foreign::<bool>(&bytes)?;
             foreign::<char>(&bytes)?;
             foreign::<i32>(&bytes)?;
@@ -406,7 +408,7 @@ mod tests {
         }
     }
 
-    /// Types that are written the same way have one name, and no others.
+    /// Types share a name exactly when they share an encoding.
     #[test]
     fn the_names_are_frozen() {
         let numbers = [u8::shape(), u16::shape(), u32::shape(), u64::shape(), u128::shape(), i8::shape()];
@@ -421,7 +423,7 @@ mod tests {
         assert_eq!(<(Role,)>::shape(), "u64");
     }
 
-    /// What stands at a storage is read by every later release.
+    /// Stored keys must stay readable by every later release.
     #[test]
     fn the_bytes_are_frozen() {
         assert_eq!(encoded(&0x0102_u16), [1, 2]);

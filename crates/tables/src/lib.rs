@@ -1,20 +1,20 @@
-//! Records: what a game keeps, typed and in memory, with transactions over them, and where it is kept.
+//! Typed, cached game records with optimistic transactions and pluggable storage.
 //!
-//! | module | is |
+//! | module | purpose |
 //! |---|---|
 //! | [`Db`] | a provider's database: [`Table`]s, and transactions by [`Db::run`] |
 //! | [`tx`] | transactions |
-//! | [`cache`] | the records in memory, and what may be done with each |
-//! | [`flush`] | from commit to storage |
-//! | [`history`] | who has changed what |
-//! | [`arbiter`] | who may hold what, as a provider sees it |
-//! | [`scan`] | tables from one key to another |
-//! | [`delayed`] | records that are removed later |
-//! | [`outbox`] | effects that follow a transaction for certain |
-//! | [`groups`] | what is divided into groups |
+//! | [`cache`] | the record cache and its grants |
+//! | [`flush`] | group commit to the storage |
+//! | [`history`] | the change history |
+//! | [`arbiter`] | the client side of the global cache (distributed lock manager) |
+//! | [`scan`] | range scans |
+//! | [`delayed`] | delayed removal |
+//! | [`outbox`] | the transactional outbox |
+//! | [`groups`] | hash partitioning |
 //! | [`rank`] | leaderboards |
-//! | [`backend`] | storages |
-//! | [`schema`] | what the tables look like, for providers in several versions |
+//! | [`backend`] | storage backends |
+//! | [`schema`] | schema evolution across game versions |
 
 pub mod arbiter;
 mod auto_key;
@@ -38,7 +38,7 @@ pub mod sim;
 mod table;
 pub mod tx;
 
-pub use arbiter::{Arbiter, Hear, Heard, Mode, Word};
+pub use arbiter::{Arbiter, ArbiterListener, FromArbiter, Mode, ToArbiter};
 pub use auto_key::AutoKey;
 pub use backend::{Backend, BackendError, Local, TableId};
 pub use cache::Hold;
@@ -55,9 +55,21 @@ pub use schema::Shape;
 pub use table::{Changed, Table};
 pub use tx::{Level, Options, Tx};
 
-/// What generated code refers to. Not for games.
+/// Support for generated code. Not part of the game API.
 #[doc(hidden)]
 pub mod private {
     pub use crate::record::kept;
     pub use crate::schema::{Fields, Scalar};
 }
+
+#[deprecated(note = "renamed to `ToArbiter`")]
+#[doc(hidden)]
+pub use self::ToArbiter as Word;
+
+#[deprecated(note = "renamed to `FromArbiter`")]
+#[doc(hidden)]
+pub use self::FromArbiter as Heard;
+
+#[deprecated(note = "renamed to `ArbiterListener`")]
+#[doc(hidden)]
+pub use self::ArbiterListener as Hear;

@@ -1,26 +1,26 @@
-//! What a table holds.
+//! The [`Record`] trait and durability levels.
 
 use crate::backend::TableId;
 use crate::key::Key;
 use crate::schema::Shape;
 
-/// When a commit is safe, and what a crash of the provider may cost. A transaction has the strongest of the tables that it
-/// writes to.
+/// When a commit is acknowledged, and how much a provider crash can lose. A transaction uses the strongest
+/// level of the tables that it writes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub enum Durability {
-    /// Kept by this provider alone, and lost with it: nobody else sees it, and no storage.
+    /// Local to this provider, never stored, and lost with the process.
     Memory,
-    /// Answered at commit; a crash costs what was committed since the last flush.
+    /// Acknowledged at commit. A crash loses the commits since the last flush.
     #[default]
     Grouped,
-    /// Answered when it is durable; a crash costs nothing.
+    /// Acknowledged once durable. A crash loses nothing.
     Sync,
-    /// As `Sync`, and what it is to lead to elsewhere happens also after a crash: what is sent to an
-    /// [`Outbox`](crate::outbox::Outbox).
+    /// Like `Sync`, and messages sent to an [`Outbox`](crate::outbox::Outbox) are delivered even after a
+    /// crash.
     Outbox,
 }
 
-/// What a table may hold: anything that derives `prost::Message`.
+/// A type that a table can store: any `prost::Message` that can be cloned and compared.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` can't be kept in a table",
     label = "not a protobuf message that can be copied and compared",
@@ -32,8 +32,8 @@ pub trait Kept {}
 #[diagnostic::do_not_recommend]
 impl<M: prost::Message + Default + Clone + PartialEq + Send + Sync + 'static> Kept for M {}
 
-/// Called for each record by what the derive writes. The bounds of [`Record`] say the same, but the compiler names their
-/// parts one by one, and not what to write.
+/// Called by the derive for each record. It repeats the bounds of [`Record`] to get one helpful compiler
+/// error instead of one per bound.
 pub const fn kept<M: Kept>() {}
 
 /// A message that is kept in a table of its own. Written by `#[derive(Record)]`:
@@ -51,13 +51,14 @@ pub trait Record: Shape + prost::Message + Default + Clone + PartialEq + Send + 
     /// The type of the table's keys.
     type Key: Key;
 
-    /// What the table is called in messages and at the storage; it may be renamed, and then was something else.
+    /// The table's name in messages and in the stored schema. To rename a table, list the old name in `WAS`.
     const TABLE: &'static str;
-    /// What the table is at the storage and at the arbiter; never to be changed, and never used for another one.
+    /// The table's id in the storage and the global cache. Never change or reuse it.
     const ID: TableId;
+    /// The durability of commits that write this table.
     const DURABILITY: Durability;
-    /// Each transaction that changes the table leaves a row that says so: see [`history`](crate::history).
+    /// Whether each transaction that changes the table writes a [`history`](crate::history) row.
     const HISTORY: bool = false;
-    /// What the table was called before.
+    /// The table's former names.
     const WAS: &'static [&'static str] = &[];
 }

@@ -1,6 +1,6 @@
-//! Reads a table from one key to another, in the order of the keys, as the storage has it.
+//! Range scans over the storage, in key order.
 //!
-//! It is no part of a transaction: nobody's permission is asked for, and what others commit meanwhile is there or not.
+//! Scans are not transactional: they acquire no records, and may or may not see concurrent commits.
 
 use std::ops::{Bound, RangeBounds};
 use std::sync::Arc;
@@ -22,7 +22,7 @@ pub const SCAN_RECORDS_MAX: usize = 10_000;
 pub const SCAN_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// Scans of one database at a time; others wait.
 pub(crate) const SCANS_MAX: usize = 16;
-/// Records that the storage is asked for before it is known how large they are, and at most.
+/// Size of the first page, before record sizes are known, and the maximum page size.
 const FIRST: usize = 64;
 const NEXT_MAX: usize = 1_024;
 
@@ -35,7 +35,7 @@ pub struct Page {
     pub table: TableId,
     pub from: Bound<Vec<u8>>,
     pub count: usize,
-    /// Dropped: it will not be read.
+    /// The response channel. It is dropped if the page will not be read.
     pub answer: oneshot::Sender<Result<Rows, BackendError>>,
 }
 
@@ -50,14 +50,14 @@ impl<A: Key, B: Key, C: Key, D: Key> Prefix<(A, B, C, D)> for (A, B) {}
 impl<A: Key, B: Key, C: Key, D: Key> Prefix<(A, B, C, D)> for (A, B, C) {}
 
 impl<K: Key, V: Record<Key = K>> Table<K, V> {
-    /// Up to `count` records of a range, in the order of their keys; outside of transactions.
+    /// Returns up to `count` records of a range in key order, outside any transaction.
     ///
-    /// It sees everything that this provider has committed before, and of others what is durable. It is no snapshot: what is
-    /// committed while it reads may be there or not, also in part. Whoever decides by a record reads it again in a
-    /// transaction.
+    /// It sees all earlier commits of this provider and the durable commits of others. It is not a snapshot:
+    /// concurrent commits may be seen in whole, in part or not at all. Before acting on a record, read it
+    /// again in a transaction.
     ///
-    /// Fewer than `count` come when there are no more, or when they have 16 MiB together; behind the last one none comes. The
-    /// next page begins behind the last key:
+    /// Fewer than `count` records are returned at the end of the range or once they total 16 MiB; only an
+    /// empty page marks the end. The next page starts after the last key:
     ///
     /// ```
     /// # use std::ops::Bound;
@@ -76,7 +76,9 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
     /// }
     /// ```
     ///
-    /// Errors: [`Error::Unfit`], the storage's, [`Error::Timeout`].
+    /// # Errors
+    ///
+    /// [`Error::Unfit`], [`Error::Storage`], [`Error::Timeout`].
     pub async fn scan(&self, range: impl RangeBounds<K>, count: usize) -> Result<Vec<(K, Arc<V>)>, Error> {
         let from = match range.start_bound() {
             Bound::Included(key) => Bound::Included(self.bytes(key)?),
@@ -92,10 +94,12 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
         self.pages(from, count, within).await
     }
 
-    /// As [`scan`](Self::scan), the records whose keys begin with these parts: with `(account,)` all of keys
-    /// `(account, _)`. `after`: behind this one.
+    /// Like [`scan`](Self::scan), for the keys that begin with `prefix`: `(account,)` selects all keys
+    /// `(account, _)`. The page starts after the key `after`.
     ///
-    /// Errors: as of `scan`.
+    /// # Errors
+    ///
+    /// As for `scan`.
     pub async fn scan_prefix(
         &self,
         prefix: &impl Prefix<K>,
@@ -104,7 +108,7 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
     ) -> Result<Vec<(K, Arc<V>)>, Error> {
         let begins = self.bytes(prefix)?;
         let from = match after {
-            // One of another prefix that stands before is no reason to read what lies between.
+            // If `after` sorts before the prefix, skip ahead to the prefix.
             Some(key) => match self.bytes(key)? {
                 key if key < begins => Bound::Included(begins.clone()),
                 key => Bound::Excluded(key),
@@ -131,14 +135,14 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
     ) -> Result<Vec<(K, Arc<V>)>, Error> {
         let refused = |what| Err(Error::Unfit { table: V::TABLE, what });
         if V::DURABILITY == Durability::Memory {
-            return refused("it is in memory only, and its keys are in no order");
+            return refused("it is in memory only and cannot be scanned");
         }
         if !(1..=SCAN_RECORDS_MAX).contains(&count) {
-            return refused("a scan asks for 1 to 10,000 records");
+            return refused("a scan must request 1 to 10,000 records");
         }
         let cache = self.cache().clone();
         let reading = async {
-            // Closed by nobody.
+            // The semaphore is never closed.
             let _one = cache.scans.acquire().await;
             settled(&cache).await;
             self.read(&cache, from, count, within).await
@@ -162,7 +166,7 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
         loop {
             let asked = next.min(count - found.len());
             let (answer, rows) = oneshot::channel();
-            cache.outward.scan(Page { table: V::ID, from, count: asked, answer });
+            cache.io.scan(Page { table: V::ID, from, count: asked, answer });
             let rows = rows.await.map_err(|_| Error::Stopping)??;
             let is_last = rows.len() < asked;
             let last = rows.last().map(|(key, _)| key.to_vec());
@@ -172,7 +176,8 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
                 };
                 let mut rest = &key[..];
                 let decoded = K::decode(&mut rest).filter(|_| rest.is_empty());
-                let decoded = decoded.ok_or_else(|| damaged(format!("{} bytes are no key", key.len())))?;
+                let decoded =
+                    decoded.ok_or_else(|| damaged(format!("invalid key of {} bytes", key.len())))?;
                 if !within(&key, &decoded) {
                     return Ok(found);
                 }
@@ -192,7 +197,7 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
     }
 }
 
-/// Waits until what is committed is at the storage, or lost.
+/// Waits until all current commits are durable or lost.
 async fn settled(cache: &Cache) {
     loop {
         let (cut, losses) = cache.pipeline.latest();
@@ -200,7 +205,7 @@ async fn settled(cache: &Cache) {
             return;
         }
         cache.flush(true);
-        // A session that is over takes with it what it had not written; what came after is looked at anew.
+        // A lost session discards its unflushed commits; check again for later ones.
         if cache.pipeline.wait(cut, losses).await.is_ok() {
             return;
         }

@@ -1,4 +1,4 @@
-//! What the cache asks of its surroundings: a thread that reads and writes the storage for it.
+//! The cache's I/O shell: a thread that reads and writes the storage.
 
 use std::panic::AssertUnwindSafe;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -14,44 +14,44 @@ use tokio::time::Instant;
 
 use crate::arbiter::{Arbiter, Evicted};
 use crate::backend::{Backend, BackendError};
-use crate::cache::{Cache, Load, Outward};
-use crate::flush::pipeline::Cut;
+use crate::cache::{Cache, CacheIo, Load};
+use crate::flush::pipeline::SealedBatch;
 use crate::scan::Page;
 use crate::schema::Registered;
 use crate::schema::registry::{Waiting, register};
 
-/// The waits after a failed write, a fence that could not be raised, or tables that could not be registered.
-pub(crate) const AGAIN_FIRST: Duration = Duration::from_millis(10);
-pub(crate) const AGAIN_MAX: Duration = Duration::from_secs(1);
-/// The waits for a storage that gives old copies.
+/// Retry backoff for failed writes, fence raises and registrations.
+pub(crate) const BACKOFF_FIRST: Duration = Duration::from_millis(10);
+pub(crate) const BACKOFF_MAX: Duration = Duration::from_secs(1);
+/// Retry delay after a stale read.
 const STALE: Duration = Duration::from_millis(5);
-/// How often the cache looks by itself.
+/// Interval of the periodic recheck and eviction.
 const LOOK: Duration = Duration::from_millis(50);
 
-/// The cache's end: says what is to be done.
-pub(crate) struct Hands {
+/// The cache's handle for requesting I/O.
+pub(crate) struct IoHandle {
     shared: Arc<Shared>,
     arbiter: Arc<dyn Arbiter>,
-    /// Not held: who has stopped lets go of the storage.
+    /// Weak, so that a stopped database releases the storage.
     backend: Weak<dyn Backend>,
-    /// Whose hands they are, once it is there.
+    /// The cache, set once it has been created.
     cache: OnceLock<Weak<Cache>>,
 }
 
-/// What both ends see.
+/// State shared between the cache's handle and the I/O thread.
 #[derive(Default)]
 pub(crate) struct Shared {
-    /// At most one for each record in memory, since who is being read is not read again; and as many scans as may be at once.
+    /// Bounded by one load per cached record, plus the scan limit.
     jobs: Mutex<Vec<Job>>,
-    /// There are jobs, or an earlier time to look.
+    /// Notified for new jobs or an earlier recheck time.
     told: Notify,
-    /// When the cache is to look again, in its time; `u64::MAX`: never.
+    /// The next recheck time by the cache's clock, or `u64::MAX` for none.
     look_at: AtomicU64,
     flush: Notify,
     soon: AtomicBool,
     /// Failed writes of the storage, since the start.
     write_errors: AtomicU64,
-    /// From the first commit of the last cut until it was durable, in microseconds.
+    /// Latency from the last batch's first commit until it was durable, in microseconds.
     lag_us: AtomicU64,
     failing: Mutex<Option<String>>,
     /// Tables that are to be registered, at most one for each that the game has.
@@ -68,7 +68,7 @@ impl Shared {
         Span(self.lag_us.load(Ordering::Relaxed))
     }
 
-    /// Why the storage can't be written to now.
+    /// The current write error, if the storage is failing.
     pub fn failing(&self) -> Option<String> {
         self.failing.lock().clone()
     }
@@ -80,7 +80,7 @@ impl Shared {
         self.told.notify_one();
     }
 
-    /// The schema as it stood when this provider registered its tables.
+    /// The schema at the time this provider registered its tables.
     pub fn registered(&self) -> Registered {
         *self.registered.lock()
     }
@@ -89,13 +89,13 @@ impl Shared {
 enum Job {
     Load(Load),
     Raise(Vec<Evicted>),
-    /// All that wait by then.
+    /// Registers all tables that are pending by then.
     Register,
     Scan(Page),
 }
 
-impl Hands {
-    /// From now on the backend may tell the cache what it has read.
+impl IoHandle {
+    /// Sets the cache, so that the backend can deliver loads to it directly.
     pub fn of(&self, cache: &Arc<Cache>) {
         // There is one cache.
         let _ = self.cache.set(Arc::downgrade(cache));
@@ -107,9 +107,10 @@ impl Hands {
     }
 }
 
-impl Outward for Hands {
+impl CacheIo for IoHandle {
     fn load(&self, load: Load) {
-        // The first time straight to the backend, which saves two threads a word; what is stale waits a little.
+        // A first load goes straight to the backend, which saves a thread hop. A stale one is retried after a
+        // delay.
         let cache = self.cache.get().filter(|_| load.stale == 0).cloned();
         let (Some(cache), Some(backend)) = (cache, self.backend.upgrade()) else {
             return self.job(Job::Load(load));
@@ -151,16 +152,21 @@ impl Outward for Hands {
     }
 }
 
-/// The other end, before it runs.
+/// The I/O thread's side, before it runs.
 pub(crate) struct Work {
     pub shared: Arc<Shared>,
 }
 
-/// Both ends.
-pub(crate) fn pair(arbiter: Arc<dyn Arbiter>, backend: &Arc<dyn Backend>) -> (Hands, Work) {
+/// Creates both sides.
+pub(crate) fn pair(arbiter: Arc<dyn Arbiter>, backend: &Arc<dyn Backend>) -> (IoHandle, Work) {
     let shared = Arc::new(Shared { look_at: AtomicU64::new(u64::MAX), ..Shared::default() });
     (
-        Hands { shared: shared.clone(), arbiter, backend: Arc::downgrade(backend), cache: OnceLock::new() },
+        IoHandle {
+            shared: shared.clone(),
+            arbiter,
+            backend: Arc::downgrade(backend),
+            cache: OnceLock::new(),
+        },
         Work { shared },
     )
 }
@@ -193,14 +199,14 @@ impl Work {
                 }
                 _ = looks.tick() => {
                     cache.look();
-                    cache.make_room();
+                    cache.evict();
                 }
             }
         }
     }
 }
 
-/// Until the cache is to look again.
+/// Sleeps until the next recheck.
 async fn until(cache: &Cache, shared: &Shared) {
     match shared.look_at.load(Ordering::Acquire) {
         u64::MAX => std::future::pending().await,
@@ -215,14 +221,14 @@ fn begin(job: Job, cache: &Arc<Cache>, backend: &Arc<dyn Backend>, shared: &Arc<
             if load.stale > 0 {
                 tokio::time::sleep(STALE).await;
             }
-            // A backend that panics has not read it; whoever waits is told.
+            // A backend panic becomes a load error for the waiters.
             let reading = AssertUnwindSafe(backend.load(load.table, &load.key)).catch_unwind().await;
             cache.loaded(load, reading.unwrap_or_else(|_| panicked()));
         })),
         Job::Scan(page) => drop(tokio::spawn(async move {
             let from = page.from.as_ref().map(Vec::as_slice);
             let reading = AssertUnwindSafe(backend.scan(page.table, from, page.count)).catch_unwind().await;
-            // Who asked may be gone.
+            // The caller may have stopped waiting.
             let _ = page.answer.send(reading.unwrap_or_else(|_| panicked()));
         })),
         Job::Raise(evicted) => drop(tokio::spawn(async move {
@@ -240,27 +246,27 @@ fn begin(job: Job, cache: &Arc<Cache>, backend: &Arc<dyn Backend>, shared: &Arc<
                         *registered = now;
                     }
                 };
-                register(&*backend, waiting, (AGAIN_FIRST, AGAIN_MAX), told).await;
+                register(&*backend, waiting, (BACKOFF_FIRST, BACKOFF_MAX), told).await;
             }));
         }
     }
 }
 
 fn panicked<T>() -> Result<T, BackendError> {
-    Err(BackendError::Storage(StoreError::Failed("it panicked".to_owned())))
+    Err(BackendError::Storage(StoreError::Failed("the backend panicked".to_owned())))
 }
 
-/// Until it is done: nothing is loaded before.
+/// Raises a fence, retrying until it succeeds. Loads are blocked until then.
 async fn raise(backend: &dyn Backend, evicted: Evicted) {
-    let mut wait = AGAIN_FIRST;
+    let mut wait = BACKOFF_FIRST;
     while let Err(error) = backend.raise_fence(evicted.node.clone(), evicted.below).await {
-        tracing::warn!(%error, "a fence could not be raised; nothing is loaded before it is");
+        tracing::warn!(%error, "failed to raise a fence in the storage; retrying, and loads are blocked until then");
         tokio::time::sleep(wait).await;
-        wait = (wait * 2).min(AGAIN_MAX);
+        wait = (wait * 2).min(BACKOFF_MAX);
     }
 }
 
-/// One batch after another.
+/// Writes batches one at a time.
 async fn flush(
     cache: Arc<Cache>,
     backend: Arc<dyn Backend>,
@@ -300,16 +306,16 @@ async fn flush(
         let lag = u64::try_from(began.elapsed().as_micros()).unwrap_or(u64::MAX);
         shared.lag_us.store(lag, Ordering::Relaxed);
         if cache.pipeline.open.records() > 0 {
-            // What came meanwhile has told nobody, since there was something to write already.
+            // Commits made during the write sent no notification, since records were already pending.
             shared.flush.notify_one();
         }
     }
 }
 
-/// Until it is durable, or refused for ever.
-async fn write(cache: &Cache, backend: &dyn Backend, shared: &Shared, cut: Cut) {
+/// Writes a batch, retrying until it is durable or permanently rejected.
+async fn write(cache: &Cache, backend: &dyn Backend, shared: &Shared, cut: SealedBatch) {
     let batch = cut.batch(node::clock::unix_micros() / 1_000);
-    let mut wait = AGAIN_FIRST;
+    let mut wait = BACKOFF_FIRST;
     loop {
         let error = match backend.apply(batch.clone()).await {
             Ok(_) => {
@@ -323,12 +329,12 @@ async fn write(cache: &Cache, backend: &dyn Backend, shared: &Shared, cut: Cut) 
             BackendError::Storage(_) | BackendError::Database { .. } | BackendError::Damaged { .. } => {
                 shared.write_errors.fetch_add(1, Ordering::Relaxed);
                 if shared.failing.lock().replace(error.to_string()).is_none() {
-                    tracing::error!(%error, "the storage can't be written to; what is committed waits");
+                    tracing::error!(%error, "failed to write to the storage; keeping the commits in memory and retrying");
                 }
             }
             _ => return cache.refused(&cut, &error),
         }
         tokio::time::sleep(wait).await;
-        wait = (wait * 2).min(AGAIN_MAX);
+        wait = (wait * 2).min(BACKOFF_MAX);
     }
 }

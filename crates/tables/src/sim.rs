@@ -1,5 +1,5 @@
-//! A door for the simulator of the workspace's tests: it runs transactions step by step and looks at what a cache believes.
-//! It decides nothing, and games have no use for it.
+//! Test hooks for the workspace's simulator, which steps through transactions and inspects cache state. They
+//! contain no logic and are not part of the game API.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -15,32 +15,32 @@ use crate::cache::{Cache, Counts, Load};
 use crate::error::Error;
 use crate::key::Key;
 use crate::record::Record;
-use crate::schema::standing::Standing;
+use crate::schema::registration::Registration;
 use crate::table::Table;
-use crate::tx::{Committed, Finish, Home, Level, Tx};
+use crate::tx::{CacheHandle, Committed, Finish, Level, Tx};
 
-/// What a cache believes of one record that others can have too.
+/// The cache's state for one shared record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Belief {
+pub struct RecordState {
     pub table: TableId,
     pub record: u128,
-    /// What the arbiter has granted.
+    /// The granted mode.
     pub held: Mode,
-    /// What may be done with what is in memory.
+    /// The mode in which the cached value may be used.
     pub usable: Mode,
     pub seq: u64,
     /// It is of the session that is current.
     pub current: bool,
-    /// Somebody waits for it, or something is being done about it.
+    /// Whether it has waiters or an operation in progress.
     pub busy: bool,
 }
 
-/// What a run waits for.
+/// The records that an attempt waits for.
 pub type Wants = Vec<(CellRef, Mode)>;
 
 /// A table of a cache that has no database around it.
 pub fn table<V: Record>(cache: &Arc<Cache>) -> Table<V::Key, V> {
-    Table::new(cache.clone(), Standing::open())
+    Table::new(cache.clone(), Registration::open())
 }
 
 /// The cell of a record, to wait for it.
@@ -48,19 +48,19 @@ pub fn cell<K: Key, V: Record<Key = K>>(table: &Table<K, V>, key: &K) -> Option<
     table.cell_of(key)
 }
 
-/// Begins a run.
+/// Begins an attempt.
 pub fn begin(cache: &Arc<Cache>, level: Level) -> Tx {
-    Tx::new(Home::new(cache.clone()), level)
+    Tx::new(CacheHandle::new(cache.clone()), level)
 }
 
-/// Ends it. With what was not at hand, and with all that it has touched.
+/// Finishes an attempt. Also returns its cache misses and all records that it touched.
 pub fn finish(cache: &Cache, mut tx: Tx, succeeded: bool) -> (Finish, Wants, Wants) {
     let finish = tx.finish(succeeded);
     cache.calls.run();
     (finish, std::mem::take(&mut tx.wants), tx.touched())
 }
 
-/// All of these in the order in which everybody waits for several one after another, each once.
+/// Sorts records into the global acquisition order, without duplicates.
 pub fn in_order(all: Wants) -> Wants {
     crate::tx::in_order(all)
 }
@@ -72,17 +72,17 @@ pub fn want(cache: &Cache, wants: &mut Wants) -> Arc<Waiter> {
     waiter
 }
 
-/// The turn that [`want`] has waited for is over, or is waited for no longer.
+/// Releases the pins of [`want`], or cancels the wait.
 pub fn done(cache: &Cache, wants: &Wants, waiter: &Arc<Waiter>) {
     cache.done(wants, waiter);
 }
 
-/// Somebody waits for what is committed to be written.
+/// Requests an immediate flush.
 pub fn hurry(cache: &Cache) {
     cache.flush(true);
 }
 
-/// Whether a commit is as durable as its answer needs; `None`: that is not known yet.
+/// Whether a commit is durable enough to be acknowledged, or `None` while that is pending.
 pub fn durable(cache: &Cache, committed: Committed) -> Option<Result<(), Error>> {
     if !committed.waits {
         return Some(Ok(()));
@@ -94,12 +94,12 @@ pub fn durable(cache: &Cache, committed: Committed) -> Option<Result<(), Error>>
     }
 }
 
-/// What it believes of each record, in the order of the records.
-pub fn beliefs(cache: &Cache) -> Vec<Belief> {
+/// The state of each record, ordered by record id.
+pub fn beliefs(cache: &Cache) -> Vec<RecordState> {
     let term = cache.lease.current();
     let belief = |cell: CellRef| {
         let cell = cell.lock();
-        Belief {
+        RecordState {
             table: cell.shelf.meta().id,
             record: cell.record,
             held: cell.permit.held(),
@@ -112,7 +112,7 @@ pub fn beliefs(cache: &Cache) -> Vec<Belief> {
     cache.cells().into_iter().map(belief).collect()
 }
 
-/// Whether somebody waits for what is read: its grant is still the record's.
+/// Whether the load's grant is still current, so that its result is needed.
 pub fn is_waited_for(load: &Load) -> bool {
     load.cell.lock().permit.is_loading(load.seq)
 }
@@ -130,3 +130,7 @@ pub fn unwritten(cache: &Cache) -> usize {
 pub fn counts(cache: &Cache) -> &Counts {
     &cache.counts
 }
+
+#[deprecated(note = "renamed to `RecordState`")]
+#[doc(hidden)]
+pub type Belief = RecordState;

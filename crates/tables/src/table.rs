@@ -1,4 +1,4 @@
-//! A table as a game has it: typed, and its records by their keys.
+//! The typed table API.
 
 use std::marker::PhantomData;
 use std::sync::Arc;
@@ -9,32 +9,34 @@ use arc_swap::ArcSwap;
 use crate::arbiter::Mode;
 use crate::backend::KEY_BYTES_MAX;
 use crate::cache::cell::{CellRef, Held, Value, address};
-use crate::cache::{Cache, Meta, Shelf};
+use crate::cache::{Cache, ErasedTable, Meta};
 use crate::delayed::Delayed;
 use crate::error::Error;
 use crate::key::Key;
 use crate::record::Record;
-use crate::schema::standing::Standing;
+use crate::schema::registration::Registration;
 use crate::schema::{Graph, shape};
 use crate::tx::Tx;
 
-/// The records of one type. A clone is the same table.
+/// The records of one type, by key. Clones share the same table.
 ///
-/// Everything that is read or written goes through a transaction, which may run again: a record that is not at hand ends
-/// the run with [`Error::NotYet`], which is to be given on with `?`.
+/// All reads and writes go through a transaction, which may be retried. A cache miss returns
+/// [`Error::NotYet`]; propagate it with `?`, and the transaction runs again once the record is available.
+/// Methods can also fail if a key has an invalid length, the schema was rejected, or the transaction is
+/// read-only or too large; see [`Error`].
 pub struct Table<K, V> {
     inner: Arc<Inner<K>>,
-    shelf: Arc<dyn Shelf>,
+    erased: Arc<dyn ErasedTable>,
     cache: Arc<Cache>,
-    /// Who removes its records later; the framework's own tables have nobody.
+    /// The delayed-removal service. `None` for the framework's internal tables.
     pub(crate) later: Option<Arc<Delayed>>,
     value: PhantomData<fn() -> V>,
 }
 
 impl<K, V> Clone for Table<K, V> {
     fn clone(&self) -> Self {
-        let (inner, shelf, cache) = (self.inner.clone(), self.shelf.clone(), self.cache.clone());
-        Self { inner, shelf, cache, later: self.later.clone(), value: PhantomData }
+        let (inner, erased, cache) = (self.inner.clone(), self.erased.clone(), self.cache.clone());
+        Self { inner, erased, cache, later: self.later.clone(), value: PhantomData }
     }
 }
 
@@ -44,13 +46,14 @@ impl<K, V> std::fmt::Debug for Table<K, V> {
     }
 }
 
-/// What a commit has done to a record.
+/// A committed change to a record.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Changed<K, V> {
+    /// The record's key.
     pub key: K,
-    /// `None`: there was none.
+    /// The old value, or `None` if the record did not exist.
     pub before: Option<Arc<V>>,
-    /// `None`: it was removed.
+    /// The new value, or `None` if the record was removed.
     pub after: Option<Arc<V>>,
 }
 
@@ -60,14 +63,14 @@ struct Inner<K> {
     meta: Meta,
     map: papaya::HashMap<K, CellRef, foldhash::fast::RandomState>,
     shape: Graph,
-    standing: Arc<Standing>,
+    registration: Arc<Registration>,
     decode: fn(&[u8]) -> Result<Held, prost::DecodeError>,
     listeners: ArcSwap<Vec<Listener<K>>>,
-    /// There are some: what every commit looks at.
+    /// Whether there are listeners. Every commit checks this.
     listened_to: AtomicBool,
 }
 
-impl<K: Key> Shelf for Inner<K> {
+impl<K: Key> ErasedTable for Inner<K> {
     fn meta(&self) -> &Meta {
         &self.meta
     }
@@ -83,7 +86,7 @@ impl<K: Key> Shelf for Inner<K> {
     fn forget(&self, key: &[u8], cell: &CellRef) {
         let mut rest = key;
         if let Some(key) = K::decode(&mut rest) {
-            // Another cell that has come in its place stays.
+            // Keep a cell that has replaced this one.
             let _ = self.map.pin().remove_if(&key, |_, there| address(there) == address(cell));
         }
     }
@@ -105,36 +108,36 @@ fn decode<V: Record>(bytes: &[u8]) -> Result<Held, prost::DecodeError> {
     Ok(Some(Arc::new(V::decode(bytes)?)))
 }
 
-/// A value as what it is; `None` when it is something else, which the registration of tables rules out.
+/// Downcasts a value. Table registration rules out a type mismatch.
 fn typed<V: Record>(value: &Arc<dyn Value>) -> Option<Arc<V>> {
     value.clone().any_arc().downcast().ok()
 }
 
 impl<K: Key, V: Record<Key = K>> Table<K, V> {
-    /// `standing`: nothing is done with it before that is open.
-    pub(crate) fn new(cache: Arc<Cache>, standing: Arc<Standing>) -> Self {
+    /// The table is unusable until `registration` is open.
+    pub(crate) fn new(cache: Arc<Cache>, registration: Arc<Registration>) -> Self {
         let meta = Meta { id: V::ID, name: V::TABLE, durability: V::DURABILITY, history: V::HISTORY };
         let map = papaya::HashMap::with_hasher(foldhash::fast::RandomState::default());
         let inner = Arc::new(Inner {
             meta,
             map,
             shape: shape::graph::<V>(),
-            standing,
+            registration,
             decode: decode::<V>,
             listeners: ArcSwap::default(),
             listened_to: AtomicBool::new(false),
         });
-        Self { shelf: inner.clone(), inner, cache, later: None, value: PhantomData }
+        Self { erased: inner.clone(), inner, cache, later: None, value: PhantomData }
     }
 
     /// Its records can be removed later.
     pub(crate) fn with_removals(mut self, delayed: &Arc<Delayed>) -> Self {
-        delayed.register(self.shelf.clone());
+        delayed.register(self.erased.clone());
         self.later = Some(delayed.clone());
         self
     }
 
-    /// What stands for a record at the arbiter, and its key as bytes.
+    /// Returns the record's id at the global cache and its encoded key.
     pub(crate) fn named(&self, tx: &mut Tx, key: &K) -> Result<(u128, Vec<u8>), Error> {
         let cell = self.cell(tx, key)?;
         let locked = cell.lock();
@@ -146,16 +149,16 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
     }
 
     fn cell(&self, tx: &mut Tx, key: &K) -> Result<CellRef, Error> {
-        tx.check_home(&self.cache)?;
-        if !self.inner.standing.is_open() {
-            return Err(self.inner.standing.hold(tx));
+        tx.check_cache(&self.cache)?;
+        if !self.inner.registration.is_open() {
+            return Err(self.inner.registration.hold(tx));
         }
         self.look_up(key).map_err(|error| tx.refuse(error))
     }
 
     /// The cell of a record; `None` before the table is registered, and for a key that no record can have.
     pub(crate) fn cell_of(&self, key: &K) -> Option<CellRef> {
-        if self.inner.standing.is_open() { self.look_up(key).ok() } else { None }
+        if self.inner.registration.is_open() { self.look_up(key).ok() } else { None }
     }
 
     fn look_up(&self, key: &K) -> Result<CellRef, Error> {
@@ -168,25 +171,25 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
         if bytes.is_empty() || bytes.len() > KEY_BYTES_MAX {
             return Err(Error::Key { table: self.inner.meta.name, bytes: bytes.len() });
         }
-        let cell = self.cache.cell(&self.shelf, &bytes);
+        let cell = self.cache.cell(&self.erased, &bytes);
         Ok(map.get_or_insert(key.clone(), cell).clone())
     }
 
-    /// The record as this transaction sees it.
+    /// Returns the record as this transaction sees it, or `None` if it does not exist.
     pub fn get(&self, tx: &mut Tx, key: &K) -> Result<Option<Arc<V>>, Error> {
         let cell = self.cell(tx, key)?;
         let at = tx.read(cell)?;
         Ok(tx.value(at).as_ref().and_then(typed))
     }
 
-    /// Whether there is one.
+    /// Returns whether the record exists.
     pub fn contains(&self, tx: &mut Tx, key: &K) -> Result<bool, Error> {
         let cell = self.cell(tx, key)?;
         let at = tx.read(cell)?;
         Ok(tx.value(at).is_some())
     }
 
-    /// The record, to be changed in place; `None`: there is none.
+    /// Returns the record for modification, or `None` if it does not exist.
     pub fn get_mut<'t>(&self, tx: &'t mut Tx, key: &K) -> Result<Option<&'t mut V>, Error> {
         let cell = self.cell(tx, key)?;
         let at = tx.read_to_write(cell)?;
@@ -197,7 +200,7 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
         Ok(tx.value_mut(at).as_mut().and_then(own::<V>))
     }
 
-    /// The record, to be changed in place; a new one, as its type begins, if there was none.
+    /// Returns the record for modification, inserting the default value if it does not exist.
     pub fn get_or_default<'t>(&self, tx: &'t mut Tx, key: &K) -> Result<&'t mut V, Error> {
         let cell = self.cell(tx, key)?;
         let at = tx.read_to_write(cell)?;
@@ -207,8 +210,8 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
         own::<V>(value).ok_or(Error::NotYet)
     }
 
-    /// Puts a record there, whatever was. Fields that only a later version of the game knows are kept if the transaction has
-    /// read the record before; else it is a new one, without them.
+    /// Inserts or replaces a record. Unknown fields of newer game versions are preserved only if the
+    /// transaction has read the record before.
     pub fn put(&self, tx: &mut Tx, key: &K, value: V) -> Result<(), Error> {
         let cell = self.cell(tx, key)?;
         let (at, unseen) = tx.overwrite(cell)?;
@@ -220,7 +223,7 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
         Ok(())
     }
 
-    /// Removes the record; whether there was one.
+    /// Removes the record and returns whether it existed.
     pub fn remove(&self, tx: &mut Tx, key: &K) -> Result<bool, Error> {
         let cell = self.cell(tx, key)?;
         let at = tx.read_to_write(cell)?;
@@ -233,26 +236,40 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
         Ok(true)
     }
 
-    /// Says early which records the transaction will read, so that all that are not at hand come in one go.
+    /// Prefetches records that the transaction will read, so that all cache misses are fetched in one batch.
+    pub fn prefetch(&self, tx: &mut Tx, keys: &[K]) -> Result<(), Error> {
+        self.prefetch_all(tx, keys, Mode::Share)
+    }
+
+    #[deprecated(note = "renamed to `prefetch`")]
+    #[doc(hidden)]
     pub fn want(&self, tx: &mut Tx, keys: &[K]) -> Result<(), Error> {
-        self.want_all(tx, keys, Mode::Share)
+        self.prefetch(tx, keys)
     }
 
-    /// Says early which records the transaction will change, so that all that are not at hand come in one go.
+    /// Prefetches records that the transaction will modify, so that all cache misses are fetched in one
+    /// batch.
+    pub fn prefetch_mut(&self, tx: &mut Tx, keys: &[K]) -> Result<(), Error> {
+        self.prefetch_all(tx, keys, Mode::Modify)
+    }
+
+    #[deprecated(note = "renamed to `prefetch_mut`")]
+    #[doc(hidden)]
     pub fn want_mut(&self, tx: &mut Tx, keys: &[K]) -> Result<(), Error> {
-        self.want_all(tx, keys, Mode::Modify)
+        self.prefetch_mut(tx, keys)
     }
 
-    fn want_all(&self, tx: &mut Tx, keys: &[K], mode: Mode) -> Result<(), Error> {
+    fn prefetch_all(&self, tx: &mut Tx, keys: &[K], mode: Mode) -> Result<(), Error> {
         for key in keys {
             let cell = self.cell(tx, key)?;
             tx.want(cell, mode);
         }
-        tx.all_at_hand()
+        tx.all_cached()
     }
 
-    /// From now on `listener` hears of every change that a transaction of this process commits: once each, in the order of
-    /// the commits, after them, and outside of all locks. It may begin transactions and must not wait.
+    /// Registers a listener for every change that this process commits from now on. It is called once per
+    /// change, after the commit, in commit order and outside all locks. It may start transactions but must
+    /// not block.
     pub fn listen(&self, listener: impl Fn(Changed<K, V>) + Send + Sync + 'static) {
         let listener: Listener<K> = Arc::new(move |key, before, after| {
             let of = |held: &Held| held.as_ref().and_then(typed);
@@ -267,7 +284,7 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
     }
 }
 
-/// The value, of which nobody else has this copy.
+/// Copy-on-write access to a value.
 fn own<V: Record>(value: &mut Arc<dyn Value>) -> Option<&mut V> {
     if Arc::get_mut(value).is_none() {
         let copy: V = value.any().downcast_ref::<V>()?.clone();

@@ -1,4 +1,4 @@
-//! Reads of a record that is in memory allocate nothing. A process of its own, since its allocator counts.
+//! Reading a cached record does not allocate. A separate test binary, since it installs a counting allocator.
 
 // A failed unwrap is a failed test.
 #![allow(clippy::unwrap_used)]
@@ -21,7 +21,7 @@ struct Purse {
     changes: u64,
 }
 
-/// Records that one transaction reads: more than it looks through one by one.
+/// More records than the read set searches linearly.
 const MANY: u64 = 40;
 
 fn change(purses: &Table<u64, Purse>, tx: &mut Tx, key: u64) -> Result<(), Error> {
@@ -31,14 +31,14 @@ fn change(purses: &Table<u64, Purse>, tx: &mut Tx, key: u64) -> Result<(), Error
     Ok(())
 }
 
-/// What waits for nothing. By hand, since a runtime may put what it runs in a box.
+/// Polls a transaction that needs no waiting. It avoids a runtime, which may box the future.
 fn at_once(transaction: impl Future<Output = Result<(), Error>>) {
     let polled = pin!(transaction).poll(&mut Context::from_waker(Waker::noop()));
     assert_eq!(polled, Poll::Ready(Ok(())));
 }
 
 #[test]
-fn reading_what_is_in_memory_allocates_nothing() {
+fn cached_reads_do_not_allocate() {
     let backend: Arc<dyn Backend> = Arc::new(Local::memory(StoreId(1)).unwrap());
     let db = Db::embedded(Settings::new(NodeId::new("game-1").unwrap()), backend, Epoch(1)).unwrap();
     let purses = db.table::<u64, Purse>().unwrap();
@@ -49,12 +49,12 @@ fn reading_what_is_in_memory_allocates_nothing() {
     }
     let one = |tx: &mut Tx| purses.get(tx, &7).map(|purse| assert!(purse.is_some()));
     let many = |tx: &mut Tx| (0..MANY).try_for_each(|key| purses.get(tx, &key).map(drop));
-    // The first run of a thread makes the room that later ones use again.
+    // A thread's first attempt allocates the set that later ones reuse.
     run(&many);
     for _ in 0..100 {
         assert_eq!(measure(|| at_once(db.run(one))).count_total, 0);
     }
     assert_eq!(measure(|| at_once(db.run(many))).count_total, 0, "and no more for many");
-    // The counter counts: what is written is a copy.
+    // Check that the counter works: a write allocates a copy.
     assert!(measure(|| at_once(db.run(|tx| change(&purses, tx, 7)))).count_total > 0);
 }

@@ -95,8 +95,8 @@ async fn a_provider_whose_tables_do_not_fit_does_not_start_and_nobody_hears_of_i
     let Err(Error::Start(StartError::Schema(words))) = refused.await else { panic!("it started") };
     assert_eq!(
         words,
-        "table `purse`, field `coins`: tag 1 holds int64 at the storage and can't become string; leave tag 1 to `coins` and \
-         take a new tag"
+        "table `purse`, field `coins`: tag 1 cannot change from int64 to string; leave tag 1 to `coins` and \
+         use a new tag"
     );
     // The first that comes is another one.
     let third = old().start(Config::default(), env("game-3", &gateway, &storage), CancellationToken::new());
@@ -194,7 +194,7 @@ async fn a_provider_with_another_number_of_groups_does_not_start_and_nobody_hear
     let Err(Error::Start(StartError::Schema(words))) = refused.await else { panic!("it started") };
     for name in ["Guild", "arena"] {
         let said = format!(
-            "`{name}` has 16 groups at the storage and 32 here; give it 16 again, or stop every provider and run \
+            "`{name}` is registered with 16 groups but declared with 32; restore 16, or stop every provider and run \
              `linkstead regroup --store PLACE --name {name} --groups 32`"
         );
         assert!(words.lines().any(|line| line == said), "{words}");

@@ -15,7 +15,7 @@ const CORES: &[&str] = &[
     "service-manager/src/directory",
     "crates/node/src/lifecycle.rs",
     "crates/tables/src/delayed/sweeper.rs",
-    "crates/tables/src/outbox/lanes.rs",
+    "crates/tables/src/outbox/scheduler.rs",
 ];
 
 /// What a pure file may not say, and what to do instead.

@@ -74,7 +74,7 @@ async fn points_that_stand_in_a_folder_go_into_another_number_of_groups() {
     // The game is made for 128: it says what is wrong and serves nobody.
     let (code, text) = play(&["--data-dir", place]);
     assert!(
-        code == 2 && text.contains("`arena` has 48 groups at the storage and 128 here"),
+        code == 2 && text.contains("`arena` is registered with 48 groups but declared with 128"),
         "{code}: {text}"
     );
     let (code, text) = regroup("arena", "128", &["--json"]);

@@ -69,7 +69,7 @@ async fn records_go_from_one_storage_to_the_next() {
         // What holds records takes none in.
         let (code, text) = said(&["store", "import", &before, url]);
         assert!(
-            code == 2 && text.contains("it holds records; import into an empty database"),
+            code == 2 && text.contains("it already contains records; import into an empty database"),
             "{code}: {text}"
         );
     }
@@ -85,8 +85,8 @@ fn a_wrong_place_is_refused_with_words_that_help() {
     let path = |name: &str| dir.path().join(name).to_str().unwrap().to_owned();
     let cases: [(&[&str], i32, &str); 5] = [
         (&["export", "http://db/game"], 2, "a database begins with postgres:// or mysql://"),
-        (&["export", "postgres://game@127.0.0.1:1/game"], 1, "can't be reached"),
-        (&["export", "mysql://game@127.0.0.1:1/game"], 1, "can't be reached"),
+        (&["export", "postgres://game@127.0.0.1:1/game"], 1, "is unreachable"),
+        (&["export", "mysql://game@127.0.0.1:1/game"], 1, "is unreachable"),
         (&["export", &path("nothing")], 2, "holds no store"),
         (&["export", "postgres://g@127.0.0.1:1/g", "--password-file", "/nowhere"], 2, "/nowhere"),
     ];

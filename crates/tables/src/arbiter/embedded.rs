@@ -1,5 +1,5 @@
-//! An arbiter in the provider's own process: the same core, called instead of spoken to. For development, and for a game
-//! whose providers all are one process.
+//! An in-process global cache: the same state machine, called directly. For development, and for games whose
+//! providers all run in one process.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -10,21 +10,21 @@ use global_cache::Arbiter as Core;
 use global_cache::arbiter::{Action, Event, SessionId, Settings};
 use parking_lot::Mutex;
 
-use super::said::{event, heard};
-use super::{Arbiter, Hear, Heard, Word};
+use super::convert::{event, heard};
+use super::{Arbiter, ArbiterListener, FromArbiter, ToArbiter};
 
-/// See the module.
+/// An in-process global cache.
 pub struct Embedded {
     clock: Box<dyn Fn() -> Mono + Send + Sync>,
     inner: Mutex<Inner>,
-    /// Somebody hands out what the core has said.
-    handing: AtomicBool,
+    /// Whether a thread is currently dispatching responses.
+    dispatching: AtomicBool,
 }
 
 struct Inner {
     core: Core,
-    said: VecDeque<(SessionId, Word)>,
-    seats: BTreeMap<SessionId, Weak<dyn Hear>>,
+    queued: VecDeque<(SessionId, ToArbiter)>,
+    listeners: BTreeMap<SessionId, Weak<dyn ArbiterListener>>,
     welcomed: Option<(SessionId, Fence)>,
     joined: u64,
     actions: Vec<Action>,
@@ -36,9 +36,9 @@ impl std::fmt::Debug for Embedded {
     }
 }
 
-/// A provider's place at an embedded arbiter, which it has before it can hear.
+/// A provider's registration at an embedded global cache. It is created before its listener.
 #[derive(Debug)]
-pub struct Seat {
+pub struct EmbeddedSession {
     arbiter: Arc<Embedded>,
     node: NodeId,
     epoch: Epoch,
@@ -46,67 +46,73 @@ pub struct Seat {
 }
 
 impl Embedded {
-    /// `epoch`: larger at each start of the process, since what is written under an earlier one is refused by it.
+    /// `epoch` must increase with each process start, since it fences out writes of earlier epochs.
     pub fn new(epoch: Epoch, clock: Box<dyn Fn() -> Mono + Send + Sync>) -> Arc<Self> {
         let mut settings = Settings::new(epoch);
-        // Who is in this process can't be silent, and an earlier start of it is over.
+        // No grace period: in-process providers cannot be unreachable, and earlier instances have exited.
         settings.grace = Span::ZERO;
         let core = Core::new(settings, clock());
-        let (said, seats, actions) = (VecDeque::new(), BTreeMap::new(), Vec::new());
-        let inner = Inner { core, said, seats, welcomed: None, joined: 0, actions };
-        Arc::new(Self { clock, inner: Mutex::new(inner), handing: AtomicBool::new(false) })
+        let (queued, listeners, actions) = (VecDeque::new(), BTreeMap::new(), Vec::new());
+        let inner = Inner { core, queued, listeners, welcomed: None, joined: 0, actions };
+        Arc::new(Self { clock, inner: Mutex::new(inner), dispatching: AtomicBool::new(false) })
     }
 
-    /// A place for a provider.
-    pub fn seat(self: &Arc<Self>, node: NodeId, epoch: Epoch) -> Arc<Seat> {
-        Arc::new(Seat { arbiter: self.clone(), node, epoch, session: Mutex::new(None) })
+    /// Registers a provider.
+    pub fn register(self: &Arc<Self>, node: NodeId, epoch: Epoch) -> Arc<EmbeddedSession> {
+        Arc::new(EmbeddedSession { arbiter: self.clone(), node, epoch, session: Mutex::new(None) })
     }
 
-    /// Requests that waited too long are denied. To be called every now and then.
+    #[deprecated(note = "renamed to `register`")]
+    #[doc(hidden)]
+    pub fn seat(self: &Arc<Self>, node: NodeId, epoch: Epoch) -> Arc<EmbeddedSession> {
+        self.register(node, epoch)
+    }
+
+    /// Denies requests that have timed out. Call it periodically.
     pub fn tick(&self) {
         {
             let mut inner = self.inner.lock();
             let now = (self.clock)();
-            let sessions: Vec<SessionId> = inner.seats.keys().copied().collect();
+            let sessions: Vec<SessionId> = inner.listeners.keys().copied().collect();
             for session in sessions {
                 inner.step(now, Event::Renew { session });
             }
             inner.step(now, Event::Tick);
         }
-        self.hand();
+        self.dispatch();
     }
 
-    /// Lets the core judge what was said and hands out its answers, unless somebody does already.
-    fn hand(&self) {
+    /// Processes queued messages and dispatches the responses, unless another thread is doing so.
+    fn dispatch(&self) {
         loop {
-            if self.handing.swap(true, Ordering::Acquire) {
+            if self.dispatching.swap(true, Ordering::Acquire) {
                 return;
             }
-            while let Some((hear, mut words)) = self.next() {
-                hear.heard(&mut words);
+            while let Some((listener, mut messages)) = self.next() {
+                listener.heard(&mut messages);
             }
-            self.handing.store(false, Ordering::Release);
+            self.dispatching.store(false, Ordering::Release);
             let inner = self.inner.lock();
-            if inner.said.is_empty() && inner.actions.is_empty() {
+            if inner.queued.is_empty() && inner.actions.is_empty() {
                 return;
             }
         }
     }
 
-    /// The next answer and whom it is for.
-    fn next(&self) -> Option<(Arc<dyn Hear>, Vec<Heard>)> {
+    /// Returns the next response and its recipient.
+    fn next(&self) -> Option<(Arc<dyn ArbiterListener>, Vec<FromArbiter>)> {
         let mut inner = self.inner.lock();
         loop {
             if inner.actions.is_empty() {
-                let (session, word) = inner.said.pop_front()?;
+                let (session, message) = inner.queued.pop_front()?;
                 let now = (self.clock)();
-                inner.step(now, event(session, word));
+                inner.step(now, event(session, message));
                 continue;
             }
             let action = inner.actions.remove(0);
             let Some((session, heard)) = heard(&action) else { continue };
-            if let Some(hear) = inner.seats.get(&session).and_then(Weak::upgrade) {
-                return Some((hear, vec![heard]));
+            if let Some(listener) = inner.listeners.get(&session).and_then(Weak::upgrade) {
+                return Some((listener, vec![heard]));
             }
         }
     }
@@ -125,9 +131,9 @@ impl Inner {
     }
 }
 
-impl Seat {
-    /// Logs in: from now on `hear` hears.
-    pub fn open(&self, hear: &Arc<dyn Hear>) {
+impl EmbeddedSession {
+    /// Logs in and starts delivering messages to `listener`.
+    pub fn open(&self, listener: &Arc<dyn ArbiterListener>) {
         let arbiter = &self.arbiter;
         let welcomed = {
             let mut inner = arbiter.inner.lock();
@@ -137,38 +143,42 @@ impl Seat {
             inner.step((arbiter.clock)(), Event::Login { conn, node, epoch, storages: Vec::new() });
             let welcomed = inner.welcomed.take();
             if let Some((session, _)) = welcomed {
-                inner.seats.insert(session, Arc::downgrade(hear));
+                inner.listeners.insert(session, Arc::downgrade(listener));
             }
             welcomed
         };
         let Some((session, fence)) = welcomed else {
-            return tracing::error!(node = %self.node, "the embedded arbiter has no room for another provider");
+            return tracing::error!(node = %self.node, "failed to log in to the embedded global cache: too many providers");
         };
         *self.session.lock() = Some(session);
-        hear.opened(fence.epoch, fence, Mono(u64::MAX));
-        arbiter.hand();
+        listener.opened(fence.epoch, fence, Mono(u64::MAX));
+        arbiter.dispatch();
     }
 
-    /// Everything that it holds is free.
+    /// Logs out and releases all records.
     pub fn leave(&self) {
         let Some(session) = self.session.lock().take() else { return };
         let mut inner = self.arbiter.inner.lock();
-        inner.seats.remove(&session);
+        inner.listeners.remove(&session);
         inner.step((self.arbiter.clock)(), Event::Bye { session });
         drop(inner);
-        self.arbiter.hand();
+        self.arbiter.dispatch();
     }
 }
 
-impl Arbiter for Seat {
-    fn say(&self, words: &mut Vec<Word>) {
+impl Arbiter for EmbeddedSession {
+    fn say(&self, messages: &mut Vec<ToArbiter>) {
         let session = *self.session.lock();
-        let Some(session) = session else { return words.clear() };
+        let Some(session) = session else { return messages.clear() };
         let mut inner = self.arbiter.inner.lock();
-        inner.said.extend(words.drain(..).map(|word| (session, word)));
+        inner.queued.extend(messages.drain(..).map(|message| (session, message)));
     }
 
     fn send(&self) {
-        self.arbiter.hand();
+        self.arbiter.dispatch();
     }
 }
+
+#[deprecated(note = "renamed to `EmbeddedSession`")]
+#[doc(hidden)]
+pub type Seat = EmbeddedSession;

@@ -1,32 +1,32 @@
-//! The arbiter as a provider sees it: words to it, words from it, and a session with a lease in between.
+//! The provider's side of the global cache protocol: messages in both directions, and a session with a lease.
 
 pub mod client;
+pub mod convert;
 pub mod embedded;
 pub mod routing;
-pub mod said;
 pub mod session;
 
 use base::{Epoch, Fence, Mono, Span};
 use bytes::Bytes;
 pub use global_cache::arbiter::{Evicted, Mode};
 
-/// What a provider's cache tells its arbiter.
+/// A message from a provider's record cache to the global cache.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Word {
-    /// It wants a record. `have`: the number of the grant under which it has the record in memory; 0: it has not.
+pub enum ToArbiter {
+    /// Acquires a record. `have` is the grant number of the cached copy, or 0 if there is none.
     Ask { request: u64, want: Mode, have: u64, key: Bytes },
-    /// It uses the record of this grant only like this now, and `flushed` is the version in the storage. To
-    /// [`Mode::Invalid`] also by itself.
+    /// Confirms that the grant is reduced to `to`; `flushed` is the version in storage. A reduction to
+    /// [`Mode::Invalid`] may also be unsolicited.
     Reduced { record: u128, seq: u64, to: Mode, flushed: u64 },
-    /// It can't reduce yet, and is asked again after this time.
+    /// Refuses to reduce yet. The global cache retries after `until`.
     Refused { record: u128, seq: u64, until: Span },
-    /// It holds this from an earlier life of the arbiter.
+    /// Reasserts a grant from before the global cache restarted.
     Reassert { record: u128, mode: Mode },
 }
 
-/// What the arbiter tells.
+/// A message from the global cache to a provider.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Heard {
+pub enum FromArbiter {
     Granted {
         request: u64,
         mode: Mode,
@@ -35,7 +35,7 @@ pub enum Heard {
         version_min: u64,
         evicted: Vec<Evicted>,
     },
-    /// A number of the code registry, and when to ask again.
+    /// An acquire was denied, with an error code and a retry delay.
     Denied {
         request: u64,
         code: i32,
@@ -47,50 +47,67 @@ pub enum Heard {
         to: Mode,
         within: Span,
     },
-    /// The new number under which the record is held; `None`: it is not.
+    /// The new grant number, or `None` if the reassertion was rejected.
     Reasserted {
         record: u128,
         seq: Option<u64>,
     },
 }
 
-/// A way to the arbiter. Words travel in the order in which they were said. What is said while there is no session is
-/// forgotten: see [`Hear::resumed`].
+/// Client side of the global cache connection. Messages are delivered in order. Messages queued while there
+/// is no session are dropped; see [`ArbiterListener::resumed`].
 pub trait Arbiter: Send + Sync + std::fmt::Debug {
-    /// Takes the words out. The caller has locked what they are about, so nothing is heard before this returns.
-    fn say(&self, words: &mut Vec<Word>);
+    /// Drains `messages` into the send queue. The caller holds the locks of the records involved, so no response
+    /// is handled before this returns.
+    fn say(&self, messages: &mut Vec<ToArbiter>);
 
-    /// What was said leaves. Without the caller's locks.
+    /// Flushes the send queue. Called without record locks.
     fn send(&self) {}
 
-    /// The storage has refused this session: it is over, whatever the arbiter thinks, and another one is begun.
+    /// Ends the session because the storage has fenced it out, regardless of the global cache's view, and
+    /// starts a new one.
     fn abandon(&self) {}
 }
 
-/// The provider's side of a session with the arbiter: called by the one task or thread that keeps the session, one call
-/// after another.
-pub trait Hear: Send + Sync {
-    /// What came together; the answers leave together.
-    fn heard(&self, words: &mut Vec<Heard>);
+/// Receives session events and messages. The session task calls these methods sequentially.
+pub trait ArbiterListener: Send + Sync {
+    /// Handles a batch of messages. The replies are sent as one batch.
+    fn heard(&self, messages: &mut Vec<FromArbiter>);
 
-    /// A session has begun in which nothing is held, and commits may be made until `until`. What was held before is
-    /// dropped. `epoch`: of the arbiter.
+    /// A new session has begun with no records, and commits are allowed until `until`. Earlier grants are
+    /// dropped. `epoch` is the global cache's epoch.
     fn opened(&self, epoch: Epoch, fence: Fence, until: Mono);
 
-    /// A later life of the arbiter has let us in while our lease had not ended: what is held may be reasserted under the new
-    /// fence. Commits rest from now on until [`extended`](Self::extended), which comes when each reassertion is answered.
-    /// Called again when the connection was lost before.
-    fn reopened(&self, epoch: Epoch, fence: Fence) -> Vec<Word>;
+    /// A restarted global cache accepted the login while the lease was still valid. Returns the grants to
+    /// reassert under the new fence. Commits pause until [`extended`](Self::extended), which follows once all
+    /// reassertions are answered. Called again if the connection is lost before that.
+    fn reopened(&self, epoch: Epoch, fence: Fence) -> Vec<ToArbiter>;
 
-    /// The same session goes on over another connection: whatever was asked and not answered is asked again.
+    /// The session continues on a new connection. Unanswered requests must be resent.
     fn resumed(&self);
 
-    /// Commits may be made until `until`.
+    /// Commits are allowed until `until`.
     fn extended(&self, until: Mono);
 
-    /// The time until which commits may be made is over without an answer: what is committed and not durable is written now.
+    /// The lease expired without a renewal. Unflushed commits must be written now.
     fn released(&self);
 
-    /// The session is over: everything is dropped.
+    /// The session has ended. All records must be dropped.
     fn lost(&self);
 }
+
+#[deprecated(note = "renamed to `ToArbiter`")]
+#[doc(hidden)]
+pub use self::ToArbiter as Word;
+
+#[deprecated(note = "renamed to `FromArbiter`")]
+#[doc(hidden)]
+pub use self::FromArbiter as Heard;
+
+#[deprecated(note = "renamed to `ArbiterListener`")]
+#[doc(hidden)]
+pub use self::ArbiterListener as Hear;
+
+#[deprecated(note = "renamed to `convert`")]
+#[doc(hidden)]
+pub use self::convert as said;

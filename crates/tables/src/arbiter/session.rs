@@ -1,25 +1,26 @@
-//! Core: a provider's session with the arbiter, from its login to the end of its lease.
+//! Core: a provider's session with the global cache, from login to lease expiry.
 //!
-//! The lease counts from when the last answered renewal was sent; the login counts as one. Without an answer for
-//! `self_release` nothing more is committed, after `flush` more everything is dropped. What a welcome means is told by its
-//! fence alone, since an answer that says "fresh" may have been lost and the next one says otherwise:
+//! The lease counts from the send time of the last acknowledged renewal or login. After `self_release`
+//! without an acknowledgement commits stop, and after a further `flush` all records are dropped. A welcome is
+//! interpreted by its fence alone, because a response marked "fresh" may be lost and the next one is not
+//! marked:
 //!
-//! | its fence | we hold | and so |
+//! | fence in the welcome | local state | result |
 //! |---|---|---|
-//! | ours | a session | it goes on: [`Action::Resume`], or [`Action::Reopen`] if reassertions have no answer yet |
-//! | of a later life of the arbiter | a session | what is held is held on: [`Action::Reopen`] |
-//! | another one of this life | a session | ours is over: [`Action::Lose`], [`Action::Open`] |
-//! | the one that we have dropped | nothing | see [`Why::Kept`] |
-//! | any other | nothing | [`Action::Open`] |
+//! | the current one | a session | it continues: [`Action::Resume`], or [`Action::Reopen`] if reassertions are unanswered |
+//! | from a later global-cache epoch | a session | grants are reasserted: [`Action::Reopen`] |
+//! | another from the same epoch | a session | it has ended: [`Action::Lose`], [`Action::Open`] |
+//! | the one last dropped | no session | see [`RedialReason::Kept`] |
+//! | any other | no session | [`Action::Open`] |
 
-use base::lease::{BadTerms, Lease, Standing, Terms};
+use base::lease::{BadTerms, Lease, LeaseState, Terms};
 use base::{Epoch, Fence, Mono, Span};
 use wire::code;
 
-/// How long a provider that was refused waits at least before it asks again.
+/// Minimum delay before retrying a rejected login.
 const REFUSED_WAIT: Span = Span::secs(2);
 
-/// The arbiter's answer to a login.
+/// The global cache's response to a login.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Welcome {
     /// When the login was sent.
@@ -30,22 +31,22 @@ pub struct Welcome {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Event {
-    /// There is a connection, and its hellos are said.
+    /// A connection has completed its handshake.
     Connected,
     Welcome(Welcome),
-    /// A login was refused, or the arbiter has said goodbye with this code.
+    /// A login was rejected, or the global cache closed the connection with this code.
     Refused {
         code: i32,
     },
-    /// The renewal that was sent then is answered.
+    /// The renewal sent at `sent` was acknowledged.
     Renewed {
         sent: Mono,
     },
     /// Each reassertion since the last [`Action::Reopen`] is answered.
     Reasserted,
-    /// The connection is over.
+    /// The connection has closed.
     Closed,
-    /// The storage refuses what is written under this fence.
+    /// The storage rejects writes with this fence.
     Abandon {
         fence: Fence,
     },
@@ -55,52 +56,53 @@ pub enum Event {
     Tick,
 }
 
-/// Why another connection is needed.
+/// The reason for reconnecting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Why {
+pub enum RedialReason {
     Closed,
-    /// No renewal was answered in time; perhaps another connection is.
+    /// No renewal was acknowledged in time; another connection may work.
     Silent,
-    /// The storage has refused the session.
+    /// The storage has fenced out the session.
     Abandoned,
-    /// A number of the code registry.
+    /// Rejected with this error code.
     Refused(i32),
-    /// The answer to the login came when the lease that it gave was over.
+    /// The login response arrived after its lease had expired.
     Late,
-    /// An earlier life of the arbiter answers than one that we have met.
+    /// The response came from an older global-cache epoch than one already seen.
     Outdated,
-    /// A lease that can't be kept.
+    /// The lease terms are invalid.
     Terms(BadTermsIn),
-    /// The arbiter goes on with a session whose records we have dropped.
+    /// The global cache resumed a session whose records this provider has dropped.
     ///
-    /// What we had committed may still be on its way to the storage, where only a raised fence stops it. To go on under the
-    /// same fence would let it through, and so would a goodbye, which tells the arbiter that nobody need be refused; others
-    /// would then load what is written over a moment later. So we stay away until the arbiter has evicted the session: who
-    /// is granted a record of it then has its storage refuse it first.
+    /// Earlier commits may still be in flight to the storage, where only a raised fence stops them.
+    /// Continuing with the same fence would let them through. So would a logout, which signals that no
+    /// fencing is needed. Other providers could then load a value that is overwritten a moment later. The
+    /// provider therefore stays disconnected until it is evicted; the next holder of each record then raises
+    /// the fence first.
     Kept,
 }
 
-/// Which of a welcome's terms is wrong.
+/// The invalid part of a welcome's lease terms.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum BadTermsIn {
     /// See [`BadTerms`].
     Eviction,
-    /// Renewals come at least twice within the time in which one must be answered.
+    /// The renewal interval must be at most half of `self_release`.
     Renew,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Action {
-    /// The call that asks for a session.
+    /// Send a login request.
     Login,
-    /// The call that renews the lease.
+    /// Send a lease renewal.
     Renew,
     Open {
         fence: Fence,
         until: Mono,
     },
-    /// The words that come of it are sent, and [`Event::Reasserted`] comes when each is answered. May come again with the
-    /// same fence, when the connection was lost before.
+    /// Send reassertions; [`Event::Reasserted`] follows once all are answered. Repeated with the same fence
+    /// if the connection is lost before that.
     Reopen {
         fence: Fence,
     },
@@ -110,27 +112,27 @@ pub enum Action {
     },
     Release,
     Lose,
-    /// The connection, if there is one, is cut; another is dialled, not sooner than this.
+    /// Close the connection, if any, and reconnect after at least this delay.
     Redial {
         after: Span,
-        why: Why,
+        why: RedialReason,
     },
-    /// The arbiter is told that everything is written; then this is over.
+    /// Log out, confirming that all writes are flushed, and stop.
     Bye,
-    /// Nobody need be told; this is over.
+    /// Stop without logging out.
     End,
-    /// A later start of this node has taken its place: this one is over.
+    /// Stop, because a newer instance of this node has superseded this one.
     Outlived,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum At {
+enum Phase {
     /// No connection.
-    Away,
+    Disconnected,
     /// The login has no answer yet.
-    Door,
-    /// Logged in; the next renewal is sent then.
-    Inside { renew: Mono },
+    LoggingIn,
+    /// Logged in, with the time of the next renewal.
+    LoggedIn { renew: Mono },
 }
 
 /// A session whose records are in memory.
@@ -140,30 +142,30 @@ struct Held {
     terms: Terms,
     lease: Lease,
     released: bool,
-    /// Commits rest until what was held in an earlier life of the arbiter is answered for.
+    /// Commits are paused until all reassertions are answered.
     reasserting: bool,
 }
 
-/// See the module.
+/// The session state machine.
 #[derive(Debug)]
 pub struct Session {
-    at: At,
+    at: Phase,
     held: Option<Held>,
     /// The last session that was lost.
     dropped: Option<Fence>,
-    /// The latest life of the arbiter that was met.
+    /// The newest global-cache epoch seen.
     newest: Epoch,
     over: bool,
 }
 
 impl Default for Session {
     fn default() -> Self {
-        Self { at: At::Away, held: None, dropped: None, newest: Epoch::NONE, over: false }
+        Self { at: Phase::Disconnected, held: None, dropped: None, newest: Epoch::NONE, over: false }
     }
 }
 
 impl Session {
-    /// The session that is held.
+    /// Returns the fence of the current session.
     pub fn fence(&self) -> Option<Fence> {
         self.held.map(|held| held.fence)
     }
@@ -171,7 +173,7 @@ impl Session {
     /// When [`Event::Tick`] is due.
     pub fn next(&self) -> Option<Mono> {
         let renew = match self.at {
-            At::Inside { renew } => Some(renew),
+            Phase::LoggedIn { renew } => Some(renew),
             _ => None,
         };
         let held = self.held.filter(|_| !self.over);
@@ -186,27 +188,27 @@ impl Session {
         if self.over {
             return;
         }
-        // What an answer says that comes too late is not said to a session that is over.
+        // Expire first, so that a late response cannot revive an expired session.
         self.expire(now, actions);
         match event {
             Event::Connected => {
-                self.at = At::Door;
+                self.at = Phase::LoggingIn;
                 actions.push(Action::Login);
             }
             Event::Welcome(welcome) => self.welcome(now, welcome, actions),
             Event::Refused { code } => self.refused(code, actions),
             Event::Renewed { sent } => self.renewed(now, sent, actions),
             Event::Reasserted => self.reasserted(now, actions),
-            Event::Closed => self.redial(Span::ZERO, Why::Closed, actions),
+            Event::Closed => self.redial(Span::ZERO, RedialReason::Closed, actions),
             Event::Abandon { fence } if self.fence() == Some(fence) => {
                 self.lose(actions);
-                if self.at != At::Door {
-                    self.redial(Span::ZERO, Why::Abandoned, actions);
+                if self.at != Phase::LoggingIn {
+                    self.redial(Span::ZERO, RedialReason::Abandoned, actions);
                 }
             }
             Event::Leave => {
                 self.lose(actions);
-                let inside = matches!(self.at, At::Inside { .. });
+                let inside = matches!(self.at, Phase::LoggedIn { .. });
                 actions.push(if inside { Action::Bye } else { Action::End });
                 self.over = true;
             }
@@ -215,45 +217,46 @@ impl Session {
         self.renew(now, actions);
     }
 
-    /// Releases and loses when it is time.
+    /// Applies lease expiry.
     fn expire(&mut self, now: Mono, actions: &mut Vec<Action>) {
         let Some(held) = &mut self.held else { return };
-        match held.lease.standing(now) {
-            Standing::Held => {}
-            Standing::Releasing if held.released => {}
-            Standing::Releasing => {
+        match held.lease.state(now) {
+            LeaseState::Held => {}
+            LeaseState::Releasing if held.released => {}
+            LeaseState::Releasing => {
                 held.released = true;
                 actions.push(Action::Release);
                 self.silent(actions);
             }
-            Standing::Lost => {
+            LeaseState::Lost => {
                 self.lose(actions);
                 self.silent(actions);
             }
         }
     }
 
-    /// The connection answers nothing. A login that waits for its answer is given its own time.
+    /// Reconnects an unresponsive connection. A pending login has its own timeout.
     fn silent(&mut self, actions: &mut Vec<Action>) {
-        if matches!(self.at, At::Inside { .. }) {
-            self.redial(Span::ZERO, Why::Silent, actions);
+        if matches!(self.at, Phase::LoggedIn { .. }) {
+            self.redial(Span::ZERO, RedialReason::Silent, actions);
         }
     }
 
     fn welcome(&mut self, now: Mono, welcome: Welcome, actions: &mut Vec<Action>) {
-        if self.at != At::Door {
+        if self.at != Phase::LoggingIn {
             return;
         }
         let Welcome { sent, fence, terms } = welcome;
         let lease = Lease::new(terms, sent);
-        if let Some(why) = self.unfit(now, &welcome, &lease) {
-            // By then an arbiter whose clock is a quarter slow has evicted what this login has renewed.
+        if let Some(why) = self.rejection(now, &welcome, &lease) {
+            // By then even a global cache whose clock is 25% slow has evicted the session that this login
+            // renewed.
             let evicted = terms.eviction + Span(terms.eviction.0 / 4);
-            let after = if why == Why::Kept { evicted } else { REFUSED_WAIT };
+            let after = if why == RedialReason::Kept { evicted } else { REFUSED_WAIT };
             return self.redial(after, why, actions);
         }
         self.newest = fence.epoch;
-        self.at = At::Inside { renew: sent + terms.renew };
+        self.at = Phase::LoggedIn { renew: sent + terms.renew };
         let before = self.held.map(|held| (held.fence, held.reasserting));
         let until = lease.self_release_at();
         let mut held = Held { fence, terms, lease, released: false, reasserting: false };
@@ -261,7 +264,7 @@ impl Session {
             Some((ours, false)) if ours == fence => {
                 actions.extend([Action::Resume, Action::Extend { until }]);
             }
-            // Which of them were answered before the connection broke is not known. Said twice they do no harm.
+            // It is unknown which reassertions were answered before the disconnect. They are idempotent.
             Some((ours, _)) if ours == fence || ours.epoch < fence.epoch => {
                 held.reasserting = true;
                 actions.push(Action::Reopen { fence });
@@ -274,23 +277,23 @@ impl Session {
         self.held = Some(held);
     }
 
-    fn unfit(&self, now: Mono, welcome: &Welcome, lease: &Lease) -> Option<Why> {
+    fn rejection(&self, now: Mono, welcome: &Welcome, lease: &Lease) -> Option<RedialReason> {
         let Welcome { fence, terms, .. } = welcome;
-        // How long a message may take, the arbiter has reckoned with; what is left must hold whatever that is.
+        // The global cache has allowed for message delay; the terms must be valid even with zero delay.
         let bad: Option<BadTerms> = terms.check(Span::ZERO, Span::ZERO).err();
         if bad.is_some() {
-            return Some(Why::Terms(BadTermsIn::Eviction));
+            return Some(RedialReason::Terms(BadTermsIn::Eviction));
         }
         if terms.renew == Span::ZERO || terms.renew.times(2) > terms.self_release {
-            return Some(Why::Terms(BadTermsIn::Renew));
+            return Some(RedialReason::Terms(BadTermsIn::Renew));
         }
         if fence.epoch < self.newest {
-            return Some(Why::Outdated);
+            return Some(RedialReason::Outdated);
         }
         if self.dropped == Some(*fence) {
-            return Some(Why::Kept);
+            return Some(RedialReason::Kept);
         }
-        (lease.standing(now) != Standing::Held).then_some(Why::Late)
+        (lease.state(now) != LeaseState::Held).then_some(RedialReason::Late)
     }
 
     fn refused(&mut self, code: i32, actions: &mut Vec<Action>) {
@@ -302,19 +305,19 @@ impl Session {
         if code == code::NOT_LOGGED_IN.number {
             self.lose(actions);
         }
-        // A goodbye to who was inside is no refusal: an arbiter that restarts is to be found again within the lease. Nor is it one
-        // to be sent on to whoever leads.
-        let refused = self.at == At::Door && code != code::NOT_LEADER.number;
+        // Reconnect at once after a logged-in connection is closed, to find a restarted global cache within
+        // the lease, and after a redirect to the leader.
+        let refused = self.at == Phase::LoggingIn && code != code::NOT_LEADER.number;
         let after = if refused { REFUSED_WAIT } else { Span::ZERO };
-        self.redial(after, Why::Refused(code), actions);
+        self.redial(after, RedialReason::Refused(code), actions);
     }
 
     fn renewed(&mut self, now: Mono, sent: Mono, actions: &mut Vec<Action>) {
-        let (Some(held), At::Inside { .. }) = (&mut self.held, self.at) else { return };
+        let (Some(held), Phase::LoggedIn { .. }) = (&mut self.held, self.at) else { return };
         let before = held.lease.self_release_at();
         held.lease.renewed(sent);
         let until = held.lease.self_release_at();
-        if until > before && held.lease.standing(now) == Standing::Held {
+        if until > before && held.lease.state(now) == LeaseState::Held {
             held.released = false;
             if !held.reasserting {
                 actions.push(Action::Extend { until });
@@ -323,15 +326,15 @@ impl Session {
     }
 
     fn reasserted(&mut self, now: Mono, actions: &mut Vec<Action>) {
-        let (Some(held), At::Inside { .. }) = (&mut self.held, self.at) else { return };
+        let (Some(held), Phase::LoggedIn { .. }) = (&mut self.held, self.at) else { return };
         let rested = std::mem::replace(&mut held.reasserting, false);
-        if rested && held.lease.standing(now) == Standing::Held {
+        if rested && held.lease.state(now) == LeaseState::Held {
             actions.push(Action::Extend { until: held.lease.self_release_at() });
         }
     }
 
     fn renew(&mut self, now: Mono, actions: &mut Vec<Action>) {
-        let (Some(held), At::Inside { renew }) = (&self.held, &mut self.at) else { return };
+        let (Some(held), Phase::LoggedIn { renew }) = (&self.held, &mut self.at) else { return };
         if *renew <= now && !self.over {
             *renew = now + held.terms.renew;
             actions.push(Action::Renew);
@@ -345,24 +348,48 @@ impl Session {
         }
     }
 
-    fn redial(&mut self, after: Span, why: Why, actions: &mut Vec<Action>) {
-        if self.at != At::Away {
-            self.at = At::Away;
+    fn redial(&mut self, after: Span, why: RedialReason, actions: &mut Vec<Action>) {
+        if self.at != Phase::Disconnected {
+            self.at = Phase::Disconnected;
             actions.push(Action::Redial { after, why });
         }
     }
 
-    /// What it promises itself.
+    /// Asserts the invariants.
     pub fn check(&self) {
-        let inside = matches!(self.at, At::Inside { .. });
-        assert!(self.over || !inside || self.held.is_some(), "who is inside has a session");
+        let inside = matches!(self.at, Phase::LoggedIn { .. });
+        assert!(self.over || !inside || self.held.is_some(), "logged in implies a session");
         assert!(
             self.held.is_none_or(|held| self.dropped != Some(held.fence)),
-            "what was dropped is not held"
+            "a dropped session is never held"
         );
-        assert!(self.held.is_none_or(|held| held.fence.epoch <= self.newest), "no earlier life is believed");
+        assert!(
+            self.held.is_none_or(|held| held.fence.epoch <= self.newest),
+            "the held session is not newer than the newest epoch seen"
+        );
     }
 }
+
+impl RedialReason {
+    /// The reason as text for logs.
+    pub(crate) fn description(self) -> &'static str {
+        match self {
+            Self::Closed => "the connection closed",
+            Self::Silent => "lease renewals timed out",
+            Self::Abandoned => "the session's writes were fenced out",
+            Self::Refused(_) => "the login was rejected",
+            Self::Late => "the login response arrived after its lease had expired",
+            Self::Outdated => "the response came from an outdated global-cache instance",
+            Self::Terms(BadTermsIn::Eviction) => "the eviction time is too short for the lease",
+            Self::Terms(BadTermsIn::Renew) => "the renewal interval is zero or above half of the lease",
+            Self::Kept => "it resumed a session that this provider has dropped; waiting for its eviction",
+        }
+    }
+}
+
+#[deprecated(note = "renamed to `RedialReason`")]
+#[doc(hidden)]
+pub use self::RedialReason as Why;
 
 #[cfg(test)]
 mod tests;

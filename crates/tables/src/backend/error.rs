@@ -1,70 +1,70 @@
-//! Why a backend did not do what it was asked.
+//! Backend errors.
 
 use base::{Blame, Fence, NodeId, Retry};
 use store::StoreError;
 
 use super::{Csn, Granted, TableId};
 
-/// What a database server has.
+/// The kind of a database failure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub enum Trouble {
-    /// Nobody answers, or the connection broke: it is down, restarts, or fails over.
+pub enum FailureKind {
+    /// Unreachable or disconnected: the server is down, restarting or failing over.
     Away,
-    /// It did not answer in time.
+    /// A request timed out.
     Slow,
     /// Its disk is full.
     Full,
     /// It takes no writes: it is a replica, or is being failed over.
     ReadOnly,
-    /// It does not let this user in, or do this.
+    /// The user may not log in or lacks a privilege.
     Denied,
-    /// What was configured can't be used.
+    /// The configuration is invalid.
     Setting,
-    /// Anything else that it says.
+    /// Any other server error.
     Other,
 }
 
-impl std::fmt::Display for Trouble {
+impl std::fmt::Display for FailureKind {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(match self {
-            Self::Away => "can't be reached",
+            Self::Away => "is unreachable",
             Self::Slow => "is too slow",
-            Self::Full => "has no room left; make room on its disk",
-            Self::ReadOnly => "takes no writes; name the server that does",
-            Self::Denied => "refuses this user",
-            Self::Setting => "is configured wrongly",
+            Self::Full => "is out of disk space; free some space",
+            Self::ReadOnly => "is read-only; configure the writable server",
+            Self::Denied => "denied access",
+            Self::Setting => "is misconfigured",
             Self::Other => "failed",
         })
     }
 }
 
-/// See each: whose fault it is, and whether to say it again.
+/// A backend error. See [`blame`](Self::blame) and [`retry`](Self::retry) for how to handle it.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BackendError {
-    /// The caller's: it was evicted, and others may have its records. It drops everything and logs in anew.
-    #[error("node {node} writes under fence {fence}, and was evicted: below {below} nobody writes any more")]
+    /// The writer was evicted, and others may hold its records. It must drop them all and log in again.
+    #[error("write rejected: node {node} was evicted (its fencing token is {fence}, the minimum is {below})")]
     Fenced { node: NodeId, fence: Fence, below: Fence },
-    /// The caller's: somebody was granted the record since. As after an eviction.
-    #[error("a record of table {} was granted to somebody else since ({}/{} after {}/{})",
+    /// A record has a newer grant. The writer handles this like an eviction.
+    #[error("write rejected: a record of table {} has a newer grant ({}/{}, the writer has {}/{})",
         table.0, stored.epoch, stored.seq, granted.epoch, granted.seq)]
     Superseded { table: TableId, granted: Granted, stored: Granted },
-    /// The caller's: the batch does not begin where the last one ended.
-    #[error("commits {} to {} come after {}", first.0, last.0, durable.0)]
+    /// The batch does not directly follow the previous one.
+    #[error("batch out of order: commits {} to {} do not follow commit {}", first.0, last.0, durable.0)]
     Order { first: Csn, last: Csn, durable: Csn },
-    /// The caller's: nothing was changed.
-    #[error("a batch can't have {what}")]
+    /// The batch exceeds a limit. Nothing was changed.
+    #[error("invalid batch: {what}")]
     Bounds { what: String },
-    /// Ours: too much waits for the disk.
-    #[error("{waiting} batches wait for the storage")]
+    /// The backend's queue is full.
+    #[error("storage queue is full: {waiting} batches are waiting")]
     Busy { waiting: usize },
-    /// The storage's. What was asked for may be done or not.
+    /// The local store failed. The operation may or may not have been applied.
     #[error("the storage failed: {0}")]
     Storage(StoreError),
-    /// The database server's, or its operator's. What was asked for may be done or not.
+    /// The database failed. The operation may or may not have been applied.
     #[error("the database {trouble}: {text}")]
-    Database { trouble: Trouble, text: String },
-    /// The storage's: what it gave back is no record.
-    #[error("a record of the storage can't be read: {what}; see what `linkstead store verify` says")]
+    Database { trouble: FailureKind, text: String },
+    /// The storage returned corrupt data.
+    #[error("failed to read a stored record: {what}; run `linkstead store verify`")]
     Damaged { what: String },
 }
 
@@ -91,7 +91,7 @@ impl BackendError {
         match self {
             Self::Busy { .. } => Retry::Now,
             Self::Storage(error) => error.retry(),
-            Self::Database { trouble: Trouble::Denied | Trouble::Setting, .. } => Retry::Never,
+            Self::Database { trouble: FailureKind::Denied | FailureKind::Setting, .. } => Retry::Never,
             Self::Database { .. } => Retry::Unknown,
             _ => Retry::Never,
         }

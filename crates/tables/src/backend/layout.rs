@@ -1,11 +1,11 @@
-//! How records stand in a store of keys and values: one letter, then what it is about.
+//! The layout of records in a key-value store. The first byte of a key gives its type.
 //!
 //! | key | value |
 //! |---|---|
 //! | `r`, table (4 bytes, big-endian), key | epoch and seq of the grant, version, the record |
-//! | `f`, node or nothing | below which fence nobody writes |
-//! | `w`, node | under which fence its commits are durable, and up to which |
-//! | `s` | the revision of the schema, and the schema |
+//! | `f`, node (empty for all nodes) | the minimum fence for writes |
+//! | `w`, node | the fence and CSN of its last durable commit |
+//! | `s` | the schema revision and the schema |
 
 use base::{Epoch, Fence, NodeId};
 use bytes::Bytes;
@@ -18,7 +18,7 @@ pub(super) fn record(table: TableId, key: &[u8]) -> Vec<u8> {
     [b"r".as_slice(), &table.0.to_be_bytes(), key].concat()
 }
 
-/// Before every record of the table.
+/// The key prefix of a table's records.
 pub(super) fn table(table: TableId) -> Vec<u8> {
     record(table, &[])
 }
@@ -56,7 +56,7 @@ pub(super) fn write_record(granted: Granted, version: u64, value: &[u8]) -> Vec<
 
 pub(super) fn read_record(bytes: &Bytes) -> Result<Stored, BackendError> {
     let head = bytes.get(..HEAD_BYTES).unwrap_or(bytes);
-    let [epoch, seq, version] = read("a record's head", head)?;
+    let [epoch, seq, version] = read("a record header", head)?;
     let granted = Granted { epoch: Epoch(epoch), seq };
     Ok(Stored { granted, version, value: bytes.slice(HEAD_BYTES..) })
 }
@@ -83,9 +83,9 @@ pub(super) fn write_schema(revision: u64, schema: &[u8]) -> Vec<u8> {
     [&revision.to_be_bytes(), schema].concat()
 }
 
-/// What is there, or nothing.
+/// Decodes the schema entry. A missing entry is revision 0.
 pub(super) fn read_schema(bytes: Option<&Bytes>) -> Result<(u64, Bytes), BackendError> {
     let Some(bytes) = bytes else { return Ok((0, Bytes::new())) };
-    let [revision] = read("a schema's head", bytes.get(..8).unwrap_or(bytes))?;
+    let [revision] = read("the schema header", bytes.get(..8).unwrap_or(bytes))?;
     Ok((revision, bytes.slice(8..)))
 }

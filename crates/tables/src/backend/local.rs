@@ -1,5 +1,5 @@
-//! A backend over a store that this process alone has opened. One thread writes: what waits while the disk is busy is
-//! judged in order and made durable with one flush.
+//! A backend on a store that only this process has open. One writer thread validates queued batches in order
+//! and makes them durable with a group commit.
 
 use std::collections::BTreeMap;
 use std::ops::{Bound, ControlFlow};
@@ -12,12 +12,12 @@ use crossbeam::channel::{Receiver, Sender, TrySendError, bounded};
 use store::{Durability, Kind, Memory, Opened, Store, StoreError, StoreId};
 use tokio::sync::oneshot;
 
-use super::judge::judge;
+use super::writer_check::check_writer;
 use super::{Answer, Applied, Backend, BackendError, Batch, Csn, Stored, TableId, layout};
 
-/// Batches that wait; further ones are refused with [`BackendError::Busy`].
+/// Maximum number of queued batches; further ones fail with [`BackendError::Busy`].
 const WAITING_MAX: usize = 256;
-/// Batches that one flush makes durable.
+/// Maximum number of batches per flush.
 const GROUP_MAX: usize = 64;
 
 /// Keeps records in a store of this process. Several providers of one process share one.
@@ -29,7 +29,7 @@ pub struct Local {
     thread: Option<JoinHandle<()>>,
 }
 
-/// What the thread is asked for, and who waits.
+/// A request to the writer thread, with its response channel.
 enum Job {
     Apply(Batch, oneshot::Sender<Result<Applied, BackendError>>),
     Raise(Option<NodeId>, Fence, oneshot::Sender<Result<(), BackendError>>),
@@ -43,9 +43,11 @@ impl std::fmt::Debug for Local {
 }
 
 impl Local {
-    /// Over a store on the disk.
+    /// Creates a backend on an on-disk store.
     ///
-    /// Errors: the system gives no thread.
+    /// # Errors
+    ///
+    /// Fails if the writer thread cannot be spawned.
     pub fn new(opened: &Opened) -> std::io::Result<Self> {
         let name = match opened.kind {
             Kind::Sled => "sled",
@@ -54,16 +56,20 @@ impl Local {
         Self::over(name, opened.id, opened.store.clone())
     }
 
-    /// Keeps nothing beyond the process. `id`: another one for each, so that two never pose as one.
+    /// Creates an in-memory backend. Each one needs a distinct `id`.
     ///
-    /// Errors: the system gives no thread.
+    /// # Errors
+    ///
+    /// Fails if the writer thread cannot be spawned.
     pub fn memory(id: StoreId) -> std::io::Result<Self> {
         Self::over("memory", id, Arc::new(Memory::default()))
     }
 
-    /// Over any store.
+    /// Creates a backend on any store.
     ///
-    /// Errors: the system gives no thread.
+    /// # Errors
+    ///
+    /// Fails if the writer thread cannot be spawned.
     pub fn over(name: &'static str, id: StoreId, store: Arc<dyn Store>) -> std::io::Result<Self> {
         let (jobs, receiver) = bounded(WAITING_MAX);
         let writer = Writer::new(store.clone());
@@ -76,7 +82,7 @@ impl Local {
         &self,
         job: impl FnOnce(oneshot::Sender<Result<T, BackendError>>) -> Job,
     ) -> Answer<'_, T> {
-        let over = || BackendError::Storage(StoreError::Failed("its writer has ended".to_owned()));
+        let over = || BackendError::Storage(StoreError::Failed("its writer thread has stopped".to_owned()));
         let (sender, answer) = oneshot::channel();
         let sent = match self.jobs.as_ref().map(|jobs| jobs.try_send(job(sender))) {
             Some(Ok(())) => Ok(()),
@@ -89,7 +95,7 @@ impl Local {
         })
     }
 
-    /// Reads where blocking keeps nobody waiting.
+    /// Runs a read on the blocking thread pool.
     fn read<'a, T: Send + 'static>(
         &self,
         work: impl FnOnce(&dyn Store) -> Result<T, BackendError> + Send + 'static,
@@ -103,13 +109,13 @@ impl Local {
 }
 
 impl Drop for Local {
-    /// Waits until everything that was taken is written.
+    /// Waits until all accepted batches are written.
     fn drop(&mut self) {
         self.jobs = None;
         if let Some(thread) = self.thread.take()
             && thread.join().is_err()
         {
-            tracing::error!("the writer of a backend panicked");
+            tracing::error!("backend writer thread panicked");
         }
     }
 }
@@ -180,16 +186,16 @@ impl Backend for Local {
     }
 }
 
-/// What the thread knows without asking the store.
+/// The writer thread's state, with cached fences and watermarks.
 struct Writer {
     store: Arc<dyn Store>,
     fences: BTreeMap<Option<NodeId>, Fence>,
     watermarks: BTreeMap<NodeId, Option<(Fence, Csn)>>,
-    /// Of the schema.
+    /// The cached schema revision.
     revision: Option<u64>,
 }
 
-/// Whoever waits for the flush.
+/// Called when the flush completes.
 type Done = Box<dyn FnOnce(Result<(), BackendError>) + Send>;
 
 impl Writer {
@@ -201,7 +207,7 @@ impl Writer {
         while let Ok(first) = jobs.recv() {
             let mut done: Vec<Done> = Vec::new();
             let mut all = store::Batch::default();
-            // Of this group, what the store does not show yet.
+            // Grants written in this group, which the store does not show yet.
             let mut records = BTreeMap::new();
             for job in std::iter::once(first).chain(jobs.try_iter().take(GROUP_MAX - 1)) {
                 self.take(job, &mut all, &mut records, &mut done);
@@ -211,7 +217,7 @@ impl Writer {
                 false => self.store.write(&all, Durability::Durable).map_err(BackendError::from),
             };
             if written.is_err() {
-                // What is in the store is known only by asking it again.
+                // The store's state is now unknown, so drop the cached values.
                 self.fences.clear();
                 self.watermarks.clear();
                 self.revision = None;
@@ -228,13 +234,13 @@ impl Writer {
         done: &mut Vec<Done>,
     ) {
         match job {
-            Job::Apply(batch, answer) => match self.judge(&batch, records) {
+            Job::Apply(batch, answer) => match self.validate(&batch, records) {
                 Ok(Applied::Now) => {
                     self.add(batch, all, records);
-                    // Who waits no longer needs no answer.
+                    // The caller may have stopped waiting.
                     done.push(Box::new(|written| drop(answer.send(written.map(|()| Applied::Now)))));
                 }
-                // Of this group or of one before: durable when this group is.
+                // Applied in this group or an earlier one, so durable once this group is.
                 Ok(Applied::Before) => {
                     done.push(Box::new(|written| drop(answer.send(written.map(|()| Applied::Before)))));
                 }
@@ -264,7 +270,7 @@ impl Writer {
         }
     }
 
-    /// Which revision of the schema is there.
+    /// Returns the current schema revision.
     fn revision(&mut self) -> Result<u64, BackendError> {
         let known = match self.revision {
             Some(known) => known,
@@ -274,7 +280,7 @@ impl Writer {
         Ok(known)
     }
 
-    /// Below which fence nobody of this node writes.
+    /// Returns the minimum fence for this node's writes.
     fn fence(&mut self, node: Option<&NodeId>) -> Result<Fence, BackendError> {
         let node = node.cloned();
         if let Some(fence) = self.fences.get(&node) {
@@ -296,15 +302,15 @@ impl Writer {
         Ok(known)
     }
 
-    /// Whether a batch may be made.
-    fn judge(
+    /// Checks the batch's writer and the grant of each record.
+    fn validate(
         &mut self,
         batch: &Batch,
         records: &BTreeMap<Vec<u8>, super::Granted>,
     ) -> Result<Applied, BackendError> {
         let watermark = self.watermark(&batch.node)?;
         let below = self.fence(Some(&batch.node))?.max(self.fence(None)?);
-        if judge(batch, below, watermark)? == Applied::Before {
+        if check_writer(batch, below, watermark)? == Applied::Before {
             return Ok(Applied::Before);
         }
         for change in &batch.changes {

@@ -1,5 +1,5 @@
-//! Where records are kept. A backend takes whole batches, in order, each made together or not at all, and refuses what a
-//! provider writes late: under a fence that was raised since, or over a record that somebody was granted since.
+//! Storage backends. A backend applies batches atomically and in order. It rejects late writes: those with a
+//! fencing token below the current minimum, and those to a record that has a newer grant.
 //!
 //! | backend | keeps records | shared by processes |
 //! |---|---|---|
@@ -7,19 +7,19 @@
 //! | [`Local`] over sled or redb | on this machine's disk | no |
 //! | [`Database`] PostgreSQL, MariaDB or MySQL | on a server | yes |
 //!
-//! All pass one suite, `tables/tests/backends.rs`.
+//! All pass the same suite, `tables/tests/backends/`.
 
 #[cfg_attr(
     not(any(feature = "postgres", feature = "mysql")),
-    allow(dead_code, unused_imports, reason = "without a kind of server there is only the refusal")
+    allow(dead_code, unused_imports, reason = "without a database feature, only the error path is used")
 )]
 mod database;
 mod error;
-mod judge;
 mod layout;
 mod local;
 mod open;
 mod over;
+mod writer_check;
 
 use std::ops::Bound;
 use std::pin::Pin;
@@ -31,47 +31,48 @@ pub use database::Database;
 pub use database::driver::Writer;
 pub use database::settings::{DatabaseKind, DatabaseSettings};
 pub use database::transfer::Import;
-pub use error::{BackendError, Trouble};
+pub use error::{BackendError, FailureKind};
 pub use local::Local;
 pub use open::{LocalError, LocalKind, open};
 #[doc(hidden)]
 pub use over::Over;
-// What whoever implements a backend has to name.
+// Needed to implement a backend.
 pub use store::{StoreError, StoreId};
 
-/// A record's key has at most these bytes.
+/// Maximum size of a record's key, in bytes.
 pub const KEY_BYTES_MAX: usize = 1_024;
-/// A record has at most these bytes.
+/// Maximum size of a record, in bytes.
 pub const RECORD_BYTES_MAX: usize = 1024 * 1024;
-/// What the framework writes beside records may be a little longer, since it says about them what it says.
+/// Maximum size of a stored value. Internal records may wrap a full-size record with metadata.
 pub const VALUE_BYTES_MAX: usize = RECORD_BYTES_MAX + 4 * 1024;
-/// A batch has at most these records. It is made whole or not at all, so it is as large as what was committed while the one
-/// before was written; commits wait before it could come near this.
+/// Maximum number of records per batch. A batch is atomic and contains everything committed while the
+/// previous one was written; backpressure blocks commits well below this limit.
 pub const BATCH_RECORDS_MAX: usize = 200_000;
-/// And, beyond its first one, records of at most these bytes together.
+/// Maximum total size of a batch's records. A single record may exceed it.
 pub const BATCH_BYTES_MAX: usize = 256 * 1024 * 1024;
 
-/// What stands in the place of the schema while an import goes on: no provider takes it for one.
+/// Placeholder for the schema during an import. Providers cannot parse it, so they do not start.
 pub(crate) const UNFINISHED: &[u8] = b"\xff an import that has not ended";
 
 /// A table, by its number in the game's schema.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TableId(pub u32);
 
-/// A commit of one provider: the next has the next number, and what is durable is always all commits up to one.
+/// A commit sequence number. Each provider numbers its commits consecutively, and the durable commits always
+/// form a prefix.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Csn(pub u64);
 
-/// Under which grant a record was written: a later grant of the same record is larger.
+/// The grant under which a record was written. Later grants of the same record compare greater.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Granted {
-    /// The arbiter's start.
+    /// The global cache's epoch.
     pub epoch: Epoch,
-    /// The number of the grant in it.
+    /// The grant's sequence number within that epoch.
     pub seq: u64,
 }
 
-/// A record as it is kept.
+/// A stored record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Stored {
     pub granted: Granted,
@@ -91,7 +92,7 @@ pub struct Change {
     pub value: Option<Bytes>,
 }
 
-/// What one provider has committed from `first` to `last`, each record once, as it is after `last`.
+/// One provider's commits from `first` to `last`, with the final state of each changed record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Batch {
     pub node: NodeId,
@@ -101,60 +102,65 @@ pub struct Batch {
     pub changes: Vec<Change>,
 }
 
-/// What became of a batch.
+/// The result of applying a batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Applied {
     /// It is durable.
     Now,
-    /// It was durable before: its answer was lost, and nothing was changed.
+    /// It was already durable (the earlier response was lost), so nothing was changed.
     Before,
 }
 
-/// What a call of a backend answers, in its own time.
+/// The future returned by a backend call.
 pub type Answer<'a, T> = Pin<Box<dyn Future<Output = Result<T, BackendError>> + Send + 'a>>;
 
-/// What is to happen with a record that was read.
+/// A callback for a loaded record.
 pub type Then = Box<dyn FnOnce(Result<Option<Stored>, BackendError>) + Send>;
 
-/// Keeps records. Calls may be dropped at any time: what was begun is then done or not, and a batch is said again.
+/// A record storage. A call may be dropped at any time; it may then still take effect, and the caller resends
+/// the batch.
 pub trait Backend: Send + Sync + std::fmt::Debug {
     /// Its name in configuration and in messages.
     fn name(&self) -> &'static str;
 
-    /// Only this process can open it, and this is the id written into it. `None`: processes share it.
+    /// The id stored in a storage that only this process can open. `None` if processes share the storage.
     fn id(&self) -> Option<StoreId>;
 
     /// The record as the last applied batch left it.
     fn load<'a>(&'a self, table: TableId, key: &'a [u8]) -> Answer<'a, Option<Stored>>;
 
-    /// As [`load`](Self::load), for whoever does not wait: `then` is called once, on a thread of the backend's.
+    /// Like [`load`](Self::load), but calls `then` once on a backend thread.
     ///
-    /// Errors: it is given back, since this backend calls nobody, or has too much to do.
+    /// # Errors
+    ///
+    /// Returns `then` if the backend does not support callbacks or is overloaded.
     fn load_then(&self, table: TableId, key: Bytes, then: Then) -> Result<(), Then> {
         let _ = (table, key);
         Err(then)
     }
 
-    /// Makes a batch durable, whole. Batches of one provider come one after another and in order: each begins behind the
-    /// last one.
+    /// Applies a batch atomically and durably. A provider sends its batches one at a time, each directly
+    /// following the previous one.
     ///
-    /// Errors, with nothing changed: [`Fenced`](BackendError::Fenced), [`Superseded`](BackendError::Superseded),
-    /// [`Order`](BackendError::Order), [`Bounds`](BackendError::Bounds), [`Busy`](BackendError::Busy). After
-    /// [`Storage`](BackendError::Storage) it may have been made: say it again.
+    /// # Errors
+    ///
+    /// Nothing is changed on [`Fenced`](BackendError::Fenced), [`Superseded`](BackendError::Superseded),
+    /// [`Order`](BackendError::Order), [`Bounds`](BackendError::Bounds) and [`Busy`](BackendError::Busy).
+    /// After [`Storage`](BackendError::Storage) the batch may have been applied; resend it.
     fn apply(&self, batch: Batch) -> Answer<'_, Applied>;
 
-    /// From now on nobody of this node, or with `None` nobody at all, writes under a fence below this one. Said again, or
-    /// with less, it changes nothing.
+    /// Rejects future writes with a fence below `below` from this node, or from all nodes if `None`.
+    /// Idempotent; the minimum never decreases.
     fn raise_fence(&self, node: Option<NodeId>, below: Fence) -> Answer<'_, ()>;
 
-    /// How far this node's commits are durable, and under which fence they were written.
+    /// Returns the fence and CSN of the node's last durable commit.
     fn durable(&self, node: NodeId) -> Answer<'_, Option<(Fence, Csn)>>;
 
-    /// The schema of all tables as it was registered last, and which revision that is; 0 and nothing: none was.
+    /// Returns the current schema revision and schema, or 0 and no bytes if none is registered.
     fn schema(&self) -> Answer<'_, (u64, Bytes)>;
 
-    /// Registers a schema in the place of revision `before`; it is `before + 1` then. False: somebody has registered another
-    /// one meanwhile.
+    /// Replaces schema revision `before` with revision `before + 1`. Returns false if another schema was
+    /// registered in the meantime.
     fn register(&self, before: u64, schema: Bytes) -> Answer<'_, bool>;
 
     /// Up to `count` records of a table from `from` on, in the order of their keys.
@@ -167,7 +173,7 @@ pub trait Backend: Send + Sync + std::fmt::Debug {
 }
 
 impl Batch {
-    /// Whether it is what a backend takes.
+    /// Validates the batch against the size limits.
     fn check(&self) -> Result<(), BackendError> {
         let bounds = |what: String| Err(BackendError::Bounds { what });
         if self.first > self.last || self.first == Csn(0) {
@@ -180,7 +186,7 @@ impl Batch {
         for change in &self.changes {
             let (key, value) = (change.key.len(), change.value.as_ref().map_or(0, Bytes::len));
             if key == 0 || key > KEY_BYTES_MAX || value > VALUE_BYTES_MAX {
-                let most = format!("1 to {KEY_BYTES_MAX} and up to {VALUE_BYTES_MAX}");
+                let most = format!("allowed: 1 to {KEY_BYTES_MAX} and up to {VALUE_BYTES_MAX}");
                 return bounds(format!("a key of {key} and a record of {value} bytes; {most}"));
             }
             if bytes > 0 && bytes + value > BATCH_BYTES_MAX {
@@ -191,3 +197,7 @@ impl Batch {
         Ok(())
     }
 }
+
+#[deprecated(note = "renamed to `FailureKind`")]
+#[doc(hidden)]
+pub use self::FailureKind as Trouble;

@@ -1,4 +1,4 @@
-//! Opens the storages that are kept on this machine.
+//! Opens local storages.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use store::{Options, StoreError, StoreId};
 
 use super::{Backend, Local};
 
-/// A storage of this process alone.
+/// The kind of a storage that only this process uses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum LocalKind {
     /// Lost with the process.
@@ -21,14 +21,16 @@ pub enum LocalKind {
 pub enum LocalError {
     #[error("{0}")]
     Store(#[from] StoreError),
-    /// Its thread, or its id.
-    #[error("the system gives it no means: {0}")]
+    /// Spawning its thread or generating its id failed.
+    #[error("failed to spawn the writer thread or generate a storage id: {0}")]
     System(#[from] std::io::Error),
 }
 
-/// Opens a storage. `dir`: where it is kept, if it is kept; one process at a time opens it.
+/// Opens a local storage. On-disk kinds are stored in `dir`, which one process can open at a time.
 ///
-/// Errors: see [`LocalError`].
+/// # Errors
+///
+/// See [`LocalError`].
 pub fn open(kind: LocalKind, dir: &Path) -> Result<Arc<dyn Backend>, LocalError> {
     let kind = match kind {
         LocalKind::Memory => return Ok(Arc::new(Local::memory(StoreId::fresh()?)?)),

@@ -1,4 +1,4 @@
-//! A storage over another one: for those that count, hold up or break on purpose, and leave all else as it is.
+//! Backend decorators, for wrappers that count, delay or inject faults.
 
 use std::fmt::Debug;
 use std::ops::Bound;
@@ -9,10 +9,10 @@ use store::StoreId;
 
 use super::{Answer, Applied, Backend, Batch, Csn, Stored, TableId};
 
-/// What it does itself it says; everything else is the storage's below. Not for games.
+/// A backend that forwards every method that it does not override. Not part of the game API.
 #[doc(hidden)]
 pub trait Over: Send + Sync + Debug {
-    /// The storage below.
+    /// The wrapped backend.
     fn over(&self) -> &dyn Backend;
 
     fn name(&self) -> &'static str {
@@ -57,7 +57,7 @@ pub trait Over: Send + Sync + Debug {
     }
 }
 
-/// Nobody is called by it ([`Backend::load_then`]): each load goes through [`Over::load`].
+/// [`Backend::load_then`] is not forwarded, so every load goes through [`Over::load`].
 impl<T: Over> Backend for T {
     fn name(&self) -> &'static str {
         Over::name(self)

@@ -1,4 +1,4 @@
-//! One record in memory: its value, what may be done with it, and who waits.
+//! One cached record: its value, its permit and its waiters.
 
 use std::any::Any;
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use base::Epoch;
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-use super::Shelf;
+use super::ErasedTable;
 use super::permit::{self, Facts, Permit};
 use super::waiter::Waiter;
 use crate::arbiter::Mode;
@@ -18,7 +18,7 @@ use crate::record::{Durability, Record};
 pub trait Value: Any + Send + Sync {
     fn encode(&self) -> Bytes;
     fn bytes(&self) -> usize;
-    /// For a look at what it is.
+    /// For downcasting.
     fn any(&self) -> &dyn Any;
     fn any_mut(&mut self) -> &mut dyn Any;
     fn any_arc(self: Arc<Self>) -> Arc<dyn Any + Send + Sync>;
@@ -49,79 +49,79 @@ impl<V: Record> Value for V {
 /// A value as cells and transactions hold it; `None`: there is no such record.
 pub type Held = Option<Arc<dyn Value>>;
 
-/// A cell, by which a record is known in this process. Cells are locked in the order of their addresses, so that nobody
-/// waits in a circle.
+/// A shared cell, which identifies a record in this process. Cells are locked in address order to avoid
+/// deadlock.
 pub type CellRef = Arc<Mutex<Cell>>;
 
-/// What stands for a cell in a comparison.
+/// The address that identifies and orders a cell.
 pub fn address(cell: &CellRef) -> usize {
     Arc::as_ptr(cell).addr()
 }
 
-/// What a commit left behind that the next flush takes, though a later commit has changed the record since.
+/// A committed state that a flush still has to write, even if a later commit has changed the record.
 #[derive(Clone)]
 pub struct Written {
     pub value: Held,
     pub version: u64,
-    /// As the cell's.
+    /// See [`Cell::kept`].
     pub kept: Kept,
 }
 
 impl Written {
-    /// As it is written, with the fields that only later versions know. `None`: there is no such record.
+    /// The bytes to store, including unknown fields. `None` if the record does not exist.
     pub fn bytes(&self) -> Option<Bytes> {
         let value = self.value.as_ref()?;
         Some(self.kept.as_ref().map_or_else(|| value.encode(), |kept| (**kept).clone()))
     }
 }
 
-/// A record as bytes, when it has fields of a later version of the game: what it is, with them. Nearly always there are none.
+/// A record's full encoding, present only if it has fields from a newer version of the game. Usually `None`.
 pub type Kept = Option<Box<Bytes>>;
 
-/// What a record takes beside its key and its value, about.
+/// Approximate memory overhead of a record beyond its key and value.
 const CELL_BYTES: usize = 320;
 
-/// See the module.
+/// A cached record.
 pub struct Cell {
-    pub shelf: Arc<dyn Shelf>,
-    /// What stands for it at the arbiter.
+    pub shelf: Arc<dyn ErasedTable>,
+    /// The record's id at the global cache.
     pub record: u128,
     pub key: Box<[u8]>,
-    /// Only this provider has it: it needs no grant, and no storage has it.
+    /// Whether it is local to this provider: no grant and no storage.
     pub own: bool,
-    /// Whoever has seen it waits until it is durable.
+    /// Whether transactions that see it wait until it is durable.
     pub sync: bool,
     pub permit: Permit,
-    /// The session under whose grant it is held, as this process counts them.
+    /// The local number of the session that holds the grant.
     pub term: u64,
-    /// The life of the arbiter that has numbered its grant.
+    /// The global-cache epoch of the grant.
     pub epoch: Epoch,
-    /// Larger after each change of what is in memory.
+    /// Incremented on each in-memory change.
     pub stamp: u64,
-    /// Of the value, as the storage counts; 0: there is none.
+    /// The storage version of the value, or 0 if the record does not exist.
     pub version: u64,
     pub value: Held,
-    /// The same with the fields that only later versions know, if there are any.
+    /// The full encoding, if the record has unknown fields.
     pub kept: Kept,
-    /// The cut with which the last commit in it becomes durable.
+    /// The group-commit batch that makes its last commit durable.
     pub cut: u64,
-    /// It is in the list of what the next flush takes.
+    /// Whether it is queued for the next flush.
     pub pending: bool,
-    /// What a flush that has begun has yet to take.
+    /// The earlier state that a flush in progress has yet to collect.
     pub before: Option<Box<Written>>,
     pub waiters: Vec<Arc<Waiter>>,
-    /// It is among those that are looked at again.
+    /// Whether it is on the recheck list.
     pub listed: bool,
-    /// It was used since somebody looked for what is not.
+    /// The reference bit for eviction.
     pub touched: bool,
-    /// It has left memory: another cell may stand for the record.
+    /// Whether it was evicted. Another cell may now represent the record.
     pub gone: bool,
-    /// What it counts for in memory.
+    /// Its accounted memory size.
     pub bytes: usize,
 }
 
 impl Cell {
-    pub fn new(shelf: Arc<dyn Shelf>, record: u128, key: Box<[u8]>) -> Self {
+    pub fn new(shelf: Arc<dyn ErasedTable>, record: u128, key: Box<[u8]>) -> Self {
         let durability = shelf.meta().durability;
         let (own, sync) = (durability == Durability::Memory, durability >= Durability::Sync);
         let bytes = CELL_BYTES + key.len();
@@ -149,38 +149,38 @@ impl Cell {
         }
     }
 
-    /// Whether what was read at `stamp` is still true, under this session.
+    /// Whether a read at `stamp` is still valid in session `term`.
     pub fn holds(&self, stamp: u64, term: u64) -> bool {
         !self.gone && self.stamp == stamp && (self.own || self.term == term)
     }
 
-    /// How it may be used.
+    /// The mode in which it may be used.
     pub fn usable(&self) -> Mode {
         if self.gone { Mode::Invalid } else { self.permit.usable() }
     }
 
-    /// What is in memory is something else from now on.
+    /// Replaces the cached value.
     pub fn set(&mut self, value: Held, kept: Kept, version: u64) {
         (self.value, self.kept, self.version) = (value, kept, version);
         self.stamp += 1;
     }
 
-    /// What was in memory is not true any more. The version stays for what the arbiter is told in the same step.
+    /// Invalidates the cached value. The version stays, because the same step reports it to the global cache.
     pub fn clear(&mut self) {
         (self.value, self.kept) = (None, None);
         self.stamp += 1;
     }
 
-    /// Everything that was committed in it and is not written is given up.
+    /// Discards its unflushed commits.
     pub fn forget_unwritten(&mut self) {
         (self.pending, self.before, self.cut) = (false, None, 0);
     }
 
-    /// A commit in cut `cut`. True: the cell was in no list of this cut.
+    /// Applies a commit of batch `cut`. Returns true if the cell is not yet listed in that batch.
     pub fn commit(&mut self, value: Held, kept: Kept, cut: u64) -> bool {
         let new = !self.pending || self.cut < cut;
         if self.pending && self.cut < cut {
-            // The flush of an earlier cut has begun and has not come here yet.
+            // An earlier batch is being flushed and has not collected this cell yet.
             if self.before.is_none() {
                 self.before = Some(Box::new(self.written()));
             }
@@ -191,12 +191,12 @@ impl Cell {
         new
     }
 
-    /// A commit in a record that only this provider has.
+    /// Applies a commit to a provider-local record.
     pub fn set_own(&mut self, value: Held) {
         self.set(value, None, self.version + 1);
     }
 
-    /// With a value of so many bytes: by how many the cell has grown.
+    /// Updates the accounted size for a value of `value` bytes and returns the growth.
     pub fn weigh(&mut self, value: usize) -> isize {
         let kept = self.kept.as_ref().map_or(0, |kept| kept.len());
         let bytes = CELL_BYTES + self.key.len() + value + kept;
@@ -204,12 +204,12 @@ impl Cell {
         bytes as isize - before as isize
     }
 
-    /// What is in memory, to be written.
+    /// The current state, for writing.
     pub fn written(&self) -> Written {
         Written { value: self.value.clone(), version: self.version, kept: self.kept.clone() }
     }
 
-    /// What the flush of `cut` takes; `None`: another entry of the same flush has it already.
+    /// Takes the state that batch `cut` writes. Returns `None` if the same flush has already taken it.
     pub fn take(&mut self, cut: u64) -> Option<Written> {
         if !self.pending {
             return None;

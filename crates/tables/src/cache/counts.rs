@@ -1,8 +1,8 @@
-//! What the cache has done, for `status` and metrics.
+//! Cache counters for `status` and metrics.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// A count that only grows.
+/// A monotonic counter.
 #[derive(Debug, Default)]
 pub struct Count(AtomicU64);
 
@@ -16,25 +16,25 @@ impl Count {
     }
 }
 
-/// See each.
+/// The record cache's counters.
 #[derive(Debug, Default)]
 pub struct Counts {
-    /// Questions to the arbiter.
+    /// Acquires sent to the global cache.
     pub asked: Count,
-    /// What was given up or lowered for others, or since it was not used.
+    /// Grants released or downgraded, on request or by eviction.
     pub reduced: Count,
     /// Reads of the storage.
     pub loads: Count,
-    /// Of these, that failed.
+    /// Loads that failed.
     pub load_errors: Count,
-    /// Of these, that gave an older version than it must have been.
+    /// Loads that returned an older version than required.
     pub stale: Count,
-    /// Batches that the storage refused for ever.
+    /// Batches that the storage rejected permanently.
     pub refused: Count,
     /// Sessions that ended with everything dropped.
     pub losses: Count,
-    /// Elements of lists whose fields of later versions were lost, since it can't be said which element is which.
+    /// List elements whose unknown fields were lost because old and new elements could not be matched.
     pub unknown_dropped: Count,
-    /// Records that left memory since they were used least.
+    /// Records evicted from memory.
     pub evicted: Count,
 }

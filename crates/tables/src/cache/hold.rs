@@ -1,5 +1,5 @@
-//! A record as a lock: who holds it has it alone, for as long as it takes and without changing it. What must run in one place
-//! only, and is no transaction, holds a record while it runs.
+//! Records as distributed locks. Non-transactional work that must run on only one provider holds a record,
+//! without changing it, for as long as it runs.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,11 +16,12 @@ use crate::key::Key;
 use crate::record::Record;
 use crate::table::Table;
 
-/// The shortest wait after a refusal.
-const AGAIN: Span = Span::millis(20);
+/// Minimum retry delay after a denied acquire.
+const RETRY_DELAY: Span = Span::millis(20);
 
-/// Nobody else has the record while this is there and [`stands`](Self::stands). The arbiter's question for it is answered
-/// when the last hold of this provider is dropped; no new one is given meanwhile.
+/// An exclusive, cluster-wide lock on a record, valid while it [`stands`](Self::stands). A reduce request
+/// from the global cache is answered when this provider's last hold is dropped, and no new hold is granted
+/// until then.
 pub struct Hold {
     cache: Arc<Cache>,
     cell: CellRef,
@@ -34,8 +35,8 @@ impl std::fmt::Debug for Hold {
 }
 
 impl Hold {
-    /// False for ever, once the provider's lease has run out or its session is over: whoever runs under it must stop before
-    /// he does anything more.
+    /// Whether the lock is still valid. It is not once the provider's lease has expired or its session has
+    /// ended; the holder must then stop before doing anything more.
     pub fn stands(&self) -> bool {
         self.cache.lease.term(self.cache.now()) == Some(self.term)
     }
@@ -55,7 +56,7 @@ impl Cache {
         self.arbiter.send();
     }
 
-    /// Holds the record if it is this provider's alone now.
+    /// Holds the record if this provider currently has it exclusively.
     fn try_hold(self: &Arc<Self>, cell: &CellRef) -> Option<Hold> {
         let term = self.lease.term(self.now())?;
         let mut locked = cell.lock();
@@ -70,7 +71,7 @@ impl Cache {
     }
 }
 
-/// A record that is asked for; given up when this is dropped.
+/// A pending acquire, cancelled on drop.
 struct Asked<'a> {
     cache: &'a Cache,
     wants: [(CellRef, Mode); 1],
@@ -84,24 +85,27 @@ impl Drop for Asked<'_> {
 }
 
 impl<K: Key, V: Record<Key = K>> Table<K, V> {
-    /// Holds a record at once; `None`: it is not this provider's alone, or the arbiter asks for it.
+    /// Holds a record without waiting. Returns `None` if this provider does not have it exclusively or the
+    /// global cache has requested it back.
     pub fn try_hold(&self, key: &K) -> Option<Hold> {
         self.cache().try_hold(&self.cell_of(key)?)
     }
 
-    /// Holds a record, which others give up for it if they have it and do not hold it themselves.
+    /// Acquires and holds a record. Other providers release it unless they hold it themselves.
     ///
-    /// Errors: [`Error::Timeout`] when others did not within `timeout`; what the arbiter or the storage says;
-    /// [`Error::Stopping`].
+    /// # Errors
+    ///
+    /// [`Error::Timeout`] if it is not released within `timeout`, an error from the global cache or the
+    /// storage, or [`Error::Stopping`].
     pub async fn hold(&self, key: &K, timeout: Duration) -> Result<Hold, Error> {
         let asking = async {
             loop {
                 match self.ask_to_hold(key).await {
                     Ok(Some(hold)) => return Ok(hold),
-                    // Overtaken by a question of the arbiter's, or without a lease.
+                    // A reduce request came first, or there is no lease.
                     Ok(None) => self.cache().leased().await,
                     Err(Error::Denied { retry_after, .. }) => {
-                        tokio::time::sleep(retry_after.max(AGAIN).into()).await;
+                        tokio::time::sleep(retry_after.max(RETRY_DELAY).into()).await;
                     }
                     Err(error) => return Err(error),
                 }
@@ -122,7 +126,7 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
         let mut asked = Asked { cache, wants, waiter };
         cache.want(&mut asked.wants, &asked.waiter);
         asked.waiter.wait().await?;
-        // Before its turn is over, so that nobody gets it in between.
+        // Take the hold while the record is still pinned, so that it cannot be lost in between.
         Ok(cache.try_hold(&asked.wants[0].0))
     }
 }

@@ -1,15 +1,15 @@
-//! Which cell stands for a record. A cell is in it for as long as it may stand for one: whatever the arbiter says about a
-//! record finds its cell here.
+//! Maps record ids to cells. A cell stays in the index while it represents a record, so that messages from
+//! the global cache can find it.
 
 use hashbrown::HashTable;
 use parking_lot::Mutex;
 
 use super::cell::CellRef;
 
-/// Parts, each with its own lock.
+/// Number of shards, each with its own lock.
 const PARTS: usize = 64;
 
-/// See the module.
+/// A sharded hash map from record id to cell.
 pub(super) struct Index {
     parts: Box<[Mutex<HashTable<Entry>>]>,
 }
@@ -25,7 +25,7 @@ impl Default for Index {
     }
 }
 
-/// A record is a hash already.
+/// A record id is already a hash.
 fn hash(record: u128) -> u64 {
     record as u64
 }
@@ -52,7 +52,7 @@ impl Index {
         (cell, true)
     }
 
-    /// Removes this cell, and no other that has come in its place.
+    /// Removes this cell, but not one that has replaced it.
     pub fn remove(&self, record: u128, cell: &CellRef) {
         let mut part = self.part(record).lock();
         let same = |entry: &Entry| entry.record == record && std::sync::Arc::ptr_eq(&entry.cell, cell);

@@ -1,10 +1,10 @@
-//! Until when commits may be made, and in which session: two words that every commit reads.
+//! The lease deadline and session number: two atomics that every commit reads.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use base::Mono;
 
-/// One writer, which keeps the session; any number of readers.
+/// Written only by the session task, and read by any thread.
 #[derive(Debug, Default)]
 pub struct LeaseWord {
     until: AtomicU64,
@@ -14,14 +14,14 @@ pub struct LeaseWord {
 impl LeaseWord {
     /// The session that is current, if commits may be made at `now`.
     pub fn term(&self, now: Mono) -> Option<u64> {
-        // The time first: if it is the next session's, so is the number that is read after it, and whatever was read in an
-        // earlier one is refused.
+        // Read the deadline first. If it belongs to the next session, so does the number read after it, and
+        // reads from an earlier session are rejected.
         let until = self.until.load(Ordering::Acquire);
         let term = self.term.load(Ordering::Acquire);
         (now.0 < until).then_some(term)
     }
 
-    /// The session that is current, whatever may be done in it.
+    /// The current session, whether or not its lease is valid.
     pub fn current(&self) -> u64 {
         self.term.load(Ordering::Acquire)
     }
@@ -31,7 +31,7 @@ impl LeaseWord {
         self.until.store(0, Ordering::Release);
     }
 
-    /// The next session begins, in which no commits are made before [`extend`](Self::extend).
+    /// Starts the next session. Commits stay blocked until [`extend`](Self::extend).
     pub fn next(&self) -> u64 {
         self.close();
         self.term.fetch_add(1, Ordering::AcqRel) + 1

@@ -1,28 +1,28 @@
-//! What a provider has of the records in memory, and its side of the agreement with the arbiter. It does no I/O and reads
-//! no clock of its own: a shell, or the simulator, loads for it, tells it what the arbiter said, and takes its words.
+//! A provider's record cache and its side of the coherence protocol. It is sans-I/O: the shell or the
+//! simulator supplies the clock, performs loads, and exchanges messages with the global cache.
 //!
-//! | module | is |
+//! | module | purpose |
 //! |---|---|
-//! | [`permit`] | the core: what may be done with one record |
-//! | [`cell`] | a record in memory |
-//! | [`index`] | which cell stands for a record |
-//! | [`lease`] | until when commits may be made |
-//! | [`outward`] | what the cache asks of its surroundings |
-//! | [`hold`] | a record as a lock |
-//! | [`gate`] | nothing is loaded before the evicted are shut out of the storage |
-//! | [`room`] | what has not been used for long leaves |
-//! | [`session`] | what the arbiter says |
-//! | [`waiter`] | who waits for records, and has a turn with them |
+//! | [`permit`] | the state machine of one record's grant |
+//! | [`cell`] | a cached record |
+//! | [`index`] | the map from record id to cell |
+//! | [`lease`] | the lease deadline |
+//! | [`io`] | the I/O that the cache requests |
+//! | [`hold`] | records as distributed locks |
+//! | [`fence_barrier`] | delays loads until evicted providers are fenced |
+//! | [`eviction`] | evicts unused records |
+//! | [`session`] | handles global-cache messages and session events |
+//! | [`waiter`] | waiting for records and pinning them |
 
 pub mod cell;
 mod counts;
-mod gate;
+mod eviction;
+mod fence_barrier;
 mod hold;
 mod index;
+mod io;
 pub mod lease;
-mod outward;
 pub mod permit;
-mod room;
 mod session;
 pub mod waiter;
 
@@ -35,54 +35,54 @@ use parking_lot::Mutex;
 use store::StoreError;
 use tokio::sync::{Notify, Semaphore};
 
-use crate::arbiter::{Arbiter, Evicted, Word};
+use crate::arbiter::{Arbiter, Evicted, ToArbiter};
 use crate::backend::{BackendError, Stored, TableId};
 use crate::error::Error;
-use crate::flush::pipeline::{Cut, Pipeline};
+use crate::flush::pipeline::{Pipeline, SealedBatch};
 use crate::record::Durability;
 use crate::scan::SCANS_MAX;
 use crate::schema::{Graph, keep};
 use crate::tx::{Calls, Queue};
 use cell::{Cell, CellRef, Held, Kept};
-use gate::Gate;
+use eviction::Evictor;
+use fence_barrier::FenceBarrier;
 use index::Index;
 use lease::LeaseWord;
 use permit::{Action, Event, Facts};
-use room::Room;
 
 pub use counts::Counts;
 pub use hold::Hold;
-pub use outward::{Load, Outward};
+pub use io::{CacheIo, Load};
 
-/// What a table is, beside its types.
+/// A table's metadata.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Meta {
     pub id: TableId,
     pub name: &'static str,
     pub durability: Durability,
-    /// What is changed in it is told to the history.
+    /// Whether its changes are reported to the history.
     pub history: bool,
 }
 
-/// A table as its cells know it.
-pub trait Shelf: Send + Sync {
+/// A type-erased table, as seen by its cells.
+pub trait ErasedTable: Send + Sync {
     fn meta(&self) -> &Meta;
-    /// Reads a value of the storage.
+    /// Decodes a stored value.
     fn decode(&self, bytes: &[u8]) -> Result<Held, prost::DecodeError>;
-    /// Which fields its records have, as compiled.
+    /// The compiled field layout of its records.
     fn shape(&self) -> &Graph;
-    /// This cell no longer stands for its record.
+    /// Removes an evicted cell from the table.
     fn forget(&self, key: &[u8], cell: &CellRef);
-    /// Somebody hears of changes.
+    /// Whether the table has change listeners.
     fn is_listened_to(&self) -> bool;
-    /// Tells them.
+    /// Notifies the change listeners.
     fn tell(&self, key: &[u8], before: &Held, after: &Held);
 }
 
-/// How often a storage may give an older version than it must have, before that is an error.
+/// Number of stale reads after which a load fails.
 const STALE_MAX: u32 = 100;
 
-/// See the module.
+/// A provider's record cache.
 pub struct Cache {
     clock: Box<dyn Fn() -> Mono + Send + Sync>,
     pub(crate) lease: LeaseWord,
@@ -90,18 +90,18 @@ pub struct Cache {
     pub(crate) counts: Counts,
     index: Index,
     arbiter: Arc<dyn Arbiter>,
-    pub(crate) outward: Arc<dyn Outward>,
+    pub(crate) io: Arc<dyn CacheIo>,
     asked: Mutex<std::collections::BTreeMap<u64, CellRef>>,
     requests: AtomicU64,
-    gate: Mutex<Gate>,
-    /// Records that are to be looked at when something is durable or time has passed.
+    fence_barrier: Mutex<FenceBarrier>,
+    /// Records to recheck after a flush or a timer.
     reducing: Mutex<Vec<CellRef>>,
-    room: Mutex<Room>,
+    evictor: Mutex<Evictor>,
     pub(crate) calls: Calls,
     pub(crate) queue: Queue,
-    /// Told when commits may be made again, or there is room for them.
+    /// Notified when commits are possible again: the lease is valid or the flush backlog has shrunk.
     pub(crate) changed: Notify,
-    /// Scans that may begin.
+    /// Limits concurrent scans.
     pub(crate) scans: Semaphore,
     storage: &'static str,
     stopping: AtomicBool,
@@ -114,14 +114,14 @@ impl std::fmt::Debug for Cache {
 }
 
 impl Cache {
-    /// `bytes_max`: what records may take of memory, together and as estimated, before those that are used least leave it.
+    /// `bytes_max` is the estimated total record size above which unused records are evicted.
     pub fn new(
         node: NodeId,
         storage: &'static str,
         bytes_max: usize,
         clock: Box<dyn Fn() -> Mono + Send + Sync>,
         arbiter: Arc<dyn Arbiter>,
-        outward: Arc<dyn Outward>,
+        io: Arc<dyn CacheIo>,
     ) -> Self {
         Self {
             clock,
@@ -130,12 +130,12 @@ impl Cache {
             counts: Counts::default(),
             index: Index::default(),
             arbiter,
-            outward,
+            io,
             asked: Mutex::default(),
             requests: AtomicU64::new(1),
-            gate: Mutex::default(),
+            fence_barrier: Mutex::default(),
             reducing: Mutex::default(),
-            room: Mutex::new(Room::new(bytes_max)),
+            evictor: Mutex::new(Evictor::new(bytes_max)),
             calls: Calls::default(),
             queue: Queue::default(),
             changed: Notify::new(),
@@ -145,12 +145,12 @@ impl Cache {
         }
     }
 
-    /// What its storage is called.
+    /// The name of the storage backend.
     pub fn storage(&self) -> &'static str {
         self.storage
     }
 
-    /// No transaction is begun from now on.
+    /// Rejects new transactions from now on.
     pub fn stop(&self) {
         self.stopping.store(true, Ordering::Release);
         self.changed.notify_waiters();
@@ -164,8 +164,8 @@ impl Cache {
         (self.clock)()
     }
 
-    /// The cell that stands for a record; a new one if none does.
-    pub(crate) fn cell(&self, shelf: &Arc<dyn Shelf>, key: &[u8]) -> CellRef {
+    /// Returns the record's cell, creating it if necessary.
+    pub(crate) fn cell(&self, shelf: &Arc<dyn ErasedTable>, key: &[u8]) -> CellRef {
         if shelf.meta().durability == Durability::Memory {
             let cell = Arc::new(Mutex::new(Cell::new(shelf.clone(), 0, key.into())));
             self.enter(&cell);
@@ -182,17 +182,17 @@ impl Cache {
 
     fn enter(&self, cell: &CellRef) {
         let bytes = cell.lock().bytes;
-        self.room.lock().enter(cell.clone(), bytes);
+        self.evictor.lock().enter(cell.clone(), bytes);
     }
 
-    /// There is something to write; `soon`: somebody waits for it.
+    /// Requests a flush. `soon` means that a caller is waiting for it.
     pub(crate) fn flush(&self, soon: bool) {
-        self.outward.flush(soon);
+        self.io.flush(soon);
     }
 
-    /// The next batch, if there is something to write and nothing is on its way. Answered with [`applied`](Self::applied) or
-    /// [`refused`](Self::refused).
-    pub fn take(&self) -> Option<Cut> {
+    /// Takes the next batch, if there are unflushed commits and no batch is in flight. Complete it with
+    /// [`applied`](Self::applied) or [`refused`](Self::refused).
+    pub fn take(&self) -> Option<SealedBatch> {
         let was_full = self.pipeline.open.is_full();
         let cut = self.pipeline.take()?;
         self.grown(cut.grown);
@@ -202,8 +202,8 @@ impl Cache {
         Some(cut)
     }
 
-    /// Lets something happen to a record and does what comes of it, under the lock that the caller has. What is said to the
-    /// arbiter leaves when the caller says so.
+    /// Feeds an event to a locked record and performs the resulting actions. The caller flushes queued
+    /// messages afterwards.
     fn step_locked(&self, cell: &CellRef, locked: &mut Cell, event: Event) {
         let mut actions = Vec::new();
         let facts = self.facts(locked);
@@ -212,8 +212,9 @@ impl Cache {
         for action in actions {
             self.perform(cell, locked, action);
         }
-        // From here on its version may not be the storage's: it may never have been written, or the next holder removes the record.
-        // Told to the arbiter under a later grant, it would have everybody wait for a version that does not come.
+        // From here on the version may differ from the storage's: it may never have been written, or the next
+        // holder may remove the record. Reporting it under a later grant would make readers wait for a
+        // version that never arrives.
         if dropped {
             locked.version = 0;
         }
@@ -229,7 +230,7 @@ impl Cache {
                 self.asked.lock().insert(request, cell.clone());
                 self.counts.asked.add(1);
                 let key = arbiter_key(locked.shelf.meta().id, &locked.key).into();
-                self.arbiter.say(&mut vec![Word::Ask { request, want, have, key }]);
+                self.arbiter.say(&mut vec![ToArbiter::Ask { request, want, have, key }]);
             }
             Action::Load { seq, version_min } => {
                 let (table, key) = (locked.shelf.meta().id, Bytes::copy_from_slice(&locked.key));
@@ -237,71 +238,71 @@ impl Cache {
             }
             Action::Drop => locked.clear(),
             Action::Wake => locked.waiters.drain(..).for_each(|waiter| waiter.came()),
-            // Why is said by whoever knows.
+            // The caller reports the error to the waiters.
             Action::Fail => {}
             Action::Flush => {
                 self.list(cell, locked);
-                self.outward.flush(true);
+                self.io.flush(true);
             }
             Action::LookAt { at } => {
                 self.list(cell, locked);
-                self.outward.look_at(at);
+                self.io.look_at(at);
             }
             Action::Reduced { seq, to } => {
                 self.counts.reduced.add(1);
                 let (record, flushed) = (locked.record, locked.version);
-                self.arbiter.say(&mut vec![Word::Reduced { record, seq, to, flushed }]);
+                self.arbiter.say(&mut vec![ToArbiter::Reduced { record, seq, to, flushed }]);
             }
             Action::Forget => locked.gone = true,
         }
     }
 
-    /// Everybody who waits for the record hears why it can't be had.
+    /// Fails all waiters of the record.
     fn fail(&self, locked: &mut Cell, error: &Error) {
         locked.waiters.drain(..).for_each(|waiter| waiter.fail(error.clone()));
     }
 
     fn load(&self, load: Load) {
         self.counts.loads.add(1);
-        if let Some(load) = self.gate.lock().pass(load) {
-            self.outward.load(load);
+        if let Some(load) = self.fence_barrier.lock().pass(load) {
+            self.io.load(load);
         }
     }
 
-    /// What [`Outward::raise`] asked for is done.
+    /// Completes [`CacheIo::raise`].
     pub fn raised(&self) {
-        let through = self.gate.lock().raised();
-        through.into_iter().for_each(|load| self.outward.load(load));
+        let through = self.fence_barrier.lock().raised();
+        through.into_iter().for_each(|load| self.io.load(load));
     }
 
     fn raise(&self, evicted: Vec<Evicted>) {
         if evicted.is_empty() {
             return;
         }
-        self.gate.lock().close();
-        self.outward.raise(evicted);
+        self.fence_barrier.lock().close();
+        self.io.raise(evicted);
     }
 
-    /// What [`Outward::load`] asked for.
+    /// Completes [`CacheIo::load`].
     pub fn loaded(&self, mut load: Load, result: Result<Option<Stored>, BackendError>) {
         let cell = load.cell.clone();
         let mut locked = cell.lock();
         if !locked.permit.is_loading(load.seq) {
-            // The grant is over: nobody waits for what was read under it.
+            // The grant has ended, so the result is not needed.
             return;
         }
         let version = |stored: &Option<Stored>| stored.as_ref().map_or(0, |stored| stored.version);
         let read = match result {
             Ok(stored) if version(&stored) < load.version_min => {
-                // An old copy of the storage answered.
+                // A stale replica responded.
                 self.counts.stale.add(1);
                 load.stale += 1;
                 if load.stale <= STALE_MAX {
                     drop(locked);
-                    return self.outward.load(load);
+                    return self.io.load(load);
                 }
                 let (gives, was) = (version(&stored), load.version_min);
-                let what = format!("it gives version {gives} of a record that was at {was}");
+                let what = format!("stale read: got version {gives} of a record, expected at least {was}");
                 Err(BackendError::Storage(StoreError::Failed(what)))
             }
             Ok(stored) => {
@@ -327,7 +328,7 @@ impl Cache {
         }
         drop(locked);
         self.arbiter.send();
-        self.make_room();
+        self.evict();
     }
 
     fn read(&self, cell: &Cell, stored: Option<Stored>) -> Result<(Held, Kept), BackendError> {
@@ -336,11 +337,11 @@ impl Cache {
             let name = cell.shelf.meta().name;
             BackendError::Damaged { what: format!("a record of table {name}: {error}") }
         })?;
-        // Each time: another version may have begun to write since this one has registered its tables.
+        // Check on every load: a newer version may have started writing after this one registered its tables.
         Ok((value, keep::unknown(cell.shelf.shape(), &stored.value).map(Box::new)))
     }
 
-    /// Looks again at the records that wait for a flush or for the end of somebody's turn.
+    /// Rechecks the records that wait for a flush or for a pin to expire.
     pub fn look(&self) {
         let cells = std::mem::take(&mut *self.reducing.lock());
         for cell in cells {
@@ -351,7 +352,7 @@ impl Cache {
         self.arbiter.send();
     }
 
-    /// It is looked at again, once.
+    /// Adds the cell to the recheck list, once.
     fn list(&self, cell: &CellRef, locked: &mut Cell) {
         if !std::mem::replace(&mut locked.listed, true) {
             self.reducing.lock().push(cell.clone());
@@ -364,22 +365,30 @@ impl Cache {
         self.look();
     }
 
-    /// A batch is refused for ever: somebody else has our records.
-    pub fn refused(&self, cut: &Cut, error: &BackendError) {
+    /// Handles a permanently rejected batch: another provider holds this one's records.
+    pub fn refused(&self, cut: &SealedBatch, error: &BackendError) {
         if self.pipeline.is_dropped(cut) {
-            // It was of a session that is over, and the present one has nothing of it.
-            tracing::info!(%error, "what an earlier session had on its way is refused");
+            // The batch belongs to an ended session and does not affect the current one.
+            tracing::info!(%error, "storage rejected a batch of an earlier session; ignoring it");
             return self.pipeline.refused();
         }
-        tracing::error!(%error, "the storage refuses what this provider writes; it drops everything and begins anew");
+        tracing::error!(%error, "storage rejected this provider's writes; dropping all cached records and starting a new session");
         self.counts.refused.add(1);
         self.lose();
         self.pipeline.refused();
-        self.outward.abandon();
+        self.io.abandon();
     }
 }
 
-/// What stands for a record at the arbiter: its table and its key.
+/// A record's key at the global cache: table id, then key.
 pub fn arbiter_key(table: TableId, key: &[u8]) -> Vec<u8> {
     [&table.0.to_be_bytes()[..], key].concat()
 }
+
+#[deprecated(note = "renamed to `ErasedTable`")]
+#[doc(hidden)]
+pub use self::ErasedTable as Shelf;
+
+#[deprecated(note = "renamed to `CacheIo`")]
+#[doc(hidden)]
+pub use self::CacheIo as Outward;

@@ -1,37 +1,36 @@
-//! Core: what a provider may do with one record, from the first question to the arbiter until it is let go.
+//! Core: the state of one record's grant at a provider, from acquire to release.
 //!
 //! ```text
 //!          want           granted          loaded
-//! nothing ------> asked ----------> loading ------> held <---- pinned while who waited for it has its turn
+//! nothing ----> acquiring --------> loading ------> held <---- pinned until its waiters have run
 //!    ^                                                |
-//!    +----- reduced (when all is in the storage) <----+ asked to reduce
+//!    +----- reduced (once all commits are flushed) <--+ reduce request
 //! ```
 //!
-//! Who waits is counted and not named; the cell keeps them.
+//! Waiters are only counted here; the cell stores them.
 
 use base::{Mono, Span};
 
 use crate::arbiter::Mode;
 
-/// How long those who waited for a record keep it, at most, from the moment at which they have it.
+/// Maximum time that waiters pin a record once it is available.
 pub const PIN: Span = Span::millis(100);
-/// Who takes all its records in the order in which everybody does keeps each for so long: nobody waits for such a one in a
-/// circle.
+/// The longer pin for a transaction that acquires its records in the global order, and so cannot deadlock.
 pub const PIN_ORDERED: Span = Span::secs(1);
-/// And how long it may take to load it before that.
+/// Maximum pin time while the record is loading.
 pub const PIN_LOADING: Span = Span::secs(1);
 
-/// What happens to a record.
+/// An input to the state machine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Event {
-    /// Somebody waits to use it like this. `request`: for the question, if there must be one.
+    /// A waiter needs the record in this mode. `request` is the id to use if an acquire is needed.
     Want {
         mode: Mode,
         request: u64,
     },
-    /// One of those who have a turn takes all its records in order.
+    /// A pinning transaction acquires its records in order; extend the pin.
     Keep,
-    /// One of those who wait no longer does.
+    /// A waiter stopped waiting.
     GaveUp,
     Granted {
         request: u64,
@@ -43,44 +42,44 @@ pub enum Event {
     Denied {
         request: u64,
     },
-    /// What [`Action::Load`] asked for is in memory.
+    /// [`Action::Load`] succeeded.
     Loaded {
         seq: u64,
     },
-    /// It can't be had now.
+    /// [`Action::Load`] failed.
     NotLoaded {
         seq: u64,
     },
-    /// The arbiter asks for it.
+    /// The global cache requests a reduce.
     Reduce {
         seq: u64,
         to: Mode,
     },
-    /// One of those who waited for it has had its turn.
+    /// A waiter released its pin.
     Unpinned,
-    /// Somebody holds it, as [`Permit::may_hold`] has allowed: it is not reduced before that ends, however long it takes.
+    /// A hold was taken, as allowed by [`Permit::may_hold`]. The grant is not reduced until the hold ends.
     Held,
-    /// One of those who hold it no longer does.
+    /// A hold was dropped.
     Released,
-    /// What was committed in it may have become durable, or time has passed.
+    /// Recheck: commits may have become durable, or time has passed.
     Look,
-    /// After a restart of the arbiter: the new number of what is held; `None`: it is not held.
+    /// The new grant number after a global-cache restart, or `None` if the record is not held.
     Renumbered {
         seq: Option<u64>,
     },
-    /// Whatever was asked and not answered is asked again.
+    /// Resend the unanswered acquire, if any.
     AskAgain,
-    /// The session is over, and with it all that was held.
+    /// The session has ended, and all grants with it.
     Lost,
-    /// It has not been used for long.
+    /// Evict the record if it is idle.
     LetGo,
 }
 
-/// What the cell knows beside it.
+/// Context that the cell supplies with each event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Facts {
     pub now: Mono,
-    /// Something that was committed in it is not durable yet.
+    /// Whether the record has commits that are not yet durable.
     pub dirty: bool,
 }
 
@@ -91,33 +90,33 @@ pub enum Action {
         want: Mode,
         have: u64,
     },
-    /// Read it from the storage, and not less than this version.
+    /// Load the record, at this version or later.
     Load {
         seq: u64,
         version_min: u64,
     },
-    /// What is in memory is no longer true.
+    /// Invalidate the cached value.
     Drop,
-    /// Everybody who waits looks again.
+    /// Wake all waiters.
     Wake,
-    /// Everybody who waits hears why not.
+    /// Fail all waiters.
     Fail,
-    /// What was committed in it is to be durable soon.
+    /// Flush the record's commits soon.
     Flush,
-    /// Look again then.
+    /// Recheck at this time.
     LookAt {
         at: Mono,
     },
-    /// Tell the arbiter.
+    /// Confirm a reduce to the global cache.
     Reduced {
         seq: u64,
         to: Mode,
     },
-    /// Nothing is held and nothing is waited for: it may leave memory.
+    /// The cell is idle and has no grant, so it can be evicted.
     Forget,
 }
 
-/// What is being done about a record.
+/// The operation in progress.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 enum Doing {
     #[default]
@@ -129,42 +128,42 @@ enum Doing {
     Loading,
 }
 
-/// See the module.
+/// The state machine of one record's grant.
 #[derive(Debug, Clone, Default)]
 pub struct Permit {
     mode: Mode,
-    /// What is in memory is what the grant says.
+    /// Whether the cached value is valid for the grant.
     loaded: bool,
     doing: Doing,
-    /// The arbiter asks for it, and it has not been told yet.
+    /// A reduce request that is not yet confirmed.
     reduce: Option<Mode>,
-    /// Of the grant; 0: none.
+    /// The grant number, or 0 if there is none.
     seq: u64,
-    /// The arbiter was told that the grants up to this one are as they are here. One of them that comes later is void: the word
-    /// that asked for it overtook it, over the connection to another group of arbiters.
+    /// The highest grant number confirmed as reduced. A grant up to this number that arrives later is void:
+    /// its reduce request overtook it on another shard's connection.
     told: u64,
     version_min: u64,
-    /// The most that somebody who waits wants.
+    /// The strongest mode that a waiter needs.
     want: Mode,
     waiting: u32,
     pins: u32,
     pinned_until: Mono,
-    /// Those who hold it.
+    /// Number of holds.
     holds: u32,
 }
 
 impl Permit {
-    /// A record that only this provider has: it may always be used.
+    /// The permit of a provider-local record, which is always usable.
     pub fn own() -> Self {
         Self { mode: Mode::Modify, loaded: true, ..Self::default() }
     }
 
-    /// What may be done with what is in memory.
+    /// The mode in which the cached value may be used.
     pub fn usable(&self) -> Mode {
         if self.loaded { self.mode } else { Mode::Invalid }
     }
 
-    /// What the arbiter has granted.
+    /// The granted mode.
     pub fn held(&self) -> Mode {
         self.mode
     }
@@ -173,12 +172,12 @@ impl Permit {
         self.seq
     }
 
-    /// It may be held from now on: it is this provider's alone, and the arbiter has not asked for it.
+    /// Whether a hold may be taken: the record is exclusive and no reduce is pending.
     pub fn may_hold(&self) -> bool {
         self.usable() == Mode::Modify && self.reduce.is_none()
     }
 
-    /// Somebody waits for it or has yet to have a turn, or something is being done.
+    /// Whether the record has holds, waiters, pins or an operation in progress.
     pub fn is_busy(&self) -> bool {
         self.holds > 0
             || self.doing != Doing::Nothing
@@ -187,17 +186,17 @@ impl Permit {
             || self.pins > 0
     }
 
-    /// What is read under this grant is waited for.
+    /// Whether a load for this grant is in progress.
     pub fn is_loading(&self, seq: u64) -> bool {
         self.doing == Doing::Loading && self.is_of(seq)
     }
 
-    /// What is said is about the present grant.
+    /// Whether `seq` is the current grant.
     fn is_of(&self, seq: u64) -> bool {
         seq == self.seq
     }
 
-    /// The question that has no answer yet.
+    /// The id of the unanswered acquire.
     pub fn asked(&self) -> Option<u64> {
         match self.doing {
             Doing::Asked { request, .. } => Some(request),
@@ -250,16 +249,16 @@ impl Permit {
             }
             Event::Look => self.try_reduce(facts, actions),
             Event::Renumbered { seq: Some(seq) } => {
-                // Counted anew by another life of the arbiter.
+                // The restarted global cache has its own numbering.
                 (self.seq, self.told) = (seq, 0);
                 if self.doing == Doing::Loading {
-                    // The answer to the load that is under way is about a number that is no more.
+                    // The load in progress carries the old number, so its result will be ignored.
                     self.load(actions);
                 }
             }
             Event::Renumbered { seq: None } => {
                 self.release(actions);
-                // The next number is of another life of the arbiter, which begins to count anew.
+                // The next grant number comes from the restarted global cache, which starts over.
                 (self.seq, self.told, self.version_min, self.reduce) = (0, 0, 0, None);
                 self.ask_for_who_waits(actions);
             }
@@ -276,7 +275,7 @@ impl Permit {
 
     fn want(&mut self, facts: Facts, mode: Mode, request: u64, actions: &mut Vec<Action>) {
         if self.usable() >= mode && self.reduce.is_none() {
-            // It came in between.
+            // It became available in the meantime.
             self.waiting += 1;
             return self.wake_pinned(facts, actions);
         }
@@ -289,7 +288,7 @@ impl Permit {
                 self.doing = Doing::Asked { request, want: mode };
                 actions.push(Action::Ask { request, want: mode, have: self.have() });
             }
-            // What is under way may be enough; if not, it is asked again.
+            // The operation in progress may suffice; otherwise the waiter acquires again.
             Doing::Asked { .. } | Doing::Loading => {}
         }
     }
@@ -310,13 +309,13 @@ impl Permit {
         (mode, seq, must_reload, version_min): (Mode, u64, bool, u64),
         actions: &mut Vec<Action>,
     ) {
-        // Said twice.
+        // Ignore a duplicate grant.
         let Doing::Asked { request: asked, want } = self.doing else { return };
         if asked != request {
             return;
         }
         if seq < self.seq || seq <= self.told {
-            // As one who has nothing: else the answer may be the same grant again, for ever.
+            // Claim no cached copy, or the same grant could be returned forever.
             return actions.push(Action::Ask { request, want, have: 0 });
         }
         (self.mode, self.seq, self.version_min) = (mode, seq, version_min);
@@ -342,7 +341,7 @@ impl Permit {
         self.try_reduce(facts, actions);
     }
 
-    /// Who waited has a turn before it is reduced again.
+    /// Wakes the waiters and pins the record, so that they run before the next reduce.
     fn wake_pinned(&mut self, facts: Facts, actions: &mut Vec<Action>) {
         self.pin_for(facts.now, PIN);
         self.wake(actions);
@@ -365,11 +364,11 @@ impl Permit {
 
     fn asked_to_reduce(&mut self, facts: Facts, seq: u64, to: Mode, actions: &mut Vec<Action>) {
         if seq < self.seq {
-            // About a grant that was let go, or that a later one has replaced.
+            // It refers to a released or replaced grant.
             return;
         }
         if self.mode <= to && self.reduce.is_none() {
-            // It was said already, and lost on its way; or the grant was, and nothing was ever done under it.
+            // Either the confirmation was lost, or the grant was lost and never used.
             self.told = self.told.max(seq);
             actions.push(Action::Reduced { seq, to: self.mode });
             return;
@@ -379,13 +378,13 @@ impl Permit {
         self.try_reduce(facts, actions);
     }
 
-    /// Reduces if it is asked for and nobody has a turn: no more is committed from then on, and the arbiter hears of it when
-    /// what was committed is durable.
+    /// Performs a pending reduce unless the record is pinned. Commits stop at once, and the reduce is
+    /// confirmed when earlier commits are durable.
     fn try_reduce(&mut self, facts: Facts, actions: &mut Vec<Action>) {
         let Some(to) = self.reduce else { return };
         if self.mode > to {
             if self.holds > 0 {
-                // Whoever lets go of it last goes on here.
+                // Dropping the last hold retries this.
                 return;
             }
             let turn = self.pins > 0 || (self.doing == Doing::Loading && self.waiting > 0);
@@ -410,10 +409,10 @@ impl Permit {
         self.ask_for_who_waits(actions);
     }
 
-    /// Those who wait were not served by what was just done.
+    /// Wakes waiters that the last operation did not serve.
     fn ask_for_who_waits(&mut self, actions: &mut Vec<Action>) {
         if self.waiting > 0 && self.doing == Doing::Nothing {
-            // They look, and ask for themselves.
+            // They recheck and acquire for themselves.
             self.wake(actions);
         }
     }
@@ -433,7 +432,7 @@ impl Permit {
         self.release(actions);
         (self.seq, self.told, self.version_min, self.reduce) = (0, 0, 0, None);
         if let Doing::Asked { .. } = asked {
-            // It is asked again in the next session.
+            // The acquire is resent in the next session.
             self.doing = asked;
         } else {
             self.ask_for_who_waits(actions);

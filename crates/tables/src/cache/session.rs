@@ -1,17 +1,17 @@
-//! What the arbiter says, and what becomes of the session with it.
+//! Handles global-cache messages and session events.
 
 use base::{Epoch, Fence, Mono};
 
 use super::permit::Event;
 use super::{Cache, CellRef};
-use crate::arbiter::{Evicted, Hear, Heard, Mode, Word};
+use crate::arbiter::{ArbiterListener, Evicted, FromArbiter, Mode, ToArbiter};
 use crate::error::Error;
 
 impl Cache {
-    /// Everything is dropped: what was committed and is not on its way to the storage is lost.
+    /// Drops all records. Commits that are not yet in flight to the storage are lost.
     pub(super) fn lose(&self) {
-        // Nothing is committed from here on that was not under way; whatever was is in the cut that is thrown away, since
-        // the cells are visited after it.
+        // No new commit can start after this. Commits in progress land in the discarded batch, since the
+        // cells are visited afterwards.
         self.pipeline.halt(|| {
             self.lease.next();
         });
@@ -27,7 +27,7 @@ impl Cache {
         self.asked.lock().remove(&request)
     }
 
-    /// Whatever has no answer is asked again.
+    /// Resends all unanswered acquires.
     fn ask_again(&self) {
         let cells: Vec<CellRef> = self.asked.lock().values().cloned().collect();
         for cell in cells {
@@ -36,9 +36,9 @@ impl Cache {
         }
     }
 
-    fn hear(&self, heard: Heard) {
+    fn handle_message(&self, heard: FromArbiter) {
         match heard {
-            Heard::Granted { request, mode, seq, must_reload, version_min, evicted } => {
+            FromArbiter::Granted { request, mode, seq, must_reload, version_min, evicted } => {
                 self.raise(evicted);
                 let Some(cell) = self.asked_cell(request) else { return };
                 let mut locked = cell.lock();
@@ -46,7 +46,7 @@ impl Cache {
                 self.step_locked(&cell, &mut locked, event);
                 (locked.term, locked.epoch) = (self.lease.current(), self.pipeline.epoch());
             }
-            Heard::Denied { request, code, retry_after } => {
+            FromArbiter::Denied { request, code, retry_after } => {
                 let Some(cell) = self.asked_cell(request) else { return };
                 let mut locked = cell.lock();
                 if locked.permit.asked() == Some(request) {
@@ -54,25 +54,27 @@ impl Cache {
                     self.fail(&mut locked, &Error::Denied { code, retry_after });
                 }
             }
-            Heard::Reduce { record, seq, to, within: _ } => {
+            FromArbiter::Reduce { record, seq, to, within: _ } => {
                 let Some(cell) = self.index.get(record) else {
-                    // It was let go, and the word of it was lost with a connection.
-                    let mut words = vec![Word::Reduced { record, seq, to: Mode::Invalid, flushed: 0 }];
-                    return self.arbiter.say(&mut words);
+                    // It was evicted, and the release message was lost with a connection.
+                    let mut messages =
+                        vec![ToArbiter::Reduced { record, seq, to: Mode::Invalid, flushed: 0 }];
+                    return self.arbiter.say(&mut messages);
                 };
                 let mut locked = cell.lock();
                 self.step_locked(&cell, &mut locked, Event::Reduce { seq, to });
             }
-            Heard::Reasserted { record, seq } => {
+            FromArbiter::Reasserted { record, seq } => {
                 let Some(cell) = self.index.get(record) else { return };
                 let mut locked = cell.lock();
                 if seq.is_some() {
                     (locked.term, locked.epoch) = (self.lease.current(), self.pipeline.epoch());
                 } else if self.facts(&locked).dirty {
-                    // Others may have it, and what was committed in it is on its way together with what was not.
+                    // Another provider may hold it now, and its commits share a batch with others, so all
+                    // must be dropped.
                     drop(locked);
                     self.lose();
-                    return self.outward.abandon();
+                    return self.io.abandon();
                 }
                 self.step_locked(&cell, &mut locked, Event::Renumbered { seq });
             }
@@ -80,39 +82,39 @@ impl Cache {
     }
 }
 
-impl Hear for Cache {
-    fn heard(&self, words: &mut Vec<Heard>) {
-        words.drain(..).for_each(|word| self.hear(word));
+impl ArbiterListener for Cache {
+    fn heard(&self, messages: &mut Vec<FromArbiter>) {
+        messages.drain(..).for_each(|message| self.handle_message(message));
         self.arbiter.send();
     }
 
     fn opened(&self, epoch: Epoch, fence: Fence, until: Mono) {
-        tracing::info!(%epoch, %fence, "a session with the arbiter has begun");
+        tracing::info!(%epoch, %fence, "global-cache session started");
         self.pipeline.resume(fence);
-        // What an earlier session of ours has on its way is written before this or never.
+        // Fence this node's earlier sessions: their in-flight writes land before this or never.
         self.raise(vec![Evicted { node: Some(self.pipeline.node().clone()), below: fence }]);
         self.ask_again();
         self.extended(until);
         self.arbiter.send();
     }
 
-    fn reopened(&self, epoch: Epoch, fence: Fence) -> Vec<Word> {
-        tracing::info!(%epoch, %fence, "the arbiter has restarted; what is held is held on");
+    fn reopened(&self, epoch: Epoch, fence: Fence) -> Vec<ToArbiter> {
+        tracing::info!(%epoch, %fence, "global cache restarted; reasserting held records");
         self.lease.next();
         self.pipeline.resume(fence);
-        let mut words = Vec::new();
+        let mut messages = Vec::new();
         for cell in self.index.all() {
             let mut locked = cell.lock();
-            // What is being given up and is not written yet is nobody else's before it is.
+            // A record that is being released stays exclusive until it is flushed.
             let mode = if self.facts(&locked).dirty { Mode::Modify } else { locked.permit.held() };
             if mode > Mode::Invalid {
-                words.push(Word::Reassert { record: locked.record, mode });
+                messages.push(ToArbiter::Reassert { record: locked.record, mode });
             } else {
                 self.step_locked(&cell, &mut locked, Event::Renumbered { seq: None });
             }
         }
         self.ask_again();
-        words
+        messages
     }
 
     fn resumed(&self) {
@@ -121,22 +123,22 @@ impl Hear for Cache {
     }
 
     fn extended(&self, until: Mono) {
-        // The arbiter may renew a session that the storage has refused and that is dropped already: commits in it would
-        // never be written.
+        // The global cache may renew a session that the storage has fenced out. Its commits would never be
+        // written.
         self.pipeline.if_writing(|| self.lease.extend(until));
         self.changed.notify_waiters();
     }
 
     fn released(&self) {
-        tracing::warn!("the arbiter does not answer; nothing is committed until it does");
-        self.outward.flush(true);
+        tracing::warn!("global cache is not responding; commits are paused until it does");
+        self.io.flush(true);
     }
 
     fn lost(&self) {
         if self.is_stopping() {
-            tracing::info!("the session with the arbiter is over; this provider has stopped");
+            tracing::info!("global-cache session ended; this provider has stopped");
         } else {
-            tracing::error!("the session with the arbiter is over; everything is dropped");
+            tracing::error!("global-cache session lost; dropping all cached records");
         }
         self.lose();
         self.arbiter.send();

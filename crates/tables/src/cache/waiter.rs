@@ -1,4 +1,4 @@
-//! Whoever waits for records: for all of them, or for the first that can't be had.
+//! Waits until a set of records is available, or until the first one fails.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -12,7 +12,7 @@ use super::permit::Event;
 use crate::arbiter::Mode;
 use crate::error::Error;
 
-/// Counts down as records come.
+/// A countdown of missing records.
 #[derive(Debug, Default)]
 pub struct Waiter {
     missing: AtomicUsize,
@@ -21,25 +21,25 @@ pub struct Waiter {
 }
 
 impl Waiter {
-    /// Waits for so many.
+    /// Creates a waiter for `count` records.
     pub fn new(count: usize) -> Self {
         Self { missing: AtomicUsize::new(count), ..Self::default() }
     }
 
-    /// One of them is to be looked at again.
+    /// Signals that one record should be rechecked.
     pub fn came(&self) {
         if self.missing.fetch_sub(1, Ordering::AcqRel) == 1 {
             self.notify.notify_one();
         }
     }
 
-    /// One of them can't be had.
+    /// Signals that one record failed.
     pub fn fail(&self, error: Error) {
         self.failed.lock().get_or_insert(error);
         self.notify.notify_one();
     }
 
-    /// What became of it, as far as it is known.
+    /// Returns the outcome, or `None` while records are missing.
     pub fn outcome(&self) -> Option<Result<(), Error>> {
         if let Some(error) = &*self.failed.lock() {
             return Some(Err(error.clone()));
@@ -59,9 +59,9 @@ impl Waiter {
 }
 
 impl Cache {
-    /// Waits for records, each to be used like this. Everybody who has waited says [`done`](Self::done) with them later. A
-    /// cell that has left memory is replaced by the one that stands for its record now: else a transaction that needs more
-    /// than memory has room for would lose one record for each that it waits for, and never have all.
+    /// Registers a waiter for records in the given modes. The caller must call [`done`](Self::done) later. An
+    /// evicted cell is replaced by the record's current cell; otherwise a transaction larger than the cache
+    /// would lose one record for each that it waits for, and never finish.
     pub(crate) fn want(&self, wants: &mut [(CellRef, Mode)], waiter: &Arc<Waiter>) {
         for (cell, mode) in wants {
             self.want_one(cell, *mode, waiter);
@@ -69,7 +69,7 @@ impl Cache {
         self.arbiter.send();
     }
 
-    /// Whoever has a turn with these takes its records in order, and keeps them longer.
+    /// Extends the pins of a transaction that acquires its records in order.
     pub(crate) fn keep(&self, wants: &[(CellRef, Mode)]) {
         for (cell, _) in wants {
             let mut locked = cell.lock();
@@ -86,7 +86,7 @@ impl Cache {
                 return self.step_locked(cell, &mut locked, Event::Want { mode, request });
             }
             if locked.own {
-                // Nobody else has it: whoever looks again finds another cell at once.
+                // It is provider-local, so a retry finds a new cell at once.
                 return waiter.came();
             }
             let Cell { shelf, key, .. } = &*locked;
@@ -96,7 +96,7 @@ impl Cache {
         }
     }
 
-    /// Whoever waited has had its turn with the records, or waits no longer.
+    /// Releases the waiter's pins, or cancels its wait.
     pub(crate) fn done(&self, wants: &[(CellRef, Mode)], waiter: &Arc<Waiter>) {
         for (cell, _) in wants {
             let mut locked = cell.lock();

@@ -1,13 +1,14 @@
-//! Records that are removed later: when, who does it, and by which time.
+//! Delayed removal of records.
 //!
-//! | record | key | says |
+//! | record | key | value |
 //! |---|---|---|
-//! | `_removals` | a record, as the arbiter knows it | when it is to be removed |
-//! | `_removals_due` | then, and the record | its table and key |
-//! | `_clock` | one | the time by which removals are due: see [`sweeper`] |
+//! | `_removals` | the record's id at the global cache | its due time |
+//! | `_removals_due` | due time and record id | its table and key |
+//! | `_clock` | a single key | the clock that due times refer to; see [`sweeper`] |
 //!
-//! All of them are changed by transactions, so it is for the records to say who comes first, however many sweep. A database
-//! begins with this at the first removal that is asked for in its process, or when it finds that some wait at its storage.
+//! All are changed in transactions, so concurrent sweepers are serialized by the records. A database starts
+//! its sweeper when the first removal is scheduled in its process, or when it finds pending removals in the
+//! storage.
 
 mod run;
 pub mod sweeper;
@@ -24,25 +25,25 @@ use tokio::sync::{Notify, watch};
 
 use crate::auto_key::{AutoKey, Given};
 use crate::backend::TableId;
-use crate::cache::Shelf;
+use crate::cache::ErasedTable;
 use crate::error::Error;
 use crate::key::Key;
 use crate::record::{Durability, Record};
 use crate::schema::registry::Registrar;
 use crate::table::Table;
-use crate::tx::{Home, Tx};
+use crate::tx::{CacheHandle, Tx};
 use sweeper::{Known, Totals, due};
 
 /// When a record is to be removed.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(crate = "crate", table = "_removals", id = 0xF000_0003, key = u128)]
 pub struct Scheduled {
-    /// 0: it is not.
+    /// 0 if no removal is scheduled.
     #[prost(fixed64, tag = "1")]
     pub due: u64,
 }
 
-/// What is to be removed then.
+/// The record to remove at a due time.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(crate = "crate", table = "_removals_due", id = 0xF000_0004, key = (u64, u128))]
 pub struct Due {
@@ -52,25 +53,25 @@ pub struct Due {
     pub key: Vec<u8>,
 }
 
-/// How many milliseconds have passed while a provider counted them.
+/// The cluster's removal clock: milliseconds elapsed while a provider was advancing it.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(crate = "crate", table = "_clock", id = 0xF000_0005, key = u8)]
 pub struct Counter {
     #[prost(fixed64, tag = "1")]
     pub elapsed_ms: u64,
-    /// The start of a provider that counts: a number that no other has.
+    /// The unique id of the provider instance that advances the clock.
     #[prost(fixed64, tag = "2")]
     pub by: u64,
     #[prost(fixed64, tag = "3")]
     pub tick: u64,
-    /// Its node, for who looks at the storage.
+    /// That provider's node, for diagnostics.
     #[prost(string, tag = "4")]
     pub node: String,
 }
 
 /// The removals of one database.
 pub(crate) struct Delayed {
-    home: Home,
+    cache_handle: CacheHandle,
     node: NodeId,
     interval: Span,
     starts: AutoKey,
@@ -78,7 +79,7 @@ pub(crate) struct Delayed {
     due: Table<(u64, u128), Due>,
     counter: Table<u8, Counter>,
     /// The tables that are known here.
-    shelves: Mutex<BTreeMap<TableId, Arc<dyn Shelf>>>,
+    tables: Mutex<BTreeMap<TableId, Arc<dyn ErasedTable>>>,
     known: watch::Sender<Option<Known>>,
     wanted: AtomicBool,
     begin: Notify,
@@ -87,23 +88,23 @@ pub(crate) struct Delayed {
 
 impl Delayed {
     pub fn new(
-        home: Home,
+        cache_handle: CacheHandle,
         node: NodeId,
         interval: Duration,
         registrar: &Registrar,
         given: Table<String, Given>,
     ) -> Arc<Self> {
-        let starts = AutoKey::new("_starts", given, home.clone());
+        let starts = AutoKey::new("_starts", given, cache_handle.clone());
         let (scheduled, due, counter) = (registrar.table(), registrar.table(), registrar.table());
         Arc::new(Self {
-            home,
+            cache_handle,
             node,
             interval: interval.into(),
             starts,
             scheduled,
             due,
             counter,
-            shelves: Mutex::default(),
+            tables: Mutex::default(),
             known: watch::Sender::default(),
             wanted: AtomicBool::new(false),
             begin: Notify::new(),
@@ -111,17 +112,17 @@ impl Delayed {
         })
     }
 
-    /// Records of this table can be removed here.
-    pub fn register(&self, shelf: Arc<dyn Shelf>) {
-        let id = shelf.meta().id;
-        self.shelves.lock().insert(id, shelf);
+    /// Enables removals of this table's records on this provider.
+    pub fn register(&self, erased: Arc<dyn ErasedTable>) {
+        let id = erased.meta().id;
+        self.tables.lock().insert(id, erased);
     }
 
     pub fn totals(&self) -> Totals {
         *self.totals.lock()
     }
 
-    /// What is known of the time; nothing yet: the run waits until it is.
+    /// Returns the last clock reading. Without one, the transaction waits for it and retries.
     fn time(self: &Arc<Self>, tx: &mut Tx) -> Result<Known, Error> {
         if let Some(known) = *self.known.borrow() {
             return Ok(known);
@@ -135,7 +136,7 @@ impl Delayed {
         })))
     }
 
-    /// The record is removed after this time, and not when it was to be before.
+    /// Schedules the removal, replacing any earlier schedule.
     fn schedule(
         self: &Arc<Self>,
         tx: &mut Tx,
@@ -145,7 +146,7 @@ impl Delayed {
     ) -> Result<(), Error> {
         let known = self.time(tx)?;
         let delay_ms = u64::try_from(delay.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX);
-        let due = due(known, self.home.now(), self.interval, delay_ms);
+        let due = due(known, self.cache_handle.now(), self.interval, delay_ms);
         let scheduled = self.scheduled.get_or_default(tx, &record)?;
         let before = std::mem::replace(&mut scheduled.due, due);
         if before == due {
@@ -157,7 +158,7 @@ impl Delayed {
         self.due.put(tx, &(due, record), what)
     }
 
-    /// Whether it was to be removed.
+    /// Cancels the removal. Returns whether one was scheduled.
     fn cancel(&self, tx: &mut Tx, record: u128) -> Result<bool, Error> {
         let Some(scheduled) = self.scheduled.get(tx, &record)? else { return Ok(false) };
         self.due.remove(tx, &(scheduled.due, record))?;
@@ -166,11 +167,12 @@ impl Delayed {
 }
 
 impl<K: Key, V: Record<Key = K>> Table<K, V> {
-    /// Removes the record when this time has passed, whatever becomes of this provider; said again, it is the new time that
-    /// counts. It is part of the transaction. Writing or removing the record leaves it as it is: what is there then is removed.
+    /// Schedules the record's removal after `delay`, as part of the transaction. The schedule survives this
+    /// provider, and a second call replaces it. Writing or removing the record does not cancel it: the record
+    /// under that key is removed when the time comes.
     ///
-    /// Never earlier. Later by about two intervals of ten seconds; and the time in which no provider ran does not count. A
-    /// delay of centuries is never.
+    /// Removal is never early, and is late by about two ten-second intervals. Time during which no provider
+    /// ran does not count. A delay of centuries means never.
     ///
     /// ```
     /// # use std::time::Duration;
@@ -184,20 +186,30 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
     /// }
     /// ```
     ///
-    /// Errors: [`Error::Unfit`] for a table in memory only; otherwise as of [`put`](Self::put).
+    /// # Errors
+    ///
+    /// [`Error::Unfit`] for a memory-only table; otherwise as for [`put`](Self::put).
     pub fn remove_later(&self, tx: &mut Tx, key: &K, delay: Duration) -> Result<(), Error> {
         let delayed = self.delayed(tx)?;
         let (record, bytes) = self.named(tx, key)?;
         delayed.schedule(tx, record, Due { table: V::ID.0, key: bytes }, delay)
     }
 
-    /// The record is not removed later. Whether it was to be.
+    /// Cancels a delayed removal. Returns whether one was scheduled.
     ///
-    /// Errors: as of [`remove_later`](Self::remove_later).
-    pub fn keep(&self, tx: &mut Tx, key: &K) -> Result<bool, Error> {
+    /// # Errors
+    ///
+    /// As for [`remove_later`](Self::remove_later).
+    pub fn cancel_removal(&self, tx: &mut Tx, key: &K) -> Result<bool, Error> {
         let delayed = self.delayed(tx)?;
         let (record, _) = self.named(tx, key)?;
         delayed.cancel(tx, record)
+    }
+
+    #[deprecated(note = "renamed to `cancel_removal`")]
+    #[doc(hidden)]
+    pub fn keep(&self, tx: &mut Tx, key: &K) -> Result<bool, Error> {
+        self.cancel_removal(tx, key)
     }
 
     fn delayed(&self, tx: &mut Tx) -> Result<Arc<Delayed>, Error> {
@@ -205,7 +217,7 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
         match &self.later {
             _ if V::DURABILITY == Durability::Memory => Err(tx.refuse(unfit("it is in memory only"))),
             Some(delayed) => Ok(delayed.clone()),
-            None => Err(tx.refuse(unfit("it is the framework's own"))),
+            None => Err(tx.refuse(unfit("it is internal to the framework"))),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Does what the sweeper decides: transactions, scans, and waits.
+//! Performs the sweeper's actions: transactions, scans and timers.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -14,24 +14,24 @@ use crate::cache::cell::CellRef;
 use crate::error::Error;
 use crate::tx::{Attempt, Options, Tx};
 
-/// Rows that are looked at in one go.
+/// Rows per scan.
 const PAGE: usize = 256;
-/// Of these, transactions at a time.
+/// Maximum number of concurrent removal transactions.
 const AT_ONCE: usize = 16;
-/// Intervals between two looks whether somebody else's removals wait at the storage, while there were none.
+/// While idle, the number of intervals between polls for removals scheduled by other providers.
 const LOOK: u64 = 6;
-/// Where the counter stands.
+/// The key of the clock record.
 const COUNTER: u8 = 0;
 
 impl Delayed {
-    /// Until it is dropped.
+    /// Runs the sweeper until the future is dropped.
     pub async fn run(self: Arc<Self>) {
         self.needed().await;
         let me = self.number().await;
-        let mut sweeper = Sweeper::new(me, self.interval, self.home.now());
+        let mut sweeper = Sweeper::new(me, self.interval, self.cache_handle.now());
         let mut doing = FuturesUnordered::new();
         let (mut actions, mut wake) = (Vec::new(), None);
-        sweeper.step(self.home.now(), Event::Wake, &mut actions);
+        sweeper.step(self.cache_handle.now(), Event::Wake, &mut actions);
         loop {
             for action in actions.drain(..) {
                 match action {
@@ -49,18 +49,18 @@ impl Delayed {
                     Event::Wake
                 }
             };
-            sweeper.step(self.home.now(), event, &mut actions);
+            sweeper.step(self.cache_handle.now(), event, &mut actions);
         }
     }
 
     async fn until(&self, at: Option<Mono>) {
         match at {
-            Some(at) => tokio::time::sleep(at.since(self.home.now()).into()).await,
+            Some(at) => tokio::time::sleep(at.since(self.cache_handle.now()).into()).await,
             None => std::future::pending().await,
         }
     }
 
-    /// Waits until there is something to remove some day.
+    /// Waits until a removal is scheduled, here or in the storage.
     async fn needed(&self) {
         while !self.wanted.load(Ordering::Acquire) {
             if self.due.scan(.., 1).await.is_ok_and(|rows| !rows.is_empty()) {
@@ -75,15 +75,17 @@ impl Delayed {
     }
 
     async fn transaction<T>(&self, code: impl FnMut(&mut Tx) -> Result<T, Error> + Send) -> Result<T, Error> {
-        Attempt::new(self.home.clone(), Options::default()).run(code).await
+        Attempt::new(self.cache_handle.clone(), Options::default()).run(code).await
     }
 
-    /// Of this start.
+    /// Allocates a unique id for this provider instance.
     async fn number(&self) -> u64 {
         loop {
             match self.transaction(|tx| self.starts.next(tx)).await {
                 Ok(number) => return number,
-                Err(error) => tracing::debug!(%error, "no number yet for who removes what is due"),
+                Err(error) => {
+                    tracing::debug!(%error, "failed to allocate an id for the removal sweeper; retrying")
+                }
             }
             tokio::time::sleep(Span(self.interval.0 / 8).into()).await;
         }
@@ -104,7 +106,7 @@ impl Delayed {
     fn saw(&self, result: Result<Option<Counted>, Error>) -> Event {
         result.map_or_else(
             |error| {
-                tracing::debug!(%error, "the time of removals could not be looked at");
+                tracing::debug!(%error, "failed to read or advance the removal clock; retrying");
                 Event::NotSeen
             },
             Event::Saw,
@@ -126,7 +128,7 @@ impl Delayed {
         seen: Option<(u64, u64)>,
         add_ms: u64,
     ) -> Result<Option<Counted>, Error> {
-        self.counter.want_mut(tx, &[COUNTER])?;
+        self.counter.prefetch_mut(tx, &[COUNTER])?;
         let now = self.counted(tx)?;
         if now.map(|now| (now.by, now.tick)) != seen {
             return Ok(now);
@@ -143,15 +145,15 @@ impl Delayed {
         let rows = match self.due.scan((from, std::ops::Bound::Included((upto, u128::MAX))), PAGE).await {
             Ok(rows) => rows,
             Err(error) => {
-                tracing::debug!(%error, "what is to be removed could not be read");
+                tracing::debug!(%error, "failed to scan for due removals; retrying");
                 return Event::NotScanned;
             }
         };
-        let shelves = self.shelves.lock();
+        let tables = self.tables.lock();
         let is_last = rows.len() < PAGE;
         let row = |((due, record), what): ((u64, u128), Arc<super::Due>)| {
             let table = TableId(what.table);
-            Row { due, record, table, key: what.key.clone().into(), known: shelves.contains_key(&table) }
+            Row { due, record, table, key: what.key.clone().into(), known: tables.contains_key(&table) }
         };
         Event::Page { rows: rows.into_iter().map(row).collect(), is_last }
     }
@@ -163,7 +165,7 @@ impl Delayed {
             match result {
                 Ok(stood) => removed += u64::from(stood),
                 Err(error) => {
-                    tracing::debug!(%error, "a record that is due could not be removed yet");
+                    tracing::debug!(%error, "failed to remove a due record; retrying");
                     failed += 1;
                 }
             }
@@ -171,12 +173,12 @@ impl Delayed {
         Event::Swept { removed, failed }
     }
 
-    /// Removes one if it is still due; whether it was.
+    /// Removes a record if it is still due. Returns whether it was.
     async fn remove_one(&self, row: Row) -> Result<bool, Error> {
-        let Some(shelf) = self.shelves.lock().get(&row.table).cloned() else { return Ok(false) };
-        let cell: CellRef = self.home.cell(&shelf, &row.key);
+        let Some(erased) = self.tables.lock().get(&row.table).cloned() else { return Ok(false) };
+        let cell: CellRef = self.cache_handle.cell(&erased, &row.key);
         self.transaction(|tx| {
-            self.scheduled.want_mut(tx, &[row.record])?;
+            self.scheduled.prefetch_mut(tx, &[row.record])?;
             let scheduled = self.scheduled.get(tx, &row.record)?;
             let stands = scheduled.is_some_and(|scheduled| scheduled.due == row.due);
             self.due.remove(tx, &(row.due, row.record))?;
@@ -184,7 +186,7 @@ impl Delayed {
                 return Ok(false);
             }
             self.scheduled.remove(tx, &row.record)?;
-            tx.erase(cell.clone(), *shelf.meta())?;
+            tx.erase(cell.clone(), *erased.meta())?;
             Ok(true)
         })
         .await

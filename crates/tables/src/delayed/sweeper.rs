@@ -1,108 +1,109 @@
-//! Core: who counts the time by which records are removed, and which of them are removed now.
+//! Core: maintains the removal clock and decides which records to remove.
 //!
-//! Time is counted in a record that all providers share, in milliseconds of somebody's monotonic clock while somebody counts:
-//! wall clocks decide nothing. One provider counts, by adding what has passed since it added last; another one does so only
-//! when it has seen the record unchanged for long, and begins with adding nothing. So between two moments the record never
-//! grows by more than the time between them and one interval:
+//! The clock is a shared record that accumulates milliseconds of one provider's monotonic clock; wall clocks
+//! are not used. One provider, the ticker, adds the time since its last tick. Another takes over only after
+//! the record has been unchanged for a while, and starts by adding zero. Between two moments the clock
+//! therefore grows by at most the elapsed time plus one interval:
 //!
-//! - what is added at once is at most three quarters of an interval ([`cap`](Self::cap));
-//! - what is added next is counted from at most a quarter of an interval before the last addition was committed, however long
+//! - one tick adds at most three quarters of an interval ([`cap`](Self::cap));
+//! - the next tick counts from at most a quarter of an interval before the last one committed, however long
 //!   the commit took ([`slack`](Self::slack)).
 //!
-//! Who knows that the record stood at a value at some moment therefore knows the latest value it can have by now and after any
-//! delay, and [`due`] lies behind that: nothing is removed early.
+//! One reading thus gives an upper bound on the clock at any later time. [`due`] lies beyond that bound, so
+//! nothing is removed early.
 
 use base::{Mono, Span};
 use bytes::Bytes;
 
 use crate::backend::TableId;
 
-/// Intervals in which the record must not have changed before another provider counts.
+/// Intervals without a tick after which another provider takes over.
 const SILENT: u64 = 3;
-/// Intervals after which what is due counts as late.
+/// Intervals after which a due removal counts as late.
 const LATE: u64 = 3;
 
-/// The record.
+/// The value of the clock record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Counted {
     pub elapsed_ms: u64,
-    /// The start of a provider that has changed it last.
+    /// The provider instance that ticked last.
     pub by: u64,
-    /// How often it was changed.
+    /// Number of ticks so far.
     pub tick: u64,
 }
 
-/// The record stood at this value then, or later than then, by this process's clock.
+/// A clock reading: the record had this value at local time `at` or later.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Known {
     pub elapsed_ms: u64,
     pub at: Mono,
 }
 
-/// A removal that stands at the storage.
+/// A scheduled removal in the storage.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Row {
     pub due: u64,
     pub record: u128,
     pub table: TableId,
     pub key: Bytes,
-    /// Its table is known to this process.
+    /// Whether its table is open in this process.
     pub known: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Event {
-    /// It is as late as was asked for.
+    /// The requested wake-up time has come.
     Wake,
-    /// The record, as a transaction saw it, or left it, that began after it was asked for.
+    /// The clock record, as read or written by a transaction that began after the request.
     Saw(Option<Counted>),
-    /// It could not be read.
+    /// Reading the clock failed.
     NotSeen,
-    /// What is due, in order, behind what came before.
+    /// The next page of due removals, in order.
     Page { rows: Vec<Row>, is_last: bool },
-    /// It could not be read.
+    /// The scan failed.
     NotScanned,
-    /// What became of a page.
+    /// The result of removing a page.
     Swept { removed: u64, failed: u64 },
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Action {
-    /// Read the record; say [`Event::Saw`] or [`Event::NotSeen`].
+    /// Read the clock; respond with [`Event::Saw`] or [`Event::NotSeen`].
     Look,
-    /// Add so much to it, unless it was changed since somebody left it so; then say as it is now.
+    /// Add `add_ms` if the record still matches `seen`; respond with its current value.
     Tick { seen: Option<(u64, u64)>, add_ms: u64 },
-    /// Read a page of what is due up to this.
+    /// Read a page of removals due by `upto`.
     Scan { after: Option<(u64, u128)>, upto: u64 },
-    /// Remove what still stands of these.
+    /// Remove those records that are still scheduled.
     Remove(Vec<Row>),
-    /// Say [`Event::Wake`] then, unless another time is said before.
+    /// Send [`Event::Wake`] at this time, replacing any earlier request.
     WakeAt(Mono),
 }
 
-/// What was done, and what was not.
+/// Totals of delayed removals.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Totals {
+    /// Records removed.
     pub removed: u64,
-    /// Of these, that were due for long.
+    /// Removals that were long overdue.
     pub late: u64,
-    /// Tries that failed; they are made again.
+    /// Failed attempts, which are retried.
     pub failed: u64,
-    /// Of the last time that all was looked at: what is due and of tables that are not known here.
+    /// Due removals that the last full sweep skipped because their tables are not open here.
     pub left: u64,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Mine {
     tick: u64,
-    /// What has passed before is added.
+    /// Time up to this point has been added.
     from: Mono,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Sweep {
     Idle,
-    /// Behind `after`, up to `upto`.
+    /// Scanning for removals due by `upto`.
     Scanning {
         upto: u64,
     },
@@ -114,16 +115,16 @@ enum Sweep {
     },
 }
 
-/// See the module.
+/// The sweeper state machine.
 #[derive(Debug)]
 pub struct Sweeper {
     me: u64,
     interval: Span,
     known: Option<Known>,
     mine: Option<Mine>,
-    /// How somebody else has left it, and since when it is known so.
+    /// The last tick seen from another provider, and when it was first seen.
     watched: Option<(Option<(u64, u64)>, Mono)>,
-    /// Something is being done with the record: since when, and up to when time is added by it.
+    /// The clock request in flight: its start time, and the time up to which it adds.
     asked: Option<(Mono, Mono)>,
     next: Mono,
     sweep: Sweep,
@@ -131,8 +132,8 @@ pub struct Sweeper {
     totals: Totals,
 }
 
-/// The time at which a removal is due that is asked for `now`: nothing that reads the record by then or later is early. It
-/// is the same for a while, so that a transaction which runs again comes to the same.
+/// Computes the due time of a removal scheduled `now`, such that it cannot happen early. The result is
+/// rounded up, so that a retried transaction gets the same value.
 pub fn due(known: Known, now: Mono, interval: Span, delay_ms: u64) -> u64 {
     let step = (interval.as_millis() / 8).max(1);
     let passed = now.since(known.at).0.div_ceil(1_000);
@@ -142,14 +143,14 @@ pub fn due(known: Known, now: Mono, interval: Span, delay_ms: u64) -> u64 {
 }
 
 impl Sweeper {
-    /// `me`: a number that no other start of a provider has.
+    /// `me` is the unique id of this provider instance.
     pub fn new(me: u64, interval: Span, now: Mono) -> Self {
         let (known, mine, watched, asked) = (None, None, None, None);
         let (sweep, totals) = (Sweep::Idle, Totals::default());
         Self { me, interval, known, mine, watched, asked, next: now, sweep, left: 0, totals }
     }
 
-    /// The last that is known of the record.
+    /// The last clock reading.
     pub fn known(&self) -> Option<Known> {
         self.known
     }
@@ -158,12 +159,12 @@ impl Sweeper {
         self.totals
     }
 
-    /// At most this is added at once.
+    /// The most that one tick adds.
     fn cap(&self) -> Span {
         Span(self.interval.0 / 4 * 3)
     }
 
-    /// At most this is added twice.
+    /// The most that can be counted twice.
     fn slack(&self) -> Span {
         Span(self.interval.0 / 4)
     }
@@ -192,12 +193,12 @@ impl Sweeper {
         self.check();
     }
 
-    /// Adds what has passed, takes over, or looks.
+    /// Ticks, takes over, or reads the clock.
     fn ask(&mut self, now: Mono, actions: &mut Vec<Action>) {
         if let Some(Mine { tick, from }) = self.mine {
             let passed = now.since(from);
             let add_ms = passed.min(self.cap()).as_millis();
-            // What is less than a millisecond is added next time; what is more than may be added is lost.
+            // A fraction of a millisecond carries over; time beyond the cap is lost.
             let upto = if passed <= self.cap() { from + Span::millis(add_ms) } else { now };
             self.asked = Some((now, upto));
             return actions.push(Action::Tick { seen: Some((self.me, tick)), add_ms });
@@ -218,7 +219,7 @@ impl Sweeper {
         self.known = counted.map(|Counted { elapsed_ms, .. }| Known { elapsed_ms, at: began });
         match counted.filter(|counted| counted.by == self.me) {
             Some(Counted { tick, .. }) => {
-                // It was committed some time until now.
+                // The tick committed at some point before now.
                 let least = Mono(now.0.saturating_sub(self.slack().0));
                 self.mine = Some(Mine { tick, from: upto.max(least) });
                 self.watched = None;
@@ -229,16 +230,16 @@ impl Sweeper {
                 if self.watched.is_none_or(|(before, _)| before != seen) {
                     self.watched = Some((seen, now));
                 }
-                // With no record at all, this provider begins one at once.
+                // If there is no clock record, create it at once.
                 self.next = if seen.is_none() { now } else { began + self.interval };
             }
         }
     }
 
-    /// Looks at all that is due, unless it does already.
+    /// Starts a sweep unless one is running.
     fn begin_sweep(&mut self, actions: &mut Vec<Action>) {
         let (Sweep::Idle, Some(known)) = (self.sweep, self.known) else { return };
-        // Whoever counts is first, so that the others find nothing to be in each other's way about.
+        // The ticker sweeps first, so that the other providers rarely conflict.
         let behind = if self.mine.is_some() { 0 } else { self.interval.as_millis() };
         let upto = known.elapsed_ms.saturating_sub(behind);
         self.left = 0;
@@ -280,9 +281,9 @@ impl Sweeper {
         self.sweep = Sweep::Idle;
     }
 
-    /// What it promises itself.
+    /// Asserts the invariants.
     fn check(&self) {
-        assert!(self.mine.is_none() || self.watched.is_none(), "who counts does not watch");
+        assert!(self.mine.is_none() || self.watched.is_none(), "the ticker does not watch another provider");
     }
 }
 

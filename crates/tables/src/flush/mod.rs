@@ -1,9 +1,9 @@
-//! From commit to storage: one ordered pipeline, each step of it under the provider's fence.
+//! Write-behind from commit to storage: one ordered pipeline whose writes carry the provider's fencing token.
 //!
-//! | module | is |
+//! | module | purpose |
 //! |---|---|
-//! | [`open`] | the cut that commits join |
-//! | [`pipeline`] | cuts become batches, one after another, and durable |
+//! | [`open`] | the open batch that commits join |
+//! | [`pipeline`] | seals batches, writes them in order and tracks durability |
 
 pub mod open;
 pub mod pipeline;

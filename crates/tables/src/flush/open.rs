@@ -1,9 +1,10 @@
-//! What is committed and not yet written: gathered in cuts. A commit joins the cut that is open, and a cut becomes durable
-//! whole, so that what the storage holds is always all commits up to a moment.
+//! Group commit. Each commit joins the open batch, and a batch becomes durable atomically, so the storage
+//! always holds a prefix of the commits. A batch's sequence number is called `cut`: it is a consistent cut of
+//! the commit order.
 //!
-//! A commit reads the number of the open cut under the lock of its thread's list, with the locks of all its records held.
-//! Who takes a cut first opens the next one and then visits each list once: whatever joined the cut is there by then. And
-//! whoever uses what a commit has changed locks the record after it, and so joins its cut or a later one.
+//! A commit reads the open batch's number under the lock of its thread's list, while holding all its record
+//! locks. The flusher first opens the next batch and then visits each list once, so it sees every commit of
+//! the sealed batch. A dependent commit locks the record later, and so joins the same or a later batch.
 
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
@@ -12,28 +13,28 @@ use parking_lot::{Mutex, MutexGuard};
 
 use crate::cache::cell::CellRef;
 use crate::history::By;
-use crate::history::line::{Happened, Line};
+use crate::history::line::{PendingChange, PendingRow};
 
-/// Places of threads, so that they rarely wait for each other's lists.
+/// Number of per-thread lists, which keeps lock contention low.
 pub const PLACES: usize = 16;
-/// Records that the open cut may have before commits wait until it is taken.
+/// Number of records in the open batch at which commits block until it is sealed.
 pub const RECORDS_MAX: usize = 32_768;
-/// And bytes of them, as far as they are known.
+/// The same limit for their known size in bytes.
 pub const BYTES_MAX: usize = 16 * 1024 * 1024;
 
-/// The cut that commits join.
+/// The open group-commit batch.
 #[derive(Debug)]
 pub struct Open {
     cut: AtomicU64,
     lists: Box<[CachePadded<Mutex<List>>]>,
-    /// Records of the open cut and, while it is visited, of the one before.
+    /// Records in the open batch, plus those of the previous one while it is being collected.
     records: AtomicUsize,
     bytes: AtomicUsize,
-    /// The last line of the history.
+    /// The number of the last history entry.
     lines: AtomicU64,
 }
 
-/// What one list has of the open cut and, in the other half, of the one that is being taken.
+/// One thread's part of the open batch and of the batch being collected.
 #[derive(Default)]
 struct List {
     halves: [Half; 2],
@@ -42,7 +43,7 @@ struct List {
 #[derive(Default)]
 struct Half {
     cells: Vec<CellRef>,
-    lines: Vec<Line>,
+    lines: Vec<PendingRow>,
     commits: u64,
     bytes: usize,
     grown: isize,
@@ -55,20 +56,20 @@ impl std::fmt::Debug for List {
     }
 }
 
-/// A commit under way, which has joined a cut.
+/// A commit in progress that has joined a batch.
 pub struct Joined<'a> {
     list: MutexGuard<'a, List>,
     open: &'a Open,
     pub cut: u64,
 }
 
-/// A cut that nobody joins any more.
+/// The contents of a sealed batch.
 #[derive(Debug, Default)]
 pub struct Taken {
     pub cut: u64,
     pub cells: Vec<CellRef>,
-    /// For the history.
-    pub lines: Vec<Line>,
+    /// History entries.
+    pub lines: Vec<PendingRow>,
     /// How many commits there were.
     pub commits: u64,
     /// By how many bytes the records have grown in memory.
@@ -85,7 +86,7 @@ impl Default for Open {
     fn default() -> Self {
         let lists = (0..PLACES).map(|_| CachePadded::default()).collect();
         Self {
-            // What was never committed has cut 0.
+            // Batch number 0 means never committed.
             cut: AtomicU64::new(1),
             lists,
             records: AtomicUsize::new(0),
@@ -96,14 +97,14 @@ impl Default for Open {
 }
 
 impl Open {
-    /// Joins the open cut. The caller has locked all records that it changes.
+    /// Joins the open batch. The caller holds the locks of all records that it changes.
     pub fn join(&self) -> Joined<'_> {
         let list = self.lists[place()].lock();
         let cut = self.cut.load(Ordering::Acquire);
         Joined { list, open: self, cut }
     }
 
-    /// The number of the cut that is open.
+    /// The number of the open batch.
     pub fn number(&self) -> u64 {
         self.cut.load(Ordering::Acquire)
     }
@@ -112,12 +113,13 @@ impl Open {
         self.records.load(Ordering::Relaxed)
     }
 
-    /// No more may be committed before some of it is taken.
+    /// Whether commits must wait until the batch is sealed.
     pub fn is_full(&self) -> bool {
         self.records() >= RECORDS_MAX || self.bytes.load(Ordering::Relaxed) >= BYTES_MAX
     }
 
-    /// Ends the open cut. By one at a time, who has visited each record of the last one.
+    /// Seals the open batch. Calls must not overlap, and all records of the previous batch must have been
+    /// collected.
     pub fn take(&self) -> Taken {
         let cut = self.cut.fetch_add(1, Ordering::AcqRel);
         let mut taken = Taken { cut, ..Taken::default() };
@@ -139,8 +141,8 @@ impl Open {
 }
 
 impl Joined<'_> {
-    /// A record that was in no list of this cut, with a value of so many bytes, by so many more than before. True: it is the
-    /// first of all.
+    /// Adds a record that is new to this batch, with its size and growth in bytes. Returns true if it is the
+    /// only unflushed record.
     pub fn add(&mut self, cell: CellRef, bytes: usize, grown: isize) -> bool {
         let half = &mut self.list.halves[parity(self.cut)];
         half.grown += grown;
@@ -150,18 +152,18 @@ impl Joined<'_> {
         self.open.records.fetch_add(1, Ordering::Relaxed) == 0
     }
 
-    /// What the commit has changed, for the history: of so many bytes. With the locks of all records, so that the numbers are
-    /// in an order in which each record was changed.
-    pub fn tell(&mut self, by: By, changes: Vec<Happened>, bytes: usize) {
+    /// Adds the commit's history entry of size `bytes`. The caller holds all record locks, so entry numbers
+    /// follow each record's change order.
+    pub fn tell(&mut self, by: By, changes: Vec<PendingChange>, bytes: usize) {
         let number = self.open.lines.fetch_add(1, Ordering::Relaxed) + 1;
         let half = &mut self.list.halves[parity(self.cut)];
-        half.lines.push(Line { number, by, changes });
+        half.lines.push(PendingRow { number, by, changes });
         half.bytes += bytes;
         self.open.bytes.fetch_add(bytes, Ordering::Relaxed);
         self.open.records.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// The commit is made.
+    /// Counts a completed commit.
     pub fn count(&mut self) {
         self.list.halves[parity(self.cut)].commits += 1;
     }
@@ -171,7 +173,7 @@ fn parity(cut: u64) -> usize {
     usize::from(cut % 2 == 1)
 }
 
-/// Each thread its own, as long as there are enough.
+/// Returns this thread's list index, assigned round-robin.
 pub fn place() -> usize {
     static NEXT: AtomicUsize = AtomicUsize::new(0);
     thread_local!(static PLACE: usize = NEXT.fetch_add(1, Ordering::Relaxed) % PLACES);

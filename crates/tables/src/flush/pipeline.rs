@@ -1,4 +1,4 @@
-//! Cuts become batches, one after another, and durable.
+//! Seals group-commit batches, one at a time, and tracks which are durable.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -10,45 +10,45 @@ use super::open::{Open, Taken};
 use crate::backend::{Batch, Change, Csn, Granted, TableId};
 use crate::cache::cell::Written;
 use crate::error::Error;
-use crate::history::line::Line;
+use crate::history::line::PendingRow;
 
 /// How far commits are durable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Durable {
-    /// All cuts up to this one are, of those that were not lost.
+    /// All batches up to this one are durable, unless they were lost.
     pub cut: u64,
-    /// How often a session has ended with commits that were not.
+    /// Number of lost sessions.
     pub losses: u64,
 }
 
-/// See the module.
+/// The flush pipeline of one provider.
 #[derive(Debug)]
 pub struct Pipeline {
     pub open: Open,
     node: NodeId,
     state: Mutex<State>,
     durable: watch::Sender<Durable>,
-    /// The same two, for those who only look.
+    /// Lock-free copies of the two fields of `durable`.
     cut: AtomicU64,
     losses: AtomicU64,
 }
 
 #[derive(Debug, Default)]
 struct State {
-    /// Under which batches are written; `None`: none are.
+    /// The fence for writes, or `None` while writing is halted.
     fence: Option<Fence>,
     /// The last commit that is in a batch.
     csn: Csn,
-    /// A batch is on its way.
+    /// The batch being written.
     in_flight: Option<u64>,
-    /// For each loss: up to which cut all was durable.
+    /// For each lost session, the last batch that was durable.
     floors: Vec<u64>,
     lost: u64,
 }
 
-/// A batch to be, whose values are not bytes yet.
+/// A sealed batch whose values are not yet encoded.
 #[derive(Debug)]
-pub struct Cut {
+pub struct SealedBatch {
     pub cut: u64,
     pub commits: u64,
     node: NodeId,
@@ -56,10 +56,10 @@ pub struct Cut {
     first: Csn,
     last: Csn,
     changes: Vec<Unwritten>,
-    lines: Vec<Line>,
+    lines: Vec<PendingRow>,
     /// By how many bytes the records have grown in memory.
     pub grown: isize,
-    /// The sessions that were lost before it was taken.
+    /// Number of sessions lost before it was sealed.
     losses: u64,
 }
 
@@ -79,12 +79,12 @@ impl std::fmt::Debug for Unwritten {
     }
 }
 
-impl Cut {
+impl SealedBatch {
     pub fn records(&self) -> usize {
         self.changes.len()
     }
 
-    /// Writes the values as bytes. `unix_ms`: now, by the wall clock, under which the history stands.
+    /// Encodes the batch. `unix_ms` is the wall-clock timestamp for its history rows.
     pub fn batch(&self, unix_ms: u64) -> Batch {
         let change = |change: &Unwritten| Change {
             table: change.table,
@@ -113,12 +113,12 @@ impl Pipeline {
         &self.node
     }
 
-    /// Up to which cut all is durable.
+    /// The number of the last durable batch.
     pub fn durable(&self) -> u64 {
         self.cut.load(Ordering::Acquire)
     }
 
-    /// How often a session ended with commits that were not durable: taken at a commit, for [`wait`](Self::wait).
+    /// Number of lost sessions. A commit records it for [`wait`](Self::wait).
     pub fn losses(&self) -> u64 {
         self.losses.load(Ordering::Acquire)
     }
@@ -128,7 +128,7 @@ impl Pipeline {
         self.state.lock().lost
     }
 
-    /// The life of the arbiter that the present session is of.
+    /// The global-cache epoch of the current session.
     pub fn epoch(&self) -> Epoch {
         self.state.lock().fence.unwrap_or_default().epoch
     }
@@ -138,10 +138,10 @@ impl Pipeline {
         self.state.lock().fence = Some(fence);
     }
 
-    /// The session is over: what was committed and is in no batch will never be written. The caller has seen to it that
-    /// nothing more is committed in the session.
+    /// Ends the session and discards the commits of the open batch.
     ///
-    /// `close`: ends the lease. Whoever would extend it at this moment does so before, or no more.
+    /// `close` ends the lease, so that nothing more commits. It runs under the state lock, so a concurrent
+    /// extension happens either before it or not at all.
     pub fn halt(&self, close: impl FnOnce()) {
         let mut state = self.state.lock();
         close();
@@ -157,7 +157,7 @@ impl Pipeline {
         self.durable.send_modify(|durable| durable.losses += 1);
     }
 
-    /// Does this, which makes commits possible, unless what is committed would never be written.
+    /// Runs `extend`, which enables commits, unless writing is halted.
     pub fn if_writing(&self, extend: impl FnOnce()) {
         let state = self.state.lock();
         if state.fence.is_some() {
@@ -165,13 +165,13 @@ impl Pipeline {
         }
     }
 
-    /// Whether what a batch has changed was dropped since it was taken, together with the session that it was of.
-    pub fn is_dropped(&self, cut: &Cut) -> bool {
+    /// Whether the batch's session was lost after the batch was sealed.
+    pub fn is_dropped(&self, cut: &SealedBatch) -> bool {
         cut.losses != self.losses()
     }
 
-    /// The next batch, if there is something to write and nothing is on its way.
-    pub fn take(&self) -> Option<Cut> {
+    /// Seals the next batch, if there are unflushed commits and no batch is in flight.
+    pub fn take(&self) -> Option<SealedBatch> {
         let mut state = self.state.lock();
         let fence = state.fence.filter(|_| state.in_flight.is_none() && self.open.records() > 0)?;
         let taken = self.open.take();
@@ -182,22 +182,23 @@ impl Pipeline {
         let last = Csn(state.csn.0 + commits.max(1));
         state.csn = last;
         let (node, losses) = (self.node.clone(), self.losses());
-        Some(Cut { cut, commits, node, fence, first, last, changes, lines, grown, losses })
+        Some(SealedBatch { cut, commits, node, fence, first, last, changes, lines, grown, losses })
     }
 
-    /// What was taken is durable.
+    /// Marks the batch in flight as durable.
     pub fn applied(&self, cut: u64) {
         self.state.lock().in_flight = None;
         self.cut.fetch_max(cut, Ordering::AcqRel);
         self.durable.send_modify(|durable| durable.cut = durable.cut.max(cut));
     }
 
-    /// What was taken is refused for ever. The session is over, and its loss is said by [`halt`](Self::halt).
+    /// Marks the batch in flight as permanently rejected. [`halt`](Self::halt) reports the lost session.
     pub fn refused(&self) {
         self.state.lock().in_flight = None;
     }
 
-    /// With which cut all that is committed by now is durable, 0 if it is, and how many sessions were lost before.
+    /// Returns the batch that makes all current commits durable (0 if they already are), and the number of
+    /// lost sessions.
     pub fn latest(&self) -> (u64, u64) {
         let state = self.state.lock();
         let open = (self.open.records() > 0).then(|| self.open.number());
@@ -206,7 +207,9 @@ impl Pipeline {
 
     /// Waits until a commit is durable.
     ///
-    /// Errors: [`Error::Unknown`].
+    /// # Errors
+    ///
+    /// [`Error::Unknown`] if its session was lost first.
     pub async fn wait(&self, cut: u64, losses: u64) -> Result<(), Error> {
         let mut durable = self.durable.subscribe();
         let known = durable.wait_for(|now| now.losses != losses || now.cut >= cut).await.map(|now| *now);
@@ -219,7 +222,7 @@ impl Pipeline {
     }
 }
 
-/// Takes from each record what it was when the cut ended.
+/// Collects each record's state as of the sealed batch.
 fn changes(taken: &Taken) -> Vec<Unwritten> {
     let mut changes = Vec::with_capacity(taken.cells.len());
     for cell in &taken.cells {
@@ -235,3 +238,7 @@ fn changes(taken: &Taken) -> Vec<Unwritten> {
     }
     changes
 }
+
+#[deprecated(note = "renamed to `SealedBatch`")]
+#[doc(hidden)]
+pub type Cut = SealedBatch;

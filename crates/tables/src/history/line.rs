@@ -1,4 +1,5 @@
-//! A transaction's row before it is written: made under the locks of its records, and turned to bytes by whoever writes it.
+//! A transaction's history entry before it is written. It is built under the record locks and encoded by the
+//! flusher.
 
 use base::{Fence, NodeId};
 use prost::Message;
@@ -9,19 +10,19 @@ use crate::cache::cell::{Cell, Written};
 use crate::key::Key;
 use crate::record::Record;
 
-/// One row has so many bytes of values beyond its first; what is beyond is another part.
+/// Size at which an entry is split into another row. A single change may exceed it.
 const PART_BYTES_MAX: usize = RECORD_BYTES_MAX / 2;
 
 /// A record that the transaction has changed.
-pub struct Happened {
+pub struct PendingChange {
     table: TableId,
     key: Box<[u8]>,
     granted: Granted,
     written: Written,
 }
 
-impl Happened {
-    /// The cell, as the transaction leaves it.
+impl PendingChange {
+    /// Captures the cell's state after the commit.
     pub fn of(cell: &Cell) -> Self {
         let (table, granted, written) = (cell.shelf.meta().id, cell.granted(), cell.written());
         Self { table, key: cell.key.clone(), granted, written }
@@ -38,22 +39,22 @@ impl Happened {
     }
 }
 
-/// See the module.
-pub struct Line {
-    /// Of the transactions of a session, in an order in which each record was changed.
+/// One transaction's unwritten history entry.
+pub struct PendingRow {
+    /// The transaction's number in its session, consistent with each record's change order.
     pub number: u64,
     pub by: By,
-    pub changes: Vec<Happened>,
+    pub changes: Vec<PendingChange>,
 }
 
-impl std::fmt::Debug for Line {
+impl std::fmt::Debug for PendingRow {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Line").field("number", &self.number).finish_non_exhaustive()
     }
 }
 
-impl Line {
-    /// As rows for a batch that is written at this time.
+impl PendingRow {
+    /// Encodes the entry as rows of a batch written at `unix_ms`.
     pub fn rows(&self, node: &NodeId, fence: Fence, unix_ms: u64, out: &mut Vec<Change>) {
         let mut row = self.empty();
         let (mut part, mut bytes) = (0, 0);
@@ -79,9 +80,17 @@ impl Line {
         let key: RowKey = (unix_ms, node.clone(), (fence.epoch.0, fence.session), (self.number, part));
         let mut bytes = Vec::new();
         key.encode(&mut bytes);
-        // Nobody else writes a row of this session: what is written twice is the same batch.
+        // Only this session writes these keys, so a second write is a retry of the same batch.
         let granted = Granted { epoch: fence.epoch, seq: self.number };
         let value = Some(row.encode_to_vec().into());
         Change { table: Row::ID, key: bytes.into(), granted, version: 1, value }
     }
 }
+
+#[deprecated(note = "renamed to `PendingRow`")]
+#[doc(hidden)]
+pub type Line = PendingRow;
+
+#[deprecated(note = "renamed to `PendingChange`")]
+#[doc(hidden)]
+pub type Happened = PendingChange;

@@ -1,13 +1,13 @@
-//! What has happened to the tables whose history is kept: for each transaction that changed them one row, written in the same
-//! batch as what it changed, so that both are there or neither.
+//! The change history of tables that enable it. Each transaction writes one row, in the same atomic batch as
+//! its changes.
 //!
-//! | module | is |
+//! | module | purpose |
 //! |---|---|
 //! | [`line`] | a transaction's row before it is written |
-//! | [`replay`] | from rows, in any order, to what the tables hold |
+//! | [`replay`] | rebuilds table contents from rows in any order |
 //!
-//! A row stands under the time at which it was written, which is there to be looked up and decides nothing: what came after
-//! what in one record is said by the grant under which it was changed, and under one grant by the transactions' numbers.
+//! Rows are keyed by write time, for lookup only. The changes to a record are ordered by grant, and within a
+//! grant by transaction number.
 
 pub mod line;
 pub mod replay;
@@ -19,25 +19,25 @@ use crate::backend::{Granted, TableId};
 
 pub use replay::Replay;
 
-/// When a row was written, in milliseconds of the wall clock; by which provider; its fence; and the transaction's number in
-/// its session, with the number of the part if it takes several.
+/// A row's key: wall-clock write time in milliseconds, provider, fence, and the transaction's number in its
+/// session with the part number.
 pub type RowKey = (u64, NodeId, (u64, u64), (u64, u32));
 
-/// What one transaction has changed, or a part of it.
+/// The changes of one transaction, or a part of them.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(crate = "crate", table = "_history", id = 0xF000_0010, key = RowKey, durability = "sync")]
 pub struct Row {
-    /// On whose behalf: an account, or empty.
+    /// The acting account, or empty.
     #[prost(string, tag = "1")]
     pub account: String,
-    /// By which handler, as `Module.handler`; or empty.
+    /// The handler as `Module.handler`, or empty.
     #[prost(string, tag = "2")]
     pub handler: String,
     #[prost(message, repeated, tag = "3")]
     pub changes: Vec<RowChange>,
 }
 
-/// One record that it has changed.
+/// One changed record.
 #[derive(Clone, PartialEq, prost::Message, Shape)]
 #[record(crate = "crate")]
 pub struct RowChange {
@@ -50,7 +50,7 @@ pub struct RowChange {
     pub epoch: u64,
     #[prost(fixed64, tag = "4")]
     pub seq: u64,
-    /// What it was after it; nothing: it was removed.
+    /// The new value, or `None` if the record was removed.
     #[prost(bytes = "vec", optional, tag = "5")]
     pub value: Option<Vec<u8>>,
 }
@@ -62,16 +62,16 @@ pub struct By {
     pub handler: String,
 }
 
-/// What came when, of one record: a later change has a larger one.
+/// The position of a change in one record's history. Later changes compare greater.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Place {
+pub struct Position {
     pub granted: Granted,
     pub fence: Fence,
     pub number: u64,
 }
 
-impl Place {
-    /// Of a change in a row.
+impl Position {
+    /// Returns the position of a change in a row.
     pub fn of(key: &RowKey, change: &RowChange) -> Self {
         let (_, _, (epoch, session), (number, _)) = *key;
         let granted = Granted { epoch: Epoch(change.epoch), seq: change.seq };
@@ -84,3 +84,7 @@ impl RowChange {
         TableId(self.table)
     }
 }
+
+#[deprecated(note = "renamed to `Position`")]
+#[doc(hidden)]
+pub type Place = Position;

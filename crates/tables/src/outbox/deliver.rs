@@ -1,4 +1,4 @@
-//! One delivery of one entry: within a transaction, together with the end of the entry; or to the outside, before it.
+//! Delivers one entry: either in the transaction that removes it, or externally before it is removed.
 
 use std::fmt::{self, Display};
 use std::future::Future;
@@ -10,32 +10,32 @@ use base::NodeId;
 use base::fault::panic_text;
 use futures_util::FutureExt;
 
-use super::lanes::Name;
+use super::scheduler::Name;
 use super::{Entry, EntryId, Outboxes};
 use crate::error::Error;
 use crate::table::Table;
-use crate::tx::{Attempt, Home, Options, Tx};
+use crate::tx::{Attempt, CacheHandle, Options, Tx};
 
-/// What comes of a delivery: true if there was something to deliver. Errors: why the entry is still there.
+/// Resolves to whether the entry still existed, or to the reason that delivery failed.
 pub(super) type Delivery = Pin<Box<dyn Future<Output = Result<bool, String>> + Send>>;
 
-/// Delivers entries of one outbox. An entry that is not there any more is delivered.
+/// Delivers the entries of one outbox. A missing entry counts as delivered.
 pub(super) trait Deliver: Send + Sync {
     fn deliver(&self, name: Name) -> Delivery;
 }
 
-/// Where entries are.
+/// Access to one outbox's stored entries.
 #[derive(Clone)]
-struct Place {
-    home: Home,
+struct EntryStore {
+    cache_handle: CacheHandle,
     entries: Table<(String, NodeId, u64), Entry>,
     outbox: String,
 }
 
-impl Place {
+impl EntryStore {
     fn new(outboxes: &Outboxes, name: &str) -> Self {
-        let (home, entries) = (outboxes.home.clone(), outboxes.entries.clone());
-        Self { home, entries, outbox: name.to_owned() }
+        let (cache_handle, entries) = (outboxes.cache_handle.clone(), outboxes.entries.clone());
+        Self { cache_handle, entries, outbox: name.to_owned() }
     }
 
     fn key(&self, (sender, number): &Name) -> (String, NodeId, u64) {
@@ -43,41 +43,41 @@ impl Place {
     }
 
     fn attempt(&self) -> Attempt {
-        Attempt::new(self.home.clone(), Options::default())
+        Attempt::new(self.cache_handle.clone(), Options::default())
     }
 }
 
-/// Why a delivery within a transaction is none.
-enum Wrong<E> {
+/// Why a transactional delivery failed.
+enum DeliveryError<E> {
     Handler(E),
     Message(prost::DecodeError),
 }
 
-impl<E: From<Error>> From<Error> for Wrong<E> {
+impl<E: From<Error>> From<Error> for DeliveryError<E> {
     fn from(error: Error) -> Self {
         Self::Handler(error.into())
     }
 }
 
-impl<E: Display> Display for Wrong<E> {
+impl<E: Display> Display for DeliveryError<E> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Handler(error) => error.fmt(f),
-            Self::Message(error) => write!(f, "the message can't be read: {error}"),
+            Self::Message(error) => write!(f, "failed to decode the message: {error}"),
         }
     }
 }
 
-/// A panic is a failure like others.
+/// Converts a panic into a delivery failure.
 async fn caught(delivery: impl Future<Output = Result<bool, String>>) -> Result<bool, String> {
     AssertUnwindSafe(delivery).catch_unwind().await.unwrap_or_else(|panic| {
         Err(format!("the handler panicked: {}", panic_text(&*panic).unwrap_or("no message")))
     })
 }
 
-/// In one transaction: the end of the entry, and what the handler does.
+/// Runs the handler and removes the entry in one transaction.
 pub(super) struct Within<H, T, E> {
-    place: Place,
+    store: EntryStore,
     handler: std::sync::Arc<H>,
     types: PhantomData<fn(T) -> E>,
 }
@@ -87,7 +87,11 @@ where
     H: Fn(&mut Tx, EntryId, &T) -> Result<(), E> + Send + Sync + 'static,
 {
     pub fn new(outboxes: &Outboxes, name: &str, handler: H) -> Self {
-        Self { place: Place::new(outboxes, name), handler: std::sync::Arc::new(handler), types: PhantomData }
+        Self {
+            store: EntryStore::new(outboxes, name),
+            handler: std::sync::Arc::new(handler),
+            types: PhantomData,
+        }
     }
 }
 
@@ -98,25 +102,26 @@ where
     E: From<Error> + Display + Send + 'static,
 {
     fn deliver(&self, name: Name) -> Delivery {
-        let (place, handler, key) = (self.place.clone(), self.handler.clone(), self.place.key(&name));
+        let (store, handler, key) = (self.store.clone(), self.handler.clone(), self.store.key(&name));
         Box::pin(caught(async move {
-            let deliver = |tx: &mut Tx| -> Result<bool, Wrong<E>> {
-                place.entries.want_mut(tx, std::slice::from_ref(&key))?;
-                let Some(entry) = place.entries.get(tx, &key)? else { return Ok(false) };
-                let message = T::decode(entry.message.as_slice()).map_err(Wrong::Message)?;
-                place.entries.remove(tx, &key)?;
-                handler(tx, EntryId(name.1), &message).map(|()| true).map_err(Wrong::Handler)
+            let deliver = |tx: &mut Tx| -> Result<bool, DeliveryError<E>> {
+                store.entries.prefetch_mut(tx, std::slice::from_ref(&key))?;
+                let Some(entry) = store.entries.get(tx, &key)? else { return Ok(false) };
+                let message = T::decode(entry.message.as_slice()).map_err(DeliveryError::Message)?;
+                store.entries.remove(tx, &key)?;
+                handler(tx, EntryId(name.1), &message).map(|()| true).map_err(DeliveryError::Handler)
             };
-            // It is not waited for until it is durable: if it is lost, so is the end of the entry, which is found again.
-            let (_, result) = place.attempt().run_to_commit(deliver).await.map_err(|e| e.to_string())?;
+            // No need to wait for durability: if the commit is lost, so is the removal, and the entry is
+            // redelivered.
+            let (_, result) = store.attempt().run_to_commit(deliver).await.map_err(|e| e.to_string())?;
             result.map_err(|error| error.to_string())
         }))
     }
 }
 
-/// First the handler, which may do anything; then the end of the entry.
+/// Runs a handler with external effects, then removes the entry.
 pub(super) struct Outside<H, T, F> {
-    place: Place,
+    store: EntryStore,
     handler: std::sync::Arc<H>,
     types: PhantomData<fn(T) -> F>,
 }
@@ -126,7 +131,11 @@ where
     H: Fn(EntryId, T) -> F + Send + Sync + 'static,
 {
     pub fn new(outboxes: &Outboxes, name: &str, handler: H) -> Self {
-        Self { place: Place::new(outboxes, name), handler: std::sync::Arc::new(handler), types: PhantomData }
+        Self {
+            store: EntryStore::new(outboxes, name),
+            handler: std::sync::Arc::new(handler),
+            types: PhantomData,
+        }
     }
 }
 
@@ -138,16 +147,17 @@ where
     E: Display + Send + 'static,
 {
     fn deliver(&self, name: Name) -> Delivery {
-        let (place, handler, key) = (self.place.clone(), self.handler.clone(), self.place.key(&name));
+        let (store, handler, key) = (self.store.clone(), self.handler.clone(), self.store.key(&name));
         Box::pin(caught(async move {
-            // Who has seen an entry waits until it is durable: nothing leaves for a transaction that may be lost.
-            let entry = place.attempt().run(|tx| place.entries.get(tx, &key)).await;
+            // The read waits until the entry is durable, so nothing is sent for a transaction that may be
+            // lost.
+            let entry = store.attempt().run(|tx| store.entries.get(tx, &key)).await;
             let Some(entry) = entry.map_err(|error: Error| error.to_string())? else { return Ok(false) };
-            let remove = |tx: &mut Tx| place.entries.remove(tx, &key);
+            let remove = |tx: &mut Tx| store.entries.remove(tx, &key);
             let message = T::decode(entry.message.as_slice())
-                .map_err(|error| format!("the message can't be read: {error}"))?;
+                .map_err(|error| format!("failed to decode the message: {error}"))?;
             handler(EntryId(name.1), message).await.map_err(|error| error.to_string())?;
-            let removed = place.attempt().run_to_commit(remove).await;
+            let removed = store.attempt().run_to_commit(remove).await;
             removed.and_then(|(_, result)| result).map(|_| true).map_err(|error: Error| error.to_string())
         }))
     }

@@ -1,18 +1,18 @@
-//! Effects that follow a transaction for certain: entries that are committed with it, or not at all, and delivered after it
-//! whatever crashes.
+//! The transactional outbox: entries commit atomically with a transaction and are delivered afterwards, even
+//! across crashes.
 //!
-//! | module | is |
+//! | module | purpose |
 //! |---|---|
-//! | [`lanes`] | the core: what is delivered now |
+//! | [`scheduler`] | the delivery scheduler (a core) |
 //! | [`deliver`] | one delivery |
-//! | [`open`] | how it is had |
+//! | [`open`] | opening an outbox |
 //! | [`pump`] | the task of one outbox |
-//! | [`watch`] | looks for what others left at the storage |
+//! | [`watch`] | scans the storage for orphaned entries |
 
 mod deliver;
-pub mod lanes;
 mod open;
 mod pump;
+pub mod scheduler;
 mod watch;
 
 use std::collections::BTreeMap;
@@ -36,16 +36,17 @@ use crate::db::OpenError;
 use crate::error::Error;
 use crate::schema::registry::Registrar;
 use crate::table::Table;
-use crate::tx::{Home, Tx};
+use crate::tx::{CacheHandle, Tx};
 use deliver::Deliver;
-use lanes::{Name, WAITING_MAX};
+use scheduler::{Name, WAITING_MAX};
 
-/// A name has at most these bytes.
+/// Maximum length of an outbox name, in bytes.
 const NAME_BYTES_MAX: usize = 64;
-/// How long a stop waits for deliveries that have begun.
+/// How long shutdown waits for running deliveries.
 const STOP: Duration = Duration::from_secs(5);
 
-/// Which entry it is: a number that no other entry of the whole cluster has or will have, the same for each delivery of it.
+/// An entry's id, unique in the cluster and the same for every delivery attempt. Use it as an idempotency
+/// key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct EntryId(pub u64);
 
@@ -55,37 +56,38 @@ impl fmt::Display for EntryId {
     }
 }
 
-/// What is to be delivered, by outbox, sender and number.
+/// An undelivered entry, keyed by outbox, sender and number.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(crate = "crate", table = "_outbox", id = 0xF000_0006, key = (String, NodeId, u64), durability = "outbox")]
 pub struct Entry {
     #[prost(bytes = "vec", tag = "1")]
     pub message: Vec<u8>,
-    /// Larger for what its sender has sent later.
+    /// Increases in the sender's send order.
     #[prost(fixed64, tag = "2")]
     pub order: u64,
 }
 
-/// How an outbox stands.
+/// Statistics of one outbox.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct OutboxStatus {
+    /// The outbox's name.
     pub name: String,
-    /// Entries that were delivered here.
+    /// Entries delivered by this provider.
     pub delivered: u64,
-    /// Deliveries that failed; they are tried again.
+    /// Failed delivery attempts, which are retried.
     pub failed: u64,
     /// Entries that wait or are being delivered.
     pub waiting: usize,
     /// Entries whose delivery has failed so far.
     pub failing: usize,
-    /// Why the last one failed.
+    /// The error of the last failed delivery.
     pub last_error: Option<String>,
-    /// Nothing is left that is known of.
+    /// Whether no known work remains.
     pub(crate) idle: bool,
 }
 
-/// Entries of one kind. A clone is the same outbox. Had by [`Db::outbox`](crate::Db::outbox) and
-/// [`Db::outbox_to`](crate::Db::outbox_to).
+/// A transactional outbox for messages of type `T`. Clones share the same outbox. Open one with
+/// [`Db::outbox`](crate::Db::outbox) or [`Db::outbox_to`](crate::Db::outbox_to).
 pub struct Outbox<T> {
     named: Arc<Named>,
     message: PhantomData<fn(T)>,
@@ -103,14 +105,14 @@ impl<T> fmt::Debug for Outbox<T> {
     }
 }
 
-/// One outbox, as its senders and its task know it.
+/// State shared between an outbox's senders and its task.
 struct Named {
     name: String,
     node: NodeId,
     entries: Table<(String, NodeId, u64), Entry>,
     numbers: AutoKey,
     committed: mpsc::Sender<u64>,
-    /// More was committed than could be said.
+    /// Notified when the `committed` channel overflows.
     behind: Notify,
     found: mpsc::Sender<Vec<Name>>,
     deliver: Arc<dyn Deliver>,
@@ -119,7 +121,7 @@ struct Named {
 
 impl Named {
     fn committed(&self, number: u64) {
-        // What there is no room for is found at the storage.
+        // If the channel is full, a scan finds the entry.
         if self.committed.try_send(number).is_err() {
             self.behind.notify_one();
         }
@@ -127,9 +129,12 @@ impl Named {
 }
 
 impl<T: prost::Message> Outbox<T> {
-    /// The message is delivered if the transaction is committed, which is durable before anybody hears of it.
+    /// Adds a message to the transaction. It is delivered only if the transaction commits, and has no
+    /// external effect before the commit is durable.
     ///
-    /// Errors are to be given on with `?`, as a table's.
+    /// # Errors
+    ///
+    /// As for table operations; propagate them with `?`.
     pub fn send(&self, tx: &mut Tx, message: T) -> Result<EntryId, Error> {
         let named = &self.named;
         let (number, order) = named.numbers.next_in_order(tx)?;
@@ -140,24 +145,24 @@ impl<T: prost::Message> Outbox<T> {
         Ok(EntryId(number))
     }
 
-    /// Delivers an entry now, once more if need be: for tests of what comes twice.
+    /// Delivers an entry now, possibly again. For tests of duplicate delivery.
     #[doc(hidden)]
     pub async fn deliver(&self, sender: &NodeId, id: EntryId) -> Result<(), String> {
         self.named.deliver.deliver((sender.clone(), id.0)).await.map(drop)
     }
 
-    /// Waits until nothing is left that is known of: for tests.
+    /// Waits until no known work remains. For tests.
     #[doc(hidden)]
     pub async fn idle(&self) {
         let mut status = self.named.status.subscribe();
-        // It is told for as long as the outbox is there.
+        // The sender lives as long as the outbox.
         let _ = status.wait_for(|status| status.idle).await;
     }
 }
 
 /// The outboxes of one database.
 pub(crate) struct Outboxes {
-    home: Home,
+    cache_handle: CacheHandle,
     node: NodeId,
     interval: Duration,
     entries: Table<(String, NodeId, u64), Entry>,
@@ -165,7 +170,7 @@ pub(crate) struct Outboxes {
     named: Mutex<BTreeMap<String, Arc<Named>>>,
     /// Entries at the storage whose outbox is not registered here.
     unclaimed: AtomicU64,
-    /// Nothing more is begun.
+    /// Cancelled to stop starting deliveries.
     close: CancellationToken,
     /// The database is gone.
     gone: CancellationToken,
@@ -174,16 +179,16 @@ pub(crate) struct Outboxes {
 
 impl Outboxes {
     pub fn new(
-        home: Home,
+        cache_handle: CacheHandle,
         node: NodeId,
         interval: Duration,
         registrar: &Registrar,
         given: Table<String, Given>,
     ) -> Arc<Self> {
         let entries = registrar.table();
-        let numbers = AutoKey::new("_outbox", given, home.clone());
+        let numbers = AutoKey::new("_outbox", given, cache_handle.clone());
         Arc::new(Self {
-            home,
+            cache_handle,
             node,
             interval,
             entries,
@@ -226,12 +231,12 @@ impl Outboxes {
     fn open<T>(self: &Arc<Self>, name: &str, deliver: Arc<dyn Deliver>) -> Result<Outbox<T>, OpenError> {
         let bad = |what| OpenError::Outbox { name: name.to_owned(), what };
         if name.is_empty() || name.len() > NAME_BYTES_MAX {
-            return Err(bad("a name has 1 to 64 bytes"));
+            return Err(bad("the name must have 1 to 64 bytes"));
         }
         let runtime = Handle::try_current().map_err(|_| bad("there is no tokio runtime to deliver on"))?;
         let mut all = self.named.lock();
         if all.contains_key(name) {
-            return Err(bad("there is one of this name; clone it"));
+            return Err(bad("it is already open; clone the existing handle"));
         }
         let (committed, commits) = mpsc::channel(WAITING_MAX);
         let (found, finds) = mpsc::channel(1);
@@ -256,32 +261,36 @@ impl Outboxes {
         Ok(Outbox { named, message: PhantomData })
     }
 
-    /// Begins no delivery any more, and waits for those that have begun.
+    /// Stops starting deliveries and waits for the running ones.
     pub async fn close(&self) {
         self.close.cancel();
         let tasks = std::mem::take(&mut *self.tasks.lock());
         let all = async {
             for task in tasks {
-                // One that has panicked has ended too.
+                // A panicked task has also finished.
                 let _ = task.await;
             }
         };
         if tokio::time::timeout(STOP, all).await.is_err() {
-            tracing::warn!("deliveries of outboxes are cut off; they are made again at the next start");
+            tracing::warn!("timed out waiting for outbox deliveries; they are retried at the next start");
         }
         self.gone.cancel();
-        // Handlers may hold what holds this database.
+        // Handlers may hold references to this database; break the cycle.
         self.named.lock().clear();
     }
 
-    /// The database is gone.
+    /// Cancels all tasks because the database was dropped.
     pub fn abandon(&self) {
         self.gone.cancel();
     }
 
-    /// Each outbox, and how many entries belong to none.
+    /// Returns each outbox's status and the number of unclaimed entries.
     pub fn status(&self) -> (Vec<OutboxStatus>, u64) {
         let all = self.named.lock().values().map(|named| named.status.borrow().clone()).collect();
         (all, self.unclaimed.load(Ordering::Relaxed))
     }
 }
+
+#[deprecated(note = "renamed to `scheduler`")]
+#[doc(hidden)]
+pub use self::scheduler as lanes;

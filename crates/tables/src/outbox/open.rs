@@ -1,4 +1,4 @@
-//! How a database gives its outboxes.
+//! The methods of [`Db`] that open outboxes.
 
 use std::fmt::Display;
 
@@ -8,14 +8,16 @@ use crate::error::Error;
 use crate::tx::Tx;
 
 impl Db {
-    /// An outbox whose entries are delivered to `handler`, in a transaction together with the end of the entry: what it does to
-    /// records happens exactly once. It may run again, as the code of every transaction. It runs on the tokio runtime that is
-    /// current now.
+    /// Opens an outbox whose `handler` runs in the transaction that removes the entry, so its record changes
+    /// happen exactly once. Like any transaction code it may be retried. It runs on the current tokio
+    /// runtime.
     ///
-    /// Each provider that has an outbox of this name delivers what it has sent, what its earlier start has left, and what another
-    /// one has left that does not come back.
+    /// Each provider with an outbox of this name delivers its own entries, those of its earlier instances,
+    /// and those of providers that do not come back.
     ///
-    /// Errors: [`OpenError::Outbox`].
+    /// # Errors
+    ///
+    /// [`OpenError::Outbox`].
     pub fn outbox<T, E>(
         &self,
         name: &str,
@@ -28,10 +30,13 @@ impl Db {
         self.outboxes().within(name, handler)
     }
 
-    /// An outbox whose entries are delivered to `handler`, which may do anything: at least once, and more often around a crash,
-    /// under the same [`EntryId`], by which the receiver knows what it has. Otherwise as [`outbox`](Self::outbox).
+    /// Opens an outbox whose `handler` may have external effects. Delivery is at least once: a crash can
+    /// repeat it with the same [`EntryId`], which the receiver can use to deduplicate. Otherwise like
+    /// [`outbox`](Self::outbox).
     ///
-    /// Errors: [`OpenError::Outbox`].
+    /// # Errors
+    ///
+    /// [`OpenError::Outbox`].
     pub fn outbox_to<T, E, F>(
         &self,
         name: &str,

@@ -1,4 +1,4 @@
-//! The task of one outbox: does what the lanes decide.
+//! The task of one outbox, which performs the scheduler's actions.
 
 use std::sync::Arc;
 
@@ -7,24 +7,24 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-use super::lanes::{Action, Event, Lanes, Name};
+use super::scheduler::{Action, Event, Name, Scheduler};
 use super::{Named, Outboxes, watch};
-use crate::tx::Home;
+use crate::tx::CacheHandle;
 
-/// See the module.
+/// Drives the deliveries of one outbox.
 pub(super) struct Pump {
     named: Arc<Named>,
-    home: Home,
+    cache_handle: CacheHandle,
     commits: mpsc::Receiver<u64>,
     finds: mpsc::Receiver<Vec<Name>>,
     close: CancellationToken,
     gone: CancellationToken,
-    lanes: Lanes,
+    scheduler: Scheduler,
     doing: JoinSet<Done>,
     wake: Option<Mono>,
 }
 
-/// What a task of its own came to.
+/// The result of a spawned task.
 enum Done {
     Delivery(Name, Result<bool, String>),
     /// This provider's entries at the storage; `None`: they could not be read.
@@ -38,12 +38,23 @@ impl Pump {
         commits: mpsc::Receiver<u64>,
         finds: mpsc::Receiver<Vec<Name>>,
     ) -> Self {
-        let (home, lanes) = (outboxes.home.clone(), Lanes::new(outboxes.node.clone()));
+        let (cache_handle, scheduler) =
+            (outboxes.cache_handle.clone(), Scheduler::new(outboxes.node.clone()));
         let (close, gone) = (outboxes.close.clone(), outboxes.gone.clone());
-        Self { named, home, commits, finds, close, gone, lanes, doing: JoinSet::new(), wake: None }
+        Self {
+            named,
+            cache_handle,
+            commits,
+            finds,
+            close,
+            gone,
+            scheduler,
+            doing: JoinSet::new(),
+            wake: None,
+        }
     }
 
-    /// Until the database is gone, or closed and what has begun is done.
+    /// Runs until the database is dropped, or is closed and all running deliveries have finished.
     pub async fn run(mut self) {
         self.step(Event::Wake);
         loop {
@@ -55,7 +66,7 @@ impl Pump {
                 Some(number) = self.commits.recv() => Event::Committed(number),
                 () = self.named.behind.notified() => Event::Behind,
                 Some(entries) = self.finds.recv() => Event::Found { entries, all: true },
-                () = until(&self.home, self.wake) => {
+                () = until(&self.cache_handle, self.wake) => {
                     self.wake = None;
                     Event::Wake
                 }
@@ -76,7 +87,7 @@ impl Pump {
 
     fn step(&mut self, event: Event) {
         let mut actions = Vec::new();
-        self.lanes.step(self.home.now(), event, &mut actions);
+        self.scheduler.step(self.cache_handle.now(), event, &mut actions);
         for action in actions {
             match action {
                 Action::Deliver(name) => {
@@ -91,7 +102,7 @@ impl Pump {
                 Action::WakeAt(at) => self.wake = Some(at),
             }
         }
-        let ((waiting, failing), idle) = (self.lanes.counts(), self.lanes.is_idle());
+        let ((waiting, failing), idle) = (self.scheduler.counts(), self.scheduler.is_idle());
         self.named.status.send_modify(|status| {
             (status.waiting, status.failing, status.idle) = (waiting, failing, idle);
         });
@@ -100,13 +111,13 @@ impl Pump {
     fn done(&mut self, done: Option<Done>) -> Event {
         match done {
             Some(Done::Delivery(name, Ok(there))) => {
-                // One that was found again before its end was written was delivered before.
+                // An entry that a scan found again before its removal was flushed is not counted twice.
                 self.named.status.send_modify(|status| status.delivered += u64::from(there));
                 Event::Delivered(name)
             }
             Some(Done::Delivery(name, Err(error))) => {
                 let (outbox, id) = (&self.named.name, name.1);
-                tracing::warn!(outbox, id, error, "an entry could not be delivered; it is tried again");
+                tracing::warn!(outbox, id, error, "failed to deliver an outbox entry; retrying");
                 self.named.status.send_modify(|status| {
                     status.failed += 1;
                     status.last_error = Some(error);
@@ -114,17 +125,17 @@ impl Pump {
                 Event::Failed(name)
             }
             Some(Done::Look(Some(entries))) => Event::Found { entries, all: false },
-            // It is looked at again with everything else.
+            // The next full scan covers it.
             Some(Done::Look(None)) => Event::Found { entries: Vec::new(), all: false },
-            // A panic is caught where it happens, and what is aborted is nobody's.
+            // Panics are caught inside the task, and an aborted task has no result.
             None => Event::Wake,
         }
     }
 }
 
-async fn until(home: &Home, at: Option<Mono>) {
+async fn until(cache_handle: &CacheHandle, at: Option<Mono>) {
     match at {
-        Some(at) => tokio::time::sleep(at.since(home.now()).into()).await,
+        Some(at) => tokio::time::sleep(at.since(cache_handle.now()).into()).await,
         None => std::future::pending().await,
     }
 }

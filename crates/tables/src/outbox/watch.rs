@@ -1,5 +1,5 @@
-//! Looks for entries that are at the storage: what an earlier start left, what others left that don't come back, and what
-//! belongs to no outbox of this process.
+//! Scans the storage for entries of earlier instances, of providers that did not come back, and of outboxes
+//! that are not open here.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -8,25 +8,25 @@ use std::sync::atomic::Ordering;
 
 use base::NodeId;
 
-use super::lanes::{Name, WAITING_MAX};
+use super::scheduler::{Name, WAITING_MAX};
 use super::{Entry, Outboxes};
 use crate::error::Error;
 use crate::table::Table;
 
-/// Entries that are read in one go.
+/// Entries per page.
 const PAGE: usize = 1_000;
-/// Entries that one look reads; what is behind them comes when some of these are gone.
+/// Maximum number of entries per scan. Later ones are reached once some of these are delivered.
 const LOOK_MAX: usize = 100_000;
 
-/// Again and again, until the database is closed or gone.
+/// Scans periodically until the database is closed or dropped.
 pub(super) async fn watch(outboxes: Arc<Outboxes>) {
     let (close, gone) = (outboxes.close.clone(), outboxes.gone.clone());
     let looking = async {
         loop {
-            // First a wait: each outbox has looked for its own when it began.
+            // Sleep first: each outbox scans for its own entries when it opens.
             tokio::time::sleep(outboxes.interval).await;
             if let Err(error) = look(&outboxes).await {
-                tracing::debug!(%error, "the entries of outboxes could not be looked at");
+                tracing::debug!(%error, "failed to scan outbox entries; retrying");
             }
         }
     };
@@ -38,7 +38,7 @@ pub(super) async fn watch(outboxes: Arc<Outboxes>) {
     }
 }
 
-/// At all entries there are.
+/// Scans the entries of all outboxes.
 async fn look(outboxes: &Outboxes) -> Result<(), Error> {
     let mut found: BTreeMap<String, Vec<(u64, Name)>> = BTreeMap::new();
     let (mut from, mut read) = (Bound::Unbounded, 0);
@@ -56,19 +56,23 @@ async fn look(outboxes: &Outboxes) -> Result<(), Error> {
         let mut entries = found.remove(&named.name).unwrap_or_default();
         entries.sort_unstable();
         let entries = entries.into_iter().map(|(_, name)| name).collect();
-        // Its task ends with the database only, and takes them one look at a time.
+        // The task ends only with the database, and accepts one scan result at a time.
         let _ = named.found.send(entries).await;
     }
     let unclaimed: usize = found.values().map(Vec::len).sum();
     if unclaimed > 0 && outboxes.unclaimed.load(Ordering::Relaxed) == 0 {
-        let outboxes: Vec<_> = found.keys().collect();
-        tracing::warn!(?outboxes, "entries wait for outboxes that are not registered here");
+        let outboxes: Vec<_> = found.keys().map(String::as_str).collect();
+        tracing::warn!(
+            outboxes = outboxes.join(", "),
+            "found undelivered entries of outboxes that this provider has not opened; leaving them in the \
+             storage"
+        );
     }
     outboxes.unclaimed.store(unclaimed as u64, Ordering::Relaxed);
     Ok(())
 }
 
-/// What this provider has at the storage in one outbox, as much as may wait. `None`: it could not be read.
+/// Reads this provider's entries of one outbox, up to about the queue size. Returns `None` on error.
 pub(super) async fn own(
     entries: &Table<(String, NodeId, u64), Entry>,
     outbox: String,

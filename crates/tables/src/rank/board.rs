@@ -1,4 +1,4 @@
-//! A leaderboard as a game has it.
+//! The leaderboard API.
 
 use std::marker::PhantomData;
 use std::sync::Arc;
@@ -15,28 +15,31 @@ use crate::error::Error;
 use crate::groups::Groups;
 use crate::key::Key;
 use crate::record::Durability;
-use crate::tx::{Home, Tx};
+use crate::tx::{CacheHandle, Tx};
 
 const TABLE: &str = "_rank";
 
-/// How a leaderboard is kept.
+/// Leaderboard settings.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct LeaderboardConfig {
-    /// Into how many groups its members are divided: 1 to 4,096. It stands at the storage, and is changed by `linkstead regroup`.
+    /// Number of groups that members are partitioned into, 1 to 4,096. It is stored with the schema and
+    /// changed with `linkstead regroup`.
     pub groups: u32,
-    /// Members that a list shows at most.
+    /// Maximum length of the top list.
     pub size: u32,
-    /// So many times `size` each group keeps, since scores may fall: at least 1, and `size` times `keep` at most 1,500.
+    /// Each group retains `size * keep` members, because scores may fall. At least 1, and `size * keep` is at
+    /// most 1,500.
     pub keep: f64,
-    /// How old a list may be that readers are given.
+    /// Maximum age of the cached list that readers get.
     pub cache: Duration,
-    /// The smallest score is the best: times, for example.
+    /// Whether lower scores are better, as with race times.
     pub ascending: bool,
-    /// Everybody's score is remembered, in a record of its own, also of those that are not kept.
+    /// Whether every member's score is also stored in its own record, including members that no group
+    /// retains.
     pub scores: bool,
-    /// How long after its first score a group of a period is removed; those of the period `total` stay.
+    /// How long after its first score a group of a period is removed. The period `total` is never removed.
     pub period_kept: Option<Duration>,
-    /// What a crash may cost, at least: see [`Durability`].
+    /// The minimum durability of updates; see [`Durability`].
     pub durability: Durability,
 }
 
@@ -56,17 +59,17 @@ impl Default for LeaderboardConfig {
 }
 
 impl LeaderboardConfig {
-    /// Errors: what can't be.
+    /// Validates the settings.
     fn rules(&self) -> Result<Rules, &'static str> {
         if self.size == 0 {
-            return Err("a list shows at least one");
+            return Err("`size` must be at least 1");
         }
         if !(1.0..=f64::from(KEPT_MAX)).contains(&self.keep) {
-            return Err("each group keeps at least as many as are shown");
+            return Err("`keep` must be 1 to 1,500");
         }
         let kept = (f64::from(self.size) * self.keep).ceil();
         if kept > f64::from(KEPT_MAX) {
-            return Err("each group keeps at most 1,500: `size` times `keep`");
+            return Err("`size` times `keep` must be at most 1,500");
         }
         #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "1 to 1,500")]
         let kept_max = kept as u32;
@@ -77,11 +80,12 @@ impl LeaderboardConfig {
 /// A score.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Score {
+    /// The primary ranking value.
     pub points: i64,
-    /// Decides between equal points, in the same direction. Between equal ties whoever came first stands first: within a group by
-    /// the order of the commits, and between groups by the wall clocks of the providers.
+    /// Breaks ties between equal points, in the same direction. If it is equal too, the earlier score ranks
+    /// first: by commit order within a group, and by the providers' wall clocks between groups.
     pub tie: i64,
-    /// Whatever the game shows beside it; at most 256 bytes.
+    /// Game data shown with the score, at most 256 bytes.
     pub extra: Vec<u8>,
 }
 
@@ -97,17 +101,19 @@ impl From<&Entry> for Score {
     }
 }
 
-/// What is known of a member's score.
+/// The result of a score lookup.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Scored {
+    /// The member's score.
     Is(Score),
-    /// It has none.
+    /// The member has no score.
     None,
-    /// It has none, or one that is behind those that are kept.
+    /// The member has no score, or one too low to be retained.
     Beyond,
 }
 
-/// The scores of members, of which each belongs to one group. A clone is the same leaderboard.
+/// A leaderboard of members with keys of type `K`, partitioned into groups. Clones share the same
+/// leaderboard.
 ///
 /// ```
 /// # async fn example(db: tables::Db) -> Result<(), Box<dyn std::error::Error>> {
@@ -133,14 +139,14 @@ pub struct Leaderboard<K> {
     member: PhantomData<fn() -> K>,
 }
 
-/// What all periods have in common.
+/// State shared by all periods.
 pub(super) struct Shared {
     pub name: String,
     pub config: LeaderboardConfig,
     pub rules: Rules,
     pub groups: Groups,
     pub tables: Tables,
-    pub home: Home,
+    pub cache_handle: CacheHandle,
     views: Views,
 }
 
@@ -161,10 +167,12 @@ impl<K> std::fmt::Debug for Leaderboard<K> {
 }
 
 impl Db {
-    /// A leaderboard whose members are known by keys of this type, in the period `total`. Several handles of one name in one
-    /// process need the same `groups`, and are cached apart.
+    /// Opens a leaderboard in the period `total`. Handles opened separately under one name need the same
+    /// `groups` and have separate caches.
     ///
-    /// Errors: [`OpenError::Leaderboard`]; [`OpenError::Groups`].
+    /// # Errors
+    ///
+    /// [`OpenError::Leaderboard`], [`OpenError::Groups`].
     pub fn leaderboard<K: Key>(
         &self,
         name: &str,
@@ -173,9 +181,9 @@ impl Db {
         let bad = |what| OpenError::Leaderboard { name: name.to_owned(), what };
         let rules = config.rules().map_err(bad)?;
         let groups = self.groups(name, config.groups)?;
-        let (tables, home) = (self.rank_tables(), self.home().clone());
+        let (tables, cache_handle) = (self.rank_tables(), self.cache_handle().clone());
         let views = Views::default();
-        let shared = Shared { name: name.to_owned(), config, rules, groups, tables, home, views };
+        let shared = Shared { name: name.to_owned(), config, rules, groups, tables, cache_handle, views };
         let view = shared.views.of(TOTAL);
         Ok(Leaderboard { shared: Arc::new(shared), period: TOTAL.into(), view, member: PhantomData })
     }
@@ -193,43 +201,47 @@ impl Db {
 }
 
 impl<K: Key> Leaderboard<K> {
-    /// The same leaderboard in another period: `2026-49`, `season-3`, whatever the game calls it. Each begins empty.
+    /// Returns this leaderboard in another period, such as `2026-49` or `season-3`. Each period starts empty.
     ///
-    /// Errors: a label has 1 to 64 bytes.
+    /// # Errors
+    ///
+    /// Fails unless the label has 1 to 64 bytes.
     pub fn period(&self, label: &str) -> Result<Self, Error> {
         if label.is_empty() || label.len() > PERIOD_BYTES_MAX {
-            return Err(unfit("a period's label has 1 to 64 bytes"));
+            return Err(unfit("a period label must have 1 to 64 bytes"));
         }
         let (shared, view) = (self.shared.clone(), self.shared.views.of(label));
         Ok(Self { shared, period: label.into(), view, member: PhantomData })
     }
 
-    /// Its groups.
+    /// Returns the leaderboard's partitioning.
     pub fn groups(&self) -> &Groups {
         &self.shared.groups
     }
 
-    /// What says to which group a member belongs: [`groups`](Self::groups)`().of(hash)`.
+    /// Returns the hash that selects a member's group: [`groups`](Self::groups)`().of(hash)`.
     pub fn hash(&self, member: &K) -> u64 {
         base::hash::bytes(&bytes(member))
     }
 
-    /// The member has this score from now on, better or worse than before.
+    /// Sets the member's score, even if it is worse than before.
     ///
-    /// Errors: to be given on with `?`; [`Error::Unfit`] for a key or an `extra` of more than 256 bytes.
+    /// # Errors
+    ///
+    /// [`Error::Unfit`] if the key or `extra` exceeds 256 bytes. Propagate errors with `?`.
     pub fn update(&self, tx: &mut Tx, member: &K, score: impl Into<Score>) -> Result<(), Error> {
         let Score { points, tie, extra } = score.into();
         if extra.len() > EXTRA_BYTES_MAX {
-            return Err(tx.refuse(unfit("beside a score stand at most 256 bytes")));
+            return Err(tx.refuse(unfit("a score's `extra` must be at most 256 bytes")));
         }
         let (member, key) = self.member(tx, member)?;
         let Shared { config, rules, tables, .. } = &*self.shared;
         let remembered = self.remembered(&member);
         if config.scores {
-            // Both at once, if neither is at hand.
-            let _ = tables.scores.want_mut(tx, std::slice::from_ref(&remembered));
+            // Prefetch both records in one batch.
+            let _ = tables.scores.prefetch_mut(tx, std::slice::from_ref(&remembered));
         }
-        tables.groups.want_mut(tx, std::slice::from_ref(&key))?;
+        tables.groups.prefetch_mut(tx, std::slice::from_ref(&key))?;
         let before = match config.scores {
             true => tables.scores.get(tx, &remembered)?.and_then(|remembered| remembered.entry.clone()),
             false => None,
@@ -237,7 +249,9 @@ impl<K: Key> Leaderboard<K> {
         let fresh = tables.groups.get(tx, &key)?.is_none();
         let group = tables.groups.get_or_default(tx, &key)?;
         if group.rules.is_some_and(|kept| kept.ascending != rules.ascending) {
-            return Err(tx.refuse(unfit("its scores are kept in the other order; give it another name")));
+            return Err(
+                tx.refuse(unfit("the leaderboard is stored in the opposite sort order; use another name"))
+            );
         }
         let entry = Entry { member, points, tie, reached: 0, extra };
         let entry = group.set(*rules, entry, before.as_ref(), node::clock::unix_micros());
@@ -256,9 +270,11 @@ impl<K: Key> Leaderboard<K> {
         Ok(())
     }
 
-    /// The member has no score any more.
+    /// Removes the member's score.
     ///
-    /// Errors: as of [`update`](Self::update).
+    /// # Errors
+    ///
+    /// As for [`update`](Self::update).
     pub fn remove(&self, tx: &mut Tx, member: &K) -> Result<(), Error> {
         let (member, key) = self.member(tx, member)?;
         let Shared { config, tables, .. } = &*self.shared;
@@ -273,9 +289,12 @@ impl<K: Key> Leaderboard<K> {
         Ok(())
     }
 
-    /// What is known of its score, as this transaction sees it. With `scores` in the configuration it is known of everybody.
+    /// Returns the member's score as this transaction sees it. With the `scores` setting, every member's
+    /// score is known.
     ///
-    /// Errors: as of [`update`](Self::update).
+    /// # Errors
+    ///
+    /// As for [`update`](Self::update).
     pub fn score(&self, tx: &mut Tx, member: &K) -> Result<Scored, Error> {
         let (member, key) = self.member(tx, member)?;
         let Shared { config, tables, .. } = &*self.shared;
@@ -297,7 +316,7 @@ impl<K: Key> Leaderboard<K> {
         self.shared.groups.check(tx)?;
         let bytes = bytes(member);
         if bytes.len() > MEMBER_BYTES_MAX {
-            return Err(tx.refuse(unfit("a member's key has at most 256 bytes")));
+            return Err(tx.refuse(unfit("a member key must be at most 256 bytes")));
         }
         let group = self.shared.groups.of(base::hash::bytes(&bytes));
         Ok((bytes, self.key(group)))

@@ -1,9 +1,9 @@
-//! Core: which members a group of a leaderboard keeps, and what it knows of those that it does not.
+//! Core: which members a leaderboard group retains, and its bound on the others.
 //!
-//! What is promised: of the members that are not kept none is better than `floor`. So those that are kept and better than
-//! `floor` are the group's best, without a gap: they are certain. A member whose score falls below the floor would stand too
-//! high among them, since others that are not kept may be better by now: it is left out, unless fewer are certain than are
-//! shown at all. Then it is kept behind them, as somebody whose place is not known.
+//! Invariant: no dropped member is better than `floor`. The retained members above `floor` are therefore
+//! exactly the group's best, and are called certain. A member whose score falls below the floor could rank
+//! too high, since dropped members may now be better. It is dropped too, unless there are fewer certain
+//! members than the list shows; then it is retained after them with an unknown rank.
 
 use std::cmp::Ordering;
 
@@ -27,7 +27,7 @@ pub struct Rules {
 }
 
 impl Rules {
-    /// `Less`: the first one is better. Between equal scores whoever reached it first is.
+    /// Returns `Less` if the first entry is better. Of equal scores, the earlier one is better.
     pub fn compare(self, one: &Entry, other: &Entry) -> Ordering {
         let scores = (one.points, one.tie).cmp(&(other.points, other.tie));
         let scores = if self.ascending { scores } else { scores.reverse() };
@@ -45,7 +45,7 @@ impl Group {
         self.entries.iter().find(|entry| entry.member == member)
     }
 
-    /// How many of those that are kept are better than anybody who is not.
+    /// Number of retained members that are better than every dropped one.
     pub fn certain(&self, rules: Rules) -> usize {
         match &self.floor {
             Some(floor) => self.entries.partition_point(|entry| rules.is_better(entry, floor)),
@@ -53,8 +53,8 @@ impl Group {
         }
     }
 
-    /// A member has this score from now on. `before`: its score until now, if it is remembered elsewhere. Gives the entry as it
-    /// counts, whether it is kept or not: who has the same score as before has reached it before.
+    /// Sets a member's score. `before` is its previous entry, if stored separately. Returns the effective
+    /// entry, retained or not; an unchanged score keeps its timestamp.
     pub fn set(&mut self, rules: Rules, mut entry: Entry, before: Option<&Entry>, now_us: u64) -> Entry {
         let kept = self.take(&entry.member);
         let same = |one: &&Entry| (one.points, one.tie) == (entry.points, entry.tie);
@@ -67,12 +67,14 @@ impl Group {
         entry
     }
 
-    /// Whether it was kept. Whoever was not may have been there or not: nothing is known then that was not known before.
+    /// Removes a member and returns whether it was retained. Removing any other member leaves the floor
+    /// unchanged.
     pub fn remove(&mut self, member: &[u8]) -> bool {
         self.take(member).is_some()
     }
 
-    /// A moment later than each before, also when a clock went back: in a group the order of the commits counts.
+    /// A strictly increasing timestamp, even if a clock went back, so that commit order decides within a
+    /// group.
     fn next(&mut self, now_us: u64) -> u64 {
         self.latest = now_us.max(self.latest + 1);
         self.latest
@@ -83,7 +85,7 @@ impl Group {
         Some(self.entries.remove(at))
     }
 
-    /// Puts somebody into his place, if there is one, and lets those go for whom there is none any more.
+    /// Inserts an entry in rank order and drops the entries that no longer fit.
     pub(super) fn put(&mut self, rules: Rules, entry: Entry) {
         let size = usize::try_from(rules.size).unwrap_or(usize::MAX);
         let kept_max = usize::try_from(rules.kept_max).unwrap_or(usize::MAX);
@@ -93,13 +95,12 @@ impl Group {
             let Some(last) = self.entries.pop() else { break };
             self.raise_floor(rules, &last);
         }
-        // Whose place is not known is shown only where somebody would be missing otherwise. The floor says of them already
-        // that they may be there.
+        // Retain uncertain entries only to fill the list. The floor already covers them.
         let certain = self.certain(rules);
         self.entries.truncate(certain.max(size));
     }
 
-    /// Somebody as good as this is not kept.
+    /// Records that a member with this score was dropped.
     pub(super) fn raise_floor(&mut self, rules: Rules, gone: &Entry) {
         if self.floor.as_ref().is_none_or(|floor| rules.is_better(gone, floor)) {
             self.floor = Some(Entry { extra: Vec::new(), ..gone.clone() });
@@ -126,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn who_reached_a_score_first_stands_first_and_keeps_the_place() {
+    fn earlier_equal_score_ranks_first() {
         let mut group = Group::default();
         for member in [3, 1, 2] {
             set(&mut group, member, 10);
@@ -142,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn the_tie_goes_the_way_of_the_score() {
+    fn tie_follows_the_sort_order() {
         let tied = |member, tie| Entry { tie, ..entry(member, 10) };
         for (ascending, first) in [(false, 2), (true, 1)] {
             let (mut group, rules) = (Group::default(), Rules { ascending, ..RULES });
@@ -153,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn the_worst_of_a_full_group_goes() {
+    fn full_group_drops_its_worst() {
         let mut group = Group::default();
         for (member, points) in [(1, 10), (2, 40), (3, 30), (4, 20), (5, 25), (6, 5)] {
             set(&mut group, member, points);
@@ -165,15 +166,15 @@ mod tests {
 
     /// Holds: Z-44.
     #[test]
-    fn who_falls_behind_those_that_went_is_left_out_while_enough_are_certain() {
+    fn member_below_floor_is_dropped_if_enough_certain() {
         let mut group = Group::default();
         for (member, points) in [(1, 50), (2, 40), (3, 30), (4, 20), (5, 15)] {
             set(&mut group, member, points);
         }
-        // 5 is not kept. 1 with less than it may not stand where 5 belongs.
+        // Member 5 was dropped, so member 1 with fewer points must not take its rank.
         set(&mut group, 1, 12);
         assert_eq!((shown(&group), group.certain(RULES)), (vec![(2, 40), (3, 30), (4, 20)], 3));
-        // With room, a complete group keeps everybody.
+        // A group below its capacity retains every member.
         let mut small = Group::default();
         for (member, points) in [(1, 50), (2, 40), (3, 30), (1, 5)] {
             set(&mut small, member, points);
@@ -182,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn when_few_are_certain_others_are_shown_behind_them_as_not_certain() {
+    fn uncertain_members_fill_a_short_list() {
         let mut group = Group::default();
         for (member, points) in [(1, 50), (2, 40), (3, 30), (4, 20), (5, 15)] {
             set(&mut group, member, points);
@@ -191,14 +192,14 @@ mod tests {
             set(&mut group, member, i64::from(member));
         }
         assert_eq!((shown(&group), group.certain(RULES)), (vec![(4, 20), (3, 3)], 1));
-        // They make room for who is certain.
+        // A certain member displaces them.
         set(&mut group, 6, 60);
         assert_eq!((shown(&group), group.certain(RULES)), (vec![(6, 60), (4, 20)], 2));
         assert!(!group.remove(&[3]) && group.remove(&[6]) && group.floor.is_some());
     }
 
     #[test]
-    fn what_is_remembered_of_who_was_not_kept_counts() {
+    fn remembered_score_keeps_its_timestamp() {
         let mut group = Group::default();
         let before = Entry { reached: 7, ..entry(9, 10) };
         let now = group.set(RULES, entry(9, 10), Some(&before), 100);

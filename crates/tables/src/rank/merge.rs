@@ -11,7 +11,7 @@ use super::{Entry, Group};
 pub struct Merged {
     /// The best first.
     pub entries: Vec<Entry>,
-    /// So many of them, from the first on, stand exactly where they stand.
+    /// Number of leading entries whose rank is exact.
     pub certain: usize,
 }
 
@@ -42,7 +42,7 @@ pub fn merge(groups: &[Arc<Group>], rules: Rules, count: usize) -> Merged {
     merged
 }
 
-/// The place of an entry among all that are kept, from 1 on; `None`: somebody who is not kept may be better.
+/// Returns an entry's one-based rank, or `None` if a dropped member may be better.
 pub fn rank(groups: &[Arc<Group>], rules: Rules, entry: &Entry) -> Option<u64> {
     if !is_certain(entry, floor(groups, rules), rules) {
         return None;
@@ -52,7 +52,7 @@ pub fn rank(groups: &[Arc<Group>], rules: Rules, entry: &Entry) -> Option<u64> {
     u64::try_from(before + 1).ok()
 }
 
-/// As good as this may be somebody who is not kept.
+/// The best score that a dropped member may have.
 fn floor(groups: &[Arc<Group>], rules: Rules) -> Option<&Entry> {
     groups.iter().filter_map(|group| group.floor.as_ref()).min_by(|one, other| rules.compare(one, other))
 }
@@ -70,7 +70,7 @@ mod tests {
     use super::*;
     use crate::groups;
 
-    /// What is done to a leaderboard.
+    /// An operation on a leaderboard.
     #[derive(Debug, Clone)]
     enum Step {
         Set { member: u8, points: i64, tie: i64 },
@@ -87,7 +87,7 @@ mod tests {
         groups::of(base::hash::bytes(&[member]), count) as usize
     }
 
-    /// Everybody with the score that counts: what the groups together must say.
+    /// The reference ranking of all members.
     fn ranking(all: &BTreeMap<u8, Entry>, rules: Rules) -> Vec<Entry> {
         let mut ranking: Vec<_> = all.values().cloned().collect();
         ranking.sort_by(|one, other| rules.compare(one, other));
@@ -95,11 +95,11 @@ mod tests {
     }
 
     proptest! {
-        /// What the groups say for certain is what everybody's scores say, whatever is set, lowered and removed; and the list that
-        /// is shown is certain as long as no group has lost too many of those that it kept.
+        /// After any updates and removals, the certain entries match the reference ranking. The whole list is
+        /// certain unless a group has lost too many retained members.
         /// Holds: Z-44.
         #[test]
-        fn the_groups_together_are_the_whole_ranking(
+        fn merged_groups_match_the_full_ranking(
             steps in prop::collection::vec(step(), 1..120),
             count in 1..5u32,
             ascending: bool,
@@ -135,7 +135,7 @@ mod tests {
                         prop_assert!(place.is_some() && (said.is_none() || said == place), "{said:?} for {place:?}");
                     }
                 }
-                // Each stands in one group, once.
+                // Each member appears once, in one group.
                 let mut seen: Vec<_> = kept.iter().flat_map(|group| &group.entries).map(|entry| &entry.member).collect();
                 seen.sort();
                 prop_assert!(seen.windows(2).all(|pair| pair[0] != pair[1]));
@@ -145,7 +145,7 @@ mod tests {
         /// As long as scores only get better, a group has exactly its best.
         /// Holds: Z-44.
         #[test]
-        fn what_is_full_lets_the_worst_go(scores in prop::collection::vec((0..30u8, 0..1_000i64), 1..100)) {
+        fn rising_scores_retain_exactly_the_best(scores in prop::collection::vec((0..30u8, 0..1_000i64), 1..100)) {
             let rules = Rules { size: 3, kept_max: 6, ascending: false };
             let (mut group, mut all) = (Group::default(), BTreeMap::<u8, Entry>::new());
             for (now, (member, points)) in (1..).zip(scores) {

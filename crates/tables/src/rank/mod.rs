@@ -1,17 +1,16 @@
-//! Leaderboards: members and their scores, best first, divided into groups so that updates of different groups never wait for
-//! each other.
+//! Leaderboards, partitioned into groups so that updates to different groups never contend.
 //!
-//! | module | is |
+//! | module | purpose |
 //! |---|---|
-//! | [`group`] | which members one group keeps, and what it knows of the others (a core) |
-//! | [`merge`] | all groups as one list (a core) |
-//! | [`board`] | a [`Leaderboard`] as a game has it |
-//! | [`view`] | the list that readers share for a while |
-//! | [`spread`] | the members of so many groups in another number of groups (a core) |
-//! | [`regroup`] | that, at a storage that nobody uses |
+//! | [`group`] | the retained members of one group (a core) |
+//! | [`merge`] | merges all groups into one list (a core) |
+//! | [`board`] | the [`Leaderboard`] API |
+//! | [`view`] | the cached list that readers share |
+//! | [`spread`] | repartitions members into another group count (a core) |
+//! | [`regroup`] | applies that to an offline storage |
 //!
-//! A group is one record. It keeps its best members, and of all others how good the best of them may be: `floor`. Whoever is
-//! better than every group's floor stands exactly where the list says; behind that nobody can know without asking everybody.
+//! A group is one record. It retains its best members and `floor`, an upper bound on all others. The rank of
+//! a member above every group's floor is exact; lower ranks would need every member's score.
 
 mod board;
 pub mod group;
@@ -25,28 +24,28 @@ use redirect_macros::{Record, Shape};
 use crate::table::Table;
 
 pub use board::{Leaderboard, LeaderboardConfig, Score, Scored};
-pub use view::{Place, Standing, Top};
+pub use view::{Rank, Standing, Top};
 
-/// Bytes of a member's key.
+/// Maximum size of a member's key, in bytes.
 pub const MEMBER_BYTES_MAX: usize = 256;
-/// Bytes that a game may put beside a score.
+/// Maximum size of a score's `extra`, in bytes.
 pub const EXTRA_BYTES_MAX: usize = 256;
-/// Members that one group may keep, so that the record of a group stays below what a record may have.
+/// Maximum number of members that a group retains, so that it fits the record size limit.
 pub const KEPT_MAX: u32 = 1_500;
-/// The label of a period.
+/// Maximum size of a period label, in bytes.
 pub const PERIOD_BYTES_MAX: usize = 64;
-/// The period of a leaderboard for which nobody has named one.
+/// The default period.
 pub const TOTAL: &str = "total";
 
-/// One group of a leaderboard in a period. The number of groups is in its key, so that those of another number stand beside
-/// them while they are made.
+/// One group of a leaderboard in one period. The key includes the group count, so that old and new groups can
+/// coexist during a regroup.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(crate = "crate", table = "_rank", id = 0xF000_0011, key = GroupKey)]
 pub struct Group {
     /// The best first.
     #[prost(message, repeated, tag = "1")]
     pub entries: Vec<Entry>,
-    /// As good as this may be members that are not kept; none: all are kept.
+    /// An upper bound on the dropped members, or `None` if all are retained.
     #[prost(message, optional, tag = "2")]
     pub floor: Option<Entry>,
     /// When the last score was reached.
@@ -69,14 +68,14 @@ pub struct Entry {
     pub points: i64,
     #[prost(sint64, tag = "3")]
     pub tie: i64,
-    /// In microseconds since 1970; within a group each score has another one.
+    /// When the score was reached, in Unix microseconds. Unique within a group.
     #[prost(fixed64, tag = "4")]
     pub reached: u64,
     #[prost(bytes = "vec", tag = "5")]
     pub extra: Vec<u8>,
 }
 
-/// The score of one member, for leaderboards that remember everybody's.
+/// One member's score, for leaderboards with the `scores` setting.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(crate = "crate", table = "_rank_scores", id = 0xF000_0012, key = (String, String, Vec<u8>))]
 pub struct Remembered {
@@ -91,3 +90,7 @@ pub(crate) struct Tables {
     pub groups: Table<GroupKey, Group>,
     pub scores: Table<(String, String, Vec<u8>), Remembered>,
 }
+
+#[deprecated(note = "renamed to `Rank`")]
+#[doc(hidden)]
+pub use self::Rank as Place;

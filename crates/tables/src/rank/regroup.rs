@@ -1,8 +1,8 @@
-//! Divides what is divided into groups into another number of groups, at a storage that no provider uses.
+//! Changes a group count in a storage that no provider is using.
 //!
-//! The groups of the new number are written beside those of the old one, read again and compared with them; then the number is
-//! changed, by one write; then the old ones are removed. So whoever is stopped on the way leaves the old number with all its
-//! groups, or the new one, and what else there is goes when it is run again.
+//! The new groups are written next to the old ones, read back and verified. One write then switches the
+//! count, and the old groups are removed. An interrupted run leaves either count with all its groups, and
+//! running it again removes the leftovers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -20,43 +20,43 @@ use crate::key::Key;
 use crate::record::Record;
 use crate::schema::{Grouping, stored};
 
-/// Who writes, beside the nodes that have written.
+/// The node name under which a regroup writes.
 const NODE: &str = "linkstead-regroup";
 /// Records that are read or written at once.
 const PAGE: usize = 200;
 
-/// What was done.
+/// The result of a regroup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Regrouped {
-    /// How many groups there were.
+    /// The old group count.
     pub before: u32,
-    /// How many there are.
+    /// The new group count.
     pub after: u32,
     pub periods: usize,
     /// Members that are kept.
     pub members: u64,
-    /// Members that were kept and are not any more: fewer groups keep fewer.
+    /// Members dropped because fewer groups retain fewer members.
     pub let_go: u64,
-    /// Groups that somebody had left who was stopped.
+    /// Groups left over from an interrupted run.
     pub leftovers: usize,
 }
 
-/// It was not done; or, with [`Storage`](Self::Storage), perhaps: to be run again.
+/// A failed regroup. After [`Storage`](Self::Storage) it may have completed; run it again.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum RegroupError {
     #[error("{0}")]
     Storage(#[from] BackendError),
-    /// See what it says.
-    #[error("{name:?} can't be divided so: {what}")]
+    /// The name or group count is invalid.
+    #[error("failed to regroup {name:?}: {what}")]
     Count { name: String, what: &'static str },
     #[error("nothing called `{name}` is divided into groups here{}", others(.known))]
     Unknown { name: String, known: Vec<String> },
-    #[error("the schema of the storage can't be read: {0}")]
+    #[error("failed to read the stored schema: {0}")]
     Unreadable(String),
-    #[error("somebody uses the storage; stop every provider and run it again")]
+    #[error("the storage is in use; stop every provider and run it again")]
     InUse,
-    /// Ours; the old number of groups is as it was.
-    #[error("what was written is not what was there: {0}; nothing was changed")]
+    /// Verification failed. The old group count is still in effect.
+    #[error("failed to verify the new groups: {0}; nothing was changed")]
     Wrong(String),
 }
 
@@ -64,9 +64,11 @@ fn others(known: &[String]) -> String {
     if known.is_empty() { String::new() } else { format!("; there are {}", known.join(", ")) }
 }
 
-/// Divides `name` into `count` groups. No provider may use the storage.
+/// Repartitions `name` into `count` groups. No provider may be using the storage.
 ///
-/// Errors: see [`RegroupError`].
+/// # Errors
+///
+/// See [`RegroupError`].
 pub async fn regroup(backend: &dyn Backend, name: &str, count: u32) -> Result<Regrouped, RegroupError> {
     Grouping::new(name, count).map_err(|what| RegroupError::Count { name: name.to_owned(), what })?;
     let (revision, bytes) = backend.schema().await?;
@@ -95,7 +97,7 @@ pub async fn regroup(backend: &dyn Backend, name: &str, count: u32) -> Result<Re
         let read = read(backend, name, &period, count).await?;
         check(&old.groups, &read.groups, count).map_err(RegroupError::Wrong)?;
         if read != all {
-            return Err(RegroupError::Wrong("it is not read as it was written".to_owned()));
+            return Err(RegroupError::Wrong("the data read back differs from the data written".to_owned()));
         }
         done.members += read.groups.values().map(|group| group.entries.len() as u64).sum::<u64>();
         done.let_go += let_go;
@@ -115,7 +117,7 @@ pub async fn regroup(backend: &dyn Backend, name: &str, count: u32) -> Result<Re
 #[derive(Debug, PartialEq)]
 struct Stored {
     groups: Period,
-    /// When its groups are to be removed: the last one's time.
+    /// The latest removal time of its groups.
     due: Option<u64>,
 }
 
@@ -141,7 +143,7 @@ async fn keys(backend: &dyn Backend, name: &str) -> Result<Vec<GroupKey>, Backen
             if !key.starts_with(&begins) {
                 return Ok(keys);
             }
-            keys.push(GroupKey::decode(&mut &key[..]).ok_or_else(|| damaged("a key that is none"))?);
+            keys.push(GroupKey::decode(&mut &key[..]).ok_or_else(|| damaged("invalid key"))?);
         }
     }
 }
@@ -164,7 +166,7 @@ async fn removal(backend: &dyn Backend, key: &GroupKey) -> Result<Option<u64>, B
     Ok(due.filter(|due| *due > 0))
 }
 
-/// What stands for a group where removals are kept.
+/// A group's record id, under which its removal is scheduled.
 fn record(key: &GroupKey) -> u128 {
     base::hash::wide(&arbiter_key(Group::ID, &bytes(key)))
 }
@@ -188,7 +190,7 @@ async fn write(
     writer.flush().await
 }
 
-/// Removes these groups, and what says that they are to be removed.
+/// Removes these groups and their scheduled removals.
 async fn remove(
     backend: &dyn Backend,
     writer: &mut Writer<'_>,
@@ -228,7 +230,8 @@ impl<'a> Writer<'a> {
         self.change(table, key, None).await
     }
 
-    /// Under the grant under which it was written last: nobody is granted anything, so whoever is granted it later has a later one.
+    /// Queues a change under the record's stored grant. No grants are issued during a regroup, so any later
+    /// grant is newer.
     async fn change(
         &mut self,
         table: TableId,
@@ -250,8 +253,8 @@ impl<'a> Writer<'a> {
         let csn = Csn(self.next);
         let mut batch = Batch { node: self.node.clone(), fence: self.fence, first: csn, last: csn, changes };
         let applied = match self.backend.apply(batch.clone()).await {
-            // An arbiter that was restarted has shut out everybody of before: this is nobody's session, and comes in as whoever is
-            // there.
+            // A global-cache restart has fenced all earlier sessions. This writer has no session, so it
+            // adopts the current minimum fence.
             Err(BackendError::Fenced { below, .. }) => {
                 (self.fence, batch.fence) = (below, below);
                 self.backend.apply(batch).await

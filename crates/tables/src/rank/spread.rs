@@ -1,4 +1,4 @@
-//! Core: the members of so many groups of a leaderboard in another number of groups.
+//! Core: repartitions a leaderboard's members into another number of groups.
 
 use std::collections::BTreeMap;
 
@@ -9,14 +9,14 @@ use crate::groups;
 /// All groups of a period, by their numbers.
 pub type Period = BTreeMap<u32, Group>;
 
-/// The same members in `count` groups, and how many of them those do not keep. A group keeps as many as before, so fewer groups
-/// keep fewer members.
+/// Returns the members in `count` groups, and the number dropped. Group capacity is unchanged, so fewer
+/// groups retain fewer members.
 pub fn spread(before: &Period, from: u32, count: u32) -> (Period, u64) {
     let Some(rules) = rules(before) else { return (Period::new(), 0) };
     let mut after = Period::new();
     let latest = before.values().map(|group| group.latest).max().unwrap_or_default();
     let fresh = || Group { latest, rules: Some(rules), ..Group::default() };
-    // Who was not kept in a group may be in each of those that have members of it.
+    // An old group's dropped members may belong to any new group that overlaps it.
     let step = divisor(from, count);
     for (number, group) in before {
         let Some(floor) = &group.floor else { continue };
@@ -24,18 +24,20 @@ pub fn spread(before: &Period, from: u32, count: u32) -> (Period, u64) {
             after.entry(to).or_insert_with(fresh).raise_floor(rules, floor);
         }
     }
-    // The floors stand before anybody is put: who is behind one takes nobody's place.
+    // Set the floors first, so that an entry below one cannot displace another.
     for entry in before.values().flat_map(|group| &group.entries) {
-        after.entry(home(entry, count)).or_insert_with(fresh).put(rules, entry.clone());
+        after.entry(group_of(entry, count)).or_insert_with(fresh).put(rules, entry.clone());
     }
     let held = |period: &Period| period.values().map(|group| group.entries.len() as u64).sum::<u64>();
     let let_go = held(before) - held(&after);
     (after, let_go)
 }
 
-/// Whether `after` has everybody of `before`, each once and in the right group, or knows that somebody is missing.
+/// Verifies that each member of `before` is in `after` once and in the right group, or is covered by a floor.
 ///
-/// Errors: what is wrong.
+/// # Errors
+///
+/// Describes the first mismatch.
 pub fn check(before: &Period, after: &Period, count: u32) -> Result<(), String> {
     let Some(rules) = rules(before) else {
         return if after.is_empty() {
@@ -48,11 +50,11 @@ pub fn check(before: &Period, after: &Period, count: u32) -> Result<(), String> 
     for (number, entry) in
         after.iter().flat_map(|(number, group)| group.entries.iter().map(move |one| (number, one)))
     {
-        if *number != home(entry, count) {
-            return Err(format!("a member stands in group {number}, and not in {}", home(entry, count)));
+        if *number != group_of(entry, count) {
+            return Err(format!("a member is in group {number} instead of {}", group_of(entry, count)));
         }
         if known.insert(&entry.member, entry).is_some() {
-            return Err(format!("a member stands in group {number} twice"));
+            return Err(format!("a member is in group {number} twice"));
         }
     }
     let (mut sum, mut gone) = (0_i128, 0_i128);
@@ -64,28 +66,28 @@ pub fn check(before: &Period, after: &Period, count: u32) -> Result<(), String> 
             Some(_) => return Err("a member has another score than before".to_owned()),
             None => {
                 gone += i128::from(entry.points);
-                let floor = after.get(&home(entry, count)).and_then(|group| group.floor.as_ref());
+                let floor = after.get(&group_of(entry, count)).and_then(|group| group.floor.as_ref());
                 if floor.is_none_or(|floor| rules.compare(entry, floor).is_lt()) {
-                    return Err("a member is missing that is better than all who are not kept".to_owned());
+                    return Err("a member is missing although it is above the floor".to_owned());
                 }
             }
         }
     }
     let now: i128 = known.values().map(|entry| i128::from(entry.points)).sum();
-    if now + gone != sum { Err("the points of all are not what they were".to_owned()) } else { Ok(()) }
+    if now + gone != sum { Err("the total of all points has changed".to_owned()) } else { Ok(()) }
 }
 
 /// The group of a member.
-fn home(entry: &Entry, count: u32) -> u32 {
+fn group_of(entry: &Entry, count: u32) -> u32 {
     groups::of(base::hash::bytes(&entry.member), count)
 }
 
-/// As the groups were written last.
+/// The rules of the most recently written group.
 fn rules(period: &Period) -> Option<Rules> {
     period.values().max_by_key(|group| group.latest).and_then(|group| group.rules)
 }
 
-/// The greatest that divides both.
+/// The greatest common divisor.
 fn divisor(one: u32, other: u32) -> u32 {
     if other == 0 { one } else { divisor(other, one % other) }
 }
@@ -105,7 +107,7 @@ mod tests {
         let (mut period, mut all) = (Period::new(), BTreeMap::<u8, Entry>::new());
         for (now, (member, points)) in (1..).zip(scores) {
             let entry = Entry { member: vec![*member], points: *points, ..Entry::default() };
-            let group = period.entry(home(&entry, count)).or_default();
+            let group = period.entry(group_of(&entry, count)).or_default();
             let entry = group.set(RULES, entry, all.get(member), now);
             all.insert(*member, entry);
         }
@@ -115,10 +117,10 @@ mod tests {
     }
 
     proptest! {
-        /// Whatever the counts are, everybody is there once or known to be missing, and the list says nothing that is not so.
+        /// For any counts, each member is present once or covered by a floor, and certain ranks are correct.
         /// Holds: Z-44, Z-45.
         #[test]
-        fn everybody_is_in_the_right_group_of_another_number(
+        fn spread_preserves_members_and_ranks(
             scores in prop::collection::vec((any::<u8>(), 0..50i64), 0..150),
             from in 1..20u32,
             to in 1..20u32,
@@ -135,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn each_thing_that_is_wrong_is_noticed() {
+    fn check_detects_each_mismatch() {
         let (before, _) = period(&(0..30).map(|member| (member, i64::from(member))).collect::<Vec<_>>(), 4);
         let (after, _) = spread(&before, 4, 8);
         type Break = fn(&mut Period);
@@ -154,7 +156,7 @@ mod tests {
                     let entry = after.values_mut().next().unwrap().entries.remove(0);
                     after.values_mut().last().unwrap().entries.push(entry);
                 },
-                "stands in group",
+                "is in group",
             ),
         ];
         for (broken, words) in breaks {

@@ -1,4 +1,4 @@
-//! The list that readers share for a while: one reads all groups, others that come meanwhile wait for it.
+//! The cached list that readers share. One reader loads all groups while concurrent readers wait for it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,38 +13,42 @@ use crate::error::Error;
 use crate::key::Key;
 use crate::tx::{Attempt, Level, Options};
 
-/// Periods whose lists one leaderboard has at hand; those of further ones are shared by the clones of a handle only.
+/// Maximum number of cached periods per leaderboard. Lists of further periods are shared only between clones
+/// of a handle.
 const PERIODS_MAX: usize = 64;
 
-/// The best of a leaderboard.
+/// The top of a leaderboard.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Top<K> {
     /// The best first.
     pub entries: Vec<Standing<K>>,
-    /// So many of them, from the first on, stand exactly where they stand. It is all of them, unless so many scores of a group fell
-    /// that fewer of it are known than are shown: somebody who is not known may stand before the others then.
+    /// Number of leading entries whose rank is exact. This is all of them, unless so many scores in one group
+    /// fell that it retains fewer certain members than the list shows. A dropped member may then outrank the
+    /// remaining entries.
     pub certain: usize,
 }
 
 /// A member and its score.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Standing<K> {
+    /// The member's key.
     pub member: K,
+    /// The member's score.
     pub score: Score,
 }
 
-/// Where a member stands.
+/// A member's rank.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Place {
-    /// Exactly here, from 1 on.
+pub enum Rank {
+    /// The exact one-based rank, with the score.
     At(u64, Score),
-    /// It has no score, or stands behind those of whom it is known where they stand.
+    /// The member has no score, or ranks below the exactly known ranks.
     Beyond,
-    /// It has no score.
+    /// The member has no score.
     Nowhere,
 }
 
-/// The lists of all periods of a leaderboard that are at hand.
+/// The cached lists of a leaderboard's periods.
 #[derive(Default)]
 pub(super) struct Views(Mutex<BTreeMap<String, Arc<View>>>);
 
@@ -55,7 +59,7 @@ impl Views {
             return view.clone();
         }
         if views.len() >= PERIODS_MAX {
-            // Nobody has a handle of these.
+            // Drop the lists that no handle uses.
             views.retain(|_, view| Arc::strong_count(view) > 1);
         }
         let view = Arc::<View>::default();
@@ -70,7 +74,7 @@ impl Views {
 #[derive(Default)]
 pub(super) struct View(tokio::sync::Mutex<Option<Arc<Seen>>>);
 
-/// As it was.
+/// A loaded list.
 pub(super) struct Seen {
     /// When reading it began.
     began: Mono,
@@ -79,10 +83,12 @@ pub(super) struct Seen {
 }
 
 impl<K: Key> Leaderboard<K> {
-    /// The best `count`, and at most as many as the configuration shows. It may be as old as the configuration's `cache`; each group
-    /// is as it was at some moment since.
+    /// Returns the best `count` members, up to the configured `size`. The list may be as old as the `cache`
+    /// setting, and each group is read at its own moment within that time.
     ///
-    /// Errors: the storage's, [`Error::Timeout`], [`Error::Schema`].
+    /// # Errors
+    ///
+    /// [`Error::Storage`], [`Error::Timeout`], [`Error::Schema`].
     pub async fn top(&self, count: usize) -> Result<Top<K>, Error> {
         let seen = self.seen().await?;
         let Merged { entries, certain } = &seen.merged;
@@ -95,28 +101,31 @@ impl<K: Key> Leaderboard<K> {
         Ok(Top { certain: (*certain).min(entries.len()), entries })
     }
 
-    /// Where a member stands, in the same list as [`top`](Self::top): exactly, as far as it is kept.
+    /// Returns a member's rank in the same cached list as [`top`](Self::top). It is exact for retained
+    /// members.
     ///
-    /// Errors: as of `top`.
-    pub async fn rank_of(&self, member: &K) -> Result<Place, Error> {
+    /// # Errors
+    ///
+    /// As for `top`.
+    pub async fn rank_of(&self, member: &K) -> Result<Rank, Error> {
         let (seen, bytes) = (self.seen().await?, bytes(member));
         let group = usize::try_from(self.groups().of(base::hash::bytes(&bytes))).unwrap_or(usize::MAX);
-        let Some(group) = seen.groups.get(group) else { return Ok(Place::Nowhere) };
+        let Some(group) = seen.groups.get(group) else { return Ok(Rank::Nowhere) };
         Ok(match group.get(&bytes) {
             Some(entry) => match rank(&seen.groups, self.shared.rules, entry) {
-                Some(rank) => Place::At(rank, entry.into()),
-                None => Place::Beyond,
+                Some(rank) => Rank::At(rank, entry.into()),
+                None => Rank::Beyond,
             },
-            None if group.floor.is_some() => Place::Beyond,
-            None => Place::Nowhere,
+            None if group.floor.is_some() => Rank::Beyond,
+            None => Rank::Nowhere,
         })
     }
 
-    /// The list, read anew if it is too old.
+    /// Returns the list, reloading it if it has expired.
     async fn seen(&self) -> Result<Arc<Seen>, Error> {
         let shared = &self.shared;
         let mut view = self.view.0.lock().await;
-        let now = shared.home.now();
+        let now = shared.cache_handle.now();
         if let Some(seen) = view.as_ref().filter(|seen| now.since(seen.began) < shared.config.cache.into()) {
             return Ok(seen.clone());
         }
@@ -128,17 +137,17 @@ impl<K: Key> Leaderboard<K> {
         Ok(seen)
     }
 
-    /// Each group as it is at some moment. Readers that wanted one moment for all would hold up whoever changes a score, and be held
-    /// up: a member is in one group, so it is never there twice.
+    /// Reads each group at its own moment. A consistent snapshot would contend with writers, and is not
+    /// needed: a member belongs to one group, so it cannot appear twice.
     async fn read(&self) -> Result<Vec<Arc<Group>>, Error> {
         let keys: Vec<_> = (0..self.groups().count()).map(|group| self.key(group)).collect();
-        let options = Options { level: Level::Dirty, ..Options::default() };
+        let options = Options { level: Level::ReadCommitted, ..Options::default() };
         let (groups, empty) = (&self.shared.tables.groups, Arc::new(Group::default()));
-        let mut attempt = Attempt::new(self.shared.home.clone(), options);
-        // In a box: whoever waits for it is not to be as large.
+        let mut attempt = Attempt::new(self.shared.cache_handle.clone(), options);
+        // Boxed, to keep the caller's future small.
         let reading = Box::pin(attempt.run(|tx| {
             self.groups().check(tx)?;
-            groups.want(tx, &keys)?;
+            groups.prefetch(tx, &keys)?;
             let of = |key| Ok(groups.get(tx, key)?.unwrap_or_else(|| empty.clone()));
             keys.iter().map(of).collect::<Result<Vec<_>, Error>>()
         }));

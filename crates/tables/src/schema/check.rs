@@ -1,9 +1,9 @@
-//! Core: whether what a provider has compiled may stand beside what is registered.
+//! Core: checks a provider's compiled tables against the registered schema.
 //!
-//! What is registered only grows: it is every tag, every name and every table that any version ever had, so that a version
-//! that was replaced may come back, and a number is never used for something else. Each version's messages are walked beside
-//! the registered ones, from the record on: what is registered afterwards are the pairs that were met, so that it makes no
-//! difference whether a version has one type in two places or two types.
+//! The registered schema only grows. It contains every tag, name and table of every version, so a replaced
+//! version can be rolled back and a number is never reused. The check walks the compiled and registered
+//! messages in parallel from the record down, and registers the pairs that it meets. It therefore does not
+//! matter whether a version uses one type in two places or two types.
 
 use std::collections::BTreeMap;
 
@@ -11,30 +11,32 @@ use super::shape::{Field, Graph, Kind, Schema, TableShape, Value};
 use super::stored;
 use crate::backend::TableId;
 
-/// Messages that a record may be made of.
+/// Maximum number of message types in a record.
 pub const MESSAGES_MAX: usize = 1_000;
-/// Fields of them together.
+/// Maximum total number of their fields.
 pub const FIELDS_MAX: usize = 4_096;
-/// A name of a table or a field.
+/// Maximum length of a table or field name, in bytes.
 pub const NAME_BYTES_MAX: usize = 64;
-/// The whole schema at the storage.
+/// Maximum size of the stored schema, in bytes.
 pub const SCHEMA_BYTES_MAX: usize = 4 * 1024 * 1024;
 
-/// Why a table can't be used beside what is registered: the programmer's to mend.
+/// An incompatibility between a table and the registered schema. The game's code must be fixed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("table `{table}`{}: {why}", .field.as_ref().map_or_else(String::new, |field| format!(", field `{field}`")))]
 pub struct Refused {
     pub id: TableId,
     pub table: String,
-    /// From the record down to it, with dots.
+    /// The dotted path from the record to the field.
     pub field: Option<String>,
-    /// What is wrong, and the way out.
+    /// The problem and its fix.
     pub why: String,
 }
 
-/// What is to be registered so that it has my tables too; `None`: it has them.
+/// Returns the schema extended with `mine`, or `None` if it already contains those tables.
 ///
-/// Errors: everything that does not fit, in the order of my tables and of their tags. Nothing is to be registered then.
+/// # Errors
+///
+/// All incompatibilities, ordered by table and tag. Nothing should be registered then.
 pub fn merge(registered: &Schema, mine: &[TableShape]) -> Result<Option<Schema>, Vec<Refused>> {
     let mut merged = registered.clone();
     let mut refused = Vec::new();
@@ -85,8 +87,8 @@ fn table_refused(all: &Schema, before: Option<&TableShape>, mine: &TableShape) -
         if let Some(name) = mine.names.iter().find(|name| other.names.contains(name)) {
             let (theirs, id) = (other.id.0, mine.id.0);
             return Some(format!(
-                "the storage has `{name}` under id {theirs}, not {id}; give it id {theirs} again, or give a new table a \
-                 name of its own"
+                "`{name}` is registered with id {theirs}, not {id}; restore id {theirs}, or give the \
+                     new table its own name"
             ));
         }
     }
@@ -97,31 +99,31 @@ fn table_refused(all: &Schema, before: Option<&TableShape>, mine: &TableShape) -
     if !is_known(&before.names, &mine.names) {
         let (id, known) = (mine.id.0, last(&before.names));
         return Some(format!(
-            "id {id} is table `{known}` at the storage; give the new table an id of its own; if `{known}` was renamed say \
-             `was = \"{known}\"`"
+            "id {id} is registered to table `{known}`; give the new table its own id, or add `was = \
+                 \"{known}\"` if `{known}` was renamed"
         ));
     }
     if before.key != mine.key {
         let (was, is) = (&before.key, &mine.key);
         return Some(format!(
-            "its keys are `{was}` at the storage and can't become `{is}`; make a new table with an id of its own, and a \
-             transaction that moves the records"
+            "the key type cannot change from `{was}` to `{is}`; create a table with a new id and move \
+                 the records in a transaction"
         ));
     }
     None
 }
 
-/// Whether what is called so, and was called so before, is what has these names.
+/// Whether any current or former name is registered.
 fn is_known(registered: &[String], mine: &[String]) -> bool {
     mine.iter().any(|name| registered.contains(name))
 }
 
-/// What it was called last.
+/// The most recently registered name.
 fn last(names: &[String]) -> &str {
     names.last().map_or("", String::as_str)
 }
 
-/// The names that it had, and behind them those of mine that are new, the present one last.
+/// Appends the new names of `mine` to the registered ones, with the current name last.
 fn joined(registered: &[String], mine: &[String]) -> Vec<String> {
     let mut all = registered.to_vec();
     for name in mine.iter().skip(1).chain(mine.first()) {
@@ -136,7 +138,7 @@ fn too_long(name: &str) -> String {
     format!("the name {name} has {} bytes; at most {NAME_BYTES_MAX}", name.len())
 }
 
-/// A message as it is registered and as it was compiled, which stand in the same place.
+/// The registered and the compiled message at the same position.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Pair {
     before: Option<usize>,
@@ -169,7 +171,8 @@ impl<'a> Walk<'a> {
             messages.push(message);
             if self.pairs.len() > MESSAGES_MAX || self.fields > FIELDS_MAX {
                 let why = format!(
-                    "it is made of too much: at most {MESSAGES_MAX} messages and {FIELDS_MAX} fields"
+                    "the record type is too large: at most {MESSAGES_MAX} messages and {FIELDS_MAX} \
+                         fields"
                 );
                 self.refused.push(of_table(self.table, why));
                 break;
@@ -178,7 +181,7 @@ impl<'a> Walk<'a> {
         Graph { messages }
     }
 
-    /// Where a pair stands in what comes of it.
+    /// Returns the pair's index in the merged graph.
     fn meet(&mut self, pair: Pair, path: String) -> usize {
         let pairs = &mut self.pairs;
         *self.places.entry(pair).or_insert_with(|| {
@@ -201,7 +204,7 @@ impl<'a> Walk<'a> {
         both.into_values().filter_map(|(before, mine)| self.field(before, mine, path)).collect()
     }
 
-    /// What is registered of a field then.
+    /// Merges one field.
     fn field(&mut self, before: Option<&Field>, mine: Option<&Field>, path: &str) -> Option<Field> {
         let one = mine.or(before)?;
         let within = format!("{path}{}", one.names.first().map_or("", String::as_str));
@@ -221,7 +224,7 @@ impl<'a> Walk<'a> {
     }
 }
 
-/// Why a field can't stand where it does.
+/// Returns why a field is incompatible, if it is.
 fn field_refused(before: Option<&Field>, mine: Option<&Field>) -> Option<String> {
     let mine = mine?;
     if let Some(name) = mine.names.iter().find(|name| name.len() > NAME_BYTES_MAX) {
@@ -232,19 +235,19 @@ fn field_refused(before: Option<&Field>, mine: Option<&Field>) -> Option<String>
     if !is_same(before.kind, mine.kind) {
         let (was, is) = (before.kind, mine.kind);
         return Some(format!(
-            "tag {tag} holds {was} at the storage and can't become {is}; leave tag {tag} to `{known}` and take a new tag"
+            "tag {tag} cannot change from {was} to {is}; leave tag {tag} to `{known}` and use a new tag"
         ));
     }
     if !is_known(&before.names, &mine.names) {
         return Some(format!(
-            "tag {tag} is `{known}` at the storage; leave tag {tag} to `{known}` and take a new tag; if `{known}` was \
-             renamed say `was = \"{known}\"`"
+            "tag {tag} is registered to `{known}`; use a new tag, or add `was = \"{known}\"` if \
+                 `{known}` was renamed"
         ));
     }
     None
 }
 
-/// Whether both are the same on the wire, whatever is in the messages.
+/// Whether both kinds are the same on the wire, ignoring the contents of nested messages.
 fn is_same(one: Kind, other: Kind) -> bool {
     let value = |one: Value, other: Value| match (one, other) {
         (Value::Message(_), Value::Message(_)) => true,

@@ -1,17 +1,17 @@
-//! Core: into how many groups something is divided, and whether a provider divides it as the storage does.
+//! Core: checks a provider's group counts against the stored ones.
 //!
-//! Who finds a member's group by another count looks in the wrong place: what is there would seem to be gone. So the count is
-//! set once, by whoever comes first, and another one is refused before anything is done.
+//! With a different count, a provider would look for members in the wrong group and they would seem to be
+//! missing. The first provider therefore sets the count, and any other count is rejected before use.
 
 use super::check::NAME_BYTES_MAX;
 use super::shape::Schema;
 
-/// Groups that one thing may have. A reader of all of them reads as many records.
+/// Maximum group count. Reading all groups reads that many records.
 pub const GROUPS_MAX: u32 = 4_096;
-/// Things that are divided into groups, at one storage.
+/// Maximum number of partitionings in one storage.
 pub const GROUPED_MAX: usize = 1_000;
 
-/// Something that is divided into groups.
+/// A named partitioning and its group count.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Grouping {
     pub name: String,
@@ -19,49 +19,59 @@ pub struct Grouping {
 }
 
 impl Grouping {
-    /// Errors: what is wrong with it, whatever the storage says.
+    /// Validates the name and count, independently of the storage.
     pub fn new(name: &str, count: u32) -> Result<Self, &'static str> {
         if name.is_empty() || name.len() > NAME_BYTES_MAX {
-            return Err("a name has 1 to 64 bytes");
+            return Err("the name must have 1 to 64 bytes");
         }
         if !(1..=GROUPS_MAX).contains(&count) {
-            return Err("there are 1 to 4,096 groups");
+            return Err("the group count must be 1 to 4,096");
         }
         Ok(Self { name: name.to_owned(), count })
     }
 }
 
-/// One that can't be used, and the way out.
+/// A rejected partitioning, with the problem and its fix.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Misfit {
+pub struct GroupMismatch {
     pub name: String,
     pub why: String,
 }
 
-/// Adds those that are not there yet to what is to be registered.
+/// Adds new partitionings to the schema.
 ///
-/// Errors: everything that does not fit.
-pub fn merge(registered: &mut Schema, mine: &[Grouping]) -> Result<(), Vec<Misfit>> {
-    let mut misfits = Vec::new();
+/// # Errors
+///
+/// All that conflict with it.
+pub fn merge(registered: &mut Schema, mine: &[Grouping]) -> Result<(), Vec<GroupMismatch>> {
+    let mut mismatches = Vec::new();
     for Grouping { name, count } in mine {
         let why = match registered.groups.get(name) {
             Some(there) if there != count => format!(
-                "`{name}` has {there} groups at the storage and {count} here; give it {there} again, or stop every provider \
-                 and run `linkstead regroup --store PLACE --name {name} --groups {count}`"
+                "`{name}` is registered with {there} groups but declared with {count}; restore \
+                     {there}, or stop every provider and run `linkstead regroup --store PLACE --name \
+                     {name} --groups {count}`"
             ),
             Some(_) => continue,
             None if registered.groups.len() >= GROUPED_MAX => {
-                format!("`{name}` can't have groups: {GROUPED_MAX} others have")
+                format!(
+                    "cannot register groups for `{name}`: the limit of {GROUPED_MAX} partitioned names is \
+                     reached"
+                )
             }
             None => {
                 registered.groups.insert(name.clone(), *count);
                 continue;
             }
         };
-        misfits.push(Misfit { name: name.clone(), why });
+        mismatches.push(GroupMismatch { name: name.clone(), why });
     }
-    if misfits.is_empty() { Ok(()) } else { Err(misfits) }
+    if mismatches.is_empty() { Ok(()) } else { Err(mismatches) }
 }
+
+#[deprecated(note = "renamed to `GroupMismatch`")]
+#[doc(hidden)]
+pub type Misfit = GroupMismatch;
 
 #[cfg(test)]
 mod tests {
@@ -73,15 +83,15 @@ mod tests {
 
     /// Holds: Z-45.
     #[test]
-    fn who_comes_first_says_how_many_there_are() {
+    fn first_registration_fixes_the_count() {
         let mut schema = Schema::default();
         merge(&mut schema, &[grouping("arena", 128), grouping("Guild", 16)]).unwrap();
         merge(&mut schema, &[grouping("arena", 128)]).unwrap();
-        let misfits = merge(&mut schema, &[grouping("arena", 64), grouping("Mail", 8)]).unwrap_err();
-        assert_eq!(misfits.len(), 1);
-        let words = "`arena` has 128 groups at the storage and 64 here; give it 128 again, or stop every provider and run \
-                     `linkstead regroup --store PLACE --name arena --groups 64`";
-        assert_eq!((misfits[0].name.as_str(), misfits[0].why.as_str()), ("arena", words));
+        let mismatches = merge(&mut schema, &[grouping("arena", 64), grouping("Mail", 8)]).unwrap_err();
+        assert_eq!(mismatches.len(), 1);
+        let words = "`arena` is registered with 128 groups but declared with 64; restore 128, or stop every \
+             provider and run `linkstead regroup --store PLACE --name arena --groups 64`";
+        assert_eq!((mismatches[0].name.as_str(), mismatches[0].why.as_str()), ("arena", words));
         assert_eq!((schema.groups["arena"], schema.groups["Guild"]), (128, 16));
     }
 

@@ -1,11 +1,12 @@
-//! Core: fields of later versions survive a rewrite by an earlier one, which does not know them.
+//! Core: preserves unknown fields, so that data of a newer version survives a rewrite by an older one.
 //!
-//! What is kept of a stored record: fields that the compiled shape does not have, in the record, in messages inside of it, in
-//! the values of maps by their keys, and in the elements of lists. An element keeps them while the fields that are known are
-//! unchanged, wherever it stands, and else by its place if there are as many as before; otherwise they are dropped and
-//! counted. What an earlier version removes is gone with all that is in it.
+//! Unknown fields are preserved in the record, in nested messages, in map values by key, and in list
+//! elements. A list element keeps them if its known fields are unchanged, at any position, or else by
+//! position if the list length is unchanged. Otherwise they are dropped and counted. Removing a value also
+//! removes its unknown fields.
 //!
-//! Kept fields are written before those that are known: of a oneof the last one counts, and that is what was chosen now.
+//! Unknown fields are written before known ones, because the last value of a oneof wins and that must be the
+//! current choice.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -14,10 +15,10 @@ use bytes::Bytes;
 use super::pieces::{Form, Malformed, Piece, pieces, put_counted, put_varint, take, varint};
 use super::shape::{Field, Graph, Kind, Scalar, Value};
 
-/// Messages inside of messages that are read, as `prost` has it.
+/// Maximum nesting depth, the same as in `prost`.
 const DEPTH_MAX: usize = 100;
 
-/// A record with what it had of later versions.
+/// A record merged with its unknown fields.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Merged {
     pub bytes: Bytes,
@@ -27,16 +28,16 @@ pub struct Merged {
 
 /// The stored record, if it has fields that the shape does not.
 pub fn unknown(shape: &Graph, stored: &Bytes) -> Option<Bytes> {
-    // What is malformed was not decoded either.
+    // Malformed bytes have already failed to decode.
     let found = has_unknown(shape, 0, stored, 0).unwrap_or(false);
     found.then(|| stored.clone())
 }
 
-/// What is to be written: `encoded`, with what only `stored` has.
+/// Returns `encoded` with the unknown fields of `stored` added.
 pub fn merged(shape: &Graph, stored: &[u8], encoded: &[u8]) -> Merged {
-    let (mut keeper, mut out) = (Keeper { shape, dropped: 0 }, Vec::new());
-    match keeper.merge(0, stored, encoded, 0, &mut out) {
-        Ok(()) => Merged { bytes: out.into(), dropped: keeper.dropped },
+    let (mut merger, mut out) = (Merger { shape, dropped: 0 }, Vec::new());
+    match merger.merge(0, stored, encoded, 0, &mut out) {
+        Ok(()) => Merged { bytes: out.into(), dropped: merger.dropped },
         Err(Malformed) => Merged { bytes: Bytes::copy_from_slice(encoded), dropped: 1 },
     }
 }
@@ -59,7 +60,7 @@ fn has_unknown(shape: &Graph, message: usize, bytes: &[u8], depth: usize) -> Res
     Ok(false)
 }
 
-/// An entry of a map: what stands for its key, the key as it is written, and the message that it leads to.
+/// A map entry: its canonical key, the key as encoded, and the value message.
 struct Entry<'a> {
     key: Vec<u8>,
     written: &'a [u8],
@@ -84,7 +85,7 @@ impl<'a> Entry<'a> {
     }
 }
 
-/// A number or a text in one spelling; nothing for zero and for nothing.
+/// Writes a scalar in canonical form. Default values write nothing.
 fn plain(piece: Piece<'_>, out: &mut Vec<u8>) {
     match piece.form {
         Form::Varint(0) => {}
@@ -94,7 +95,7 @@ fn plain(piece: Piece<'_>, out: &mut Vec<u8>) {
     }
 }
 
-struct Keeper<'a> {
+struct Merger<'a> {
     shape: &'a Graph,
     dropped: u64,
 }
@@ -103,14 +104,14 @@ struct Keeper<'a> {
 #[derive(Default)]
 struct Before<'a> {
     bodies: Vec<&'a [u8]>,
-    /// Of a map, by their keys.
+    /// Map values by key.
     entries: BTreeMap<Vec<u8>, &'a [u8]>,
-    /// Which of the stored elements each new one goes on from.
+    /// For each new list element, the stored element that it continues.
     from: VecDeque<Option<usize>>,
 }
 
-impl Keeper<'_> {
-    /// `depth`: of this message.
+impl Merger<'_> {
+    /// Merges one message at nesting level `depth`.
     fn merge(
         &mut self,
         message: usize,
@@ -182,7 +183,7 @@ impl Keeper<'_> {
                 put_counted(2, &value, &mut body);
             }
             Kind::One(Value::Message(inner)) => {
-                // Said several times it is one message, of all of them.
+                // Repeated occurrences of a singular message field are merged into one.
                 self.merge(inner, &before.bodies.concat(), piece.body, depth + 1, &mut body)?;
             }
             Kind::Many(Value::Message(inner)) => match before.from.pop_front().flatten() {
@@ -195,7 +196,7 @@ impl Keeper<'_> {
         Ok(())
     }
 
-    /// Which of the stored elements each of the new ones goes on from.
+    /// Matches each new list element to the stored element that it continues.
     fn matched(
         &mut self,
         inner: usize,
@@ -241,7 +242,7 @@ impl Keeper<'_> {
     }
 }
 
-/// What is known of a message, in one spelling: the same for two messages that a reader of this shape takes for equal.
+/// The canonical form of a message's known fields. It is equal for messages that this shape decodes as equal.
 fn known(shape: &Graph, message: usize, bytes: &[u8], depth: usize) -> Result<Vec<u8>, Malformed> {
     if depth > DEPTH_MAX {
         return Err(Malformed);
@@ -263,7 +264,7 @@ fn known(shape: &Graph, message: usize, bytes: &[u8], depth: usize) -> Result<Ve
             }
             Kind::One(Value::Message(inner)) => {
                 let bodies: Vec<_> = pieces.iter().map(|piece| piece.body).collect();
-                // Apart from none at all.
+                // The marker distinguishes an empty message from an absent one.
                 [&[1], known(shape, inner, &bodies.concat(), depth + 1)?.as_slice()].concat()
             }
             Kind::Many(Value::Scalar(scalar)) => list(scalar, &pieces)?,
@@ -283,7 +284,7 @@ fn known(shape: &Graph, message: usize, bytes: &[u8], depth: usize) -> Result<Ve
     Ok(out)
 }
 
-/// Numbers in one spelling, packed or not; texts one after another.
+/// The canonical form of a scalar list, packed or not.
 fn list(scalar: Scalar, pieces: &[Piece<'_>]) -> Result<Vec<u8>, Malformed> {
     let width = match scalar {
         Scalar::String | Scalar::Bytes => None,

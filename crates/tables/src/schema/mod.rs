@@ -1,24 +1,24 @@
-//! What the tables of a storage look like, so that providers in several versions can use them together: what one version
-//! has written the others can read, and keep.
+//! Schema evolution. The storage records its tables' layout, so that providers of different versions can read
+//! and preserve each other's data.
 //!
-//! | module | is |
+//! | module | purpose |
 //! |---|---|
-//! | [`shape`] | which fields a message has, as it was compiled |
-//! | [`check`] | whether a provider's tables may stand beside those that are registered (a core) |
-//! | [`groups`] | whether it divides what is divided into groups as the storage does (a core) |
-//! | [`stored`] | the schema as bytes at the storage |
+//! | [`shape`] | the compiled field layout of a message |
+//! | [`check`] | checks tables against the registered schema (a core) |
+//! | [`groups`] | checks group counts against the registered schema (a core) |
+//! | [`stored`] | the schema's stored encoding |
 //! | `registry` | registers a provider's tables |
-//! | `standing` | whether a table may be used yet |
-//! | `pieces` | a message as it stands on the wire |
-//! | [`keep`] | fields of later versions survive a rewrite by an earlier one |
+//! | `registration` | whether a table is usable yet |
+//! | `pieces` | a schemaless protobuf parser |
+//! | [`keep`] | preserves unknown fields |
 
 pub mod check;
 pub mod groups;
 pub mod keep;
 mod pieces;
+pub(crate) mod registration;
 pub(crate) mod registry;
 pub mod shape;
-pub(crate) mod standing;
 pub mod stored;
 
 pub use check::{Refused, merge};

@@ -1,16 +1,16 @@
-//! The fields of a message as they stand on the wire, without knowing what they mean. Reads any bytes: what is malformed is
-//! said, and never more is looked at than is there.
+//! A schemaless parser for protobuf fields. It accepts any input, reports malformed bytes and never reads out
+//! of bounds.
 
-/// Groups inside of groups.
+/// Maximum nesting depth of protobuf groups.
 const GROUPS_MAX: u32 = 100;
 
-/// How a value stands on the wire.
+/// A protobuf wire type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Form {
     Varint(u64),
     /// Four or eight bytes.
     Fixed,
-    /// A text, bytes, a message, or many numbers.
+    /// Length-delimited: a string, bytes, a message or packed numbers.
     Counted,
     Group,
 }
@@ -96,7 +96,7 @@ pub(super) fn put_varint(mut number: u64, out: &mut Vec<u8>) {
     out.push(number as u8);
 }
 
-/// Writes a field of counted bytes.
+/// Writes a length-delimited field.
 pub(super) fn put_counted(tag: u32, body: &[u8], out: &mut Vec<u8>) {
     put_varint(u64::from(tag) << 3 | 2, out);
     put_varint(body.len() as u64, out);

@@ -1,5 +1,5 @@
-//! Registers a provider's tables: reads what is registered, puts its own beside it, and registers that unless somebody else
-//! was quicker. A crash leaves one or the other.
+//! Registers a provider's tables: reads the schema, merges them in, and writes it back with a
+//! compare-and-swap. A crash leaves either the old or the new schema.
 
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -9,9 +9,9 @@ use futures_util::FutureExt;
 use parking_lot::Mutex;
 use store::StoreError;
 
-use super::groups::{self, Grouping, Misfit};
+use super::groups::{self, GroupMismatch, Grouping};
+use super::registration::Registration;
 use super::shape::TableShape;
-use super::standing::Standing;
 use super::{check, stored};
 use crate::backend::{Backend, BackendError, UNFINISHED};
 use crate::cache::Cache;
@@ -21,76 +21,77 @@ use crate::record::{Durability, Record};
 use crate::shell;
 use crate::table::Table;
 
-/// What is to be registered, and who hears of it.
+/// A pending registration and the handle that receives its result.
 #[derive(Debug)]
 pub(crate) struct Waiting {
-    pub what: What,
-    pub standing: Arc<Standing>,
+    pub subject: Subject,
+    pub registration: Arc<Registration>,
 }
 
-/// See [`Waiting`].
+/// The subject of a registration.
 #[derive(Debug)]
-pub(crate) enum What {
+pub(crate) enum Subject {
     Table(TableShape),
     Groups(Grouping),
 }
 
-/// What is registered.
+/// A summary of the registered schema.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Registered {
-    /// How often somebody has registered something.
+    /// Number of schema changes so far.
     pub revision: u64,
     pub tables: usize,
 }
 
-/// Gives the tables of one database, and sees to it that each is registered.
+/// Creates the tables of one database and has each registered.
 #[derive(Clone)]
 pub(crate) struct Registrar {
     cache: Arc<Cache>,
     work: Arc<shell::Shared>,
-    /// Of all tables that were given and are at the storage.
-    standings: Arc<Mutex<Vec<Arc<Standing>>>>,
+    /// The registrations of all persistent tables and partitionings.
+    registrations: Arc<Mutex<Vec<Arc<Registration>>>>,
 }
 
 impl Registrar {
     pub fn new(cache: Arc<Cache>, work: Arc<shell::Shared>) -> Self {
-        Self { cache, work, standings: Arc::default() }
+        Self { cache, work, registrations: Arc::default() }
     }
 
-    /// A table. Nothing is done with it before it is registered.
+    /// Creates a table, which is unusable until it is registered.
     pub fn table<K: Key, V: Record<Key = K>>(&self) -> Table<K, V> {
-        let standing = match V::DURABILITY {
-            // No storage has it.
-            Durability::Memory => Standing::open(),
-            _ => Standing::pending(),
+        let registration = match V::DURABILITY {
+            // Memory tables are not stored, so they need no registration.
+            Durability::Memory => Registration::open(),
+            _ => Registration::pending(),
         };
-        if !standing.is_open() {
-            self.standings.lock().push(standing.clone());
-            let what = What::Table(TableShape::of::<V>());
-            self.work.register(Waiting { what, standing: standing.clone() });
+        if !registration.is_open() {
+            self.registrations.lock().push(registration.clone());
+            let subject = Subject::Table(TableShape::of::<V>());
+            self.work.register(Waiting { subject, registration: registration.clone() });
         }
-        Table::new(self.cache.clone(), standing)
+        Table::new(self.cache.clone(), registration)
     }
 
-    /// Something that is divided into groups. Nothing is done with it before the storage agrees.
-    pub fn groups(&self, grouping: Grouping) -> Arc<Standing> {
-        let standing = Standing::pending();
-        self.standings.lock().push(standing.clone());
-        self.work.register(Waiting { what: What::Groups(grouping), standing: standing.clone() });
-        standing
+    /// Registers a partitioning, which is unusable until the storage confirms its count.
+    pub fn groups(&self, grouping: Grouping) -> Arc<Registration> {
+        let registration = Registration::pending();
+        self.registrations.lock().push(registration.clone());
+        self.work
+            .register(Waiting { subject: Subject::Groups(grouping), registration: registration.clone() });
+        registration
     }
 
     /// Waits until each is registered.
     pub async fn registered(&self) -> Result<(), Error> {
-        let all = self.standings.lock().clone();
+        let all = self.registrations.lock().clone();
         let mut refused = Vec::new();
-        for standing in all {
-            let judged = tokio::select! {
+        for registration in all {
+            let result = tokio::select! {
                 biased;
-                judged = standing.wait() => judged,
+                result = registration.wait() => result,
                 () = self.cache.stopped() => Err(Error::Stopping),
             };
-            match judged {
+            match result {
                 Ok(()) => {}
                 Err(Error::Schema(words)) if refused.contains(&words) => {}
                 Err(Error::Schema(words)) => refused.push(words),
@@ -101,50 +102,51 @@ impl Registrar {
     }
 }
 
-/// What came of looking once.
-enum Looked {
+/// The result of one registration attempt.
+enum Outcome {
     All(Registered),
-    /// Somebody else was quicker.
+    /// Lost the compare-and-swap.
     Overtaken,
-    Refused(Vec<check::Refused>, Vec<Misfit>),
+    Refused(Vec<check::Refused>, Vec<GroupMismatch>),
     Unreadable(String),
 }
 
-/// Registers these together, until each is registered or refused. `first` and `most`: the waits for a storage that does not
-/// answer. `told` hears what stands at the storage before anybody goes on.
+/// Registers these together, retrying until each is accepted or rejected. `first` and `most` bound the
+/// backoff after storage errors. `on_registered` receives the schema summary before any waiter resumes.
 pub(crate) async fn register(
     backend: &dyn Backend,
     mut waiting: Vec<Waiting>,
     (first, most): (Duration, Duration),
-    told: impl Fn(Registered),
+    on_registered: impl Fn(Registered),
 ) {
     let (mut wait, mut warned) = (first, false);
     while !waiting.is_empty() {
         let (mut shapes, mut groupings) = (Vec::new(), Vec::new());
         for one in &waiting {
-            match &one.what {
-                What::Table(shape) => shapes.push(shape.clone()),
-                What::Groups(grouping) => groupings.push(grouping.clone()),
+            match &one.subject {
+                Subject::Table(shape) => shapes.push(shape.clone()),
+                Subject::Groups(grouping) => groupings.push(grouping.clone()),
             }
         }
-        // A backend that panics has not answered.
-        let looked = AssertUnwindSafe(look(backend, &shapes, &groupings)).catch_unwind().await;
-        let panicked = |_| Err(BackendError::Storage(StoreError::Failed("it panicked".to_owned())));
+        // A backend panic counts as a storage error.
+        let looked = AssertUnwindSafe(try_register(backend, &shapes, &groupings)).catch_unwind().await;
+        let panicked = |_| Err(BackendError::Storage(StoreError::Failed("the backend panicked".to_owned())));
         match looked.unwrap_or_else(panicked) {
-            Ok(Looked::All(registered)) => {
-                told(registered);
-                return waiting.into_iter().for_each(|one| one.standing.tell(Ok(())));
+            Ok(Outcome::All(registered)) => {
+                on_registered(registered);
+                return waiting.into_iter().for_each(|one| one.registration.tell(Ok(())));
             }
-            Ok(Looked::Overtaken) => {}
-            Ok(Looked::Refused(refused, misfits)) => waiting = without(waiting, &refused, &misfits),
-            Ok(Looked::Unreadable(why)) => {
-                tracing::error!(%why, "the schema of the storage can't be read");
-                let error = Error::Schema(format!("the schema of the storage can't be read: {why}"));
-                return waiting.into_iter().for_each(|one| one.standing.tell(Err(error.clone())));
+            Ok(Outcome::Overtaken) => {}
+            Ok(Outcome::Refused(refused, mismatches)) => waiting = without(waiting, &refused, &mismatches),
+            Ok(Outcome::Unreadable(why)) => {
+                tracing::error!(%why, "failed to read the stored schema; its tables are unusable");
+                let error = Error::Schema(format!("failed to read the stored schema: {why}"));
+                return waiting.into_iter().for_each(|one| one.registration.tell(Err(error.clone())));
             }
             Err(error) => {
                 if !std::mem::replace(&mut warned, true) {
-                    tracing::warn!(%error, "tables can't be registered at the storage; their records wait until they are");
+                    tracing::warn!(%error, "failed to register tables in the storage; retrying, and their records are \
+                         unavailable until then");
                 }
                 tokio::time::sleep(wait).await;
                 wait = (wait * 2).min(most);
@@ -153,20 +155,20 @@ pub(crate) async fn register(
     }
 }
 
-async fn look(
+async fn try_register(
     backend: &dyn Backend,
     mine: &[TableShape],
     groupings: &[Grouping],
-) -> Result<Looked, BackendError> {
+) -> Result<Outcome, BackendError> {
     let (revision, bytes) = backend.schema().await?;
     if *bytes == *UNFINISHED {
-        return Ok(Looked::Unreadable(
-            "an import has not ended; import again, into an empty database".to_owned(),
+        return Ok(Outcome::Unreadable(
+            "an import is unfinished; import again, into an empty database".to_owned(),
         ));
     }
     let registered = match stored::read(&bytes) {
         Ok(registered) => registered,
-        Err(why) => return Ok(Looked::Unreadable(why)),
+        Err(why) => return Ok(Outcome::Unreadable(why)),
     };
     let (mut merged, mut refused) = (registered.clone(), Vec::new());
     match check::merge(&registered, mine) {
@@ -174,31 +176,33 @@ async fn look(
         Ok(Some(with_mine)) => merged = with_mine,
         Ok(None) => {}
     }
-    let misfits = groups::merge(&mut merged, groupings).err().unwrap_or_default();
-    if !refused.is_empty() || !misfits.is_empty() {
-        return Ok(Looked::Refused(refused, misfits));
+    let mismatches = groups::merge(&mut merged, groupings).err().unwrap_or_default();
+    if !refused.is_empty() || !mismatches.is_empty() {
+        return Ok(Outcome::Refused(refused, mismatches));
     }
     let tables = merged.tables.len();
     if merged == registered {
-        return Ok(Looked::All(Registered { revision, tables }));
+        return Ok(Outcome::All(Registered { revision, tables }));
     }
     Ok(match backend.register(revision, stored::write(&merged)).await? {
-        true => Looked::All(Registered { revision: revision + 1, tables }),
-        false => Looked::Overtaken,
+        true => Outcome::All(Registered { revision: revision + 1, tables }),
+        false => Outcome::Overtaken,
     })
 }
 
-/// What was refused hears of it, each with all its words; the others are registered without it.
-fn without(waiting: Vec<Waiting>, refused: &[check::Refused], misfits: &[Misfit]) -> Vec<Waiting> {
+/// Fails each rejected registration with all its errors, and returns the rest.
+fn without(waiting: Vec<Waiting>, refused: &[check::Refused], mismatches: &[GroupMismatch]) -> Vec<Waiting> {
     let mut rest = Vec::new();
     for one in waiting {
-        let words: Vec<_> = match &one.what {
-            What::Table(shape) => {
+        let words: Vec<_> = match &one.subject {
+            Subject::Table(shape) => {
                 refused.iter().filter(|refused| refused.id == shape.id).map(ToString::to_string).collect()
             }
-            What::Groups(grouping) => {
-                misfits.iter().filter(|misfit| misfit.name == grouping.name).map(|m| m.why.clone()).collect()
-            }
+            Subject::Groups(grouping) => mismatches
+                .iter()
+                .filter(|mismatch| mismatch.name == grouping.name)
+                .map(|m| m.why.clone())
+                .collect(),
         };
         if words.is_empty() {
             rest.push(one);
@@ -207,7 +211,7 @@ fn without(waiting: Vec<Waiting>, refused: &[check::Refused], misfits: &[Misfit]
         for words in &words {
             tracing::error!("{words}");
         }
-        one.standing.tell(Err(Error::Schema(words.join("\n"))));
+        one.registration.tell(Err(Error::Schema(words.join("\n"))));
     }
     rest
 }

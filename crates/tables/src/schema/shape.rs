@@ -1,4 +1,4 @@
-//! Which fields a message has, as it was compiled: `prost` says nothing of it at run time, so derives write it down.
+//! The compiled field layout of messages. `prost` has no run-time reflection, so derives record it.
 
 use std::any::TypeId;
 use std::collections::{BTreeMap, HashMap};
@@ -8,7 +8,7 @@ use crate::backend::TableId;
 use crate::key::Key;
 use crate::record::Record;
 
-/// What a number or a text is on the wire. An enumeration is an `Int32`.
+/// A protobuf scalar type. An enumeration is an `Int32`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Scalar {
     Int32,
@@ -63,8 +63,8 @@ pub enum Value {
     Message(usize),
 }
 
-/// What a field holds. Whether a single value may be absent, and whether it is one of a oneof, makes no difference on the
-/// wire; nor does whether several numbers are packed, since both are read.
+/// A field's type and cardinality. Optional, oneof and packed are not recorded, since they do not affect wire
+/// compatibility.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Kind {
     One(Value),
@@ -117,7 +117,7 @@ impl fmt::Display for Kind {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Field {
     pub tag: u32,
-    /// As compiled: what it is called, then what it was called before. As registered: all names that it ever had.
+    /// As compiled: the current name, then former names. As registered: every name that it has had.
     pub names: Vec<String>,
     pub kind: Kind,
 }
@@ -154,22 +154,22 @@ impl TableShape {
         Self { id: V::ID, names, key: V::Key::shape(), graph: graph::<V>() }
     }
 
-    /// What it is called.
+    /// The table's current name.
     pub fn name(&self) -> &str {
         self.names.first().map_or("", String::as_str)
     }
 }
 
-/// All tables that were ever registered, in the order of their ids, and what is divided into groups.
+/// All tables ever registered, ordered by id, and all partitionings.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Schema {
     pub tables: Vec<TableShape>,
-    /// Into how many, by its name.
+    /// Group counts by name.
     pub groups: BTreeMap<String, u32>,
 }
 
-/// Which fields a message has. Derived beside `prost::Message`, and for the enum of a oneof beside `prost::Oneof`;
-/// `#[derive(Record)]` has it in it.
+/// Describes a message's fields. Derive it together with `prost::Message`, or with `prost::Oneof` for a oneof
+/// enum. `#[derive(Record)]` includes it.
 ///
 /// ```
 /// use tables::Shape;
@@ -185,17 +185,17 @@ pub struct Schema {
 /// }
 /// ```
 #[diagnostic::on_unimplemented(
-    message = "`{Self}` can't be inside a record: nothing says which fields it has",
+    message = "`{Self}` can't be inside a record: it does not implement `Shape`",
     label = "no shape",
     note = "derive `Shape` beside `prost::Message`: `#[derive(Clone, PartialEq, prost::Message, Shape)]`",
     note = "a message of another crate, such as a timestamp, is replaced by one of your own with the same fields: it reads \
             the same bytes"
 )]
 pub trait Shape: 'static {
-    /// Says each field.
+    /// Reports each field to `out`.
     fn fields(out: &mut Fields);
 
-    /// Which message it is, whatever it stands in.
+    /// Identifies the message type, ignoring containers such as `Option` and `Vec`.
     #[doc(hidden)]
     fn identity() -> TypeId {
         TypeId::of::<Self>()
@@ -218,7 +218,7 @@ macro_rules! around {
 
 around!([] Option<T>, [] Vec<T>, [] Box<T>, [K: 'static] BTreeMap<K, T>, [K: 'static, S: 'static] HashMap<K, T, S>);
 
-/// Takes down the fields of one message after another.
+/// Collects the fields of one message after another.
 #[derive(Default)]
 pub struct Fields {
     fields: Vec<Field>,

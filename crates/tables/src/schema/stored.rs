@@ -1,5 +1,5 @@
-//! The schema as bytes at the storage. Its own format has a number: what a later release wrote in another one is not read,
-//! and so not written over.
+//! The schema's stored encoding. It is versioned: a newer format is not read, and therefore never
+//! overwritten.
 
 use std::collections::BTreeMap;
 
@@ -9,8 +9,8 @@ use prost::Message;
 use super::shape::{Field, Graph, Kind, Scalar, Schema, TableShape, Value};
 use crate::backend::TableId;
 
-/// Of what is written here: as long as nothing has groups, what an earlier release reads too. It would write a schema with
-/// groups again without them.
+/// Format 1 is written while there are no groups, so that earlier releases can read it. They would drop the
+/// groups on a rewrite, hence format 2.
 const FORMAT: u32 = 1;
 const FORMAT_WITH_GROUPS: u32 = 2;
 
@@ -100,9 +100,11 @@ fn scalar(number: u32) -> Option<Scalar> {
     usize::try_from(number).ok()?.checked_sub(1).and_then(|place| Scalar::ALL.get(place)).copied()
 }
 
-/// From bytes; none at all are a schema without tables.
+/// Decodes a schema. Empty input is a schema without tables.
 ///
-/// Errors: why it can't be read, for operators.
+/// # Errors
+///
+/// A description for operators.
 pub fn read(bytes: &[u8]) -> Result<Schema, String> {
     if bytes.is_empty() {
         return Ok(Schema::default());
@@ -120,7 +122,7 @@ pub fn read(bytes: &[u8]) -> Result<Schema, String> {
         let messages = table.messages.into_iter().map(|message| read_message(message, count));
         let messages = messages.collect::<Option<Vec<_>>>().filter(|messages| !messages.is_empty());
         let Some(messages) = messages else {
-            return Err(format!("it is damaged: the fields of table {} make no sense", table.id));
+            return Err(format!("it is damaged: table {} has invalid fields", table.id));
         };
         let (id, graph) = (TableId(table.id), Graph { messages });
         tables.push(TableShape { id, names: table.names, key: table.key, graph });

@@ -1,4 +1,4 @@
-//! What is to happen after a transaction: once, in the order of the commits, and outside of all locks.
+//! Commit and abort callbacks. Each runs once, in commit order and outside all locks.
 
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -7,15 +7,15 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use base::fault::panic_text;
 use parking_lot::Mutex;
 
-/// Something that is to happen once.
+/// A callback.
 pub type Call = Box<dyn FnOnce() + Send>;
 
-/// What one run has registered.
+/// The callbacks of one attempt.
 #[derive(Default)]
 pub(super) struct Registered {
     commit: Vec<Call>,
     abort: Vec<Call>,
-    /// Of parts that were undone: they happen whatever becomes of the whole.
+    /// Abort callbacks of rolled-back savepoints, which run regardless of the outcome.
     always: Vec<Call>,
 }
 
@@ -37,43 +37,43 @@ impl Registered {
         self.always.extend(self.abort.drain(abort.min(self.abort.len())..));
     }
 
-    /// Nothing happens after a commit.
+    /// Whether a commit would run no callbacks.
     pub fn is_quiet(&self) -> bool {
         self.commit.is_empty() && self.always.is_empty()
     }
 
-    /// What happens now that it is committed.
+    /// Takes the callbacks for a commit.
     pub fn committed(&mut self) -> impl Iterator<Item = Call> + '_ {
         self.abort.clear();
         self.always.drain(..).chain(self.commit.drain(..))
     }
 
-    /// What happens if nothing comes of it.
+    /// Takes the callbacks for an abort.
     pub fn aborted(&mut self) -> Vec<Call> {
         self.commit.clear();
         self.always.drain(..).chain(self.abort.drain(..)).collect()
     }
 }
 
-/// The calls of all transactions, one after another.
+/// The serial callback queue of all transactions.
 #[derive(Default)]
 pub struct Calls {
     queue: Mutex<VecDeque<Call>>,
-    /// How many wait: what everybody looks at.
+    /// The queue length, for a lock-free check.
     waiting: AtomicUsize,
     running: AtomicBool,
     panics: AtomicU64,
 }
 
 impl Calls {
-    /// Behind those of earlier commits. The caller has locked what it has committed.
+    /// Queues callbacks. The caller still holds its record locks, which preserves commit order.
     pub(super) fn push(&self, calls: impl IntoIterator<Item = Call>) {
         let mut queue = self.queue.lock();
         queue.extend(calls);
         self.waiting.store(queue.len(), Ordering::Release);
     }
 
-    /// Runs what there is, unless somebody does already: that one runs these too. Without locks.
+    /// Runs the queued callbacks, unless another thread is doing so and will run them. Call it without locks.
     pub(crate) fn run(&self) {
         while self.waiting.load(Ordering::Acquire) > 0 {
             if self.running.swap(true, Ordering::Acquire) {
@@ -98,7 +98,7 @@ impl Calls {
         if let Err(panic) = catch_unwind(AssertUnwindSafe(call)) {
             self.panics.fetch_add(1, Ordering::Relaxed);
             let text = panic_text(&*panic).unwrap_or("no message");
-            tracing::error!(text, "what was to happen after a transaction panicked; the transaction stands");
+            tracing::error!(text, "transaction callback panicked; the transaction's outcome is unchanged");
         }
     }
 

@@ -1,7 +1,7 @@
-//! Whether what was read is still true; then all that was written, at once.
+//! Optimistic commit: validate the reads, then install all writes atomically.
 //!
-//! A run that only reads looks at each record again: what is unchanged then was true together at the moment at which it
-//! began to look. A run that writes locks all its records first, in the order of their addresses.
+//! A read-only attempt rechecks each record; if none has changed, all were current when validation began. A
+//! writing attempt first locks all its records in address order.
 
 use parking_lot::{ArcMutexGuard, RawMutex};
 
@@ -14,21 +14,21 @@ use crate::cache::cell::{Cell, CellRef, Held, address};
 use crate::error::Error;
 use crate::flush::open::Joined;
 use crate::history::By;
-use crate::history::line::Happened;
+use crate::history::line::PendingChange;
 use crate::record::Durability;
 use crate::schema::keep;
 
-/// What became of a run.
+/// The outcome of an attempt.
 #[derive(Debug)]
 pub enum Finish {
     Committed(Committed),
-    /// Its code gave up, and what it had read is true.
+    /// The code returned an error, and its reads were valid.
     Aborted,
-    /// Records are not at hand.
+    /// There were cache misses.
     NotYet,
-    /// Others have changed what it read.
+    /// Another transaction changed a record that it read.
     Conflict,
-    /// The arbiter's lease has ended.
+    /// The global-cache lease has expired.
     NoLease,
     /// It can't be committed.
     Refused(Error),
@@ -37,14 +37,15 @@ pub enum Finish {
 /// A commit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Committed {
-    /// What it has changed, or seen, is durable with this cut, as long as no more sessions are lost than this.
+    /// The batch that makes its reads and writes durable, provided that no more than `losses` sessions are
+    /// lost.
     pub cut: u64,
     pub losses: u64,
-    /// Its answer waits until it is.
+    /// Whether the result must wait for durability.
     pub waits: bool,
 }
 
-/// Why a record does not let a run through.
+/// Why a record fails validation.
 enum Stop {
     Conflict,
     Want(Mode),
@@ -55,8 +56,8 @@ impl Entry {
         if self.written { Mode::Modify } else { Mode::Share }
     }
 
-    /// Whether the run may go through this record.
-    fn judge(&self, cell: &Cell, level: Level, term: u64) -> Result<(), Stop> {
+    /// Validates this record.
+    fn validate(&self, cell: &Cell, level: Level, term: u64) -> Result<(), Stop> {
         if cell.gone {
             return Err(Stop::Conflict);
         }
@@ -68,9 +69,9 @@ impl Entry {
 }
 
 impl Tx {
-    /// Ends the run: its code has succeeded, or not.
+    /// Ends the attempt. `succeeded` is whether its code returned `Ok`.
     pub(crate) fn finish(&mut self, succeeded: bool) -> Finish {
-        if !self.wants.is_empty() || !self.chores.is_empty() {
+        if !self.wants.is_empty() || !self.prerequisites.is_empty() {
             return Finish::NotYet;
         }
         if let Some(error) = &self.refused {
@@ -97,7 +98,7 @@ impl Tx {
         self.set.entries.iter().map(|entry| (entry.cell.clone(), entry.mode())).collect()
     }
 
-    /// What is to happen after the commit is in its place among what others want to happen.
+    /// Queues the commit callbacks in commit order.
     fn call(&mut self) {
         if !self.calls.is_quiet() {
             self.cache.calls.push(self.calls.committed());
@@ -121,12 +122,12 @@ impl Tx {
         for at in 0..self.set.entries.len() {
             let entry = &self.set.entries[at];
             let cell = entry.cell.lock();
-            // What was written by code that failed was only read.
-            let judged = match entry.judge(&cell, level, term) {
+            // Writes of failed code count only as reads.
+            let validated = match entry.validate(&cell, level, term) {
                 Err(Stop::Want(Mode::Modify)) if cell.usable() == Mode::Share => Ok(()),
-                judged => judged,
+                validated => validated,
             };
-            if let Err(stop) = judged {
+            if let Err(stop) = validated {
                 drop(cell);
                 return self.stopped(at, stop);
             }
@@ -176,7 +177,7 @@ impl Tx {
 
     /// With the locks of all records: `locked[i]` is the cell of entry `order[i]`.
     fn commit(&mut self, locked: &mut [&mut Cell], order: &[usize]) -> Finish {
-        // Before the lease: if the session ends after this, the commit counts as one of it.
+        // Read before the lease, so that the commit counts as part of a session that ends after this.
         let losses = self.cache.pipeline.losses();
         let shared = locked.iter().any(|cell| !cell.own);
         let term = match shared {
@@ -186,14 +187,14 @@ impl Tx {
         let Some(term) = term else { return Finish::NoLease };
         let mut wanted: Vec<usize> = Vec::new();
         for (cell, at) in locked.iter().zip(order) {
-            match self.set.entries[*at].judge(cell, self.level, term) {
+            match self.set.entries[*at].validate(cell, self.level, term) {
                 Ok(()) => {}
                 Err(Stop::Conflict) => return Finish::Conflict,
                 Err(Stop::Want(_)) => wanted.push(*at),
             }
         }
         if !wanted.is_empty() {
-            // All in one go, in the order of the transaction: that of the locks is another one in each process.
+            // Request all at once, in transaction order; the lock order differs between processes.
             wanted.sort_unstable();
             let want = |at: usize| (self.set.entries[at].cell.clone(), self.set.entries[at].mode());
             self.wants.extend(wanted.into_iter().map(want));
@@ -208,8 +209,7 @@ impl Tx {
         Finish::Committed(Committed { cut, losses, waits })
     }
 
-    /// What later versions of the game have written into these records and this one does not know stays in them. Nearly always
-    /// there is nothing of it.
+    /// Preserves the records' unknown fields from newer game versions. Usually there are none.
     fn keep_unknown(&mut self, locked: &mut [&mut Cell], order: &[usize]) -> Result<(), Error> {
         for (cell, at) in locked.iter().zip(order) {
             let entry = &mut self.set.entries[*at];
@@ -227,7 +227,7 @@ impl Tx {
         Ok(())
     }
 
-    /// Everything that was written is in place, and in the open cut if a storage has it.
+    /// Installs all writes and adds the persistent ones to the open batch.
     fn install(&mut self, locked: &mut [&mut Cell], order: &[usize], shared: bool) -> u64 {
         let Self { cache, set, durability, recorded, by, .. } = self;
         let mut joined = shared.then(|| cache.pipeline.open.join());
@@ -264,14 +264,14 @@ impl Tx {
     }
 }
 
-/// Tells the history what was written to the tables that have one.
+/// Records the writes to tables that have a history.
 fn tell(locked: &[&mut Cell], order: &[usize], set: &Set, by: By, joined: &mut Joined<'_>) {
     let (mut changes, mut bytes) = (Vec::new(), 0);
     for (cell, at) in locked.iter().zip(order) {
         let entry = &set.entries[*at];
         if entry.written && !cell.own && cell.shelf.meta().history {
             bytes += cell.kept.as_ref().map_or(entry.bytes, |kept| kept.len()) + cell.key.len();
-            changes.push(Happened::of(cell));
+            changes.push(PendingChange::of(cell));
         }
     }
     if !changes.is_empty() {
@@ -279,7 +279,7 @@ fn tell(locked: &[&mut Cell], order: &[usize], set: &Set, by: By, joined: &mut J
     }
 }
 
-/// True: nothing was waiting to be written.
+/// Returns true if this is the only unflushed record.
 fn write(cell: &mut Cell, entry: &mut Entry, value: Held, joined: &mut Joined<'_>) -> bool {
     if !cell.commit(value, entry.kept.take(), joined.cut) {
         return false;

@@ -1,39 +1,39 @@
-//! The first run of a transaction, at once: what nearly every one comes to.
+//! The fast path: a synchronous first attempt, which completes nearly every transaction.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use super::{Committed, Finish, Home, Options, Tx};
+use super::{CacheHandle, Committed, Finish, Options, Tx};
 use crate::cache::Cache;
 use crate::error::Error;
 
-/// Nothing comes of the run.
+/// Runs the abort callbacks.
 pub(super) fn abort(cache: &Cache, tx: &mut Tx) {
     cache.calls.push(tx.calls.aborted());
     cache.calls.run();
 }
 
-/// What a first run came to.
+/// The outcome of a first attempt.
 pub enum First<T, E> {
-    /// It is over.
+    /// The transaction has finished.
     Over(Result<T, E>),
-    /// It is committed, and its answer waits.
+    /// It committed, and the result must wait for durability.
     Waits(Committed, Result<T, E>),
-    /// It was as if it had not run.
-    Again,
+    /// The attempt had no effect and must be retried.
+    Retry,
 }
 
-/// Runs `code` once, at once: what nearly every transaction comes to.
+/// Runs `code` once, synchronously.
 pub fn first<T, E: From<Error>>(
-    home: Home,
+    cache_handle: CacheHandle,
     options: Options,
     code: &mut impl FnMut(&mut Tx) -> Result<T, E>,
 ) -> First<T, E> {
-    if !home.may_begin_now() {
-        return First::Again;
+    if !cache_handle.may_begin_now() {
+        return First::Retry;
     }
-    let mut tx = Tx::new(home, options.level);
+    let mut tx = Tx::new(cache_handle, options.level);
     tx.require(options.durability);
-    let Ok(result) = catch_unwind(AssertUnwindSafe(|| code(&mut tx))) else { return First::Again };
+    let Ok(result) = catch_unwind(AssertUnwindSafe(|| code(&mut tx))) else { return First::Retry };
     match tx.finish(result.is_ok()) {
         Finish::Committed(committed) => {
             tx.cache.calls.run();
@@ -44,6 +44,6 @@ pub fn first<T, E: From<Error>>(
             abort(&cache, &mut tx);
             First::Over(result)
         }
-        _ => First::Again,
+        _ => First::Retry,
     }
 }

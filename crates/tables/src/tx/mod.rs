@@ -1,16 +1,15 @@
-//! Transactions: a run of the game's code that sees the records as if nobody else were there, and whose changes all happen
-//! at one moment or not at all.
+//! Optimistic transactions: game code runs in isolation, and its changes commit atomically.
 //!
-//! | module | is |
+//! | module | purpose |
 //! |---|---|
-//! | [`set`] | what a run has read and written |
-//! | [`savepoint`] | parts that are undone alone |
-//! | [`commit`] | whether what was read is still true; then all that was written, at once |
-//! | [`calls`] | what is to happen after it, once and in order |
-//! | [`first`] | the first run, at once |
-//! | [`run`] | runs it again until it is done |
-//! | [`waits`] | what is waited for beside records |
-//! | [`queue`] | who has failed too often waits for his turn |
+//! | [`set`] | the read and write set |
+//! | [`savepoint`] | partial rollback |
+//! | [`commit`] | validation and atomic commit |
+//! | [`calls`] | commit and abort callbacks |
+//! | [`first`] | the synchronous first attempt |
+//! | [`run`] | the retry loop |
+//! | [`waits`] | waiting for the lease, backpressure and durability |
+//! | [`queue`] | serializes transactions that conflict repeatedly |
 
 mod calls;
 mod commit;
@@ -47,24 +46,32 @@ use set::Set;
 /// Records that one transaction may touch.
 pub const RECORDS_MAX: usize = 10_000;
 
-/// What a transaction may rely on.
+/// A transaction's isolation level.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub enum Level {
-    /// As if it ran alone.
+    /// The transaction behaves as if it ran alone.
     #[default]
     Serializable,
-    /// Reads only: everything as it was at one moment, which may be over even for others, also while the arbiter is away.
+    /// Read-only. All reads are consistent as of one moment, which may be in the past. Works while the global
+    /// cache is unreachable.
     Snapshot,
-    /// Reads only: each record as it was at some moment.
+    /// Read-only. Each record is read as committed at some moment, with no consistency between records. It
+    /// never sees uncommitted data; prefer the name [`Level::ReadCommitted`].
     Dirty,
 }
 
-/// A cache as one thread's transactions know it. Each thread has its own, so that they do not count in one place whoever
-/// uses the cache.
-#[derive(Debug, Clone)]
-pub struct Home(Arc<CachePadded<Arc<Cache>>>);
+impl Level {
+    /// Read-only. Each record is read as committed at some moment, with no consistency between records. The
+    /// value may be stale or not yet durable. The same level as [`Level::Dirty`].
+    #[expect(non_upper_case_globals, reason = "an alias of a variant")]
+    pub const ReadCommitted: Self = Self::Dirty;
+}
 
-impl Home {
+/// A per-thread handle to the cache, which avoids contention on one reference count.
+#[derive(Debug, Clone)]
+pub struct CacheHandle(Arc<CachePadded<Arc<Cache>>>);
+
+impl CacheHandle {
     pub fn new(cache: Arc<Cache>) -> Self {
         Self(Arc::new(CachePadded::new(cache)))
     }
@@ -74,7 +81,7 @@ impl Home {
     }
 }
 
-impl std::ops::Deref for Home {
+impl std::ops::Deref for CacheHandle {
     type Target = Cache;
 
     fn deref(&self) -> &Cache {
@@ -82,23 +89,23 @@ impl std::ops::Deref for Home {
     }
 }
 
-/// Something that a run waits for beside records.
-type Chore = Pin<Box<dyn Future<Output = Result<(), Error>> + Send>>;
+/// A prerequisite, other than a record, that must complete before a retry.
+type Prerequisite = Pin<Box<dyn Future<Output = Result<(), Error>> + Send>>;
 
-/// One run of a transaction. See [`Table`](crate::Table) for what can be done with it.
+/// One attempt of a transaction. See [`Table`](crate::Table) for the operations on records.
 pub struct Tx {
-    cache: Home,
+    cache: CacheHandle,
     level: Level,
-    set: Room,
+    set: PooledSet,
     pub(crate) wants: Vec<(CellRef, Mode)>,
-    /// What is to be done before it runs again.
-    chores: Vec<Chore>,
+    /// Prerequisites to await before the retry.
+    prerequisites: Vec<Prerequisite>,
     durability: Durability,
     calls: calls::Registered,
-    /// It may have written to a table whose history is kept; and then, on whose behalf.
+    /// Whether it may have written a table with a history; `by` then names the actor.
     recorded: bool,
     by: Option<Box<By>>,
-    /// What can't be committed whatever the code makes of it.
+    /// An error that prevents the commit even if the code ignores it.
     refused: Option<Error>,
 }
 
@@ -112,14 +119,15 @@ impl std::fmt::Debug for Tx {
 }
 
 impl Tx {
-    pub fn new(cache: Home, level: Level) -> Self {
+    /// Begins an attempt. Games use [`Db::run`](crate::Db::run) instead.
+    pub fn new(cache: CacheHandle, level: Level) -> Self {
         let set = SPARE.with(|spare| spare.try_borrow_mut().ok().and_then(|mut spare| spare.take()));
         Self {
             cache,
             level,
-            set: Room(Some(set.unwrap_or_default())),
+            set: PooledSet(Some(set.unwrap_or_default())),
             wants: Vec::new(),
-            chores: Vec::new(),
+            prerequisites: Vec::new(),
             durability: Durability::Memory,
             calls: calls::Registered::default(),
             recorded: false,
@@ -128,36 +136,38 @@ impl Tx {
         }
     }
 
-    /// It runs again when this is done; what to give on until then.
-    pub(crate) fn wait_for(&mut self, chore: Chore) -> Error {
-        self.chores.push(chore);
+    /// Schedules a retry after `prerequisite` completes. Returns the error to propagate.
+    pub(crate) fn wait_for(&mut self, prerequisite: Prerequisite) -> Error {
+        self.prerequisites.push(prerequisite);
         Error::NotYet
     }
 
-    /// Its answer waits for at least this, whatever it writes.
+    /// Raises the transaction's durability to at least this level, regardless of the tables that it writes.
     pub fn require(&mut self, durability: Durability) {
         self.durability = self.durability.max(durability);
     }
 
-    /// Runs `call` after the commit, once, outside of all locks and in the order of the commits; never if there is none.
+    /// Runs `call` once after the commit, in commit order and outside all locks. It does not run if the
+    /// transaction aborts.
     pub fn on_commit(&mut self, call: impl FnOnce() + Send + 'static) {
         self.calls.on_commit(Box::new(call));
     }
 
-    /// Runs `call` once if there will be no commit, also when whoever runs the transaction waits for it no longer.
+    /// Runs `call` once if the transaction aborts, including when its caller stops waiting.
     pub fn on_abort(&mut self, call: impl FnOnce() + Send + 'static) {
         self.calls.on_abort(Box::new(call));
     }
 
-    /// On whose behalf it is made, for the history. Asked only if what it has written so far is told there.
+    /// Sets the actor for the history. `by` is called only if the transaction has already written a table
+    /// with a history.
     pub fn on_behalf_of(&mut self, by: impl FnOnce() -> By) {
         if self.recorded {
             self.by = Some(Box::new(by()));
         }
     }
 
-    /// A table of another database can't be part of it.
-    pub(crate) fn check_home(&mut self, cache: &Arc<Cache>) -> Result<(), Error> {
+    /// Rejects a table of another database.
+    pub(crate) fn check_cache(&mut self, cache: &Arc<Cache>) -> Result<(), Error> {
         if Arc::ptr_eq(self.cache.cache(), cache) {
             return Ok(());
         }
@@ -165,13 +175,13 @@ impl Tx {
         Err(self.refuse(Error::CrossStore { one, other }))
     }
 
-    /// The transaction is not committed, whatever its code does after this.
+    /// Prevents the commit, even if the code ignores the error.
     pub(crate) fn refuse(&mut self, error: Error) -> Error {
         self.refused.get_or_insert(error.clone());
         error
     }
 
-    /// Reads a record; where it is in the set.
+    /// Reads a record and returns its index in the set.
     pub(crate) fn read(&mut self, cell: CellRef) -> Result<usize, Error> {
         self.look(cell, Mode::Share)
     }
@@ -181,7 +191,7 @@ impl Tx {
         self.look(cell, Mode::Modify)
     }
 
-    /// `want`: what it is asked for if it is not at hand at all. Whether it may be changed is for the end to say.
+    /// `want` is the mode to acquire on a cache miss. Write permission is checked at commit.
     fn look(&mut self, cell: CellRef, want: Mode) -> Result<usize, Error> {
         if let Some(at) = self.set.find(&cell) {
             return Ok(at);
@@ -198,10 +208,10 @@ impl Tx {
         self.enter(cell, stamp, value)
     }
 
-    /// A record that will be changed whatever it is: if it is not at hand the run goes on, so that all that it overwrites is
-    /// asked for in one go.
+    /// Prepares a blind write. On a cache miss the attempt continues, so that all overwritten records are
+    /// acquired in one batch.
     ///
-    /// True: the run has not looked at it before.
+    /// Also returns true if the attempt had not accessed the record before.
     pub(crate) fn overwrite(&mut self, cell: CellRef) -> Result<(usize, bool), Error> {
         let known = self.set.len();
         let at = match self.read_to_write(cell) {
@@ -214,7 +224,7 @@ impl Tx {
         Ok((at, at >= known))
     }
 
-    /// Nothing of what was there is kept, whoever wrote it. After [`begin_write`](Self::begin_write).
+    /// Discards the record's unknown fields. Call it after [`begin_write`](Self::begin_write).
     pub(crate) fn renew(&mut self, at: usize) {
         self.set.renew(at);
     }
@@ -234,7 +244,7 @@ impl Tx {
         self.set.value_mut(at)
     }
 
-    /// What it is now can be had back, and it is written at the commit.
+    /// Saves the current value for rollback and marks the record as written.
     pub(crate) fn begin_write(&mut self, at: usize, meta: Meta) -> Result<(), Error> {
         if self.level != Level::Serializable {
             return Err(self.refuse(Error::ReadOnly { table: meta.name }));
@@ -255,7 +265,7 @@ impl Tx {
         Ok(())
     }
 
-    /// Will be used like this.
+    /// Prefetches a record in this mode.
     pub(crate) fn want(&mut self, cell: CellRef, mode: Mode) {
         let usable = {
             let locked = cell.lock();
@@ -266,16 +276,15 @@ impl Tx {
         }
     }
 
-    pub(crate) fn all_at_hand(&self) -> Result<(), Error> {
+    pub(crate) fn all_cached(&self) -> Result<(), Error> {
         if self.wants.is_empty() { Ok(()) } else { Err(Error::NotYet) }
     }
 }
 
-/// A set that can be taken out without another one in its place, which would be made for nothing. It is there until the
-/// transaction is dropped.
-struct Room(Option<Box<Set>>);
+/// A reusable read and write set. The `Option` lets `drop` take it without allocating a replacement.
+struct PooledSet(Option<Box<Set>>);
 
-impl std::ops::Deref for Room {
+impl std::ops::Deref for PooledSet {
     type Target = Set;
 
     fn deref(&self) -> &Set {
@@ -283,25 +292,29 @@ impl std::ops::Deref for Room {
     }
 }
 
-impl std::ops::DerefMut for Room {
+impl std::ops::DerefMut for PooledSet {
     fn deref_mut(&mut self) -> &mut Set {
         self.0.as_deref_mut().expect("taken by the drop only")
     }
 }
 
 thread_local! {
-    /// The room of an earlier run of this thread.
+    /// The set of this thread's previous attempt, kept for reuse.
     static SPARE: RefCell<Option<Box<Set>>> = const { RefCell::new(None) };
 }
 
 impl Drop for Tx {
-    /// Leaves its room for the next run; the records in it are let go.
+    /// Releases the records and keeps the set's allocation for the next attempt.
     fn drop(&mut self) {
         let Some(mut set) = self.set.0.take() else { return };
         set.clear();
-        // While a thread ends there is no next run.
+        // This fails only while the thread is exiting.
         let _ = SPARE.try_with(|spare| spare.try_borrow_mut().map(|mut spare| spare.replace(set)));
     }
 }
 
 const _: () = assert!(KEY_BYTES_MAX <= wire::cache::KEY_BYTES_MAX);
+
+#[deprecated(note = "renamed to `CacheHandle`")]
+#[doc(hidden)]
+pub use self::CacheHandle as Home;

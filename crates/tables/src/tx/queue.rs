@@ -1,4 +1,4 @@
-//! Who has failed too often waits for his turn: those who use the same records then run one after another.
+//! Pessimistic fallback: transactions that conflict repeatedly queue on their records and run one at a time.
 
 use std::sync::Arc;
 
@@ -7,23 +7,23 @@ use tokio::sync::{Mutex, OwnedMutexGuard};
 use crate::arbiter::Mode;
 use crate::cache::cell::{CellRef, address};
 
-/// All of these in the order in which everybody waits for several one after another, each once.
+/// Sorts records into the global acquisition order, without duplicates.
 pub(crate) fn in_order(mut all: Vec<(CellRef, Mode)>) -> Vec<(CellRef, Mode)> {
     all.sort_by_key(|(cell, mode)| (cell.lock().record, std::cmp::Reverse(*mode)));
     all.dedup_by_key(|(cell, _)| address(cell));
     all
 }
 
-/// Places to queue at; records that share one wait for each other without need, and nothing worse.
-const PLACES: usize = 1_024;
+/// Number of lock stripes. Records that share a stripe only wait for each other unnecessarily.
+const STRIPES: usize = 1_024;
 
-/// See the module.
+/// Striped FIFO locks on records.
 #[derive(Debug)]
 pub struct Queue {
-    places: Box<[Arc<Mutex<()>>]>,
+    stripes: Box<[Arc<Mutex<()>>]>,
 }
 
-/// Places in the queue; they are others' when this is dropped.
+/// Held queue locks, released on drop.
 #[derive(Debug, Default)]
 pub struct Queued {
     _guards: Vec<OwnedMutexGuard<()>>,
@@ -31,20 +31,20 @@ pub struct Queued {
 
 impl Default for Queue {
     fn default() -> Self {
-        Self { places: (0..PLACES).map(|_| Arc::default()).collect() }
+        Self { stripes: (0..STRIPES).map(|_| Arc::default()).collect() }
     }
 }
 
 impl Queue {
-    /// Waits for the turn at all records, in an order that is the same for everybody. It is over when the guards are
-    /// dropped. Fair: who came first has the first turn.
+    /// Locks the stripes of all records in a global order. The locks are fair and are released when the
+    /// result is dropped.
     pub(super) async fn turn(&self, records: impl Iterator<Item = usize>) -> Queued {
-        let mut places: Vec<usize> = records.map(|address| (address >> 6) % PLACES).collect();
-        places.sort_unstable();
-        places.dedup();
-        let mut guards = Vec::with_capacity(places.len());
-        for place in places {
-            guards.push(self.places[place].clone().lock_owned().await);
+        let mut stripes: Vec<usize> = records.map(|address| (address >> 6) % STRIPES).collect();
+        stripes.sort_unstable();
+        stripes.dedup();
+        let mut guards = Vec::with_capacity(stripes.len());
+        for stripe in stripes {
+            guards.push(self.stripes[stripe].clone().lock_owned().await);
         }
         Queued { _guards: guards }
     }

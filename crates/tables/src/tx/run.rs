@@ -1,5 +1,4 @@
-//! Runs a transaction again until it is done: what is not at hand is waited for without any lock, and who was overtaken
-//! runs again.
+//! The retry loop. Cache misses are awaited without holding locks, and conflicts are retried.
 
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -11,7 +10,7 @@ use parking_lot::Mutex;
 use super::calls::Call;
 use super::first::abort;
 use super::queue::{Queued, in_order};
-use super::{Chore, Committed, Finish, Home, Level, Tx};
+use super::{CacheHandle, Committed, Finish, Level, Prerequisite, Tx};
 use crate::arbiter::Mode;
 use crate::cache::Cache;
 use crate::cache::cell::{CellRef, address};
@@ -19,22 +18,23 @@ use crate::cache::waiter::Waiter;
 use crate::error::Error;
 use crate::record::Durability;
 
-/// Runs after which a transaction that is overtaken each time is given up.
+/// Number of conflicts after which a transaction fails.
 pub const OVERTAKEN_MAX: u32 = 256;
-/// How long a transaction may take with all its runs, unless it is told otherwise.
+/// Default time limit of a transaction, including all retries.
 pub const RUN_TIMEOUT: Span = Span::secs(5);
-/// Runs of that kind after which it queues on its records.
-const OVERTAKEN_FREE: u32 = 3;
-/// The shortest wait after a refusal.
-const AGAIN: Span = Span::millis(5);
+/// Number of conflicts after which a transaction queues on its records.
+const CONFLICTS_BEFORE_QUEUE: u32 = 3;
+/// Minimum retry delay after a denied acquire.
+const RETRY_DELAY: Span = Span::millis(5);
 
-/// How a transaction runs.
+/// Transaction options.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Options {
+    /// The isolation level.
     pub level: Level,
-    /// Its answer waits at least for this.
+    /// The minimum durability before the result is returned.
     pub durability: Durability,
-    /// How long it may take with all its runs.
+    /// The time limit, including all retries.
     pub timeout: Span,
 }
 
@@ -44,14 +44,14 @@ impl Default for Options {
     }
 }
 
-/// The records that a run waited for: it has a turn with them, which ends when this is dropped.
-struct Turn {
+/// Pins the records that an attempt waited for, until it is dropped.
+struct RecordPins {
     cache: Arc<Cache>,
     wants: Vec<(CellRef, Mode)>,
     waiter: Arc<Waiter>,
 }
 
-impl Turn {
+impl RecordPins {
     fn take(cache: &Arc<Cache>, mut wants: Vec<(CellRef, Mode)>) -> Self {
         let waiter = Arc::new(Waiter::new(wants.len()));
         cache.want(&mut wants, &waiter);
@@ -59,13 +59,13 @@ impl Turn {
     }
 }
 
-impl Drop for Turn {
+impl Drop for RecordPins {
     fn drop(&mut self) {
         self.cache.done(&self.wants, &self.waiter);
     }
 }
 
-/// What happens if nothing comes of a transaction, also when nobody waits for it any more.
+/// Runs the abort callbacks on drop, including when the transaction's future is cancelled.
 struct Aborts {
     cache: Arc<Cache>,
     calls: Mutex<Vec<Call>>,
@@ -81,40 +81,40 @@ impl Drop for Aborts {
     }
 }
 
-/// One transaction with all its runs: what handlers and [`Db::run`](crate::Db::run) go through.
+/// One transaction across all its attempts, used by handlers and [`Db::run`](crate::Db::run).
 ///
-/// Each run begins with [`begin`](Self::begin) and ends with [`end`](Self::end), until that says that it is over.
+/// Call [`begin`](Self::begin) and [`end`](Self::end) for each attempt, until `end` returns an outcome.
 pub struct Attempt {
-    cache: Home,
+    cache: CacheHandle,
     options: Options,
     runs: u32,
-    /// Runs that were overtaken, or that lost a record again which they had waited for.
-    overtaken: u32,
-    /// The records that were waited for. One that has left memory comes back in another cell.
+    /// Attempts that conflicted, or that lost a record they had already waited for.
+    conflicts: u32,
+    /// Ids of the records waited for. Cells would not do, since an evicted record returns in a new cell.
     waited: BTreeSet<u128>,
     until: Option<Mono>,
-    turns: Vec<Turn>,
+    pins: Vec<RecordPins>,
     aborts: Option<Aborts>,
-    /// The records of the last run, for whoever queues.
+    /// The records of the last attempt, for queueing.
     last: Vec<(CellRef, Mode)>,
 }
 
-/// How a run ended, if it is not to be run again.
+/// The final outcome of a transaction.
 #[derive(Debug)]
 pub enum End {
-    /// Its result stands. If it committed, this is what to wait for.
+    /// The code's result is valid. If it committed, wait for this commit's durability.
     Over(Committed),
     /// It can't be committed.
     Failed(Error),
 }
 
 impl Attempt {
-    pub fn new(cache: Home, options: Options) -> Self {
-        let (waited, turns, last) = (BTreeSet::new(), Vec::new(), Vec::new());
-        Self { cache, options, runs: 0, overtaken: 0, waited, until: None, turns, aborts: None, last }
+    pub fn new(cache: CacheHandle, options: Options) -> Self {
+        let (waited, pins, last) = (BTreeSet::new(), Vec::new(), Vec::new());
+        Self { cache, options, runs: 0, conflicts: 0, waited, until: None, pins, aborts: None, last }
     }
 
-    /// Begins a run.
+    /// Begins an attempt.
     pub fn begin(&mut self) -> Tx {
         self.runs += 1;
         let mut tx = Tx::new(self.cache.clone(), self.options.level);
@@ -122,9 +122,9 @@ impl Attempt {
         tx
     }
 
-    /// Ends a run at once if that can be: it is over, or is to be run again at once (`None`). What else is to be done is in
-    /// [`Again`].
-    fn end_now(&mut self, tx: &mut Tx, succeeded: bool) -> Result<Option<End>, Again> {
+    /// Ends an attempt without waiting. `Ok(None)` means retry at once, and [`RetryAfter`] names a prerequisite
+    /// for the retry.
+    fn end_now(&mut self, tx: &mut Tx, succeeded: bool) -> Result<Option<End>, RetryAfter> {
         let finish = tx.finish(succeeded);
         match finish {
             Finish::Committed(committed) => {
@@ -142,54 +142,56 @@ impl Attempt {
                 self.abort(tx);
                 Ok(Some(End::Failed(error)))
             }
-            Finish::Conflict if self.overtaken + 1 < OVERTAKEN_FREE => {
-                self.overtaken += 1;
+            Finish::Conflict if self.conflicts + 1 < CONFLICTS_BEFORE_QUEUE => {
+                self.conflicts += 1;
                 Ok(None)
             }
             other => {
                 self.keep_aborts(tx);
                 Err(match other {
-                    Finish::NotYet if !tx.chores.is_empty() => Again::Chores(std::mem::take(&mut tx.chores)),
-                    Finish::NotYet => Again::Records(std::mem::take(&mut tx.wants)),
-                    Finish::NoLease => Again::Lease,
-                    _ => Again::Queue,
+                    Finish::NotYet if !tx.prerequisites.is_empty() => {
+                        RetryAfter::Prerequisites(std::mem::take(&mut tx.prerequisites))
+                    }
+                    Finish::NotYet => RetryAfter::Records(std::mem::take(&mut tx.wants)),
+                    Finish::NoLease => RetryAfter::Lease,
+                    _ => RetryAfter::Queue,
                 })
             }
         }
     }
 
-    /// Ends a run whose code has succeeded or not; `None`: it is to be run again. What it waits for, it waits for here.
+    /// Ends an attempt. Returns `None`, after any necessary wait, if it must be retried.
     pub async fn end(&mut self, tx: Tx, succeeded: bool) -> Option<End> {
         let mut tx = tx;
         let ended = self.end_now(&mut tx, succeeded);
         self.remember(&tx);
         drop(tx);
         match ended {
-            // Overtaken by somebody here: it keeps what it waited for, or each hand-over would serve one transaction only.
+            // A local conflict: keep the pins, or each record transfer would serve only one transaction.
             Ok(None) => None,
             Ok(over) => {
-                self.turns.clear();
+                self.pins.clear();
                 over
             }
             Err(again) => {
-                self.turns.clear();
+                self.pins.clear();
                 self.again(again).await
             }
         }
     }
 
-    async fn again(&mut self, again: Again) -> Option<End> {
+    async fn again(&mut self, again: RetryAfter) -> Option<End> {
         let now = self.cache.now();
         let until = *self.until.get_or_insert(now + self.options.timeout);
         let again_late = match &again {
-            Again::Records(wants) => {
+            RetryAfter::Records(wants) => {
                 wants.iter().fold(false, |late, (cell, _)| !self.waited.insert(cell.lock().record) || late)
             }
-            Again::Queue => true,
-            Again::Lease | Again::Chores(_) => false,
+            RetryAfter::Queue => true,
+            RetryAfter::Lease | RetryAfter::Prerequisites(_) => false,
         };
-        self.overtaken += u32::from(again_late);
-        if self.overtaken >= OVERTAKEN_MAX {
+        self.conflicts += u32::from(again_late);
+        if self.conflicts >= OVERTAKEN_MAX {
             return Some(End::Failed(Error::Conflict { runs: self.runs }));
         }
         let left = until.since(now);
@@ -209,59 +211,62 @@ impl Attempt {
         }
     }
 
-    /// What it has waited for all its time.
+    /// The error for a timed-out wait.
     fn late(&self) -> Error {
         if self.cache.is_leased() { Error::Timeout(self.options.timeout) } else { Error::NoLease }
     }
 
-    /// Waits for as long as a refusal says, if there is time for it. Errors: this one.
+    /// Sleeps for a denial's retry delay if the deadline allows it. Otherwise returns the error.
     async fn retry(&self, until: Mono, error: Error) -> Result<(), Error> {
         match error {
             Error::Denied { code, retry_after } if retry_after < until.since(self.cache.now()) => {
-                tracing::debug!(code, "a record is refused for now");
-                tokio::time::sleep(retry_after.max(AGAIN).into()).await;
+                tracing::debug!(
+                    code = wire::code::Code::find(code).map_or("UNKNOWN", |code| code.name),
+                    "global cache denied an acquire; retrying"
+                );
+                tokio::time::sleep(retry_after.max(RETRY_DELAY).into()).await;
                 Ok(())
             }
             error => Err(error),
         }
     }
 
-    async fn wait(&mut self, again: Again) -> Result<(), Error> {
+    async fn wait(&mut self, again: RetryAfter) -> Result<(), Error> {
         match again {
-            Again::Records(wants) if self.overtaken < OVERTAKEN_FREE => {
-                let turn = Turn::take(self.cache.cache(), wants);
+            RetryAfter::Records(wants) if self.conflicts < CONFLICTS_BEFORE_QUEUE => {
+                let turn = RecordPins::take(self.cache.cache(), wants);
                 turn.waiter.wait().await?;
-                self.turns.push(turn);
+                self.pins.push(turn);
             }
-            // They are waited for in the queue, with all others.
-            Again::Records(wants) => self.last.extend(wants),
-            Again::Chores(chores) => {
-                for chore in chores {
-                    chore.await?;
+            // They are acquired in the queue, together with all the others.
+            RetryAfter::Records(wants) => self.last.extend(wants),
+            RetryAfter::Prerequisites(prerequisites) => {
+                for prerequisite in prerequisites {
+                    prerequisite.await?;
                 }
             }
-            Again::Lease => self.cache.leased().await,
-            Again::Queue => {}
+            RetryAfter::Lease => self.cache.leased().await,
+            RetryAfter::Queue => {}
         }
         Ok(())
     }
 
     fn remember(&mut self, tx: &Tx) {
-        if self.overtaken + 1 >= OVERTAKEN_FREE {
-            // A run that ended early has not come to all of them.
+        if self.conflicts + 1 >= CONFLICTS_BEFORE_QUEUE {
+            // Accumulate, since an attempt that ended early has not touched every record.
             self.last.extend(tx.touched());
             self.last.sort_by_key(|(cell, mode)| (address(cell), std::cmp::Reverse(*mode)));
             self.last.dedup_by_key(|(cell, _)| address(cell));
         }
     }
 
-    /// Waits until another run may begin; what is given is kept until it has ended.
+    /// Waits until the next attempt may begin. Keep the result until that attempt has ended.
     pub async fn turn(&mut self) -> Result<Queued, Error> {
         let now = self.cache.now();
         let until = *self.until.get_or_insert(now + self.options.timeout);
-        let queues = self.overtaken >= OVERTAKEN_FREE && !self.last.is_empty();
+        let queues = self.conflicts >= CONFLICTS_BEFORE_QUEUE && !self.last.is_empty();
         if !queues && self.cache.may_begin_now() {
-            // Nearly always; a timer would cost as much as the whole transaction.
+            // Fast path: a timer would cost as much as the whole transaction.
             return Ok(Queued::default());
         }
         let cache = self.cache.cache().clone();
@@ -280,26 +285,28 @@ impl Attempt {
         let waited = tokio::time::timeout(until.since(now).into(), turn).await;
         match waited.unwrap_or_else(|_| Err(self.late())) {
             Ok(queued) => Ok(queued),
-            // The run will find it missing and come back here.
+            // The attempt will miss the record and return here.
             Err(error) => self.retry(until, error).await.map(|()| Queued::default()),
         }
     }
 
-    /// Takes all records of the last run, one after another in the same order as everybody, so that nobody waits in a circle;
-    /// and keeps each until the run has ended.
+    /// Acquires the last attempt's records one by one in the global order, which avoids deadlock, and pins
+    /// them until the next attempt ends.
     async fn take_all(&mut self) -> Result<(), Error> {
         for want in in_order(self.last.clone()) {
-            let turn = Turn::take(self.cache.cache(), vec![want]);
+            let turn = RecordPins::take(self.cache.cache(), vec![want]);
             turn.waiter.wait().await?;
             self.cache.keep(&turn.wants);
-            self.turns.push(turn);
+            self.pins.push(turn);
         }
         Ok(())
     }
 
-    /// Waits until a commit is as durable as it must be before anybody hears of it.
+    /// Waits until a commit is durable enough to be acknowledged.
     ///
-    /// Errors: [`Error::Unknown`].
+    /// # Errors
+    ///
+    /// [`Error::Unknown`].
     pub async fn durable(&self, committed: Committed) -> Result<(), Error> {
         self.cache.durable(committed).await
     }
@@ -314,14 +321,14 @@ impl Attempt {
         self.aborts = Some(Aborts { cache: self.cache.cache().clone(), calls });
     }
 
-    /// The run that came after has its own.
+    /// Discards the previous attempt's abort callbacks; the next attempt registers its own.
     fn forget_aborts(&mut self) {
         if let Some(mut aborts) = self.aborts.take() {
             aborts.calls.get_mut().clear();
         }
     }
 
-    /// Runs `code` until it is done.
+    /// Runs `code` to completion, with retries.
     pub async fn run<T, E: From<Error>>(
         &mut self,
         code: impl FnMut(&mut Tx) -> Result<T, E>,
@@ -331,7 +338,7 @@ impl Attempt {
         result
     }
 
-    /// Runs `code` until it is committed, which may yet be lost, or fails by itself.
+    /// Runs `code` until it commits or returns an error, without waiting for durability.
     pub(crate) async fn run_to_commit<T, E: From<Error>>(
         &mut self,
         mut code: impl FnMut(&mut Tx) -> Result<T, E>,
@@ -346,7 +353,7 @@ impl Attempt {
             let Some(ended) = ended else { continue };
             return match (ended, ran) {
                 (End::Failed(error), _) => Err(error.into()),
-                // What it had read was true: the panic is its own.
+                // Its reads were valid, so the panic was not caused by an inconsistent view.
                 (End::Over(_), Err(panic)) => resume_unwind(panic),
                 (End::Over(committed), Ok(result)) => Ok((committed, result)),
             };
@@ -354,10 +361,10 @@ impl Attempt {
     }
 }
 
-/// Why it is to be run again, but not at once.
-enum Again {
+/// A prerequisite for the next attempt.
+enum RetryAfter {
     Records(Vec<(CellRef, Mode)>),
-    Chores(Vec<Chore>),
+    Prerequisites(Vec<Prerequisite>),
     Lease,
     Queue,
 }

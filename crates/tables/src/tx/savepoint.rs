@@ -1,29 +1,29 @@
-//! Parts of a transaction that are undone alone. Beginning one costs the same whatever was done before it.
+//! Savepoints for partial rollback. Creating one takes constant time.
 
 use super::Tx;
 
-/// Where a part begins. To be given to [`Tx::rollback`] or [`Tx::keep`], the latest first.
+/// A point to roll back to. Pass it to [`Tx::rollback`] or [`Tx::keep`], innermost first.
 #[derive(Debug)]
-#[must_use = "a part that is neither kept nor rolled back goes on"]
+#[must_use = "a savepoint stays open until it is kept or rolled back"]
 pub struct Savepoint {
     mark: (usize, usize),
     calls: (usize, usize),
 }
 
 impl Tx {
-    /// Begins a part.
+    /// Creates a savepoint.
     pub fn savepoint(&mut self) -> Savepoint {
         Savepoint { mark: self.set.mark(), calls: self.calls.mark() }
     }
 
-    /// What was done since is undone: writes and what was to happen at the commit. What was read stays read, and what was
-    /// to happen if this part is not committed happens at the end.
+    /// Undoes the writes and commit callbacks since the savepoint. Reads stay in the read set, and abort
+    /// callbacks registered since then run when the transaction ends.
     pub fn rollback(&mut self, to: Savepoint) {
         self.set.back(to.mark);
         self.calls.back(to.calls);
     }
 
-    /// What was done since belongs to the part around it.
+    /// Releases the savepoint. Its changes become part of the enclosing scope.
     pub fn keep(&mut self, from: Savepoint) {
         self.set.keep(from.mark);
     }

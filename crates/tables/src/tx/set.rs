@@ -1,31 +1,31 @@
-//! What a run has read and written.
+//! The read and write set of an attempt.
 
 use hashbrown::HashMap;
 
 use crate::cache::cell::{CellRef, Held, Kept, address};
 
-/// Records up to which looking at each is quicker than an index.
+/// Up to this many records, a linear search is faster than the index.
 const SMALL: usize = 12;
 
-/// One record of a run.
+/// One record of an attempt.
 pub(super) struct Entry {
     pub cell: CellRef,
-    /// When it was read.
+    /// The cell's stamp when it was read.
     pub stamp: u64,
-    /// As the run sees it.
+    /// The value as the attempt sees it.
     pub value: Held,
     pub written: bool,
-    /// It is a new one, whatever was there: it keeps nothing of that.
+    /// Whether it replaces the old record entirely, dropping unknown fields.
     pub fresh: bool,
-    /// What it keeps of a later version, once it is known that it may be written.
+    /// The encoding with unknown fields, computed at commit.
     pub kept: Kept,
-    /// Of the value, once it is known that it may be written.
+    /// The value's size, computed at commit.
     pub bytes: usize,
-    /// The number of the last undo that gives back an earlier value of it; 0: none.
+    /// The one-based index of its latest undo entry, or 0.
     undo: usize,
 }
 
-/// How to take back a write.
+/// An undo log entry.
 struct Undo {
     at: usize,
     value: Held,
@@ -34,18 +34,18 @@ struct Undo {
     undo: usize,
 }
 
-/// See the module.
+/// The records that an attempt has accessed, with an undo log for savepoints.
 #[derive(Default)]
 pub(super) struct Set {
     pub entries: Vec<Entry>,
-    /// Where each cell is, once there are many.
+    /// Entry index by cell address, used above `SMALL` entries.
     index: HashMap<usize, usize, foldhash::fast::FixedState>,
     undo: Vec<Undo>,
-    /// Undos that belong to an outer part.
+    /// Number of undo entries that belong to outer savepoints.
     outer: usize,
-    /// How many parts are open.
+    /// Number of open savepoints.
     depth: usize,
-    /// For whoever locks them in order.
+    /// Scratch buffer for the lock order.
     pub order: Vec<usize>,
 }
 
@@ -74,7 +74,7 @@ impl Set {
         let at = self.entries.len();
         if at == SMALL {
             let all = self.entries.iter().enumerate();
-            // It was cleared, and has the room of earlier runs.
+            // The index is empty but keeps its capacity from earlier attempts.
             self.index.extend(all.map(|(at, entry)| (address(&entry.cell), at)));
         }
         if at >= SMALL {
@@ -97,7 +97,7 @@ impl Set {
         self.entries.iter().any(|entry| entry.written)
     }
 
-    /// The first write of a record in the present part remembers what it was.
+    /// Marks a record as written, saving its old value on the first write since the last savepoint.
     pub fn begin_write(&mut self, at: usize) {
         let entry = &mut self.entries[at];
         if self.depth > 0 && entry.undo <= self.outer {
@@ -109,12 +109,12 @@ impl Set {
         entry.written = true;
     }
 
-    /// Nothing of what was there is kept.
+    /// Discards the record's unknown fields.
     pub fn renew(&mut self, at: usize) {
         self.entries[at].fresh = true;
     }
 
-    /// Begins a part; what to give to [`back`](Self::back) or [`keep`](Self::keep).
+    /// Opens a savepoint. Pass the result to [`back`](Self::back) or [`keep`](Self::keep).
     pub fn mark(&mut self) -> (usize, usize) {
         let mark = (self.undo.len(), self.outer);
         self.outer = self.undo.len();
@@ -122,7 +122,7 @@ impl Set {
         mark
     }
 
-    /// Everything since the mark was not.
+    /// Rolls back to the mark.
     pub fn back(&mut self, (len, outer): (usize, usize)) {
         while self.undo.len() > len {
             let Some(undo) = self.undo.pop() else { break };
@@ -133,7 +133,7 @@ impl Set {
         self.keep((len, outer));
     }
 
-    /// What was done since the mark belongs to the part around it.
+    /// Merges the changes since the mark into the enclosing scope.
     pub fn keep(&mut self, (_, outer): (usize, usize)) {
         self.outer = outer;
         self.depth = self.depth.saturating_sub(1);

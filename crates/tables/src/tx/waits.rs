@@ -1,4 +1,4 @@
-//! What transactions wait for beside records: a lease, room for their commits, and the storage.
+//! Waits other than for records: the lease, flush backpressure and durability.
 
 use std::time::Duration;
 
@@ -23,7 +23,7 @@ impl Cache {
         }
     }
 
-    /// Waits until no transaction is begun any more.
+    /// Waits until shutdown begins.
     pub(crate) async fn stopped(&self) {
         loop {
             let changed = self.changed.notified();
@@ -38,7 +38,7 @@ impl Cache {
         !self.is_stopping() && !self.pipeline.open.is_full()
     }
 
-    /// Waits until there is room for another commit.
+    /// Waits until the open batch has capacity for another commit.
     pub(crate) async fn may_begin(&self) -> Result<(), Error> {
         if self.is_stopping() {
             return Err(Error::Stopping);
@@ -48,20 +48,20 @@ impl Cache {
             if !self.pipeline.open.is_full() {
                 break;
             }
-            // Also when the last word of it was missed.
+            // The timeout covers a missed notification.
             let _ = tokio::time::timeout(Duration::from_millis(100), changed).await;
         }
         Ok(())
     }
 
-    /// Waits until a commit is as durable as it must be before anybody hears of it.
+    /// Waits until a commit is durable enough to be acknowledged.
     pub(crate) async fn durable(&self, committed: Committed) -> Result<(), Error> {
         if !committed.waits {
             return Ok(());
         }
         self.flush(true);
         let waited = self.pipeline.wait(committed.cut, committed.losses);
-        // The storage may be away for long: whoever waits is told that nobody knows.
+        // A storage outage may be long, so report an unknown outcome after a timeout.
         tokio::time::timeout(RUN_TIMEOUT.into(), waited).await.unwrap_or(Err(Error::Unknown))
     }
 }

@@ -1,4 +1,4 @@
-//! What every backend promises, whichever it is.
+//! Contract tests that every backend must pass.
 
 use std::ops::Bound;
 
@@ -32,7 +32,7 @@ fn remove(table: TableId, key: &str, seq: u64) -> Change {
     Change { value: None, ..put(table, key, seq, "") }
 }
 
-/// What `game-1` committed from `first` to `last`.
+/// A batch of `game-1` with commits `first` to `last`.
 pub fn batch(session: u64, first: u64, last: u64, changes: Vec<Change>) -> Batch {
     Batch { node: node("game-1"), fence: fence(session), first: Csn(first), last: Csn(last), changes }
 }
@@ -42,7 +42,7 @@ pub async fn value(backend: &dyn Backend, table: TableId, key: &str) -> Option<S
     Some(String::from_utf8(stored.value.to_vec()).unwrap())
 }
 
-pub async fn what_is_applied_is_loaded_also_after_opening_again(world: &World) {
+pub async fn applied_batches_survive_reopen(world: &World) {
     let name = world.name();
     let backend = world.open().await;
     assert_eq!((backend.name(), value(&*backend, ROLES, "a").await), (name, None));
@@ -67,11 +67,11 @@ pub async fn what_is_applied_is_loaded_also_after_opening_again(world: &World) {
 }
 
 /// Holds: I9, Z-52, Z-60.
-pub async fn who_was_evicted_writes_nothing_any_more(world: &World) {
+pub async fn evicted_writer_is_fenced(world: &World) {
     let backend = world.open().await;
     backend.apply(batch(1, 1, 1, vec![put(ROLES, "a", 1, "old")])).await.unwrap();
     backend.raise_fence(Some(node("game-1")), fence(1).next()).await.unwrap();
-    // With less, and said again, it stays as it is.
+    // Raising to a lower fence changes nothing.
     backend.raise_fence(Some(node("game-1")), fence(1)).await.unwrap();
     let backend = world.again(backend).await;
     let late = batch(1, 2, 2, vec![put(ROLES, "b", 2, "late"), put(ROLES, "a", 2, "late")]);
@@ -82,11 +82,11 @@ pub async fn who_was_evicted_writes_nothing_any_more(world: &World) {
         (value(&*backend, ROLES, "a").await.as_deref(), value(&*backend, ROLES, "b").await),
         (Some("old"), None)
     );
-    // Others are not concerned, and its next session is not.
+    // Other nodes and its next session are unaffected.
     let other = Batch { node: node("game-2"), ..batch(1, 1, 1, vec![put(ROLES, "a", 3, "new")]) };
     assert_eq!(backend.apply(other).await, Ok(Applied::Now));
     assert_eq!(backend.apply(batch(2, 1, 1, vec![put(ROLES, "b", 4, "new")])).await, Ok(Applied::Now));
-    // Everybody of an earlier life of the arbiter.
+    // Fences all nodes of an earlier global-cache epoch.
     backend.raise_fence(None, Fence::new(Epoch(10), 0)).await.unwrap();
     for name in ["game-1", "game-2", "game-3"] {
         let late = Batch { node: node(name), ..batch(5, 2, 2, Vec::new()) };
@@ -94,8 +94,8 @@ pub async fn who_was_evicted_writes_nothing_any_more(world: &World) {
     }
 }
 
-/// Also when nobody has raised a fence.
-pub async fn a_session_is_over_when_the_next_one_of_its_node_has_written(world: &World) {
+/// This holds even if no fence was raised.
+pub async fn later_session_fences_the_earlier_one(world: &World) {
     let backend = world.open().await;
     backend.apply(batch(1, 1, 1, Vec::new())).await.unwrap();
     backend.apply(batch(2, 1, 1, Vec::new())).await.unwrap();
@@ -103,7 +103,7 @@ pub async fn a_session_is_over_when_the_next_one_of_its_node_has_written(world: 
 }
 
 /// Holds: I5, Z-52, A60.
-pub async fn a_record_that_was_granted_since_refuses_the_whole_batch(world: &World) {
+pub async fn newer_grant_rejects_the_whole_batch(world: &World) {
     let backend = world.open().await;
     let other = Batch { node: node("game-2"), ..batch(2, 1, 1, vec![put(ROLES, "a", 5, "theirs")]) };
     backend.apply(other).await.unwrap();
@@ -114,13 +114,13 @@ pub async fn a_record_that_was_granted_since_refuses_the_whole_batch(world: &Wor
         (value(&*backend, ROLES, "a").await.as_deref(), value(&*backend, ROLES, "b").await),
         (Some("theirs"), None)
     );
-    // A later start of the arbiter counts from one again.
+    // Grant numbers start over in a later epoch.
     let mut change = put(ROLES, "a", 1, "later");
     change.granted.epoch = Epoch(10);
     assert_eq!(backend.apply(batch(1, 1, 1, vec![change])).await, Ok(Applied::Now));
 }
 
-pub async fn a_batch_that_is_said_again_is_made_once_and_none_is_left_out(world: &World) {
+pub async fn batches_are_idempotent_and_gap_free(world: &World) {
     let backend = world.open().await;
     backend.apply(batch(1, 1, 4, vec![put(ROLES, "a", 1, "1")])).await.unwrap();
     let backend = world.again(backend).await;
@@ -132,13 +132,13 @@ pub async fn a_batch_that_is_said_again_is_made_once_and_none_is_left_out(world:
         assert_eq!(refused, Err(BackendError::Order { first: Csn(first), last: Csn(last), durable }));
     }
     assert_eq!(backend.apply(batch(1, 5, 7, Vec::new())).await, Ok(Applied::Now));
-    // Another session counts from anywhere.
+    // A new session may start at any CSN.
     assert_eq!(backend.apply(batch(2, 40, 41, Vec::new())).await, Ok(Applied::Now));
     assert_eq!(backend.durable(node("game-1")).await.unwrap(), Some((fence(2), Csn(41))));
 }
 
-/// Whoever does not wait for the answer has his batches made in order.
-pub async fn many_that_wait_are_made_in_order(world: &World) {
+/// Pipelined batches are applied in order.
+pub async fn pipelined_batches_apply_in_order(world: &World) {
     let backend = world.open().await;
     let all: Vec<_> =
         (1..=50).map(|n| backend.apply(batch(1, n, n, vec![put(ROLES, "a", n, &n.to_string())]))).collect();
@@ -148,7 +148,7 @@ pub async fn many_that_wait_are_made_in_order(world: &World) {
     assert_eq!(value(&*backend, ROLES, "a").await.as_deref(), Some("50"));
 }
 
-pub async fn what_is_beyond_the_bounds_is_refused_and_changes_nothing(world: &World) {
+pub async fn oversized_batch_is_rejected_atomically(world: &World) {
     let backend = world.open().await;
     let of = |key: usize, value: usize| {
         let (key, value) = (Bytes::from(vec![b'k'; key]), Some(Bytes::from(vec![0; value])));
@@ -172,7 +172,7 @@ pub async fn what_is_beyond_the_bounds_is_refused_and_changes_nothing(world: &Wo
     assert_eq!(backend.apply(batch(1, 1, 1, large)).await, Ok(Applied::Now));
 }
 
-pub async fn a_scan_goes_through_one_table_in_order_and_in_pages(world: &World) {
+pub async fn scan_pages_through_one_table_in_order(world: &World) {
     let backend = world.open().await;
     let mut changes: Vec<_> = ["b", "a", "c", "ab"].map(|key| put(ROLES, key, 1, key)).into();
     changes.extend([put(TableId(6), "z", 1, ""), put(BAGS, "0", 1, "")]);
@@ -189,14 +189,14 @@ pub async fn a_scan_goes_through_one_table_in_order_and_in_pages(world: &World) 
 }
 
 /// Holds: A56, A58.
-pub async fn a_schema_takes_the_place_of_the_one_it_was_made_from_and_of_no_other(world: &World) {
+pub async fn register_is_a_compare_and_swap(world: &World) {
     let backend = world.open().await;
     let schema = |text: &'static str| Bytes::from_static(text.as_bytes());
     assert_eq!(backend.schema().await, Ok((0, Bytes::new())));
     assert_eq!(backend.register(1, schema("early")).await, Ok(false));
     assert_eq!(backend.register(0, schema("one")).await, Ok(true));
     assert_eq!(backend.register(0, schema("late")).await, Ok(false));
-    // Its answer was lost: said again it is too late, and what is there is what was said.
+    // A retry after a lost response returns false, but the schema is registered.
     assert_eq!(backend.register(0, schema("one")).await, Ok(false));
     assert_eq!(backend.schema().await, Ok((1, schema("one"))));
     let backend = world.again(backend).await;
@@ -204,13 +204,13 @@ pub async fn a_schema_takes_the_place_of_the_one_it_was_made_from_and_of_no_othe
     assert_eq!(backend.register(0, schema("late")).await, Ok(false));
     assert_eq!(backend.register(1, schema("")).await, Ok(true));
     assert_eq!(backend.schema().await, Ok((2, Bytes::new())));
-    // Records and fences are not concerned.
+    // Writing records does not affect the schema.
     backend.apply(batch(1, 1, 1, vec![put(ROLES, "a", 1, "1")])).await.unwrap();
     assert_eq!(backend.schema().await, Ok((2, Bytes::new())));
 }
 
 /// Holds: A56, A58.
-pub async fn of_two_schemas_at_once_one_is_registered(world: &World) {
+pub async fn one_concurrent_registration_wins(world: &World) {
     let backend = world.open().await;
     for round in 0..20_u64 {
         let both = [b"a".as_slice(), b"b"].map(|text| backend.register(round, Bytes::from_static(text)));
@@ -225,20 +225,20 @@ pub async fn of_two_schemas_at_once_one_is_registered(world: &World) {
     }
 }
 
-/// Gives all cases to a macro.
+/// Passes all cases to a macro.
 macro_rules! cases {
     ($each:ident) => {
         $each! {
-            what_is_applied_is_loaded_also_after_opening_again
-            who_was_evicted_writes_nothing_any_more
-            a_session_is_over_when_the_next_one_of_its_node_has_written
-            a_record_that_was_granted_since_refuses_the_whole_batch
-            a_batch_that_is_said_again_is_made_once_and_none_is_left_out
-            many_that_wait_are_made_in_order
-            what_is_beyond_the_bounds_is_refused_and_changes_nothing
-            a_scan_goes_through_one_table_in_order_and_in_pages
-            a_schema_takes_the_place_of_the_one_it_was_made_from_and_of_no_other
-            of_two_schemas_at_once_one_is_registered
+            applied_batches_survive_reopen
+            evicted_writer_is_fenced
+            later_session_fences_the_earlier_one
+            newer_grant_rejects_the_whole_batch
+            batches_are_idempotent_and_gap_free
+            pipelined_batches_apply_in_order
+            oversized_batch_is_rejected_atomically
+            scan_pages_through_one_table_in_order
+            register_is_a_compare_and_swap
+            one_concurrent_registration_wins
         }
     };
 }

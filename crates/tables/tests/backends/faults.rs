@@ -1,4 +1,4 @@
-//! What a store does that fails.
+//! Behaviour on a failing store.
 
 use std::ops::Bound;
 use std::sync::Arc;
@@ -29,7 +29,7 @@ impl Store for Failing {
 
     fn write(&self, batch: &store::Batch, durability: Durability) -> Result<(), StoreError> {
         if self.fails.load(Ordering::SeqCst) {
-            return Err(StoreError::Failed("the test says so".to_owned()));
+            return Err(StoreError::Failed("injected failure".to_owned()));
         }
         self.memory.write(batch, durability)
     }
@@ -39,11 +39,11 @@ impl Store for Failing {
     }
 }
 
-/// What was refused by the disk is not taken for written, neither the records nor how far they go.
+/// A failed write changes neither the records nor the watermark.
 ///
 /// Holds: I7.
 #[tokio::test]
-async fn a_failed_write_is_said_and_forgotten() {
+async fn failed_write_is_reported_and_not_applied() {
     let store = Arc::new(Failing::default());
     let backend = Local::over("failing", StoreId(1), store.clone()).unwrap();
     backend.apply(batch(1, 1, 1, vec![put(ROLES, "a", 1, "1")])).await.unwrap();
@@ -57,9 +57,9 @@ async fn a_failed_write_is_said_and_forgotten() {
     assert_eq!(value(&backend, ROLES, "a").await.as_deref(), Some("2"));
 }
 
-/// What the disk has refused is not taken for registered.
+/// A failed write does not advance the schema revision.
 #[tokio::test]
-async fn a_schema_that_was_not_written_is_not_there() {
+async fn failed_registration_is_not_applied() {
     let store = Arc::new(Failing::default());
     let backend = Local::over("failing", StoreId(1), store.clone()).unwrap();
     assert_eq!(backend.register(0, Bytes::from_static(b"one")).await, Ok(true));

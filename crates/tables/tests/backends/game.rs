@@ -1,4 +1,4 @@
-//! A database of records over a server, and who writes to it all the time.
+//! A game database on a server, and a continuous write workload.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -9,7 +9,7 @@ use tables::backend::{Database, DatabaseSettings};
 use tables::{Db, Error, Options, Record, Settings, Status, Table};
 use tokio::task::JoinHandle;
 
-/// Whatever must happen happens within this, also on a busy machine.
+/// Upper bound for any wait, even on a busy machine.
 pub const PATIENCE: Duration = Duration::from_secs(60);
 
 #[derive(Clone, PartialEq, prost::Message, Record)]
@@ -19,7 +19,7 @@ pub struct Purse {
     pub coins: u64,
 }
 
-/// Says the same as the purse, in the same transaction.
+/// Mirrors the purse, and is written in the same transaction.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(crate = "tables", table = "book", id = 2, key = u64, durability = "sync")]
 pub struct Book {
@@ -68,7 +68,7 @@ impl Game {
         read.await.unwrap()
     }
 
-    /// Waits until the status is so.
+    /// Waits until the status satisfies `is`.
     pub async fn until(&self, what: &str, is: impl Fn(&Status) -> bool) -> Status {
         let until = Instant::now() + PATIENCE;
         loop {
@@ -77,7 +77,7 @@ impl Game {
                 return status;
             }
             assert!(Instant::now() < until, "not {what}: {status:?}");
-            // Sleep: the status is looked at, nobody tells of it.
+            // Sleep: the status can only be polled.
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     }
@@ -85,7 +85,7 @@ impl Game {
 
 const KEYS: u64 = 4;
 
-/// Earns coins on a few keys, until it is told to end.
+/// Earns coins on a few keys until it is stopped.
 pub struct Earning {
     earners: Vec<JoinHandle<(u64, u64)>>,
     acknowledged: Arc<AtomicU64>,
@@ -122,12 +122,12 @@ impl Earning {
         let (from, until) = (self.acknowledged.load(Ordering::SeqCst), Instant::now() + PATIENCE);
         while self.acknowledged.load(Ordering::SeqCst) < from + count {
             assert!(Instant::now() < until, "nothing is acknowledged any more");
-            // Sleep: the count is looked at, nobody tells of it.
+            // Sleep: the count can only be polled.
             tokio::time::sleep(Duration::from_millis(2)).await;
         }
     }
 
-    /// What each key was acknowledged and tried.
+    /// Stops, and returns the acknowledged and attempted counts of each key.
     pub async fn end(self) -> Vec<(u64, u64)> {
         self.end.store(true, Ordering::SeqCst);
         let mut all = Vec::new();
@@ -138,12 +138,13 @@ impl Earning {
     }
 }
 
-/// Opened anew, each key has what was acknowledged, both tables say the same, and nothing happened twice.
+/// Reopens the database and checks that acknowledged writes survived, both tables agree, and nothing was
+/// applied twice.
 pub async fn check(url: &str, counts: &[(u64, u64)]) {
     let game = Game::open(url, 99).await;
     for (key, (sure, tried)) in (0..).zip(counts) {
         let (purse, book) = game.coins(key).await;
-        assert_eq!(purse, book, "key {key}: a transaction was written by half");
+        assert_eq!(purse, book, "key {key}: a transaction was partly written");
         assert!(purse >= *sure && purse <= *tried, "key {key}: {purse}, {sure} of {tried} acknowledged");
     }
     game.db.stop().await;

@@ -1,4 +1,4 @@
-//! The contract, over what this machine keeps.
+//! The contract tests on local backends.
 
 use tables::BackendError;
 use tables::backend::{Applied, Batch};
@@ -21,7 +21,7 @@ contract::cases!(each);
 
 /// Batches that wait together are made in order, and each sees those before it.
 #[tokio::test]
-async fn what_waits_together_is_judged_in_order() {
+async fn queued_batches_are_checked_in_order() {
     for world in World::local() {
         let backend = world.open().await;
         let all: Vec<_> = (1..=50)

@@ -1,4 +1,4 @@
-//! Backends, each over the same contract, and what becomes of it when servers die, stall, fill up and are cut off.
+//! Backend contract tests, and behaviour when servers die, stall, fill up or are partitioned.
 
 // A failed unwrap is a failed test.
 #![allow(clippy::unwrap_used)]
@@ -8,8 +8,8 @@ mod faults;
 mod game;
 mod local;
 mod outage;
-mod proven;
 mod scenarios;
 mod servers;
+mod tls;
 mod transfer;
 mod world;

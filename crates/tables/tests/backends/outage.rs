@@ -1,9 +1,9 @@
-//! Servers that die, stall, fill up, are cut off and fail over while records are written to them: whoever waits is told, the
-//! process lives, and nothing that was acknowledged is lost or happens twice.
+//! Servers die, stall, fill up, are partitioned and fail over during writes. Waiters get a result, the
+//! process survives, and no acknowledged commit is lost or duplicated.
 
 use ::servers::proxy::Way;
 use ::servers::{Kind, Proxy, Server};
-use tables::backend::{BackendError, Database, DatabaseSettings, Trouble};
+use tables::backend::{BackendError, Database, DatabaseSettings, FailureKind};
 use tables::{Backend, Error};
 
 use crate::contract::{ROLES, batch, put, value};
@@ -50,7 +50,7 @@ async fn cut_off(kind: Kind) {
         if round % 2 == 0 {
             proxy.set(Way::Cut);
         } else {
-            // What is on its way is made, and nobody hears of it.
+            // Requests in flight are applied, but their responses are lost.
             proxy.set(Way::Deaf);
         }
         game.until("failing", |status| status.failing.is_some()).await;
@@ -85,11 +85,13 @@ async fn stalls(kind: Kind) {
     server.signal("STOP").unwrap();
     let status = game.until("failing", |status| status.failing.is_some()).await;
     let why = status.failing.unwrap();
-    assert!(why.contains("too slow") || why.contains("can't be reached"), "{why}");
-    // What is not in memory can't be had, and that is said.
+    assert!(why.contains("too slow") || why.contains("is unreachable"), "{why}");
+    // A cache miss fails with an error.
     let cold = game.db.run(|tx| game.purses.get(tx, &77)).await.unwrap_err();
-    let slow =
-        matches!(cold, Error::Storage(BackendError::Database { trouble: Trouble::Slow | Trouble::Away, .. }));
+    let slow = matches!(
+        cold,
+        Error::Storage(BackendError::Database { trouble: FailureKind::Slow | FailureKind::Away, .. })
+    );
     assert!(slow, "{cold}");
     server.signal("CONT").unwrap();
     earning.more(20).await;
@@ -127,16 +129,16 @@ async fn disk_full(kind: Kind, mib: u32) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn postgres_has_no_room_needs_mount() {
+async fn postgres_disk_is_full_needs_mount() {
     disk_full(Kind::Postgres, 120).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn mariadb_has_no_room_needs_mount() {
+async fn mariadb_disk_is_full_needs_mount() {
     disk_full(Kind::Mariadb, 220).await;
 }
 
-/// A server that takes no writes is passed over, and said to be one when there is no other.
+/// A read-only server is skipped, and reported if there is no other.
 async fn read_only(kind: Kind, (say, unsay): (&str, &str)) {
     let servers = [Server::start(kind).unwrap(), Server::start(kind).unwrap()];
     let urls = servers.each_ref().map(|server| server.create("game").unwrap());
@@ -144,23 +146,24 @@ async fn read_only(kind: Kind, (say, unsay): (&str, &str)) {
     let home = if kind == Kind::Postgres { "postgres" } else { "mysql" };
     servers[0].sql(home, say).unwrap();
     let refused = Database::open(&DatabaseSettings::new(&urls[0])).await.unwrap_err();
-    let known = matches!(refused, BackendError::Database { trouble: Trouble::ReadOnly | Trouble::Away, .. });
+    let known =
+        matches!(refused, BackendError::Database { trouble: FailureKind::ReadOnly | FailureKind::Away, .. });
     assert!(known, "{refused}");
     let backend = Database::open(&DatabaseSettings::new(&both)).await.unwrap();
     backend.apply(batch(1, 1, 1, vec![put(ROLES, "a", 1, "1")])).await.unwrap();
     let second = Database::open(&DatabaseSettings::new(&urls[1])).await.unwrap();
     assert_eq!(value(&second, ROLES, "a").await.as_deref(), Some("1"));
-    // Another database that answers in its place is no storage of these records.
+    // A different database has a different storage id.
     servers[0].sql(home, unsay).unwrap();
     let other = Database::open(&DatabaseSettings::new(&urls[0])).await.unwrap();
     assert_ne!(other.id(), second.id());
     drop(servers);
     let gone = backend.load(ROLES, b"a").await.unwrap_err();
-    assert!(matches!(gone, BackendError::Database { trouble: Trouble::Away, .. }), "{gone}");
+    assert!(matches!(gone, BackendError::Database { trouble: FailureKind::Away, .. }), "{gone}");
 }
 
 #[tokio::test]
-async fn a_postgres_that_takes_no_writes_is_passed_over() {
+async fn read_only_postgres_is_skipped() {
     read_only(
         Kind::Postgres,
         (
@@ -172,11 +175,11 @@ async fn a_postgres_that_takes_no_writes_is_passed_over() {
 }
 
 #[tokio::test]
-async fn a_mariadb_that_takes_no_writes_is_passed_over() {
+async fn read_only_mariadb_is_skipped() {
     read_only(Kind::Mariadb, ("set global read_only = 1", "set global read_only = 0")).await;
 }
 
-/// Another database answers where ours did.
+/// A different database appears at the same address.
 async fn other_database(kind: Kind) {
     let servers = [Server::start(kind).unwrap(), Server::start(kind).unwrap()];
     for server in &servers {
@@ -189,19 +192,19 @@ async fn other_database(kind: Kind) {
     proxy.lead_to(servers[1].port);
     proxy.break_all();
     let refused = backend.apply(batch(1, 2, 2, vec![put(ROLES, "a", 1, "2")])).await.unwrap_err();
-    let denied = matches!(&refused, BackendError::Database { trouble: Trouble::Denied, .. });
-    assert!(denied && refused.to_string().contains("answers in the place"), "{refused}");
+    let denied = matches!(&refused, BackendError::Database { trouble: FailureKind::Denied, .. });
+    assert!(denied && refused.to_string().contains("but the server has storage"), "{refused}");
     assert_eq!(servers[1].sql("game", "select count(*) from linkstead_record").unwrap().trim(), "0");
 }
 
 #[tokio::test]
-async fn another_database_is_not_taken_for_ours() {
+async fn different_database_is_rejected() {
     for kind in Kind::ALL {
         other_database(kind).await;
     }
 }
 
-/// The first of two servers dies, the one that has followed it takes its place, and the game goes on there.
+/// The primary dies, the standby is promoted, and the game continues on it.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn postgres_fails_over() {
     let mut first = Server::start(Kind::Postgres).unwrap();

@@ -1,4 +1,4 @@
-//! What a game goes through on real servers: too little memory, two versions at once, removals that wait over restarts, and an
+//! Scenarios on real servers: a small cache, two versions at once, delayed removals across restarts, and an
 //! outbox whose sender dies.
 
 use std::collections::BTreeMap;
@@ -22,7 +22,7 @@ fn settings(node: &str) -> Settings {
     Settings { background_interval: Duration::from_millis(200), ..Settings::new(NodeId::new(node).unwrap()) }
 }
 
-/// Far more records than there is room for are changed again and again: each is read back as it was left.
+/// Far more records than the cache holds are changed repeatedly, and each reads back correctly.
 ///
 /// Holds: A35.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -67,7 +67,7 @@ struct Wallet {
     owner: String,
 }
 
-/// Takes the purse's first tag for something else.
+/// Reuses the purse's first tag with another type.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(crate = "tables", table = "purse", id = 1, key = u64, durability = "sync")]
 struct Wrong {
@@ -91,7 +91,7 @@ async fn two_versions_share_a_database() {
         let (old, new) = (beside("old-1").await, beside("new-1").await);
         let purses: Table<u64, Purse> = old.table().unwrap();
         {
-            // Gone before anybody knows how far it has come.
+            // Dropped at an unknown point of its registration.
             let dying = beside("new-2").await;
             let _wallets: Table<u64, Wallet> = dying.table().unwrap();
         }
@@ -118,7 +118,7 @@ async fn two_versions_share_a_database() {
         let wrong = beside("wrong-1").await;
         let _wrongs: Table<u64, Wrong> = wrong.table().unwrap();
         let refused = wrong.registered().await.unwrap_err().to_string();
-        for word in ["purse", "coins", "tag 1", "take a new tag"] {
+        for word in ["purse", "coins", "tag 1", "use a new tag"] {
             assert!(refused.contains(word), "{word}: {refused}");
         }
         for db in [old, new, wrong] {
@@ -127,7 +127,7 @@ async fn two_versions_share_a_database() {
     }
 }
 
-/// What is to be removed later is removed after it, whoever is there by then, and not before; what is far away stays.
+/// A delayed removal happens after a restart and not early, and distant ones stay pending.
 ///
 /// Holds: A53.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -146,7 +146,7 @@ async fn removals_wait_over_restarts() {
                 purses.put(tx, &key, Purse { coins: key })?;
                 purses.remove_later(tx, &key, delay)?;
             }
-            purses.keep(tx, &3)
+            purses.cancel_removal(tx, &3)
         });
         put.await.unwrap();
         db.stop().await;
@@ -160,7 +160,7 @@ async fn removals_wait_over_restarts() {
         };
         while there().await[0] {
             assert!(asked.elapsed() < PATIENCE, "it is never removed");
-            // Sleep: nobody tells of what another process removes.
+            // Sleep: removals can only be polled for.
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
         assert!(asked.elapsed() >= SOON, "it is removed early, after {:?}", asked.elapsed());
@@ -177,11 +177,11 @@ struct Pay {
     coins: u64,
 }
 
-/// A sender that dies behind its commits has sent; who opens the outbox after it delivers, once.
+/// Entries committed by a sender that dies are delivered exactly once by its successor.
 ///
 /// Holds: M-23, A41.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_was_sent_is_delivered_once_after_a_death() {
+async fn outbox_delivers_once_after_sender_dies() {
     for kind in Kind::ALL {
         let server = Server::start(kind).unwrap();
         let url = server.create("game").unwrap();
@@ -191,7 +191,7 @@ async fn what_was_sent_is_delivered_once_after_a_death() {
             let game = Game::open(&url, epoch).await;
             let (purses, counted) = (game.purses.clone(), delivered.clone());
             let pays = game.db.outbox("pays", move |tx, _, pay: &Pay| {
-                // The first life delivers nothing.
+                // The first instance delivers nothing.
                 if epoch == 1 {
                     return Err(Error::Stopping);
                 }
@@ -209,7 +209,7 @@ async fn what_was_sent_is_delivered_once_after_a_death() {
                 *sent.entry(to).or_default() += coins;
             }
             if epoch < 4 {
-                // Dies: nobody stops it.
+                // Dropped without a stop, like a crash.
                 continue;
             }
             let until = Instant::now() + PATIENCE;
@@ -220,7 +220,7 @@ async fn what_was_sent_is_delivered_once_after_a_death() {
                     purses.insert(to, game.coins(to).await.0);
                 }
                 assert!(purses.iter().all(|(to, coins)| coins <= &sent[to]), "{purses:?} of {sent:?}");
-                // Sleep: nobody tells when the last is delivered.
+                // Sleep: completion can only be polled for.
                 tokio::time::sleep(Duration::from_millis(20)).await;
             }
             game.db.stop().await;

@@ -38,11 +38,11 @@ async fn mariadb_keeps_the_contract() {
     contract(Kind::Mariadb).await;
 }
 
-/// What one process has written another one reads at once, whatever the two have read before.
+/// One process immediately reads another's writes, regardless of earlier reads.
 ///
 /// Holds: A59.
 #[tokio::test]
-async fn each_process_reads_what_others_have_written() {
+async fn writes_are_visible_to_other_processes() {
     for kind in Kind::ALL {
         let server = Server::start(kind).unwrap();
         let world = World::Server(name(kind), server.create("game").unwrap());

@@ -1,4 +1,4 @@
-//! An import that does not end leaves a database that nobody takes for one.
+//! An unfinished import leaves a database that providers reject.
 
 use ::servers::{Kind, Server};
 use tables::backend::{BackendError, Database, DatabaseSettings};
@@ -7,7 +7,7 @@ use tables::{Backend, Error};
 use crate::game::Game;
 
 #[tokio::test]
-async fn an_import_that_has_not_ended_is_no_database() {
+async fn unfinished_import_is_rejected() {
     for kind in Kind::ALL {
         let server = Server::start(kind).unwrap();
         let url = server.create("game").unwrap();
@@ -17,15 +17,15 @@ async fn an_import_that_has_not_ended_is_no_database() {
         assert!(matches!(foreign, BackendError::Damaged { .. }), "{foreign}");
         drop(import);
         let again = database.import().await.unwrap_err();
-        assert!(again.to_string().contains("what an import has left that did not end"), "{again}");
+        assert!(again.to_string().contains("an unfinished import"), "{again}");
         let game = Game::open(&url, 1).await;
         let refused = game.earn(1, 1).await.unwrap_err();
         assert!(
-            matches!(&refused, Error::Schema(why) if why.contains("an import has not ended")),
+            matches!(&refused, Error::Schema(why) if why.contains("an import is unfinished")),
             "{refused}"
         );
         assert_eq!(database.tables().await.unwrap(), []);
-        // An empty one that has ended is a database.
+        // A completed empty import is usable.
         let url = server.create("other").unwrap();
         let database = Database::open(&DatabaseSettings::new(&url)).await.unwrap();
         database.import().await.unwrap().end().await.unwrap();

@@ -14,7 +14,7 @@ async fn transfer(db: &Db, purses: &Table<u64, Purse>, from: u64, to: u64, coins
 }
 
 #[tokio::test]
-async fn what_is_committed_is_read_and_outlives_the_database() {
+async fn commits_are_readable_and_survive_restart() {
     let backend = backend();
     let db = alone(&backend, 1);
     let purses = db.table::<u64, Purse>().unwrap();
@@ -37,9 +37,9 @@ async fn what_is_committed_is_read_and_outlives_the_database() {
     assert_eq!(db.run(|tx| purses.get(tx, &7)).await.unwrap(), None);
 }
 
-/// A failed part is undone alone, whatever was written before and after it; a kept one can be undone with what is around it.
+/// A failed nested scope is undone alone, and a kept one is undone with its enclosing scope.
 #[tokio::test]
-async fn parts_are_undone_alone() {
+async fn savepoints_roll_back_independently() {
     let db = alone(&backend(), 1);
     let purses = db.table::<u64, Purse>().unwrap();
     let set = |tx: &mut _, key: u64, coins| purses.put(tx, &key, purse(coins));
@@ -80,37 +80,37 @@ async fn a_failed_transaction_changes_nothing() {
     db.run(|tx| purses.put(tx, &1, purse(10))).await.unwrap();
     let failed: Result<(), String> = db
         .run(|tx| {
-            purses.get_mut(tx, &1).map_err(said)?.unwrap().coins = 0;
+            purses.get_mut(tx, &1).map_err(game_error)?.unwrap().coins = 0;
             Err("not today".to_owned().into())
         })
         .await
-        .map_err(|Said(text)| text);
+        .map_err(|GameError(text)| text);
     assert_eq!(failed, Err("not today".to_owned()));
     assert_eq!(db.run(|tx| purses.get(tx, &1)).await.unwrap().unwrap().coins, 10);
 }
 
 /// A game's own error.
-struct Said(String);
+struct GameError(String);
 
-fn said(error: Error) -> Said {
+fn game_error(error: Error) -> GameError {
     error.into()
 }
 
-impl From<Error> for Said {
+impl From<Error> for GameError {
     fn from(error: Error) -> Self {
         Self(error.to_string())
     }
 }
 
-impl From<String> for Said {
+impl From<String> for GameError {
     fn from(text: String) -> Self {
         Self(text)
     }
 }
 
-/// Everybody counts in one record, and nobody is lost.
+/// Concurrent increments of one record are not lost.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn many_count_in_one_record() {
+async fn concurrent_increments_are_not_lost() {
     let db = alone(&backend(), 1);
     let purses = db.table::<u64, Purse>().unwrap();
     let counting = (0..8).map(|_| {
@@ -132,7 +132,7 @@ async fn many_count_in_one_record() {
 }
 
 #[tokio::test]
-async fn a_reading_level_only_reads() {
+async fn read_only_levels_reject_writes() {
     let db = alone(&backend(), 1);
     let (purses, seen) = (db.table::<u64, Purse>().unwrap(), db.table::<u64, Seen>().unwrap());
     db.run(|tx| purses.put(tx, &1, purse(10))).await.unwrap();
@@ -141,7 +141,7 @@ async fn a_reading_level_only_reads() {
         assert_eq!(db.run_with(options, |tx| purses.get(tx, &1)).await.unwrap().unwrap().coins, 10);
         let refused = db.run_with(options, |tx| purses.put(tx, &1, purse(0))).await;
         assert_eq!(refused, Err(Error::ReadOnly { table: "purse" }));
-        // Also if its code makes nothing of it.
+        // Even if the code ignores the error.
         let swallowed = db.run_with(options, |tx| {
             let _ = seen.put(tx, &1, Seen { times: 1 });
             Ok(())
@@ -151,11 +151,11 @@ async fn a_reading_level_only_reads() {
 }
 
 #[tokio::test]
-async fn what_can_not_be_kept_is_refused() {
+async fn invalid_tables_and_transactions_are_rejected() {
     let db = alone(&backend(), 1);
     let other = alone(&backend(), 1);
     let accounts = db.table::<String, Account>().unwrap();
-    assert!(db.table::<String, Account>().unwrap_err().to_string().contains("each table has its own"));
+    assert!(db.table::<String, Account>().unwrap_err().to_string().contains("each table needs its own"));
     let theirs = other.table::<u64, Purse>().unwrap();
     let key = "k".repeat(2_000);
     let refused = db.run(|tx| accounts.get(tx, &key)).await.unwrap_err();
@@ -165,7 +165,7 @@ async fn what_can_not_be_kept_is_refused() {
     let refused = db
         .run(|tx| {
             let keys: Vec<String> = (0..=tables::tx::RECORDS_MAX).map(|n| n.to_string()).collect();
-            accounts.want(tx, &keys)?;
+            accounts.prefetch(tx, &keys)?;
             for key in &keys {
                 accounts.get(tx, key)?;
             }
@@ -175,9 +175,9 @@ async fn what_can_not_be_kept_is_refused() {
     assert_eq!(refused, Err(Error::TooMany { max: tables::tx::RECORDS_MAX }));
 }
 
-/// A record under a new number is not at hand in the first run, and the next run takes the same number.
+/// A new key is a cache miss in the first attempt, so the retry must get the same ID.
 #[tokio::test]
-async fn a_new_record_is_put_under_a_new_number() {
+async fn retry_reuses_its_auto_key() {
     let backend: std::sync::Arc<dyn tables::Backend> =
         std::sync::Arc::new(tables::Local::memory(store::StoreId(1)).unwrap());
     let settings = tables::Settings::new(base::NodeId::new("game-1").unwrap());
@@ -193,7 +193,7 @@ async fn a_new_record_is_put_under_a_new_number() {
             Ok::<_, tables::Error>(key)
         });
         all.push(put.await.unwrap_or_else(|error| panic!("round {round}: {error}")));
-        // What is not committed gives its number to the next.
+        // An aborted transaction's ID is reused.
         let given_up = db.run(|tx| {
             keys.next(tx)?;
             Err::<(), _>(tables::Error::Stopping)

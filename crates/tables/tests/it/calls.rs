@@ -1,4 +1,4 @@
-//! What is to happen after a transaction.
+//! Commit and abort callbacks, and change listeners.
 
 use std::sync::Arc;
 
@@ -7,14 +7,14 @@ use tables::{Changed, Error};
 
 use crate::world::{Purse, alone, backend, purse};
 
-/// What was called, in order.
+/// A log of callback invocations.
 #[derive(Clone, Default)]
-struct Said(Arc<Mutex<Vec<String>>>);
+struct CallLog(Arc<Mutex<Vec<String>>>);
 
-impl Said {
-    fn say(&self, text: &str) -> impl FnOnce() + Send + 'static {
-        let (said, text) = (self.clone(), text.to_owned());
-        move || said.0.lock().push(text)
+impl CallLog {
+    fn entry(&self, text: &str) -> impl FnOnce() + Send + 'static {
+        let (log, text) = (self.clone(), text.to_owned());
+        move || log.0.lock().push(text)
     }
 
     fn take(&self) -> Vec<String> {
@@ -24,92 +24,92 @@ impl Said {
 
 /// Holds: A43.
 #[tokio::test]
-async fn each_call_is_made_once_and_after_the_end() {
+async fn callbacks_run_once_after_the_transaction() {
     let db = alone(&backend(), 1);
     let purses = db.table::<u64, Purse>().unwrap();
-    let said = Said::default();
+    let log = CallLog::default();
     let mut runs = 0;
     db.run(|tx| {
         runs += 1;
-        tx.on_commit(said.say("committed"));
-        tx.on_abort(said.say("aborted"));
+        tx.on_commit(log.entry("committed"));
+        tx.on_abort(log.entry("aborted"));
         let undone: Result<(), Error> = tx.nested(|tx| {
-            tx.on_commit(said.say("inner committed"));
-            tx.on_abort(said.say("inner aborted"));
+            tx.on_commit(log.entry("inner committed"));
+            tx.on_abort(log.entry("inner aborted"));
             Err(Error::Stopping)
         });
         assert_eq!(undone, Err(Error::Stopping));
         purses.put(tx, &1, purse(1))?;
-        assert!(said.0.lock().is_empty());
+        assert!(log.0.lock().is_empty());
         Ok::<_, Error>(())
     })
     .await
     .unwrap();
-    // The record was not at hand at first.
+    // The first attempt had a cache miss.
     assert!(runs > 1, "{runs}");
-    assert_eq!(said.take(), ["inner aborted", "committed"]);
+    assert_eq!(log.take(), ["inner aborted", "committed"]);
 
     let failed = db.run(|tx| {
-        tx.on_commit(said.say("committed"));
-        tx.on_abort(said.say("aborted"));
+        tx.on_commit(log.entry("committed"));
+        tx.on_abort(log.entry("aborted"));
         purses.get(tx, &2)?;
         Err::<(), _>(Error::Stopping)
     });
     assert_eq!(failed.await, Err(Error::Stopping));
-    assert_eq!(said.take(), ["aborted"]);
+    assert_eq!(log.take(), ["aborted"]);
 
     let refused = db.run(|tx| {
-        tx.on_abort(said.say("aborted"));
+        tx.on_abort(log.entry("aborted"));
         purses.put(tx, &1, purse(1))?;
         tx.require(tables::Durability::Memory);
         let long = Purse { coins: 1, changes: 1 };
         purses.put(tx, &1, long)?;
-        let _ = purses.want(tx, &[1]);
+        let _ = purses.prefetch(tx, &[1]);
         Err::<(), _>(Error::Unknown)
     });
     assert_eq!(refused.await, Err(Error::Unknown));
-    assert_eq!(said.take(), ["aborted"]);
+    assert_eq!(log.take(), ["aborted"]);
 }
 
-/// Also when whoever runs it waits no longer.
+/// Abort callbacks also run when the transaction's future is dropped.
 ///
 /// Holds: A43.
 #[tokio::test]
-async fn a_transaction_that_nobody_waits_for_is_aborted() {
+async fn dropped_transaction_is_aborted() {
     let backend = backend();
     let (a, b) = crate::world::pair(&backend);
     let (of_a, of_b) = (a.table::<u64, Purse>().unwrap(), b.table::<u64, Purse>().unwrap());
     a.run(|tx| of_a.put(tx, &1, purse(1))).await.unwrap();
-    let said = Said::default();
+    let log = CallLog::default();
     let running = b.run(|tx| {
-        tx.on_abort(said.say("aborted"));
+        tx.on_abort(log.entry("aborted"));
         of_b.put(tx, &1, purse(2))
     });
     // Polled once, it waits for the record.
     assert!(futures_util::poll!(std::pin::pin!(running)).is_pending());
-    assert_eq!(said.take(), ["aborted"]);
+    assert_eq!(log.take(), ["aborted"]);
     // The record is not held up by it.
     assert_eq!(a.run(|tx| of_a.get(tx, &1)).await.unwrap().unwrap().coins, 1);
 }
 
 #[tokio::test]
-async fn a_panic_of_a_call_harms_nobody() {
+async fn callback_panic_is_contained() {
     let db = alone(&backend(), 1);
     let purses = db.table::<u64, Purse>().unwrap();
-    let said = Said::default();
+    let log = CallLog::default();
     db.run(|tx| {
         tx.on_commit(|| panic!("planned"));
-        tx.on_commit(said.say("next"));
+        tx.on_commit(log.entry("next"));
         purses.put(tx, &1, purse(1))
     })
     .await
     .unwrap();
-    assert_eq!(said.take(), ["next"]);
+    assert_eq!(log.take(), ["next"]);
 }
 
-/// Listeners hear each change once, in the order of the commits, and may begin transactions.
+/// Listeners get each change once, in commit order, and may start transactions.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn listeners_hear_every_change_in_order() {
+async fn listeners_get_every_change_in_order() {
     let db = alone(&backend(), 1);
     let purses = db.table::<u64, Purse>().unwrap();
     let heard: Arc<Mutex<Vec<Changed<u64, Purse>>>> = Arc::default();

@@ -1,4 +1,4 @@
-//! A provider's session with an arbiter in another thread, over real sockets.
+//! A provider's session with a global cache in another thread, over real sockets.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -12,13 +12,13 @@ use node::Clock;
 use node::config::Time;
 use parking_lot::Mutex;
 use store::StoreId;
-use tables::arbiter::client::{Client, Env, Place};
-use tables::{Arbiter, Hear, Heard, Mode, Word};
+use tables::arbiter::client::{Addresses, Client, Env};
+use tables::{Arbiter, ArbiterListener, FromArbiter, Mode, ToArbiter};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{mpsc, watch};
 use wire::code;
 
-/// Whatever takes longer has failed.
+/// Upper bound for any wait.
 const PATIENCE: Duration = Duration::from_secs(20);
 
 async fn within<F: Future>(future: F) -> F::Output {
@@ -39,7 +39,7 @@ fn config() -> Config {
     }
 }
 
-/// The default lease, for what must not end by chance on a busy machine.
+/// The default lease, for sessions that must not expire on a busy machine.
 fn patient() -> Config {
     Config { listen: net::port::reserve().unwrap(), grace: Some(Time::secs(0)), ..Config::default() }
 }
@@ -50,10 +50,10 @@ async fn arbiter(config: &Config, epoch: u64) -> Server {
     global_cache::start(config, env).await.unwrap()
 }
 
-/// What a session has called.
+/// A listener call made by the session.
 #[derive(Debug, PartialEq)]
 enum Call {
-    Heard(Heard),
+    Message(FromArbiter),
     Opened(Fence),
     Reopened(Fence),
     Resumed,
@@ -62,22 +62,22 @@ enum Call {
     Lost,
 }
 
-/// Notes what it hears.
-struct Ear {
+/// Records listener calls.
+struct Recorder {
     calls: mpsc::UnboundedSender<Call>,
-    held: Mutex<Vec<Word>>,
+    held: Mutex<Vec<ToArbiter>>,
 }
 
-impl Ear {
+impl Recorder {
     fn note(&self, call: Call) {
         // A test that has ended listens no more.
         let _ = self.calls.send(call);
     }
 }
 
-impl Hear for Ear {
-    fn heard(&self, words: &mut Vec<Heard>) {
-        words.drain(..).for_each(|word| self.note(Call::Heard(word)));
+impl ArbiterListener for Recorder {
+    fn heard(&self, words: &mut Vec<FromArbiter>) {
+        words.drain(..).for_each(|word| self.note(Call::Message(word)));
     }
 
     fn opened(&self, epoch: Epoch, fence: Fence, until: Mono) {
@@ -85,7 +85,7 @@ impl Hear for Ear {
         self.note(Call::Opened(fence));
     }
 
-    fn reopened(&self, _epoch: Epoch, fence: Fence) -> Vec<Word> {
+    fn reopened(&self, _epoch: Epoch, fence: Fence) -> Vec<ToArbiter> {
         self.note(Call::Reopened(fence));
         self.held.lock().clone()
     }
@@ -109,23 +109,23 @@ impl Hear for Ear {
 
 struct Provider {
     client: Client,
-    ear: Arc<Ear>,
+    recorder: Arc<Recorder>,
     calls: mpsc::UnboundedReceiver<Call>,
 }
 
 impl Provider {
     fn start(addr: SocketAddr, node: &str, epoch: u64) -> Self {
-        Self::with(Place::Listed(vec![addr.to_string()]), node, epoch, Vec::new())
+        Self::with(Addresses::Listed(vec![addr.to_string()]), node, epoch, Vec::new())
     }
 
-    fn with(place: Place, node: &str, epoch: u64, storages: Vec<(String, StoreId)>) -> Self {
+    fn with(place: Addresses, node: &str, epoch: u64, storages: Vec<(String, StoreId)>) -> Self {
         let (cluster, node) = ("test".to_owned(), NodeId::new(node).unwrap());
         let (security, clock, epoch) = (Security::Insecure, Clock::start(), Epoch(epoch));
         let client = Client::new(Env { cluster, node, epoch, security, clock, storages, place });
         let (sender, calls) = mpsc::unbounded_channel();
-        let ear = Arc::new(Ear { calls: sender, held: Mutex::default() });
-        client.start(ear.clone()).unwrap();
-        Self { client, ear, calls }
+        let recorder = Arc::new(Recorder { calls: sender, held: Mutex::default() });
+        client.start(recorder.clone()).unwrap();
+        Self { client, recorder, calls }
     }
 
     /// The next call, renewals left out.
@@ -145,25 +145,25 @@ impl Provider {
         }
     }
 
-    fn say(&self, word: Word) {
+    fn say(&self, word: ToArbiter) {
         self.client.say(&mut vec![word]);
         self.client.send();
     }
 
     fn ask(&self, request: u64, key: &'static [u8]) {
-        self.say(Word::Ask { request, want: Mode::Modify, have: 0, key: Bytes::from_static(key) });
+        self.say(ToArbiter::Ask { request, want: Mode::Modify, have: 0, key: Bytes::from_static(key) });
     }
 
     /// The number of the grant that answers the next request.
     async fn granted(&mut self) -> u64 {
         match self.call().await {
-            Call::Heard(Heard::Granted { mode: Mode::Modify, seq, .. }) => seq,
+            Call::Message(FromArbiter::Granted { mode: Mode::Modify, seq, .. }) => seq,
             other => panic!("{other:?}"),
         }
     }
 }
 
-/// What a relay does with the bytes of its connections.
+/// How a relay treats its connections.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Relaying {
     On,
@@ -171,7 +171,7 @@ enum Relaying {
     Cut,
 }
 
-/// A way to the arbiter that can be cut or frozen.
+/// A TCP relay to the global cache that can be cut or frozen.
 struct Relay {
     addr: SocketAddr,
     mode: watch::Sender<Relaying>,
@@ -210,7 +210,7 @@ async fn relay(mut near: TcpStream, to: SocketAddr, mut modes: watch::Receiver<R
 }
 
 #[tokio::test]
-async fn a_record_is_asked_for_granted_and_handed_over() {
+async fn record_is_acquired_granted_and_transferred() {
     let arbiter = arbiter(&patient(), 7).await;
     let mut a = Provider::start(arbiter.addr, "game-1", 1);
     let mut b = Provider::start(arbiter.addr, "game-2", 2);
@@ -219,26 +219,28 @@ async fn a_record_is_asked_for_granted_and_handed_over() {
     a.ask(1, b"role/1");
     let seq = a.granted().await;
     b.ask(9, b"role/1");
-    let Call::Heard(Heard::Reduce { record, seq: of, to, .. }) = a.call().await else { panic!("not asked") };
+    let Call::Message(FromArbiter::Reduce { record, seq: of, to, .. }) = a.call().await else {
+        panic!("not asked")
+    };
     assert_eq!((record, of, to), (wire::cache::record(b"role/1"), seq, Mode::Invalid));
-    a.say(Word::Refused { record, seq, until: base::Span::millis(1) });
-    a.say(Word::Reduced { record, seq, to: Mode::Invalid, flushed: 40 });
+    a.say(ToArbiter::Refused { record, seq, until: base::Span::millis(1) });
+    a.say(ToArbiter::Reduced { record, seq, to: Mode::Invalid, flushed: 40 });
     match b.call().await {
-        Call::Heard(Heard::Granted { request: 9, version_min: 40, must_reload: true, .. }) => {}
+        Call::Message(FromArbiter::Granted { request: 9, version_min: 40, must_reload: true, .. }) => {}
         other => panic!("{other:?}"),
     }
     let status = a.client.status();
     assert!(status.connected && status.fence == Some(fence) && !status.outlived, "{status:?}");
     assert!(status.left > base::Span::ZERO && status.words_dropped == 0, "{status:?}");
-    // Many keys in one call travel in frames that are not too large and name not too many, and in their order.
+    // A large call is split into frames within the size and count limits, in order.
     for (first, width) in [(100, 1_000), (10_000, 1)] {
         let key = |request: u64| Bytes::from(format!("{request:0width$}"));
-        let ask = |request| Word::Ask { request, want: Mode::Modify, have: 0, key: key(request) };
+        let ask = |request| ToArbiter::Ask { request, want: Mode::Modify, have: 0, key: key(request) };
         a.client.say(&mut (first..first + 5_000).map(ask).collect());
         a.client.send();
         for request in first..first + 5_000 {
             match a.call().await {
-                Call::Heard(Heard::Granted { request: granted, .. }) => assert_eq!(granted, request),
+                Call::Message(FromArbiter::Granted { request: granted, .. }) => assert_eq!(granted, request),
                 other => panic!("{other:?}"),
             }
         }
@@ -246,10 +248,10 @@ async fn a_record_is_asked_for_granted_and_handed_over() {
 }
 
 #[tokio::test]
-async fn what_is_said_without_a_session_is_counted_and_what_is_no_key_is_not_sent() {
+async fn unsendable_messages_are_dropped_and_counted() {
     let arbiter = arbiter(&patient(), 7).await;
     let (place, known) = watch::channel(Vec::new());
-    let mut a = Provider::with(Place::Watched(known), "game-1", 1, Vec::new());
+    let mut a = Provider::with(Addresses::Watched(known), "game-1", 1, Vec::new());
     a.ask(1, b"role/1");
     assert_eq!(a.client.status().words_dropped, 1);
     place.send_replace(vec![arbiter.addr.to_string()]);
@@ -261,7 +263,7 @@ async fn what_is_said_without_a_session_is_counted_and_what_is_no_key_is_not_sen
 }
 
 #[tokio::test]
-async fn a_cut_connection_is_replaced_and_the_session_goes_on() {
+async fn session_resumes_after_disconnect() {
     let arbiter = arbiter(&patient(), 7).await;
     let relay = Relay::new(arbiter.addr);
     let mut a = Provider::start(relay.addr, "game-1", 1);
@@ -269,18 +271,18 @@ async fn a_cut_connection_is_replaced_and_the_session_goes_on() {
     a.ask(1, b"role/1");
     let seq = a.granted().await;
     relay.mode.send_replace(Relaying::Cut);
-    // Whoever wants it meanwhile is heard of when the session goes on.
+    // A reduce request sent meanwhile arrives when the session resumes.
     let mut b = Provider::start(arbiter.addr, "game-2", 2);
     b.opened().await;
     b.ask(1, b"role/1");
     relay.mode.send_replace(Relaying::On);
     assert_eq!(a.call().await, Call::Resumed);
-    let Call::Heard(Heard::Reduce { seq: of, .. }) = a.call().await else { panic!("not asked") };
+    let Call::Message(FromArbiter::Reduce { seq: of, .. }) = a.call().await else { panic!("not asked") };
     assert_eq!((of, a.client.status().fence), (seq, Some(fence)));
 }
 
 #[tokio::test]
-async fn an_arbiter_that_restarts_within_the_lease_is_told_what_is_held() {
+async fn grants_are_reasserted_after_restart() {
     let config = patient();
     let before = arbiter(&config, 7).await;
     let addr = before.addr;
@@ -288,15 +290,15 @@ async fn an_arbiter_that_restarts_within_the_lease_is_told_what_is_held() {
     a.opened().await;
     let record = wire::cache::record(b"role/1");
     // More than one frame of them.
-    let word = |record| Word::Reassert { record, mode: Mode::Modify };
-    *a.ear.held.lock() = (0..5_000).map(|n| word(record.wrapping_add(n))).collect();
+    let word = |record| ToArbiter::Reassert { record, mode: Mode::Modify };
+    *a.recorder.held.lock() = (0..5_000).map(|n| word(record.wrapping_add(n))).collect();
     before.stop().await;
     let after = arbiter(&Config { listen: addr, grace: Some(Time::secs(10)), ..config }, 8).await;
     assert_eq!(a.call().await, Call::Reopened(Fence::new(Epoch(8), 1)));
     for n in 0..5_000 {
         match within(a.calls.recv()).await.unwrap() {
             // Commits rest until the last one.
-            Call::Heard(Heard::Reasserted { record: of, seq: Some(_) }) => {
+            Call::Message(FromArbiter::Reasserted { record: of, seq: Some(_) }) => {
                 assert_eq!(of, record.wrapping_add(n))
             }
             other => panic!("{other:?}"),
@@ -306,9 +308,10 @@ async fn an_arbiter_that_restarts_within_the_lease_is_told_what_is_held() {
     within(after.statuses().wait_for(|status| status.keys == 5_000)).await.unwrap();
 }
 
-/// The session whose records were dropped is not gone on with, although the arbiter has it still: it is evicted first.
+/// A session whose records were dropped is not resumed, although the global cache still has it. It is evicted
+/// first.
 #[tokio::test]
-async fn a_silent_arbiter_is_released_and_lost_and_joined_anew() {
+async fn unresponsive_cache_leads_to_a_new_session() {
     let arbiter = arbiter(&config(), 7).await;
     let relay = Relay::new(arbiter.addr);
     let mut a = Provider::start(relay.addr, "game-1", 1);
@@ -317,22 +320,22 @@ async fn a_silent_arbiter_is_released_and_lost_and_joined_anew() {
     assert_eq!(a.call().await, Call::Released);
     assert_eq!(a.call().await, Call::Lost);
     assert_eq!(a.client.status().left, base::Span::ZERO);
-    // What waited on the way reaches the arbiter now, and renews a lease that nobody holds.
+    // Delayed messages now arrive and renew the abandoned lease.
     relay.mode.send_replace(Relaying::On);
     let second = a.opened().await;
     assert!(second > first, "{second}");
 }
 
 #[tokio::test]
-async fn who_keeps_records_elsewhere_is_refused_until_the_others_are_gone() {
+async fn other_storage_is_rejected_until_others_leave() {
     let arbiter = arbiter(&patient(), 7).await;
-    let place = || Place::Listed(vec![arbiter.addr.to_string()]);
+    let place = || Addresses::Listed(vec![arbiter.addr.to_string()]);
     let storage = |id| vec![("sled".to_owned(), StoreId(id))];
     let mut a = Provider::with(place(), "game-1", 1, storage(1));
     a.opened().await;
     let mut b = Provider::with(place(), "game-2", 2, storage(2));
     while b.client.status().refused != Some(code::OTHER_STORAGE.number) {
-        // Sleep: nothing tells of a refusal but the status, which an operator looks at.
+        // Sleep: a rejection is visible only by polling the status.
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
     assert!(b.calls.try_recv().is_err() && !b.client.status().connected);
@@ -342,7 +345,7 @@ async fn who_keeps_records_elsewhere_is_refused_until_the_others_are_gone() {
 }
 
 #[tokio::test]
-async fn a_later_start_of_the_node_ends_it() {
+async fn newer_instance_supersedes_the_client() {
     let arbiter = arbiter(&patient(), 7).await;
     let mut before = Provider::start(arbiter.addr, "game-1", 1);
     before.opened().await;
@@ -354,7 +357,7 @@ async fn a_later_start_of_the_node_ends_it() {
 }
 
 #[tokio::test]
-async fn who_leaves_leaves_everything_to_others_at_once() {
+async fn leave_releases_all_records_at_once() {
     let arbiter = arbiter(&patient(), 7).await;
     let mut a = Provider::start(arbiter.addr, "game-1", 1);
     a.opened().await;
@@ -369,7 +372,7 @@ async fn who_leaves_leaves_everything_to_others_at_once() {
     b.granted().await;
 }
 
-/// What the storage has refused is not written again under the same fence.
+/// A fence that the storage has rejected is not used again.
 #[tokio::test]
 async fn an_abandoned_session_is_followed_by_another() {
     let arbiter = arbiter(&config(), 7).await;

@@ -60,10 +60,10 @@ async fn is_there(db: &Db, purses: &Table<u64, Purse>, key: u64) -> bool {
     db.run(|tx| purses.contains(tx, &key)).await.unwrap()
 }
 
-/// What waits longer stands before what is due, and keeps nothing: the order is that of the times.
+/// Removals happen in due order, regardless of scheduling order.
 /// Holds: A53, S22.
 #[tokio::test]
-async fn each_is_removed_when_its_time_has_come_and_not_before() {
+async fn records_are_removed_when_due_and_not_before() {
     let db = alone(&backend(), 1);
     let (purses, mut removed) = purses(&db);
     put(&db, &purses, 1, MONTH).await;
@@ -80,12 +80,12 @@ async fn each_is_removed_when_its_time_has_come_and_not_before() {
 }
 
 #[tokio::test]
-async fn the_last_word_counts() {
+async fn latest_schedule_wins() {
     let db = alone(&backend(), 1);
     let (purses, mut removed) = purses(&db);
     let soon = Duration::from_millis(100);
     put(&db, &purses, 1, soon).await;
-    // Moved; said by a transaction that fails; kept; written again; not there.
+    // Rescheduled; scheduled by a failed transaction; cancelled; rewritten; nonexistent.
     db.run(|tx| purses.remove_later(tx, &1, MONTH)).await.unwrap();
     let failed = db.run(|tx| {
         purses.put(tx, &2, purse(1))?;
@@ -95,8 +95,8 @@ async fn the_last_word_counts() {
     failed.await.unwrap_err();
     db.run(|tx| purses.put(tx, &2, purse(2))).await.unwrap();
     put(&db, &purses, 3, soon).await;
-    assert!(db.run(|tx| purses.keep(tx, &3)).await.unwrap());
-    assert!(!db.run(|tx| purses.keep(tx, &3)).await.unwrap());
+    assert!(db.run(|tx| purses.cancel_removal(tx, &3)).await.unwrap());
+    assert!(!db.run(|tx| purses.cancel_removal(tx, &3)).await.unwrap());
     put(&db, &purses, 4, MONTH).await;
     db.run(|tx| purses.remove_later(tx, &4, soon)).await.unwrap();
     db.run(|tx| purses.put(tx, &4, purse(9))).await.unwrap();
@@ -109,10 +109,10 @@ async fn the_last_word_counts() {
     }
 }
 
-/// What a provider left is removed by its next start, or by another provider that has the table.
+/// Pending removals are done by the provider's next instance, or by another provider that has the table.
 /// Holds: A53.
 #[tokio::test]
-async fn whoever_has_the_table_removes() {
+async fn any_provider_with_the_table_removes() {
     let backend = backend();
     let db = alone(&backend, 1);
     let (first, _) = purses(&db);
@@ -134,9 +134,9 @@ async fn whoever_has_the_table_removes() {
     assert!(!is_there(&other, &ours, 2).await);
 }
 
-/// A table that this process does not know is somebody else's to remove from, and keeps nobody waiting.
+/// Removals of a table that is not open here are skipped and block nothing.
 #[tokio::test]
-async fn what_is_not_known_here_is_left_to_others() {
+async fn unknown_tables_are_left_to_other_providers() {
     let backend = backend();
     let db = alone(&backend, 1);
     let seen = db.table::<u64, Seen>().unwrap();
@@ -169,9 +169,9 @@ async fn what_is_not_known_here_is_left_to_others() {
     assert!((1..600).contains(&left), "{left}");
 }
 
-/// It is looked at again by the transaction that would remove it.
+/// The removing transaction rechecks the schedule.
 #[tokio::test]
-async fn who_is_kept_at_the_last_moment_stays() {
+async fn last_moment_cancellation_wins() {
     let faulty = Faulty::new(backend());
     let over: Arc<dyn Backend> = faulty.clone();
     let db = alone(&over, 1);
@@ -185,7 +185,7 @@ async fn who_is_kept_at_the_last_moment_stays() {
     tokio::time::sleep(INTERVAL * 10).await;
     faulty.let_go.notify_one();
     faulty.held.notified().await;
-    db.run(|tx| purses.keep(tx, &1)).await.unwrap();
+    db.run(|tx| purses.cancel_removal(tx, &1)).await.unwrap();
     faulty.holds.store(false, Ordering::SeqCst);
     faulty.let_go.notify_one();
     assert_eq!(next(&mut removed).await, 2);
@@ -194,14 +194,14 @@ async fn who_is_kept_at_the_last_moment_stays() {
     assert!(is_there(&db, &purses, 1).await);
 }
 
-/// Nothing of it costs anything while nobody asks for it.
+/// The sweeper writes nothing while no removal is scheduled.
 #[tokio::test]
-async fn who_removes_nothing_later_pays_nothing() {
+async fn unused_sweeper_writes_nothing() {
     let faulty = Faulty::new(backend());
     let over: Arc<dyn Backend> = faulty.clone();
     let db = alone(&over, 1);
     let (purses, _) = purses(&db);
-    // Sleep: what must not happen would happen within it.
+    // Sleep: an unwanted write would happen within this time.
     tokio::time::sleep(INTERVAL * 10).await;
     db.run(|tx| purses.put(tx, &1, purse(1))).await.unwrap();
     db.stop().await;

@@ -1,4 +1,4 @@
-//! The faults of the ancestor's cache and transactions, each as a test that it would have failed.
+//! Regression tests for known bugs of Zeze's cache and transactions.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -12,7 +12,7 @@ use crate::world::{Account, Purse, alone, backend, pair, purse, settings};
 
 /// Holds: A1, A2, Q36.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_stop_gives_nothing_away_that_is_not_written() {
+async fn stop_flushes_before_releasing_records() {
     let backend = backend();
     let (a, b) = pair(&backend);
     let (of_a, of_b) = (a.table::<u64, Purse>().unwrap(), b.table::<u64, Purse>().unwrap());
@@ -27,7 +27,7 @@ async fn a_stop_gives_nothing_away_that_is_not_written() {
                 });
                 match result.await {
                     Ok(()) => added += 1,
-                    // Whoever races with the stop is told; nothing of it happens.
+                    // A transaction that races with the stop fails without effect.
                     Err(error) => return (added, error),
                 }
             }
@@ -52,7 +52,7 @@ async fn a_stop_gives_nothing_away_that_is_not_written() {
     assert_eq!(coins, by_a + added);
 }
 
-/// A value that others have made clean, that was loaded again and that memory is short for, is still there.
+/// Values survive being flushed, evicted and reloaded.
 ///
 /// Holds: A35, A79.
 #[tokio::test]
@@ -76,7 +76,7 @@ async fn nothing_is_lost_when_memory_is_short() {
     assert!(status.evicted > 1_000 && status.bytes < 200 * 1024, "{status:?}");
 }
 
-/// What is written of one record is never older than what was written of it before.
+/// The stored versions of a record never go backwards.
 ///
 /// Holds: A36.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
@@ -91,7 +91,7 @@ async fn a_record_is_written_in_the_order_of_its_commits() {
             for n in 0..200 {
                 db.run(|tx| {
                     purses.get_or_default(tx, &1)?.coins += 1;
-                    // Every now and then one whose answer waits.
+                    // Occasionally a sync commit.
                     if n % 10 == task {
                         accounts.get_or_default(tx, &"all".to_owned())?.coins += 1;
                     }
@@ -113,8 +113,8 @@ async fn a_record_is_written_in_the_order_of_its_commits() {
     assert_eq!(purse.last(), Some(&800));
 }
 
-/// A storage that fails while others want the record costs time, and nothing else: who waited is denied, the provider
-/// lives, and what it had committed is there when the storage is.
+/// A storage outage during contention only causes delay: waiters fail, the provider survives, and its commits
+/// are written after recovery.
 ///
 /// Holds: A37, A38, A21.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -196,12 +196,11 @@ async fn a_transaction_may_be_larger_than_memory() {
     assert_eq!(db.run(|tx| purses.get(tx, &99)).await.unwrap().unwrap().coins, 2);
 }
 
-/// Parts within parts cost what they write, not what was written before them; and a value that was given out stays as it
-/// was.
+/// A savepoint's cost depends only on its own writes, and a value already returned never changes.
 ///
 /// Holds: A51, A52.
 #[tokio::test]
-async fn parts_are_cheap_and_values_stay_what_they_were() {
+async fn savepoints_are_cheap_and_values_immutable() {
     let db = alone(&backend(), 1);
     let purses = db.table::<u64, Purse>().unwrap();
     let before = db
@@ -226,11 +225,11 @@ async fn parts_are_cheap_and_values_stay_what_they_were() {
     assert_eq!(db.run(|tx| purses.get(tx, &7)).await.unwrap().unwrap().coins, 9);
 }
 
-/// A reader elsewhere costs the writer one question when it writes again, and none when it reads.
+/// A remote reader costs the writer one acquire on its next write, and none on reads.
 ///
 /// Holds: A20, Z-65.
 #[tokio::test]
-async fn a_writer_goes_on_reading_what_others_read() {
+async fn writer_keeps_read_access_when_sharing() {
     let backend = backend();
     let (a, b) = pair(&backend);
     let (of_a, of_b) = (a.table::<u64, Purse>().unwrap(), b.table::<u64, Purse>().unwrap());

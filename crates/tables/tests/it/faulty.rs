@@ -1,4 +1,4 @@
-//! A storage that fails as a test says, and an arbiter that says what a test says.
+//! A fault-injecting storage and a scripted global cache.
 
 use std::ops::Bound;
 use std::sync::Arc;
@@ -10,12 +10,12 @@ use node::Clock;
 use parking_lot::Mutex;
 use store::StoreError;
 use tables::backend::{Answer, Applied, Backend, BackendError, Batch, Over, Stored, TableId};
-use tables::{Arbiter, Db, Hear, Heard, Mode, Word};
+use tables::{Arbiter, ArbiterListener, Db, FromArbiter, Mode, ToArbiter};
 use tokio::sync::Notify;
 
 use crate::world;
 
-/// Over another storage.
+/// A backend wrapper that injects faults.
 #[derive(Debug)]
 pub struct Faulty {
     pub over: Arc<dyn Backend>,
@@ -23,11 +23,11 @@ pub struct Faulty {
     pub broken: AtomicBool,
     /// Scans fail.
     pub unread: AtomicBool,
-    /// A scan that has found something waits, says so, and goes on when it is let go.
+    /// A non-empty scan notifies `held` and then waits for `let_go`.
     pub holds: AtomicBool,
     pub held: Notify,
     pub let_go: Notify,
-    /// Of the version of each record as it was written, in order.
+    /// The key and version of each written record, in order.
     pub written: Mutex<Vec<(Bytes, u64)>>,
     pub failed: AtomicU64,
     pub raised: AtomicU64,
@@ -90,16 +90,16 @@ impl Over for Faulty {
     }
 }
 
-/// What the provider says is kept for the test, which answers.
+/// Records the provider's messages for the test to answer.
 #[derive(Debug, Default)]
 pub struct Scripted {
-    said: Mutex<Vec<Word>>,
+    said: Mutex<Vec<ToArbiter>>,
     more: Notify,
     abandoned: AtomicBool,
 }
 
 impl Arbiter for Scripted {
-    fn say(&self, words: &mut Vec<Word>) {
+    fn say(&self, words: &mut Vec<ToArbiter>) {
         self.said.lock().append(words);
         self.more.notify_one();
     }
@@ -111,8 +111,8 @@ impl Arbiter for Scripted {
 }
 
 impl Scripted {
-    /// The next word.
-    pub async fn word(&self) -> Word {
+    /// The next message.
+    pub async fn word(&self) -> ToArbiter {
         loop {
             let next = {
                 let mut said = self.said.lock();
@@ -125,10 +125,10 @@ impl Scripted {
         }
     }
 
-    /// The next word, which asks for a record: the number of the question, and what is had.
+    /// The next message, which must be an acquire. Returns its request id and cached grant number.
     pub async fn asked(&self, mode: Mode) -> (u64, u64) {
         match self.word().await {
-            Word::Ask { request, want, have, .. } if want == mode => (request, have),
+            ToArbiter::Ask { request, want, have, .. } if want == mode => (request, have),
             other => panic!("{other:?}"),
         }
     }
@@ -145,20 +145,20 @@ impl Scripted {
     }
 }
 
-/// A permission of this number.
-pub fn grant(request: u64, mode: Mode, seq: u64, must_reload: bool) -> Heard {
-    Heard::Granted { request, mode, seq, must_reload, version_min: 0, evicted: Vec::new() }
+/// A grant with this number.
+pub fn grant(request: u64, mode: Mode, seq: u64, must_reload: bool) -> FromArbiter {
+    FromArbiter::Granted { request, mode, seq, must_reload, version_min: 0, evicted: Vec::new() }
 }
 
-pub fn say(hear: &Arc<dyn Hear>, heard: Heard) {
-    hear.heard(&mut vec![heard]);
+pub fn say(listener: &Arc<dyn ArbiterListener>, heard: FromArbiter) {
+    listener.heard(&mut vec![heard]);
 }
 
 /// A provider with a session whose lease does not end.
-pub fn provider(backend: &Arc<dyn Backend>) -> (Db, Arc<Scripted>, Arc<dyn Hear>) {
+pub fn provider(backend: &Arc<dyn Backend>) -> (Db, Arc<Scripted>, Arc<dyn ArbiterListener>) {
     let (arbiter, clock) = (Arc::new(Scripted::default()), Clock::start());
     let opening = Db::with(world::settings("game-1"), backend.clone(), arbiter.clone(), clock).unwrap();
-    let hear = opening.hear();
-    hear.opened(Epoch(1), Fence::new(Epoch(1), 1), Mono(u64::MAX));
-    (opening.done(), arbiter, hear)
+    let listener = opening.listener();
+    listener.opened(Epoch(1), Fence::new(Epoch(1), 1), Mono(u64::MAX));
+    (opening.done(), arbiter, listener)
 }

@@ -1,4 +1,4 @@
-//! Two databases over one storage, and two groups of arbiters between which every record moves while it is changed.
+//! Two databases on one storage, and two global-cache shards between which all records move during writes.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -18,11 +18,11 @@ use node::Clock;
 use node::config::{RaftConfig, Time};
 use servers::proxy::{Proxy, Way};
 use store::StoreId;
-use tables::arbiter::client::{Client, Env, Groups, Place};
+use tables::arbiter::client::{Addresses, Client, Env, Groups};
 use tables::{Backend, Db, Error, Local, Record, Settings, Table};
 use tokio::sync::watch;
 
-/// Whatever takes longer has failed.
+/// Upper bound for any wait.
 const PATIENCE: Duration = Duration::from_secs(60);
 const COUNTERS: u64 = 40;
 
@@ -33,7 +33,7 @@ struct Counter {
     count: u64,
 }
 
-/// One that is its whole group, so that it can be lost and come back.
+/// A single-member Raft group, which can be stopped and restarted.
 async fn arbiter(dir: &Path, group: &str, at: SocketAddr, raft_at: SocketAddr, epoch: u64) -> Server {
     let node = format!("{group}-1");
     let members = vec![format!("{node}={raft_at}")];
@@ -45,7 +45,7 @@ async fn arbiter(dir: &Path, group: &str, at: SocketAddr, raft_at: SocketAddr, e
     global_cache::start(&config, env).await.unwrap()
 }
 
-/// What the directory would say: who has which records.
+/// Stands in for the service manager by publishing each shard's slots.
 fn follow(servers: &[(&'static str, &Server)], known: &watch::Sender<Arc<Groups>>) {
     for (group, server) in servers {
         let (mut slots, known, group) = (server.slots(), known.clone(), *group);
@@ -72,18 +72,18 @@ fn provider(
     backend: &Arc<dyn Backend>,
 ) -> Provider {
     let (cluster, node, clock) = ("test".to_owned(), NodeId::new(node).unwrap(), Clock::start());
-    let (security, place) = (Security::Insecure, Place::Listed(vec![first.to_string()]));
+    let (security, place) = (Security::Insecure, Addresses::Listed(vec![first.to_string()]));
     let (storages, epoch) = (vec![("memory".to_owned(), StoreId(1))], Epoch(1));
     let env = Env { cluster, node: node.clone(), epoch, security, clock, storages, place };
     let client = Arc::new(Client::new(env).with_groups(known.subscribe()));
     let opening = Db::with(Settings::new(node), backend.clone(), client.clone(), clock).unwrap();
-    client.start(opening.hear()).unwrap();
+    client.start(opening.listener()).unwrap();
     let db = opening.done();
     let counters = db.table().unwrap();
     (db, counters, client)
 }
 
-/// Moves everything, however often it must be said: an arbiter that was lost tells nobody how far it came.
+/// Moves all slots, retrying as needed, since a restarted global cache does not report its progress.
 async fn move_all(from: &Server, to: &str) {
     let moving = async {
         while !from.slots().borrow().as_ref().is_some_and(|has| has.0.is_empty()) {
@@ -100,7 +100,7 @@ async fn move_all(from: &Server, to: &str) {
     tokio::time::timeout(PATIENCE, moving).await.expect("they are never moved");
 }
 
-/// Counts one or another until it is told to stop; what it has seen never goes back.
+/// Increments random counters until stopped, and checks that none goes backwards.
 async fn count(task: u64, (db, counters, _): Provider, sure: Arc<AtomicU64>, stop: Arc<AtomicBool>) {
     let mut last = BTreeMap::new();
     for turn in 0_u64.. {
@@ -121,7 +121,7 @@ async fn count(task: u64, (db, counters, _): Provider, sure: Arc<AtomicU64>, sto
 
 /// Holds: S21, I4, I7.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_is_counted_outlives_every_move() {
+async fn increments_survive_slot_moves() {
     let dir = tempfile::tempdir().unwrap();
     let (first_at, first_raft, b_at, b_raft) =
         (reserve().unwrap(), reserve().unwrap(), reserve().unwrap(), reserve().unwrap());
@@ -173,9 +173,10 @@ async fn what_is_counted_outlives_every_move() {
     assert_eq!(sum.await.unwrap(), sure.load(Ordering::Relaxed));
 }
 
-/// Its connection stands, and nothing comes over it: a transaction that waits meanwhile is served by the next one, in its time.
+/// The leader's connection stays open but unresponsive. A waiting transaction is served by the next leader in
+/// time.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_further_leader_that_falls_silent_is_left_for_the_next() {
+async fn unresponsive_shard_leader_is_replaced() {
     let dir = tempfile::tempdir().unwrap();
     let first = arbiter(dir.path(), FIRST, reserve().unwrap(), reserve().unwrap(), 7).await;
     let b = arbiter(dir.path(), "b", reserve().unwrap(), reserve().unwrap(), 8).await;
@@ -193,8 +194,10 @@ async fn a_further_leader_that_falls_silent_is_left_for_the_next() {
     db.run(|tx| counters.get_or_default(tx, &1).map(drop)).await.unwrap();
     proxy.set(Way::Deaf);
     known.send_modify(|groups| Arc::make_mut(groups).places = [place("b", b.addr.port())].into());
-    // The connection itself would be given up after three of its beats.
-    let served =
-        tokio::time::timeout(2 * net::link::BEAT, db.run(|tx| counters.get_or_default(tx, &2).map(drop)));
+    // The connection itself would time out after three heartbeats.
+    let served = tokio::time::timeout(
+        2 * net::link::PING_INTERVAL,
+        db.run(|tx| counters.get_or_default(tx, &2).map(drop)),
+    );
     served.await.expect("it waits for the silent one").unwrap();
 }

@@ -1,5 +1,4 @@
-//! The history of tables: replayed, its rows are what the tables hold, whoever has changed them and in whichever order the rows
-//! are read.
+//! Replaying the history reproduces the tables, for any writers and any row order.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -11,7 +10,7 @@ use tables::arbiter::embedded::Embedded;
 use tables::history::{By, Replay, Row, RowKey};
 use tables::{Backend, Db, Error, Key, Local, Record, Settings, Table, Tx};
 
-/// Kept twice: as it is, and as it came to be.
+/// A table with a history.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(crate = "tables", table = "ledger", id = 1, key = u64, durability = "sync", history = true)]
 struct Ledger {
@@ -36,7 +35,7 @@ struct Provider {
     visits: Table<u64, Visits>,
 }
 
-/// Some providers over one storage, with one arbiter.
+/// Several providers on one storage and one global cache.
 fn providers(backend: &Arc<dyn Backend>, count: usize) -> Vec<Provider> {
     let clock = node::Clock::start();
     let arbiter = Embedded::new(Epoch(1), Box::new(move || clock.now()));
@@ -57,7 +56,7 @@ async fn all<V: Record>(backend: &dyn Backend) -> BTreeMap<V::Key, V> {
     found.into_iter().map(read).collect()
 }
 
-/// Replays all rows in an order of this seed and compares them with what is there.
+/// Replays all rows in a seeded order and compares the result with the tables.
 async fn check(backend: &dyn Backend, seed: u64) -> BTreeMap<RowKey, Row> {
     let rows = all::<Row>(backend).await;
     let mut order: Vec<_> = rows.iter().enumerate().collect();
@@ -102,7 +101,7 @@ fn act(provider: &Provider, tx: &mut Tx, number: u64) -> Result<(), Error> {
 ///
 /// Holds: A77.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn replayed_it_is_what_the_tables_hold() {
+async fn replay_matches_the_tables() {
     let backend: Arc<dyn Backend> = Arc::new(Local::memory(StoreId(1)).unwrap());
     let all = providers(&backend, 3);
     let mut acting = tokio::task::JoinSet::new();
@@ -127,20 +126,20 @@ async fn replayed_it_is_what_the_tables_hold() {
         written = rows.len() as u64;
         assert!(rows.values().all(|row| row.handler == "Bank.act" && row.account.starts_with("player-")));
     }
-    // Removing what is not there changes nothing.
+    // Removing a missing record writes no row.
     assert!(written > done / 2 && written <= done, "{written} rows of {done} transactions");
 }
 
-/// What is not committed, or changes no such table, leaves nothing; and nobody is asked on whose behalf it was.
+/// Aborted transactions and those that change no history table write no row and do not compute the actor.
 #[tokio::test]
-async fn what_changes_nothing_leaves_no_row() {
+async fn no_change_writes_no_row() {
     let backend: Arc<dyn Backend> = Arc::new(Local::memory(StoreId(1)).unwrap());
     let provider = providers(&backend, 1).remove(0);
     let Provider { db, ledgers, visits } = &provider;
     let visited = db.run(|tx| {
         visits.get_or_default(tx, &1)?.count += 1;
         ledgers.get(tx, &1)?;
-        tx.on_behalf_of(|| panic!("nobody has to know"));
+        tx.on_behalf_of(|| panic!("the actor must not be computed"));
         Ok::<_, Error>(())
     });
     visited.await.unwrap();
@@ -185,11 +184,11 @@ struct Named {
     owner: String,
 }
 
-/// What an earlier version changes is told with the fields that only a later one knows: they are in the table too.
+/// Rows of an earlier version include the preserved unknown fields, as the table does.
 ///
 /// Holds: A58, A77.
 #[tokio::test]
-async fn fields_of_a_later_version_are_told() {
+async fn rows_include_unknown_fields() {
     let backend: Arc<dyn Backend> = Arc::new(Local::memory(StoreId(1)).unwrap());
     let clock = node::Clock::start();
     let arbiter = Embedded::new(Epoch(1), Box::new(move || clock.now()));

@@ -17,7 +17,7 @@ async fn registered(db: &tables::Db) -> Table<u64, Purse> {
 
 /// Holds: Z-41, D28.
 #[tokio::test]
-async fn nobody_else_has_what_is_held_until_it_is_let_go() {
+async fn held_record_is_exclusive_until_released() {
     let backend = backend();
     let (a, b) = pair(&backend);
     let (on_a, on_b) = (registered(&a).await, registered(&b).await);
@@ -27,7 +27,7 @@ async fn nobody_else_has_what_is_held_until_it_is_let_go() {
     assert!(first.stands() && on_b.try_hold(&7).is_none());
     let refused = on_b.hold(&7, SOON).await.unwrap_err();
     assert!(matches!(refused, Error::Timeout(_) | Error::Denied { .. }), "{refused}");
-    // The other has asked: nobody here begins anew.
+    // The other provider has requested it, so no new hold is granted here.
     drop(first);
     assert!(second.stands() && on_a.try_hold(&7).is_none());
     let taking = tokio::spawn(async move { (on_b.hold(&7, LATE).await, on_b) });
@@ -40,7 +40,7 @@ async fn nobody_else_has_what_is_held_until_it_is_let_go() {
 
 /// Holds: Z-41.
 #[tokio::test]
-async fn a_transaction_elsewhere_waits_for_what_is_held() {
+async fn remote_transaction_waits_for_a_hold() {
     let backend = backend();
     let (a, b) = pair(&backend);
     let (on_a, on_b) = (registered(&a).await, registered(&b).await);

@@ -1,5 +1,4 @@
-//! `kill -9` in the middle of transactions: what was acknowledged is there, and what is there is every transaction up to one,
-//! none by half.
+//! After `kill -9`, the storage has a prefix of whole transactions that includes all acknowledged ones.
 
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
@@ -10,10 +9,10 @@ use base::{Epoch, NodeId};
 use tables::backend::{LocalKind, open};
 use tables::{Backend, Db, Durability, Error, Options, Record, Settings, Table};
 
-/// Tells a child of this test where to write; without it the child's test does nothing.
+/// The directory that the child process writes to. Without it, `child` does nothing.
 const DIR: &str = "LINKSTEAD_TABLES_TEST_DIR";
 const KIND: &str = "LINKSTEAD_TABLES_TEST_KIND";
-/// The long lane runs more.
+/// Overrides the number of rounds, for the long test run.
 const ROUNDS: &str = "LINKSTEAD_KILL_ROUNDS";
 const ACCOUNTS: u64 = 16;
 const COINS: i64 = 1_000;
@@ -41,7 +40,7 @@ struct Bank {
     last: Table<u8, Last>,
 }
 
-/// What transaction `number` does.
+/// The transfer of transaction `number`.
 fn transfer(number: u64) -> (u64, u64, i64) {
     let mixed = base::hash::mix(number);
     (mixed % ACCOUNTS, (mixed >> 20) % ACCOUNTS, (mixed >> 40) as i64 % 10)
@@ -74,7 +73,7 @@ impl Bank {
         traded.await
     }
 
-    /// Every account is what all transactions up to the last one have made it.
+    /// Checks that each account reflects exactly the transactions up to the last one.
     async fn check(&self) -> u64 {
         let last = self.last().await.number;
         let mut expected = vec![0; ACCOUNTS as usize];
@@ -94,7 +93,7 @@ impl Bank {
     }
 }
 
-/// Not a test by itself: what the next ones kill.
+/// Entry point of the child process that the tests kill.
 #[tokio::test]
 async fn child() {
     let (Ok(dir), Ok(kind)) = (std::env::var(DIR), std::env::var(KIND)) else { return };
@@ -122,7 +121,7 @@ async fn child() {
     }
 }
 
-/// The number of this start: each start's epoch is larger than the one's before.
+/// Returns an epoch that increases with each start.
 fn next_start(dir: &str) -> u64 {
     let path = format!("{dir}.starts");
     let starts = std::fs::read_to_string(&path).map_or(0, |text| text.parse::<u64>().unwrap()) + 1;
@@ -168,12 +167,12 @@ async fn killed(name: &str) {
 
 /// Holds: I11, A39.
 #[tokio::test]
-async fn what_sled_acknowledged_survives_kill_9() {
+async fn sled_survives_kill_9() {
     killed("sled").await;
 }
 
 /// Holds: I11, A39.
 #[tokio::test]
-async fn what_redb_acknowledged_survives_kill_9() {
+async fn redb_survives_kill_9() {
     killed("redb").await;
 }

@@ -1,4 +1,5 @@
-//! Transactions over a memory backend and an arbiter in the process: alone, against each other, and two providers.
+//! Transactions on a memory backend and an in-process global cache: alone, concurrent, and across two
+//! providers.
 #![allow(clippy::unwrap_used, reason = "a test that can't go on fails")]
 
 mod alone;
@@ -19,9 +20,9 @@ mod remote;
 mod rewards;
 mod scans;
 mod schema;
+mod scripted;
 mod shared;
 mod stopping;
 mod stops;
-mod told;
 mod versions;
 mod world;

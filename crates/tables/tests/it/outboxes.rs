@@ -1,4 +1,4 @@
-//! Effects that follow a transaction for certain.
+//! The transactional outbox.
 
 use std::ops::Bound;
 use std::sync::Arc;
@@ -63,7 +63,7 @@ pub async fn coins(db: &Db, purses: &Table<u64, Purse>, key: u64) -> i64 {
     db.run(|tx| purses.get(tx, &key)).await.unwrap().map_or(0, |purse| purse.coins)
 }
 
-/// Entries that stand at the storage.
+/// Number of entries in the storage.
 async fn left(storage: &Arc<dyn Backend>) -> usize {
     storage.scan(TableId(0xF000_0006), Bound::Unbounded, 1_000).await.unwrap().len()
 }
@@ -77,7 +77,7 @@ pub async fn until_none_is_left(storage: &Arc<dyn Backend>) {
     tokio::time::timeout(LONG, waiting).await.unwrap();
 }
 
-/// What one life of a game has: a payment whose charge fills a purse and then leaves as a mail.
+/// One game instance: a payment sends a charge, which fills a purse and then sends a mail.
 struct Game {
     db: Db,
     accounts: Table<String, Account>,
@@ -112,8 +112,8 @@ impl Game {
     }
 }
 
-/// The process ends before, or right behind, one call of its storage: whichever it was, the next start has all of it or
-/// nothing, all of it if it was answered, and the mail under one id.
+/// Crashes just before or after one storage call. The next instance has the whole payment or none of it, the
+/// whole if it was acknowledged, and the mail under one id.
 async fn dies_at(at: usize, done: bool) -> bool {
     let storage = backend();
     let stops = Stops::new(&storage, at, done);
@@ -137,7 +137,7 @@ async fn dies_at(at: usize, done: bool) -> bool {
         mailed.push(id);
     }
     drop(first);
-    // What it has on its way has come by now, or comes no more: it is dead.
+    // Fence the dead instance, so that its in-flight writes land now or never.
     storage.raise_fence(None, Fence::new(Epoch(2), 0)).await.unwrap();
 
     let mut second = game(storage.clone(), 2);
@@ -160,7 +160,7 @@ async fn dies_at(at: usize, done: bool) -> bool {
 
 /// Holds: M-23, A41.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_dies_at_any_step_loses_and_doubles_nothing() {
+async fn crash_at_any_step_loses_and_duplicates_nothing() {
     for done in [false, true] {
         let mut at = 0;
         while dies_at(at, done).await {
@@ -171,7 +171,7 @@ async fn who_dies_at_any_step_loses_and_doubles_nothing() {
 }
 
 #[tokio::test]
-async fn what_is_aborted_never_goes_out() {
+async fn aborted_entries_are_not_delivered() {
     let storage = backend();
     let db = alone(&storage, 1);
     let (purses, charges) = charges(&db);
@@ -180,7 +180,7 @@ async fn what_is_aborted_never_goes_out() {
         Err::<(), _>(Error::Stopping)
     });
     failed.await.unwrap_err();
-    // A part that is undone alone.
+    // A rolled-back savepoint.
     db.run(|tx| {
         let undone: Result<(), Error> = tx.nested(|tx| {
             charges.send(tx, charge(1, 10))?;
@@ -198,7 +198,7 @@ async fn what_is_aborted_never_goes_out() {
 
 /// One that fails, or panics, is tried again while others go on.
 #[tokio::test]
-async fn one_that_fails_keeps_no_others() {
+async fn failing_entry_does_not_block_others() {
     let storage = backend();
     let db = alone(&storage, 1);
     let mended = Arc::new(AtomicUsize::new(0));
@@ -231,10 +231,10 @@ async fn one_that_fails_keeps_no_others() {
     db.stop().await;
 }
 
-/// What a node has left that does not come back is delivered by another one, once.
+/// Entries of a node that does not return are delivered once by another.
 /// Holds: M-23, A55.
 #[tokio::test]
-async fn others_deliver_for_who_does_not_come_back() {
+async fn orphaned_entries_are_delivered() {
     let storage = backend();
     let (one, other) = pair(&storage);
     let fails = |_: &mut Tx, _, _: &Charge| Err::<(), _>(Error::Stopping);
@@ -278,7 +278,7 @@ async fn entries_of_no_outbox_stay_and_are_counted() {
     db.stop().await;
 }
 
-/// What has begun ends, nothing begins, and what is left is there at the next start.
+/// Running deliveries finish, no new ones start, and the rest stay for the next start.
 #[tokio::test]
 async fn a_stop_lets_deliveries_end() {
     let storage = backend();

@@ -1,14 +1,14 @@
-//! Leaderboards: what groups have to do with each other, and what they don't; how many there are.
+//! Leaderboards: merging, contention between groups, and group counts.
 
 use std::time::Duration;
 
-use tables::rank::{Leaderboard, LeaderboardConfig, Place, Score, Scored};
+use tables::rank::{Leaderboard, LeaderboardConfig, Rank, Score, Scored};
 use tables::tx::{Attempt, End};
 use tables::{Db, Error, OpenError, Options};
 
 use crate::world::{alone, backend, pair, pair_at};
 
-/// Readers see what is there.
+/// Disables list caching.
 const FRESH: LeaderboardConfig = LeaderboardConfig {
     groups: 8,
     size: 3,
@@ -36,7 +36,7 @@ fn apart(board: &Leaderboard<u64>) -> (u64, u64) {
     (1, other)
 }
 
-/// Whichever provider a score is told to, each shows all of them.
+/// Each provider shows the scores written by both.
 /// Holds: Z-44.
 #[tokio::test]
 async fn scores_of_two_providers_are_one_list() {
@@ -49,8 +49,8 @@ async fn scores_of_two_providers_are_one_list() {
     }
     for board in &boards {
         assert_eq!(shown(board).await, [(17, 39), (34, 38), (11, 37)]);
-        assert_eq!(board.rank_of(&34).await.unwrap(), Place::At(2, Score::from(38)));
-        assert_eq!(board.rank_of(&41).await.unwrap(), Place::Nowhere);
+        assert_eq!(board.rank_of(&34).await.unwrap(), Rank::At(2, Score::from(38)));
+        assert_eq!(board.rank_of(&41).await.unwrap(), Rank::Nowhere);
         assert_eq!(board.top(2).await.unwrap().certain, 2);
     }
     one.run(|tx| boards[0].remove(tx, &17)).await.unwrap();
@@ -58,10 +58,10 @@ async fn scores_of_two_providers_are_one_list() {
     assert_eq!(shown(&boards[1]).await, [(11, 37), (28, 36), (5, 35)]);
 }
 
-/// What two runs do to different groups is nothing to each other, however they lie; in one group one of them runs again.
+/// Interleaved updates conflict only within one group.
 /// Holds: Z-46.
 #[tokio::test]
-async fn updates_of_different_groups_never_meet() {
+async fn different_groups_do_not_conflict() {
     let db = alone(&backend(), 1);
     let board = db.leaderboard("arena", FRESH).unwrap();
     let (here, there) = apart(&board);
@@ -78,13 +78,12 @@ async fn updates_of_different_groups_never_meet() {
     }
 }
 
-/// So many updates, each of which waits a millisecond for something between what it reads and its commit: how long they take
-/// together.
+/// Total time for 512 updates, each with 1 ms of simulated I/O between its reads and its commit.
 async fn took(groups: u32) -> Duration {
     let db = alone(&backend(), 1);
     let config = LeaderboardConfig { groups, ..FRESH };
     let board = db.leaderboard("arena", config).unwrap();
-    // All at hand: afterwards nothing is waited for but what is simulated.
+    // Warm the cache, so that only the simulated I/O takes time.
     for member in 0..512 {
         set(&db, &board, member, 1).await;
     }
@@ -115,13 +114,13 @@ async fn took(groups: u32) -> Duration {
 
 /// Holds: Z-46.
 #[tokio::test]
-async fn groups_wait_for_their_own_only() {
+async fn more_groups_reduce_contention() {
     let (one, many) = (took(1).await, took(128).await);
     assert!(one >= many * 8, "{one:?} in one group, {many:?} in 128");
 }
 
 #[tokio::test]
-async fn a_list_is_read_once_for_many_and_is_as_old_as_it_may_be() {
+async fn list_is_cached_and_shared() {
     let db = alone(&backend(), 1);
     let config = LeaderboardConfig { cache: Duration::from_secs(3_600), ..FRESH };
     let board = db.leaderboard("arena", config).unwrap();
@@ -139,7 +138,7 @@ async fn a_list_is_read_once_for_many_and_is_as_old_as_it_may_be() {
 }
 
 #[tokio::test]
-async fn who_is_not_kept_has_a_score_where_scores_are_remembered() {
+async fn scores_setting_remembers_dropped_members() {
     let db = alone(&backend(), 1);
     let plain = LeaderboardConfig { groups: 1, size: 2, keep: 1.0, ..FRESH };
     let boards = [
@@ -154,7 +153,7 @@ async fn who_is_not_kept_has_a_score_where_scores_are_remembered() {
     let mut known = Vec::new();
     for board in &boards {
         known.push(db.run(|tx| Ok::<_, Error>((board.score(tx, &1)?, board.score(tx, &9)?))).await.unwrap());
-        assert_eq!(board.rank_of(&1).await.unwrap(), Place::Beyond);
+        assert_eq!(board.rank_of(&1).await.unwrap(), Rank::Beyond);
     }
     assert_eq!(known[0], (Scored::Beyond, Scored::Beyond));
     assert_eq!(known[1], (Scored::Is(Score::from(10)), Scored::None));
@@ -162,7 +161,7 @@ async fn who_is_not_kept_has_a_score_where_scores_are_remembered() {
     assert_eq!(db.run(|tx| boards[1].score(tx, &1)).await.unwrap(), Scored::None);
 }
 
-/// What stands beside a score is what was said last, and the score is from when it was reached.
+/// The latest `extra` is stored, and an unchanged score keeps its timestamp.
 #[tokio::test]
 async fn extras_and_orders() {
     let db = alone(&backend(), 1);
@@ -176,14 +175,14 @@ async fn extras_and_orders() {
     assert_eq!(all, [(2, score(60, "blue")), (1, score(70, "green")), (3, score(70, "grey"))]);
     let long = db.run(|tx| board.update(tx, &1, score(1, &"x".repeat(257)))).await;
     assert!(matches!(long, Err(Error::Unfit { .. })), "{long:?}");
-    // The other order would make a list of what is kept of this one.
+    // The opposite order would rank only the members retained for this one.
     let turned = db.leaderboard("laps", FRESH).unwrap();
     let refused = db.run(|tx| turned.update(tx, &1, 5)).await;
     assert!(matches!(refused, Err(Error::Unfit { .. })), "{refused:?}");
 }
 
 #[tokio::test]
-async fn periods_have_nothing_to_do_with_each_other() {
+async fn periods_are_independent() {
     let db = alone(&backend(), 1);
     let board = db.leaderboard("arena", FRESH).unwrap();
     let (day, week) = (board.period("day-7").unwrap(), board.period("week-1").unwrap());
@@ -194,7 +193,7 @@ async fn periods_have_nothing_to_do_with_each_other() {
     assert!(board.period("").is_err() && board.period(&"x".repeat(65)).is_err());
 }
 
-/// A provider with another count does nothing: neither that nor the scores that are there are harmed.
+/// A provider with another count is rejected and does not affect the stored scores.
 ///
 /// Holds: Z-45, BI-112.
 #[tokio::test]
@@ -207,14 +206,14 @@ async fn another_number_of_groups_is_refused() {
     first.stop().await;
     let second = alone(&backend, 2);
     let other = second.leaderboard::<u64>("arena", LeaderboardConfig { groups: 16, ..FRESH }).unwrap();
-    let words = "`arena` has 8 groups at the storage and 16 here; give it 8 again, or stop every provider and run \
-                 `linkstead regroup --store PLACE --name arena --groups 16`";
+    let words = "`arena` is registered with 8 groups but declared with 16; restore 8, or stop every provider and \
+         run `linkstead regroup --store PLACE --name arena --groups 16`";
     let refused = Error::Schema(words.to_owned());
     assert_eq!(second.registered().await, Err(refused.clone()));
     assert_eq!(second.run(|tx| other.update(tx, &1, 99)).await, Err(refused.clone()));
     assert_eq!(other.top(1).await.unwrap_err(), refused);
     assert_eq!(other.groups().agreed().await, Err(refused));
-    // Another one that fits is not concerned.
+    // A provider with the right count is unaffected.
     let third = alone(&backend, 3);
     let board = third.leaderboard("arena", FRESH).unwrap();
     third.registered().await.unwrap();
@@ -234,7 +233,7 @@ async fn of_two_first_counts_one_is_taken() {
 }
 
 #[tokio::test]
-async fn what_can_not_be_is_refused_at_once() {
+async fn invalid_config_is_rejected_on_open() {
     let db = alone(&backend(), 1);
     let configs = [
         LeaderboardConfig { groups: 0, ..FRESH },
@@ -252,9 +251,9 @@ async fn what_can_not_be_is_refused_at_once() {
     assert!(matches!(twice, Err(OpenError::Groups { .. })), "{twice:?}");
 }
 
-/// The largest that a group may be is a record that can be kept.
+/// The largest possible group fits the record size limit.
 #[tokio::test]
-async fn a_group_as_large_as_it_may_be_can_be_kept() {
+async fn largest_group_fits_in_a_record() {
     let db = alone(&backend(), 1);
     let config = LeaderboardConfig { groups: 1, size: 1_500, keep: 1.0, ..FRESH };
     let board = db.leaderboard::<[u8; 256]>("arena", config).unwrap();

@@ -1,4 +1,4 @@
-//! Another number of groups, at a storage that nobody uses; and what is left when whoever makes it is stopped.
+//! Offline regrouping, including interrupted runs.
 
 use std::ops::Bound;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use crate::world::{alone, backend};
 const GROUPS: TableId = TableId(0xF000_0011);
 const REMOVALS: [TableId; 2] = [TableId(0xF000_0003), TableId(0xF000_0004)];
 
-/// A storage whose user dies at one of its writes: before it is made, or after.
+/// A storage whose client dies just before or after one write.
 #[derive(Debug)]
 struct Dying {
     over: Arc<dyn Backend>,
@@ -29,8 +29,9 @@ struct Dying {
 }
 
 impl Dying {
-    /// `call` is made only if it is to be: what it begins goes on whoever waits for it.
-    fn judge<'a, T: Send + 'a>(&'a self, call: impl FnOnce() -> Answer<'a, T> + Send + 'a) -> Answer<'a, T> {
+    /// Calls `call` only if the write should happen, since a started write proceeds even if its future is
+    /// dropped.
+    fn inject<'a, T: Send + 'a>(&'a self, call: impl FnOnce() -> Answer<'a, T> + Send + 'a) -> Answer<'a, T> {
         let dead = || Err(BackendError::Storage(StoreError::Failed("dead".into())));
         let left = self
             .left
@@ -57,11 +58,11 @@ impl Over for Dying {
     }
 
     fn apply(&self, batch: Batch) -> Answer<'_, Applied> {
-        self.judge(|| self.over.apply(batch))
+        self.inject(|| self.over.apply(batch))
     }
 
     fn register(&self, before: u64, schema: Bytes) -> Answer<'_, bool> {
-        self.judge(move || self.over.register(before, schema))
+        self.inject(move || self.over.register(before, schema))
     }
 }
 
@@ -76,7 +77,7 @@ fn boards(db: &Db, groups: u32) -> [Leaderboard<u64>; 2] {
     [board, week]
 }
 
-/// Many members in a storage that nobody uses any more.
+/// An offline storage with many members.
 async fn played(groups: u32) -> Arc<dyn Backend> {
     let backend = backend();
     let db = alone(&backend, 1);
@@ -94,7 +95,7 @@ async fn played(groups: u32) -> Arc<dyn Backend> {
     backend
 }
 
-/// What a provider with so many groups shows.
+/// The lists that a provider with this group count shows.
 async fn shown(backend: &Arc<dyn Backend>, epoch: u64, groups: u32) -> Result<Vec<Vec<(u64, i64)>>, Error> {
     let db = alone(backend, epoch);
     let mut all = Vec::new();
@@ -116,10 +117,10 @@ async fn count(backend: &Arc<dyn Backend>) -> u32 {
     stored::read(&backend.schema().await.unwrap().1).unwrap().groups["arena"]
 }
 
-/// Also when it goes back, and when an arbiter that was restarted has shut out everybody of before.
+/// Also covers shrinking, and a global fence raised by a global-cache restart.
 /// Holds: Z-45.
 #[tokio::test]
-async fn everybody_is_there_in_another_number_of_groups() {
+async fn regroup_preserves_the_ranking() {
     let backend = played(8).await;
     let list = shown(&backend, 2, 8).await.unwrap();
     for (epoch, (from, to)) in (3..).step_by(2).zip([(8, 12), (12, 1), (1, 128)]) {
@@ -131,7 +132,7 @@ async fn everybody_is_there_in_another_number_of_groups() {
         assert_eq!(shown(&backend, epoch + 1, to).await.unwrap(), list);
         assert!(shown(&backend, epoch + 1, from).await.is_err());
     }
-    // What is to be removed later still is: each group of the period, once.
+    // Each group of the period still has exactly one scheduled removal.
     let week = rows(&backend, GROUPS).await / 2;
     for table in REMOVALS {
         assert_eq!(rows(&backend, table).await, week);
@@ -141,7 +142,7 @@ async fn everybody_is_there_in_another_number_of_groups() {
 /// Wherever it is stopped, one number of groups is there with everything, and it is done by being run again.
 /// Holds: Z-45.
 #[tokio::test]
-async fn who_is_stopped_leaves_the_old_number_or_the_new_one() {
+async fn interrupted_regroup_leaves_old_or_new_count() {
     let (mut done, mut writes) = (false, 0);
     let mut seen = [0, 0];
     while !done {
@@ -171,7 +172,7 @@ async fn who_is_stopped_leaves_the_old_number_or_the_new_one() {
 }
 
 #[tokio::test]
-async fn what_is_not_there_can_not_be_divided() {
+async fn unknown_name_or_invalid_count_is_rejected() {
     let backend = played(3).await;
     let unknown = regroup(&*backend, "Arena", 5).await.unwrap_err();
     assert_eq!(unknown.to_string(), "nothing called `Arena` is divided into groups here; there are arena");
@@ -182,7 +183,7 @@ async fn what_is_not_there_can_not_be_divided() {
         same,
         Regrouped { before: 3, after: 3, periods: 2, members: same.members, ..Regrouped::default() }
     );
-    // What is only counted, as a module's requests are, has nothing to be moved.
+    // A partitioning without records, such as a module's, only changes its count.
     let db = alone(&backend, 2);
     db.groups("Guild", 16).unwrap().agreed().await.unwrap();
     db.stop().await;

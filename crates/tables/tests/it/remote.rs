@@ -1,4 +1,4 @@
-//! Two databases over one storage, and an arbiter in another thread that restarts meanwhile.
+//! Two databases on one storage, and a global cache in another thread that restarts.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use net::Security;
 use node::Clock;
 use node::config::Time;
 use store::StoreId;
-use tables::arbiter::client::{Client, Env, Place};
+use tables::arbiter::client::{Addresses, Client, Env};
 use tables::{Backend, Db, Error, Local, Record, Settings, Table};
 
 #[derive(Clone, PartialEq, prost::Message, Record)]
@@ -31,12 +31,12 @@ type Provider = (Db, Table<String, Counter>, Arc<Client>);
 
 fn provider(addr: SocketAddr, node: &str, backend: &Arc<dyn Backend>) -> Provider {
     let (cluster, node, clock) = ("test".to_owned(), NodeId::new(node).unwrap(), Clock::start());
-    let (security, place) = (Security::Insecure, Place::Listed(vec![addr.to_string()]));
+    let (security, place) = (Security::Insecure, Addresses::Listed(vec![addr.to_string()]));
     let (storages, epoch) = (vec![("memory".to_owned(), StoreId(1))], Epoch(1));
     let env = Env { cluster, node: node.clone(), epoch, security, clock, storages, place };
     let client = Arc::new(Client::new(env));
     let opening = Db::with(Settings::new(node), backend.clone(), client.clone(), clock).unwrap();
-    client.start(opening.hear()).unwrap();
+    client.start(opening.listener()).unwrap();
     let db = opening.done();
     let counters = db.table().unwrap();
     (db, counters, client)
@@ -51,9 +51,9 @@ async fn count_up(db: &Db, counters: &Table<String, Counter>) -> Result<u64, Err
     .await
 }
 
-/// Nothing that was acknowledged is lost and nothing is done twice, while the arbiter goes and comes back.
+/// No acknowledged commit is lost or duplicated across the restart.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_is_acknowledged_outlives_a_restart_of_the_arbiter() {
+async fn commits_survive_global_cache_restart() {
     let config = Config {
         listen: net::port::reserve().unwrap(),
         renew: Time::millis(100),
@@ -73,7 +73,7 @@ async fn what_is_acknowledged_outlives_a_restart_of_the_arbiter() {
     let counting = providers.clone().map(|(db, counters, _)| {
         let (sure, tried) = (sure.clone(), tried.clone());
         tokio::spawn(async move {
-            // What is denied meanwhile is tried again.
+            // Denied transactions are retried.
             let mut own = 0;
             while own < 200 {
                 tried.fetch_add(1, Ordering::SeqCst);
@@ -82,7 +82,7 @@ async fn what_is_acknowledged_outlives_a_restart_of_the_arbiter() {
                         own += 1;
                         sure.fetch_add(1, Ordering::SeqCst);
                     }
-                    // Sleep: a refusal that comes at once would be asked for without end.
+                    // Sleep: an immediate denial would otherwise cause a busy loop.
                     Err(_) => tokio::time::sleep(Duration::from_millis(10)).await,
                 }
             }

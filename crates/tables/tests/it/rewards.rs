@@ -1,4 +1,4 @@
-//! Rewards that come once, twice or a hundred times, in any order, and are had once.
+//! Rewards delivered any number of times, in any order, are applied once.
 
 use base::NodeId;
 use parking_lot::Mutex;
@@ -8,7 +8,7 @@ use tables::{Db, EntryId, Error, Record, Table, Tx};
 use crate::outboxes::{charges, coins, pair, send, until_none_is_left};
 use crate::world::{Purse, backend};
 
-/// That somebody has had something.
+/// Marks a reward as claimed.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(crate = "tables", table = "claim", id = 9, key = u64, durability = "outbox")]
 struct Claim {

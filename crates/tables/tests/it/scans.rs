@@ -1,4 +1,4 @@
-//! Tables from one key to another.
+//! Range scans.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -13,7 +13,7 @@ use crate::world::{Purse, Seen, alone, backend, pair, purse};
 
 const NONE: [u64; 0] = [];
 
-/// Whose key has parts.
+/// A record with a tuple key.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(crate = "tables", table = "letter", id = 4, key = (String, u64))]
 struct Letter {
@@ -38,7 +38,7 @@ async fn own_commits_are_seen_in_the_order_of_the_keys() {
     for round in 0..20 {
         put(&db, &purses, [300 + round, 5, 70_000, round]).await;
         let all = purses.scan(.., 100).await.unwrap();
-        assert!(keys(&all).contains(&(300 + round)), "what was just committed is not there");
+        assert!(keys(&all).contains(&(300 + round)), "a fresh commit is missing");
         assert!(all.is_sorted_by_key(|(key, _)| *key));
         assert!(all.iter().all(|(key, purse)| purse.coins == *key as i64));
     }
@@ -49,7 +49,7 @@ async fn own_commits_are_seen_in_the_order_of_the_keys() {
 }
 
 #[tokio::test]
-async fn a_range_ends_where_it_says() {
+async fn scan_respects_its_bounds() {
     let db = alone(&backend(), 1);
     let purses = db.table::<u64, Purse>().unwrap();
     put(&db, &purses, [1, 3, 5, 7, 9]).await;
@@ -68,7 +68,7 @@ async fn a_range_ends_where_it_says() {
 }
 
 #[tokio::test]
-async fn what_no_scan_can_be_is_said() {
+async fn invalid_scans_are_rejected() {
     let db = alone(&backend(), 1);
     let (purses, seen) = (db.table::<u64, Purse>().unwrap(), db.table::<u64, Seen>().unwrap());
     assert!(matches!(purses.scan(.., 0).await, Err(Error::Unfit { table: "purse", .. })));
@@ -80,7 +80,7 @@ async fn what_no_scan_can_be_is_said() {
     assert_eq!(letters.scan(..long, 1).await.unwrap(), []);
 }
 
-/// Pages that follow each other have every record that stayed, once, whatever others commit meanwhile.
+/// Consecutive pages return each surviving record once, despite concurrent commits.
 #[tokio::test(flavor = "multi_thread", worker_threads = 3)]
 async fn pages_have_each_record_once_while_others_commit() {
     let (db, other) = pair(&backend());
@@ -117,7 +117,7 @@ async fn pages_have_each_record_once_while_others_commit() {
 }
 
 #[tokio::test]
-async fn all_records_of_one_first_part() {
+async fn prefix_scan_returns_matching_records() {
     let db = alone(&backend(), 1);
     let letters = db.table::<(String, u64), Letter>().unwrap();
     let mut there = BTreeMap::new();
@@ -139,7 +139,7 @@ async fn all_records_of_one_first_part() {
     assert_eq!(of("ann", Some(("bob", 9)), 10).await, NONE);
     assert_eq!(of("an", None, 10).await, NONE);
     assert_eq!(of("an\0", None, 10).await, [4]);
-    // With numbers behind it, a range says the same.
+    // An equivalent range gives the same result.
     let ann = |number| ("ann".to_owned(), number);
     assert_eq!(numbers(&letters.scan(ann(0)..=ann(u64::MAX), 10).await.unwrap()), [1, 2, u64::MAX]);
 }
@@ -160,7 +160,7 @@ async fn a_page_of_large_records_ends_early() {
     assert_eq!(first.len() + rest.len(), 24);
 }
 
-/// A storage that can't be read is an error; one that can't be written to keeps nobody waiting for ever.
+/// A read failure is an error, and a write outage leads to a timeout.
 #[tokio::test]
 async fn a_storage_that_fails_is_an_error() {
     let faulty = Faulty::new(backend());

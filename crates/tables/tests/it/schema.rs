@@ -92,11 +92,11 @@ async fn tables_of_two_versions_are_registered_and_those_of_memory_are_not() {
     assert_eq!((schema(&backend).await.0, again.status().schema.revision), (revision, revision));
 }
 
-/// Who does not fit is told everything at once, where the table is used too; his other tables are not concerned.
+/// All incompatibilities are reported together, and again on use. Other tables are unaffected.
 ///
 /// Holds: A58.
 #[tokio::test]
-async fn what_does_not_fit_is_refused_with_its_words() {
+async fn incompatible_tables_are_rejected_with_reasons() {
     let backend = backend();
     let old = alone(&backend, 1);
     let (_purses, _scores) =
@@ -108,36 +108,36 @@ async fn what_does_not_fit_is_refused_with_its_words() {
     let bags = new.table::<u64, Bag>().unwrap();
     let scores = new.table::<(u64, String), BadScore>().unwrap();
     let error = new.registered().await.unwrap_err();
-    let bag = "table `bag`: id 1 is table `purse` at the storage; give the new table an id of its own; if `purse` was renamed \
-               say `was = \"purse\"`";
-    let score = "table `score`, field `best`: tag 1 holds string at the storage and can't become uint64; leave tag 1 to `best` \
-                 and take a new tag";
+    let bag = "table `bag`: id 1 is registered to table `purse`; give the new table its own id, or add `was = \
+         \"purse\"` if `purse` was renamed";
+    let score = "table `score`, field `best`: tag 1 cannot change from string to uint64; leave tag 1 to `best` \
+         and use a new tag";
     assert_eq!(error, Error::Schema(format!("{bag}\n{score}")));
     assert_eq!(new.run(|tx| bags.get(tx, &7)).await, Err(Error::Schema(bag.to_owned())));
     let (blame, retry) = (error.blame(), error.retry());
     assert_eq!((error.code().name, blame, retry), ("EXCEPTION", base::Blame::Us, base::Retry::Never));
-    // Whatever its code makes of the error.
+    // Even if the code ignores the error.
     let ignored = new.run(|tx| Ok::<_, Error>(scores.get(tx, &(1, String::new())).is_err())).await;
     assert_eq!(ignored, Err(Error::Schema(score.to_owned())));
     assert_eq!(schema(&backend).await, before);
     assert_eq!(new.run(|tx| new.auto_key("offers").next(tx)).await, Ok(1));
 }
 
-/// The page about it shows the words as they are.
+/// The schema guide quotes the real messages.
 #[test]
-fn the_guide_says_what_is_said() {
+fn guide_quotes_the_real_messages() {
     let page = include_str!("../../../../docs/guides/schema.md");
     let said = include_str!("../../src/schema/check/tests.rs");
     let shown: Vec<_> = page.lines().filter(|line| line.starts_with("table `")).collect();
     assert_eq!(shown.len(), 5);
     for line in shown {
-        assert!(said.contains(line), "nobody says: {line}");
+        assert!(said.contains(line), "not a real message: {line}");
     }
 }
 
-/// Nothing is done with a table that is not registered: not read, not written. What waits goes on when the storage is back.
+/// An unregistered table is neither read nor written. Waiting transactions proceed when the storage recovers.
 #[tokio::test]
-async fn nothing_is_done_with_a_table_before_it_is_registered() {
+async fn table_is_unusable_until_registered() {
     let over = backend();
     let backend = Stopping::new(&over, 0, Fate::Away);
     let db = alone(&(backend.clone() as Arc<dyn Backend>), 1);
@@ -147,13 +147,13 @@ async fn nothing_is_done_with_a_table_before_it_is_registered() {
     let waited = db.run_with(short(), |tx| purses.put(tx, &7, world::purse(5))).await;
     assert_eq!((waited, backend.loads()), (Err(Error::Timeout(Span::millis(200))), 0));
     assert!(tokio::time::timeout(Duration::from_millis(20), db.registered()).await.is_err());
-    // What only this provider has needs no storage.
+    // Memory tables need no storage.
     db.run_with(short(), |tx| seen.put(tx, &7, Seen { times: 1 })).await.unwrap();
     let waiting = tokio::spawn({
         let (db, purses) = (db.clone(), purses.clone());
         async move { db.run(|tx| purses.put(tx, &7, world::purse(6))).await }
     });
-    backend.mend();
+    backend.recover();
     waiting.await.unwrap().unwrap();
     db.registered().await.unwrap();
     assert_eq!(db.run(|tx| purses.get(tx, &7)).await.unwrap().unwrap().coins, 6);
@@ -161,7 +161,7 @@ async fn nothing_is_done_with_a_table_before_it_is_registered() {
     assert!(schema(&over).await.0 <= 2);
 }
 
-/// Who waits for a storage that does not come back is told when the provider stops.
+/// Callers waiting on an unavailable storage fail when the provider stops.
 #[tokio::test]
 async fn a_stop_ends_the_wait() {
     let backend = Stopping::new(&backend(), 0, Fate::DiesBefore);
@@ -216,7 +216,7 @@ async fn a_crash_leaves_the_old_schema_or_the_new_one() {
     }
 }
 
-/// An answer that is lost, and a backend that panics, are no answer: it looks again, and has registered once.
+/// After a lost response or a backend panic, the provider rereads the schema and registers only once.
 #[tokio::test]
 async fn a_lost_answer_registers_nothing_twice() {
     for (at, fate) in [(0, Fate::AnswerLost), (1, Fate::AnswerLost), (0, Fate::Panics), (1, Fate::Panics)] {
@@ -230,7 +230,7 @@ async fn a_lost_answer_registers_nothing_twice() {
     }
 }
 
-/// Many begin at once, in two versions: all are registered, and nobody's tables are lost.
+/// Many providers of two versions register concurrently, and no table is lost.
 ///
 /// Holds: A56, A58.
 #[tokio::test]
@@ -259,7 +259,7 @@ async fn many_register_at_once() {
     }
 }
 
-/// What a later release has registered in a format that this one does not know is left alone.
+/// A schema in an unknown newer format is left unchanged.
 #[tokio::test]
 async fn a_schema_of_a_later_release_is_not_written_over() {
     let backend = backend();

@@ -4,11 +4,11 @@ use tables::{Db, Error, Table};
 
 use crate::world::{Account, Purse, backend, pair, pair_at, purse};
 
-/// Each reads what the other wrote, at once.
+/// Each provider immediately sees the other's writes.
 ///
 /// Holds: I8, Z-50, A49.
 #[tokio::test]
-async fn a_record_goes_to_and_fro() {
+async fn record_moves_between_providers() {
     let backend = backend();
     let (a, b) = pair(&backend);
     let (of_a, of_b) = (a.table::<u64, Purse>().unwrap(), b.table::<u64, Purse>().unwrap());
@@ -23,7 +23,7 @@ async fn a_record_goes_to_and_fro() {
         .unwrap();
         assert_eq!(a.run(|tx| of_a.get(tx, &1)).await.unwrap().unwrap().coins, n + 1_000);
     }
-    // A removal is seen as well, and what comes after it.
+    // Removals and reinsertions are seen as well.
     a.run(|tx| of_a.remove(tx, &1)).await.unwrap();
     assert_eq!(b.run(|tx| of_b.get(tx, &1)).await.unwrap(), None);
     b.run(|tx| of_b.put(tx, &1, purse(3))).await.unwrap();
@@ -72,14 +72,14 @@ async fn trade(db: &Db, purses: &Table<u64, Purse>, from: u64, to: u64) {
 async fn sum(db: &Db, purses: &Table<u64, Purse>, accounts: u64) -> i64 {
     let keys: Vec<u64> = (0..accounts).collect();
     let summed = db.run(|tx| {
-        purses.want(tx, &keys)?;
+        purses.prefetch(tx, &keys)?;
         keys.iter()
             .try_fold(0, |sum, key| Ok::<_, Error>(sum + purses.get(tx, key)?.map_or(0, |purse| purse.coins)))
     });
     summed.await.unwrap()
 }
 
-/// What was acknowledged is in the storage.
+/// An acknowledged commit is in the storage.
 #[tokio::test]
 async fn a_sync_commit_is_durable_before_its_answer() {
     let backend = backend();

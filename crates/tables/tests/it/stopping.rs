@@ -1,4 +1,4 @@
-//! A storage of which one call about the schema does not come back, as when the provider dies there, or whose answer is lost.
+//! A storage wrapper that injects a fault into one schema call, such as a crash or a lost response.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -8,16 +8,16 @@ use store::StoreError;
 use tables::backend::{Answer, Backend, BackendError, Over, Stored, TableId};
 use tokio::sync::Notify;
 
-/// What becomes of the call.
+/// The injected fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fate {
     /// It is not made, and never ends.
     DiesBefore,
     /// It is made, and never ends.
     DiesAfter,
-    /// It is made, and said to have failed.
+    /// It is applied, but reported as failed.
     AnswerLost,
-    /// It is not made, and said to have failed, and so are all after it until [`Stopping::mend`].
+    /// It and all later calls fail without effect, until [`Stopping::recover`].
     Away,
     /// It panics.
     Panics,
@@ -42,7 +42,7 @@ impl Stopping {
     }
 
     /// Calls are made from now on.
-    pub fn mend(&self) {
+    pub fn recover(&self) {
         self.at.store(usize::MAX, Ordering::SeqCst);
     }
 
@@ -56,7 +56,7 @@ impl Stopping {
         self.told.notified().await;
     }
 
-    async fn judge<T>(&self, call: Answer<'_, T>) -> Result<T, BackendError> {
+    async fn inject<T>(&self, call: Answer<'_, T>) -> Result<T, BackendError> {
         let (number, at) = (self.calls.fetch_add(1, Ordering::SeqCst), self.at.load(Ordering::SeqCst));
         let lost = || Err(BackendError::Storage(StoreError::Failed("planned".into())));
         if number < at || (number > at && self.fate != Fate::Away) {
@@ -91,14 +91,14 @@ impl Over for Stopping {
     }
 
     fn schema(&self) -> Answer<'_, (u64, Bytes)> {
-        Box::pin(async move { self.judge(self.over.schema()).await })
+        Box::pin(async move { self.inject(self.over.schema()).await })
     }
 
     fn register(&self, before: u64, schema: Bytes) -> Answer<'_, bool> {
         Box::pin(async move {
-            // Not begun yet: another job would be in the writer's hands at once.
+            // Defer the call, since `register` queues its job at once.
             let call = Box::pin(async move { self.over.register(before, schema).await });
-            self.judge(call).await
+            self.inject(call).await
         })
     }
 }

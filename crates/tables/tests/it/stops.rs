@@ -1,4 +1,4 @@
-//! A storage that answers no more from some call on: what a process sees of its own end.
+//! A storage that stops responding at a given call, to simulate a crash of its client.
 
 use std::ops::Bound;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Two versions of a game change the same records in turn: what the later one has written is there afterwards.
+//! Two versions of a game change the same records in turn, and the later version's fields survive.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -132,7 +132,7 @@ impl World {
 ///
 /// Holds: A58.
 #[tokio::test]
-async fn what_a_later_version_has_written_survives_an_earlier_one() {
+async fn unknown_fields_survive_an_earlier_version() {
     let world = World::new().await;
     world.new_(|table, tx| table.put(tx, &7, hero())).await.unwrap();
     let mut expected = hero();
@@ -174,9 +174,9 @@ async fn what_a_later_version_has_written_survives_an_earlier_one() {
     assert!(stored.version > 20, "{}", stored.version);
 }
 
-/// Read and then put, it is the same record; put without a look, or removed and made anew, it is another one.
+/// A put after a read preserves unknown fields. A blind put, or a remove and insert, drops them.
 #[tokio::test]
-async fn a_record_that_is_made_anew_keeps_nothing() {
+async fn replaced_record_drops_unknown_fields() {
     let world = World::new().await;
     let again = async || world.new_(|table, tx| table.put(tx, &7, hero())).await.unwrap();
     let bare = || New { level: 9, ..New::default() };
@@ -209,9 +209,9 @@ async fn a_record_that_is_made_anew_keeps_nothing() {
     assert_eq!(world.seen().await, bare());
 }
 
-/// A part that was undone has not made it anew.
+/// A rolled-back replacement does not drop unknown fields.
 #[tokio::test]
-async fn what_is_undone_has_dropped_nothing() {
+async fn rollback_restores_unknown_fields() {
     let world = World::new().await;
     world.new_(|table, tx| table.put(tx, &7, hero())).await.unwrap();
     for part in [0, 1] {
@@ -236,9 +236,9 @@ async fn what_is_undone_has_dropped_nothing() {
     assert_eq!(world.seen().await, New { level: 3, ..hero() });
 }
 
-/// With what it does not know a record may be too large: that is a refusal, and not a batch that no storage takes.
+/// Unknown fields can push a record over the size limit. That fails the commit, not the batch.
 #[tokio::test]
-async fn what_is_kept_counts_for_the_size_of_a_record() {
+async fn unknown_fields_count_toward_record_size() {
     let world = World::new().await;
     let large = || New { face: vec![7; RECORD_BYTES_MAX - 1_000], ..hero() };
     world.new_(|table, tx| table.put(tx, &7, large())).await.unwrap();
@@ -261,9 +261,9 @@ async fn what_is_kept_counts_for_the_size_of_a_record() {
     world.old(|table, tx| table.remove(tx, &7)).await.unwrap();
 }
 
-/// What can't be told apart any more is dropped, and counted.
+/// Unknown fields of list elements that cannot be matched are dropped and counted.
 #[tokio::test]
-async fn elements_that_nobody_can_tell_apart_are_counted() {
+async fn unmatched_list_elements_are_counted() {
     let world = World::new().await;
     world.new_(|table, tx| table.put(tx, &7, hero())).await.unwrap();
     world
@@ -280,7 +280,7 @@ async fn elements_that_nobody_can_tell_apart_are_counted() {
 
 /// A record without anything that is new is written as it is.
 #[tokio::test]
-async fn what_has_nothing_new_is_written_as_before() {
+async fn record_without_unknown_fields_is_unchanged() {
     let world = World::new().await;
     world.old(|table, tx| table.put(tx, &7, Old { level: 1, ..Old::default() })).await.unwrap();
     let level = |level| New { level, ..New::default() };

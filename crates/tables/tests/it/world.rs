@@ -8,7 +8,7 @@ use store::StoreId;
 use tables::arbiter::embedded::Embedded;
 use tables::{Backend, Db, Local, Record, Settings};
 
-/// Coins, kept as usual.
+/// A record with the default durability.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(crate = "tables", table = "purse", id = 1, key = u64, durability = "grouped")]
 pub struct Purse {
@@ -18,7 +18,7 @@ pub struct Purse {
     pub changes: u64,
 }
 
-/// Whose answer waits for the storage.
+/// A record whose commits wait for the storage.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(crate = "tables", table = "account", id = 2, key = String, durability = "sync")]
 pub struct Account {
@@ -26,7 +26,7 @@ pub struct Account {
     pub coins: i64,
 }
 
-/// What only this provider knows.
+/// A provider-local record.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(crate = "tables", table = "seen", id = 3, key = u64, durability = "memory")]
 pub struct Seen {
@@ -50,7 +50,7 @@ pub fn alone(backend: &Arc<dyn Backend>, epoch: u64) -> Db {
     Db::embedded(settings("game-1"), backend.clone(), Epoch(epoch)).unwrap()
 }
 
-/// Two providers, one arbiter, one storage.
+/// Two providers on one global cache and one storage.
 pub fn pair(backend: &Arc<dyn Backend>) -> (Db, Db) {
     pair_at(backend, 5)
 }

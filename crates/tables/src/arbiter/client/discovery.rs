@@ -1,4 +1,4 @@
-//! The directory as a client sees it that speaks to several groups of arbiters.
+//! Discovery of global-cache shards through the service manager.
 
 use std::sync::Arc;
 
@@ -8,11 +8,11 @@ use tokio::sync::watch;
 
 use super::Groups;
 
-/// The service that arbiters offer.
+/// The service name under which global caches register.
 const ARBITER: &str = "arbiter";
 
-/// The further groups of arbiters and which records each decides over, for [`with_groups`](super::Client::with_groups). Kept up
-/// to date by a task that ends with its last reader.
+/// Watches the additional shards and their slots, for [`with_groups`](super::Client::with_groups). The
+/// updating task ends when the last receiver is dropped.
 pub fn groups(directory: &Directory) -> watch::Receiver<Arc<Groups>> {
     let (mut members, mut shards) = (directory.subscribe(ARBITER), directory.subscribe(slots::SERVICE));
     let mut groups = Groups::default();
@@ -46,7 +46,9 @@ fn learn(groups: &mut Groups, members: &Services, shards: &Services) {
         let extra = |key| extra.get(key).map_or("", String::as_str);
         match extra(slots::EXTRA_SLOTS).parse() {
             Ok(slots) => groups.routes.learn(extra(EXTRA_GROUP), &slots),
-            Err(error) => tracing::warn!(%error, "a group of arbiters says nothing that can be read"),
+            Err(error) => {
+                tracing::warn!(%error, "failed to parse the slots of a global-cache shard; ignoring the entry")
+            }
         }
     }
 }
@@ -68,7 +70,7 @@ mod tests {
     }
 
     #[test]
-    fn further_groups_are_known_by_name_and_keep_what_they_had() {
+    fn shards_are_discovered_and_keep_their_slots() {
         let members = Services::from([
             listed(ARBITER, "a-1", &[]),
             listed(ARBITER, "a-2", &[(EXTRA_GROUP, slots::FIRST)]),
@@ -84,7 +86,7 @@ mod tests {
         );
         let (record, mut groups) = (u128::MAX, Groups { routes: groups.routes, ..Groups::default() });
         assert_eq!(groups.routes.group(record), "b");
-        // While nobody leads it, nobody says so.
+        // A shard without a leader publishes no slots.
         learn(&mut groups, &members, &Services::new());
         assert_eq!((groups.routes.group(record), groups.routes.group(0)), ("b", slots::FIRST));
     }

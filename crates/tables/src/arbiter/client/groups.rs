@@ -1,5 +1,5 @@
-//! Further groups of arbiters. Each decides over the slots of records that were moved to it, and is spoken to over a connection of
-//! its own, under the session that the first group has given; the lease is the first group's alone.
+//! Additional global-cache shards. Each is a Raft group that manages the slots moved to it. It has its own
+//! connection, but uses the session and lease of the first shard.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -20,32 +20,32 @@ use wire::cache::{self, message};
 use wire::code;
 use wire::node::Frame;
 
-use super::keeper::{Keeper, OVERDUE};
-use super::line::EARLY_WORDS_MAX;
-use super::words;
+use super::codec;
+use super::connection::EARLY_MESSAGES_MAX;
+use super::session_task::{OVERDUE, SessionTask};
 use crate::arbiter::routing::Routing;
-use crate::arbiter::{Heard, Word};
+use crate::arbiter::{FromArbiter, ToArbiter};
 
-/// How long a dial with its hellos may take, and the answer to a join.
+/// Timeouts for connecting (including the handshake) and for joining.
 const DIAL_TIMEOUT: Duration = Duration::from_secs(1);
 const JOIN_TIMEOUT: Duration = Duration::from_secs(3);
-/// How often a group is asked whether it is still there.
-const LOOK: Duration = Duration::from_millis(500);
-/// Between two tries.
-const AGAIN: Duration = Duration::from_millis(100);
+/// Heartbeat interval.
+const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(500);
+/// Delay between connection attempts.
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// What is known of them.
+/// The known shards and their slots.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Groups {
     pub routes: Routes,
-    /// Where the members of each are, without the first.
+    /// Member addresses of each shard except the first.
     pub places: BTreeMap<String, Vec<String>>,
 }
 
-/// The connections to them, as callers use them.
+/// Connections to the additional shards.
 #[derive(Debug, Default)]
-pub(super) struct Others {
-    /// There is more than one group.
+pub(super) struct Shards {
+    /// Whether there is more than one shard.
     several: AtomicBool,
     open: RwLock<Open>,
 }
@@ -56,38 +56,38 @@ struct Open {
     links: BTreeMap<String, Link>,
 }
 
-impl Others {
-    pub fn are_there(&self) -> bool {
+impl Shards {
+    pub fn is_sharded(&self) -> bool {
         self.several.load(Ordering::Acquire)
     }
 
-    /// Has the words of each group said in their order. `say` hears no link for the first group's.
-    pub fn split(&self, words: &mut Vec<Word>, say: impl Fn(Option<&Link>, &mut Vec<Word>)) {
+    /// Splits the messages by shard, preserving order. `say` gets no link for the first shard.
+    pub fn split(&self, messages: &mut Vec<ToArbiter>, say: impl Fn(Option<&Link>, &mut Vec<ToArbiter>)) {
         let open = self.open.read();
-        let mut split: BTreeMap<&str, Vec<Word>> = BTreeMap::new();
-        for word in words.drain(..) {
-            split.entry(open.routing.group(&word)).or_default().push(word);
+        let mut split: BTreeMap<&str, Vec<ToArbiter>> = BTreeMap::new();
+        for message in messages.drain(..) {
+            split.entry(open.routing.group(&message)).or_default().push(message);
         }
-        for (group, mut words) in split {
+        for (group, mut messages) in split {
             match open.links.get(group) {
-                Some(link) => say(Some(link), &mut words),
-                None if group == FIRST => say(None, &mut words),
-                // Asked again as soon as there is a connection.
-                None => super::lost("no_session", words.len()),
+                Some(link) => say(Some(link), &mut messages),
+                None if group == FIRST => say(None, &mut messages),
+                // Resent once there is a connection.
+                None => super::lost("no_session", messages.len()),
             }
         }
     }
 
     pub fn flush(&self) {
-        if self.are_there() {
+        if self.is_sharded() {
             self.open.read().links.values().for_each(|link| link.outbox.flush());
         }
     }
 
     /// See [`Routing::heard`].
-    pub fn learn(&self, group: &str, heard: &[Heard]) {
+    pub fn learn(&self, group: &str, heard: &[FromArbiter]) {
         let has_news = |open: &Open| heard.iter().any(|heard| open.routing.is_news(group, heard));
-        if self.are_there() && has_news(&self.open.read()) {
+        if self.is_sharded() && has_news(&self.open.read()) {
             let mut open = self.open.write();
             heard.iter().for_each(|heard| open.routing.heard(group, heard));
         }
@@ -102,57 +102,57 @@ impl Others {
     }
 }
 
-/// Ends with whoever holds it.
-struct Line(AbortHandle);
+/// Aborts a connection task on drop.
+struct ConnectionTask(AbortHandle);
 
-impl Drop for Line {
+impl Drop for ConnectionTask {
     fn drop(&mut self) {
         self.0.abort();
     }
 }
 
-impl Keeper {
-    /// Keeps a connection to each further group, for as long as there is one.
-    pub async fn others<N: NetIo>(self: &Rc<Self>, net: N, mut known: watch::Receiver<Arc<Groups>>) {
-        let mut lines: BTreeMap<String, Line> = BTreeMap::new();
+impl SessionTask {
+    /// Maintains a connection to each additional shard while it is listed.
+    pub async fn shards<N: NetIo>(self: &Rc<Self>, net: N, mut known: watch::Receiver<Arc<Groups>>) {
+        let mut lines: BTreeMap<String, ConnectionTask> = BTreeMap::new();
         loop {
             let groups = known.borrow_and_update().clone();
-            self.shared.others.know(&groups);
+            self.shared.shards.know(&groups);
             lines.retain(|group, _| groups.places.contains_key(group));
             for group in groups.places.keys().filter(|group| !lines.contains_key(*group)).collect::<Vec<_>>()
             {
                 let line = self.clone().line(net.clone(), group.clone(), known.clone());
-                lines.insert(group.clone(), Line(spawn_local(line).abort_handle()));
+                lines.insert(group.clone(), ConnectionTask(spawn_local(line).abort_handle()));
             }
             if known.changed().await.is_err() {
-                // Nobody says anything new; what is known stays true.
+                // No more updates will come; keep the current shard list.
                 std::future::pending::<()>().await;
             }
         }
     }
 
     async fn line<N: NetIo>(self: Rc<Self>, net: N, group: String, known: watch::Receiver<Arc<Groups>>) {
-        let (mut session, mut sent_on) = (self.session_changes(), None);
+        let (mut session, mut redirect) = (self.session_changes(), None);
         for turn in 0.. {
             let Ok(Some(fence)) = session.wait_for(Option::is_some).await.map(|fence| *fence) else { return };
             let listed = || {
                 let places = known.borrow().places.get(&group).cloned().unwrap_or_default();
                 (!places.is_empty()).then(|| places[turn % places.len()].clone())
             };
-            if let Some(address) = sent_on.take().or_else(listed) {
+            if let Some(address) = redirect.take().or_else(listed) {
                 let over = session.wait_for(|now| *now != Some(fence));
-                sent_on = tokio::select! {
+                redirect = tokio::select! {
                     biased;
                     _ = over => None,
-                    sent_on = self.join(&net, &address, &group, fence) => sent_on,
+                    redirect = self.join(&net, &address, &group, fence) => redirect,
                 };
-                self.shared.others.open.write().links.remove(&group);
+                self.shared.shards.open.write().links.remove(&group);
             }
-            tokio::time::sleep(AGAIN).await;
+            tokio::time::sleep(RETRY_DELAY).await;
         }
     }
 
-    /// The life of one connection. Where to go next, if it said so.
+    /// Runs one connection. Returns the leader's address if redirected.
     async fn join<N: NetIo>(
         self: &Rc<Self>,
         net: &N,
@@ -164,34 +164,34 @@ impl Keeper {
         let (stream, peer) = match dialled {
             Ok(Ok(greeted)) => greeted,
             Ok(Err(error)) => {
-                tracing::debug!(%address, %error, group, "no connection to a further group of arbiters");
+                tracing::debug!(%address, %error, group, "failed to connect to a global-cache shard; retrying");
                 return None;
             }
             Err(_) => return None,
         };
         let (mut read, write) = tokio::io::split(stream);
         let link = Link::new(peer, Generation(0), write);
-        let ear = Rc::new(Ear {
-            keeper: self.clone(),
+        let receiver = Rc::new(ShardReceiver {
+            task: self.clone(),
             fence,
             group: group.to_owned(),
             joined: Cell::default(),
             heard: RefCell::default(),
         });
-        let mut inbound = Inbound(ear.clone());
+        let mut inbound = Inbound(receiver.clone());
         let joining = async {
             let join = message::Join { epoch: fence.epoch.0, session: fence.session };
             match link.call::<message::Welcome>(cache::JOIN, &join, JOIN_TIMEOUT).await {
                 Ok(_) => {
-                    tracing::info!(arbiter = %link.peer.node, group, "joined a further group of arbiters");
-                    self.shared.others.open.write().links.insert(group.to_owned(), link.clone());
-                    self.hear.resumed();
-                    ear.joined.set(true);
-                    ear.deliver();
-                    until_silent(&link).await;
+                    tracing::info!(arbiter = %link.peer.node, group, "joined a global-cache shard");
+                    self.shared.shards.open.write().links.insert(group.to_owned(), link.clone());
+                    self.listener.resumed();
+                    receiver.joined.set(true);
+                    receiver.deliver();
+                    heartbeat(&link).await;
                 }
                 Err(error) => {
-                    tracing::debug!(%error, group, "not let in by a further group of arbiters");
+                    tracing::debug!(%error, group, "failed to join a global-cache shard; retrying");
                 }
             }
         };
@@ -207,56 +207,58 @@ impl Keeper {
                 Some(refusal.text).filter(|address| !address.is_empty())
             }
             closed => {
-                tracing::info!(%closed, group, "the connection to a further group of arbiters is over");
+                tracing::info!(%closed, group, "connection to a global-cache shard closed");
                 None
             }
         }
     }
 }
 
-/// No lease hangs on a further group, so nothing else would show that its leader is frozen, or gone with its machine.
-async fn until_silent(link: &Link) {
+/// Sends heartbeats until one fails. Additional shards have no lease, so nothing else would detect a frozen
+/// or lost leader.
+async fn heartbeat(link: &Link) {
     while link.call::<message::Done>(cache::RENEW, &message::Done {}, OVERDUE).await.is_ok() {
-        tokio::time::sleep(LOOK).await;
+        tokio::time::sleep(HEARTBEAT_INTERVAL).await;
     }
 }
 
-/// What is heard over one connection.
-struct Ear {
-    keeper: Rc<Keeper>,
+/// Receives the messages of one shard connection.
+struct ShardReceiver {
+    task: Rc<SessionTask>,
     fence: Fence,
     group: String,
-    /// What is said from now on leaves; until then nothing is handed over, since its answers would be lost.
+    /// Whether the join has completed. Messages are buffered until then, since replies to them would be
+    /// dropped.
     joined: Cell<bool>,
-    heard: RefCell<Vec<Heard>>,
+    heard: RefCell<Vec<FromArbiter>>,
 }
 
-impl Ear {
+impl ShardReceiver {
     fn deliver(&self) {
         if !self.joined.get() {
             return;
         }
         let mut heard = self.heard.take();
-        // What is said to a session that is over is not heard by the next one.
-        if !heard.is_empty() && self.keeper.holds(self.fence) {
-            self.keeper.shared.others.learn(&self.group, &heard);
-            self.keeper.hear.heard(&mut heard);
+        // Messages for an ended session must not reach the next one.
+        if !heard.is_empty() && self.task.holds(self.fence) {
+            self.task.shared.shards.learn(&self.group, &heard);
+            self.task.listener.heard(&mut heard);
         }
         heard.clear();
         self.heard.replace(heard);
     }
 }
 
-struct Inbound(Rc<Ear>);
+struct Inbound(Rc<ShardReceiver>);
 
 impl Handler for Inbound {
     fn frame(&mut self, frame: Frame<'_>) -> Result<(), Closed> {
         let mut heard = self.0.heard.borrow_mut();
-        if heard.len() >= EARLY_WORDS_MAX {
-            let text = "more is said than a session can hear at once".to_owned();
+        if heard.len() >= EARLY_MESSAGES_MAX {
+            let text = "too many undelivered messages for one session".to_owned();
             return Err(Closed::Refused { code: &code::LIMIT, text });
         }
-        words::read(&frame, &mut heard)
+        codec::read(&frame, &mut heard)
     }
 
     fn batch_end(&mut self) {
@@ -273,17 +275,18 @@ mod tests {
 
     /// Holds: S21.
     #[test]
-    fn a_late_reduce_misleads_no_more_when_its_group_is_shut_down() {
-        let others = Others::default();
+    fn late_reduce_route_is_dropped_with_its_shard() {
+        let shards = Shards::default();
         let list = |names: &[&str]| {
             let places = names.iter().map(|name| ((*name).to_owned(), Vec::new())).collect();
-            others.know(&Groups { places, ..Groups::default() });
+            shards.know(&Groups { places, ..Groups::default() });
         };
-        let word = Word::Reduced { record: 7, seq: 1, to: Mode::Invalid, flushed: 0 };
+        let message = ToArbiter::Reduced { record: 7, seq: 1, to: Mode::Invalid, flushed: 0 };
         list(&["b", "c"]);
-        others.learn("b", &[Heard::Reduce { record: 7, seq: 1, to: Mode::Invalid, within: Span::ZERO }]);
-        assert_eq!(others.open.read().routing.group(&word), "b");
+        shards
+            .learn("b", &[FromArbiter::Reduce { record: 7, seq: 1, to: Mode::Invalid, within: Span::ZERO }]);
+        assert_eq!(shards.open.read().routing.group(&message), "b");
         list(&["c"]);
-        assert_eq!(others.open.read().routing.group(&word), FIRST);
+        assert_eq!(shards.open.read().routing.group(&message), FIRST);
     }
 }

@@ -1,78 +1,78 @@
-//! The way to an arbiter in another process: one connection, dialled again whenever it is lost, and the session over it.
+//! Client for a global cache in another process: one reconnecting connection and the session on it.
 //!
-//! A [`Client`] is made before the cache that it serves, since each knows the other: `new`, then the cache, then `start` with
-//! what hears. Until then, and whenever there is no session, what is said is dropped and counted.
+//! The [`Client`] and the record cache refer to each other, so call `new`, create the cache, then call
+//! `start` with the listener. Until then, and whenever there is no session, messages are dropped and counted.
 
+mod codec;
+mod connection;
 mod discovery;
 mod groups;
-mod keeper;
-mod line;
-mod words;
+mod session_task;
 
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use base::{Epoch, Fence, Mono, NodeId, Span};
-use net::hello::{Ours, Role};
+use net::hello::{LocalIdentity, Role};
 use net::link::Link;
 use net::{NetIo, Security, Tcp};
-use node::{Clock, Home};
+use node::{Clock, Placement};
 use parking_lot::{Mutex, RwLock};
 use store::StoreId;
 use tokio::sync::{Notify, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 use wire::cache::KEY_BYTES_MAX;
 
-use super::{Arbiter, Hear, Word};
+use super::{Arbiter, ArbiterListener, ToArbiter};
 pub use discovery::groups;
 pub use groups::Groups;
-use groups::Others;
-use keeper::Keeper;
+use groups::Shards;
+use session_task::SessionTask;
 
-/// Where the arbiter is.
+/// The addresses of the global cache.
 #[derive(Debug, Clone)]
-pub enum Place {
-    /// At one of these addresses, tried in turn.
+pub enum Addresses {
+    /// A fixed list, tried in rotation.
     Listed(Vec<String>),
-    /// Where the directory says, tried in turn; nowhere: it knows of none yet.
+    /// A list from the service manager, tried in rotation. Empty until one is known.
     Watched(watch::Receiver<Vec<String>>),
 }
 
-/// What a client is told by its process.
+/// Client configuration.
 #[derive(Debug, Clone)]
 pub struct Env {
     pub cluster: String,
     pub node: NodeId,
-    /// This start of the node, which the directory has given.
+    /// This node's epoch, assigned by the service manager.
     pub epoch: Epoch,
-    /// How node and arbiter prove who they are.
+    /// Mutual authentication between the node and the global cache.
     pub security: Security,
-    /// The clock that the cache looks at, too.
+    /// The clock, shared with the record cache.
     pub clock: Clock,
-    /// Storages that only this process can open, by the names of their backends.
+    /// Storages that only this process can open, by backend name.
     pub storages: Vec<(String, StoreId)>,
-    pub place: Place,
+    pub place: Addresses,
 }
 
-/// How it stands with the arbiter.
+/// Connection and session status.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Status {
-    /// There is a connection, and the arbiter has let us in over it.
+    /// Whether the client is connected and logged in.
     pub connected: bool,
-    /// The session that is held, connected or not.
+    /// The current session, connected or not.
     pub fence: Option<Fence>,
-    /// How long commits may be made if nothing more is answered.
+    /// Remaining lease time during which commits are allowed.
     pub left: Span,
-    /// What was said and never sent: the cache says it again.
+    /// Messages dropped before sending. The record cache resends them.
     pub words_dropped: u64,
-    /// Why the arbiter did not let us in the last time, or said goodbye: a number of the code registry.
+    /// Error code of the last rejected login or server-side close.
     pub refused: Option<i32>,
-    /// A later start of this node has taken its place.
+    /// Whether a newer instance of this node has superseded this one.
     pub outlived: bool,
 }
 
-/// See the module.
+/// A client of a remote global cache.
 #[derive(Debug)]
 pub struct Client {
     shared: Arc<Shared>,
@@ -81,22 +81,22 @@ pub struct Client {
     ended: Mutex<Option<oneshot::Receiver<()>>>,
 }
 
-/// What callers and the keeper of the session share.
+/// State shared between callers and the session task.
 #[derive(Debug)]
 struct Shared {
     clock: Clock,
-    /// The connection over which the arbiter has let us in.
+    /// The logged-in connection.
     inside: RwLock<Option<Link>>,
-    others: Others,
+    shards: Shards,
     shown: Mutex<(Option<Fence>, Mono)>,
     words_dropped: AtomicU64,
     refused: Mutex<Option<i32>>,
-    /// The session that the storage has refused.
+    /// The session that the storage has fenced out.
     abandoned: Mutex<Option<Fence>>,
-    told: Notify,
+    changed: Notify,
     leaving: CancellationToken,
     outlived: CancellationToken,
-    /// Dropped without a word: the arbiter evicts the session by its lease.
+    /// Cancelled on drop without a logout. The global cache evicts the session when its lease expires.
     stop: CancellationToken,
 }
 
@@ -105,12 +105,12 @@ impl Client {
         let shared = Shared {
             clock: env.clock,
             inside: RwLock::new(None),
-            others: Others::default(),
+            shards: Shards::default(),
             shown: Mutex::new((None, Mono::ZERO)),
             words_dropped: AtomicU64::new(0),
             refused: Mutex::new(None),
             abandoned: Mutex::new(None),
-            told: Notify::new(),
+            changed: Notify::new(),
             leaving: CancellationToken::new(),
             outlived: CancellationToken::new(),
             stop: CancellationToken::new(),
@@ -119,53 +119,67 @@ impl Client {
         Self { shared: Arc::new(shared), env, groups, ended }
     }
 
-    /// The arbiters may be several groups, of which that at [`Env::place`] is the first. Before it is started.
+    /// Enables sharding; [`Env::place`] is the first shard. Call this before starting.
     pub fn with_groups(self, groups: watch::Receiver<Arc<Groups>>) -> Self {
         *self.groups.lock() = Some(groups);
         self
     }
 
-    /// Begins to dial, on a thread of its own. Errors: the system gives no thread, or it was started before.
-    pub fn start(&self, hear: Arc<dyn Hear>) -> io::Result<()> {
-        self.begin(Tcp, Home::Threads, hear)
+    /// Starts connecting, on a dedicated thread.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the thread cannot be spawned or the client is already started.
+    pub fn start(&self, listener: Arc<dyn ArbiterListener>) -> io::Result<()> {
+        self.begin(Tcp, Placement::Threads, listener)
     }
 
     /// As [`start`](Self::start), on the caller's current-thread runtime, inside its `LocalSet`, and over a network of the
     /// caller's.
-    pub fn start_over<N: NetIo>(&self, net: N, hear: Arc<dyn Hear>) -> io::Result<()> {
-        self.begin(net, Home::Here, hear)
+    pub fn start_over<N: NetIo>(&self, net: N, listener: Arc<dyn ArbiterListener>) -> io::Result<()> {
+        self.begin(net, Placement::Here, listener)
     }
 
-    fn begin<N: NetIo>(&self, net: N, home: Home, hear: Arc<dyn Hear>) -> io::Result<()> {
-        let env = self.env.lock().take().ok_or_else(|| io::Error::other("the client was started before"))?;
+    fn begin<N: NetIo>(
+        &self,
+        net: N,
+        placement: Placement,
+        listener: Arc<dyn ArbiterListener>,
+    ) -> io::Result<()> {
+        let env = self
+            .env
+            .lock()
+            .take()
+            .ok_or_else(|| io::Error::other("the global-cache client is already started"))?;
         let Env { cluster, node, epoch, security, storages, place, .. } = env;
-        let ours = Ours { cluster, node, role: Role::Provider, epoch, worker: 0 };
+        let identity = LocalIdentity { cluster, node, role: Role::Provider, epoch, worker: 0 };
         let shared = self.shared.clone();
         let groups = self.groups.lock().take();
-        let work = move || Keeper::new(shared, hear, ours, security, storages).run(net, place, groups);
+        let work =
+            move || SessionTask::new(shared, listener, identity, security, storages).run(net, place, groups);
         let (done, ended) = oneshot::channel();
         let after = |()| {
-            // Nobody listens any more when the client was dropped.
+            // The receiver is gone if the client was dropped.
             let _ = done.send(());
         };
-        home.run("arbiter-client", work, after)?;
+        placement.run("arbiter-client", work, after)?;
         *self.ended.lock() = Some(ended);
         Ok(())
     }
 
-    /// Says goodbye, once everything is written: what was held is dropped, and free for others at once. Ends when the
-    /// arbiter has heard it, or does not answer.
+    /// Logs out, which makes all held records available to others at once. Call it after all writes are
+    /// flushed. Returns when the global cache acknowledges or the request times out.
     pub async fn leave(&self) {
         self.shared.leaving.cancel();
         let ended = self.ended.lock().take();
         if let Some(ended) = ended
             && ended.await.is_err()
         {
-            tracing::error!("the session with the arbiter ended by a panic");
+            tracing::error!("global-cache session task panicked");
         }
     }
 
-    /// Waits until a later start of this node has taken its place.
+    /// Waits until a newer instance of this node supersedes this one.
     pub async fn outlived(&self) {
         self.shared.outlived.cancelled().await;
     }
@@ -190,57 +204,60 @@ impl Drop for Client {
 }
 
 impl Arbiter for Client {
-    fn say(&self, words: &mut Vec<Word>) {
-        let sized =
-            |word: &Word| !matches!(word, Word::Ask { key, .. } if !(1..=KEY_BYTES_MAX).contains(&key.len()));
-        let said = words.len();
-        words.retain(sized);
-        self.shared.dropped("key", said - words.len());
+    fn say(&self, messages: &mut Vec<ToArbiter>) {
+        let sized = |message: &ToArbiter| !matches!(message, ToArbiter::Ask { key, .. } if !(1..=KEY_BYTES_MAX).contains(&key.len()));
+        let said = messages.len();
+        messages.retain(sized);
+        self.shared.dropped("key", said - messages.len());
         let inside = self.shared.inside.read();
         let inside = inside.as_ref();
-        if !self.shared.others.are_there() {
-            return self.shared.say(inside, words);
+        if !self.shared.shards.is_sharded() {
+            return self.shared.say(inside, messages);
         }
-        self.shared.others.split(words, |link, words| self.shared.say(link.or(inside), words));
+        self.shared.shards.split(messages, |link, messages| self.shared.say(link.or(inside), messages));
     }
 
     fn send(&self) {
         if let Some(link) = &*self.shared.inside.read() {
             link.outbox.flush();
         }
-        self.shared.others.flush();
+        self.shared.shards.flush();
     }
 
     fn abandon(&self) {
         let fence = self.shared.shown.lock().0;
         *self.shared.abandoned.lock() = fence;
-        self.shared.told.notify_one();
+        self.shared.changed.notify_one();
     }
 }
 
 impl Shared {
-    fn say(&self, link: Option<&Link>, words: &mut Vec<Word>) {
+    fn say(&self, link: Option<&Link>, messages: &mut Vec<ToArbiter>) {
         let Some(link) = link else {
-            self.dropped("no_session", words.len());
-            return words.clear();
+            self.dropped("no_session", messages.len());
+            return messages.clear();
         };
-        let said = words.len();
-        if words::push(link, words).is_err() {
-            // Which of them got through is not known; over the next connection everything is said again.
+        let said = messages.len();
+        if codec::push(link, messages).is_err() {
+            // It is unknown which messages got through; the next connection resends all of them.
             self.dropped("slow", said);
             link.outbox.abandon();
         }
     }
 
-    fn dropped(&self, cause: &'static str, words: usize) {
-        self.words_dropped.fetch_add(words as u64, Ordering::Relaxed);
-        lost(cause, words);
+    fn dropped(&self, cause: &'static str, messages: usize) {
+        self.words_dropped.fetch_add(messages as u64, Ordering::Relaxed);
+        lost(cause, messages);
     }
 }
 
-fn lost(cause: &'static str, words: usize) {
-    if words > 0 {
+fn lost(cause: &'static str, messages: usize) {
+    if messages > 0 {
         metrics::counter!("linkstead_tables_arbiter_words_dropped_total", "cause" => cause)
-            .increment(words as u64);
+            .increment(messages as u64);
     }
 }
+
+#[deprecated(note = "renamed to `Addresses`")]
+#[doc(hidden)]
+pub use self::Addresses as Place;

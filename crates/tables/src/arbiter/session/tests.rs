@@ -1,4 +1,4 @@
-//! Scripts in, text out. Times are milliseconds since the start.
+//! Scripted snapshot tests. Times are milliseconds since the start.
 
 mod joining;
 mod lease;
@@ -84,16 +84,16 @@ fn event(now: Mono, words: &[&str]) -> Event {
     }
 }
 
-/// What may happen next.
+/// Generates a random event.
 fn any_event() -> impl Strategy<Value = (u64, u8, u64, u64)> {
     (0..3_000u64, 0..12u8, 0..3u64, 1..4u64)
 }
 
 proptest! {
-    /// Whatever comes in whatever order: commits are allowed only while the arbiter can't have evicted us, and each session
-    /// ends once.
+    /// For any event order, commits are allowed only while eviction is impossible, and each session ends
+    /// once.
     #[test]
-    fn nobody_commits_beyond_the_lease(script in prop::collection::vec(any_event(), 1..60)) {
+    fn commits_never_outlast_the_lease(script in prop::collection::vec(any_event(), 1..60)) {
         let (mut session, mut now) = (Session::default(), Mono::ZERO);
         let (mut sent, mut until, mut open): (Mono, Mono, Option<Fence>) = (now, now, None);
         for (wait, what, back, number) in script {
@@ -118,7 +118,7 @@ proptest! {
             for action in actions {
                 match action {
                     Action::Open { fence, until: to } => {
-                        prop_assert_eq!(open, None, "what was open is lost first");
+                        prop_assert_eq!(open, None, "the open session must be lost first");
                         (open, until) = (Some(fence), to);
                     }
                     Action::Extend { until: to } => {

@@ -1,24 +1,23 @@
-//! A batch at a server: one transaction, begun again while others are in the way.
+//! Applies a batch as one database transaction, retrying on conflict.
 
 use super::driver::{Fault, Session};
-use crate::backend::error::Trouble;
-use crate::backend::judge::judge_writers;
+use crate::backend::error::FailureKind;
+use crate::backend::writer_check::check_writer_rows;
 use crate::backend::{Applied, BackendError, Batch, Change};
 
-/// How often a batch is begun again when others were in the way.
+/// Maximum attempts per batch.
 const TRIES: usize = 4;
 
-/// What came of a transaction.
-pub(super) enum Made {
+/// The outcome of a database transaction.
+pub(super) enum Outcome {
     Committed,
-    /// Its writer may not, or not like this.
+    /// The writer check failed: it is fenced or the batch is out of sequence.
     Guarded,
-    /// Somebody was granted a record since.
+    /// A record has a newer grant.
     Superseded(BackendError),
 }
 
-/// What is put there, and what is removed; each in the order of their keys, so that two who write the same records never wait
-/// for each other in a circle.
+/// Splits the changes into puts and removals, each sorted by key so that concurrent writers cannot deadlock.
 pub(super) fn parted(batch: &Batch) -> (Vec<&Change>, Vec<&Change>) {
     let mut sorted: Vec<&Change> = batch.changes.iter().collect();
     sorted.sort_unstable_by(|a, b| (a.table, &a.key).cmp(&(b.table, &b.key)));
@@ -26,20 +25,20 @@ pub(super) fn parted(batch: &Batch) -> (Vec<&Change>, Vec<&Change>) {
 }
 
 pub(super) async fn apply<S: Session>(session: &mut S, batch: &Batch) -> Result<Applied, Fault> {
-    let cut = S::cut(batch)?;
+    let prepared = S::prepare(batch)?;
     for _ in 0..TRIES {
-        match session.transaction(batch, &cut).await? {
-            Made::Committed => return Ok(Applied::Now),
-            Made::Superseded(error) => return Err(error.into()),
-            Made::Guarded => {}
+        match session.transaction(batch, &prepared).await? {
+            Outcome::Committed => return Ok(Applied::Now),
+            Outcome::Superseded(error) => return Err(error.into()),
+            Outcome::Guarded => {}
         }
         let writers = session.writers(Some(&batch.node)).await?;
-        match judge_writers(batch, &writers)? {
+        match check_writer_rows(batch, &writers)? {
             Some(Applied::Before) => return Ok(Applied::Before),
-            // Others were quicker, or somebody has a record now who was not seen before.
+            // Lost a race, or a record has a new holder that was not visible before.
             Some(Applied::Now) => {}
             None => session.ensure(&batch.node).await?,
         }
     }
-    Err(Fault::trouble(Trouble::Slow, format!("others were in the way {TRIES} times"), false))
+    Err(Fault::new(FailureKind::Slow, format!("batch conflicted with other writers {TRIES} times"), false))
 }

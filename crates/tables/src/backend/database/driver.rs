@@ -1,4 +1,4 @@
-//! What one kind of database server is to the rest: how it is reached, and what is asked of it on one connection.
+//! The interface that each SQL database implements: connecting, and the operations on a connection.
 
 use std::ops::Bound;
 use std::time::Duration;
@@ -7,55 +7,57 @@ use base::{Epoch, Fence, NodeId};
 use bytes::Bytes;
 use store::StoreId;
 
-use super::apply::Made;
-use crate::backend::error::Trouble;
+use super::apply::Outcome;
+use crate::backend::error::FailureKind;
 use crate::backend::{BackendError, Batch, Csn, Granted, Stored, TableId};
 
-/// What the tables are in, so that a later release knows.
+/// Format version of the SQL tables.
 pub(super) const FORMAT: i32 = 1;
 
-/// A kind of server, and where it is.
+/// A database kind and its connection settings.
 pub(super) trait Driver: Clone + Send + 'static {
     type Session: Session + 'static;
 
     /// Its name in configuration and messages.
     const NAME: &'static str;
 
-    /// A connection to a server that takes writes, with all tables made.
+    /// Connects to a writable server and creates missing tables.
     async fn connect(&self) -> Result<Self::Session, Fault>;
 }
 
-/// One connection. Each call bounds its own time, and whatever it begins it ends, or the connection is given up.
+/// One connection. Each call has its own timeout and finishes any transaction that it begins; otherwise the
+/// connection is discarded.
 pub(super) trait Session {
-    /// A batch as this kind's statements take it.
-    type Cut<'a>;
+    /// A batch in the form that this driver's statements need.
+    type Prepared<'a>;
 
-    /// Which storage the database is.
+    /// The storage id of the database.
     fn id(&self) -> StoreId;
 
-    /// Each record, or that there is none.
+    /// Loads each record, or `None` if it does not exist.
     async fn load(&mut self, keys: &[(TableId, Bytes)]) -> Answers<Option<Stored>>;
 
-    fn cut(batch: &Batch) -> Result<Self::Cut<'_>, BackendError>;
+    fn prepare(batch: &Batch) -> Result<Self::Prepared<'_>, BackendError>;
 
-    /// Makes a batch in one transaction if its writer may, and if no record was granted since; or changes nothing.
-    async fn transaction(&mut self, batch: &Batch, cut: &Self::Cut<'_>) -> Result<Made, Fault>;
+    /// Applies a batch atomically, unless its writer is fenced or a record has a newer grant.
+    async fn transaction(&mut self, batch: &Batch, prepared: &Self::Prepared<'_>) -> Result<Outcome, Fault>;
 
-    /// A node that was never seen begins where everybody stands. Who raises everybody's fence meanwhile is waited for.
+    /// Creates the row of a new node, starting at the global fence. Waits for a concurrent raise of that
+    /// fence.
     async fn ensure(&mut self, node: &NodeId) -> Result<(), Fault>;
 
-    /// `None`: everybody.
+    /// Raises the fence of `node`, or of all nodes if `None`.
     async fn raise(&mut self, node: Option<&NodeId>, below: Fence) -> Result<(), Fault>;
 
-    /// Everybody who has written or was fenced; who is nobody is everybody.
+    /// Lists the nodes that have written or were fenced. The entry without a node is the global fence.
     async fn writers(&mut self, only: Option<&NodeId>) -> Answers<Writer>;
 
     async fn scan(&mut self, table: TableId, from: Bound<&[u8]>, count: usize) -> Answers<(Bytes, Stored)>;
 
-    /// The schema of all tables, and which revision that is.
+    /// Returns the schema revision and the schema of all tables.
     async fn schema(&mut self) -> Result<(u64, Bytes), Fault>;
 
-    /// False: somebody has registered another one meanwhile.
+    /// Returns false if another schema was registered concurrently.
     async fn register(&mut self, before: u64, schema: &Bytes) -> Result<bool, Fault>;
 
     /// Tables that hold records.
@@ -64,14 +66,14 @@ pub(super) trait Session {
 
 pub(super) type Answers<T> = Result<Vec<T>, Fault>;
 
-/// What the database knows of a node.
+/// The database's state for one writing node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Writer {
-    /// `None`: everybody.
+    /// `None` stands for all nodes.
     pub node: Option<NodeId>,
-    /// Under which fence it does not write any more.
+    /// Writes with a fence below this are rejected.
     pub below: Fence,
-    /// How far its commits are durable, and under which fence; `None`: it has none.
+    /// The fence and CSN of its last durable commit, if any.
     pub durable: Option<(Fence, Csn)>,
 }
 
@@ -82,13 +84,14 @@ impl Writer {
         let fence = |epoch, session| Fence::new(Epoch(epoch), session);
         let named = |text: &str| NodeId::new(text);
         let node = Some(node).filter(|node| !node.is_empty()).map(named).transpose();
-        let node = node.map_err(|error| BackendError::Damaged { what: format!("a node's name: {error}") })?;
+        let node =
+            node.map_err(|error| BackendError::Damaged { what: format!("invalid node name: {error}") })?;
         let durable = (csn > 0).then_some((fence(epoch, session), Csn(csn)));
         Ok(Self { node, below: fence(below_epoch, below_session), durable })
     }
 }
 
-/// Why a connection did not do what it was asked.
+/// A failed operation on a connection.
 #[derive(Debug)]
 pub(super) struct Fault {
     pub error: BackendError,
@@ -97,41 +100,42 @@ pub(super) struct Fault {
 }
 
 impl Fault {
-    pub fn trouble(trouble: Trouble, text: impl ToString, broken: bool) -> Self {
+    pub fn new(trouble: FailureKind, text: impl ToString, broken: bool) -> Self {
         Self { error: BackendError::Database { trouble, text: text.to_string() }, broken }
     }
 }
 
 impl From<BackendError> for Fault {
-    /// What the connection has found out; it is as good as before.
+    /// A logical error, which leaves the connection usable.
     fn from(error: BackendError) -> Self {
         Self { error, broken: false }
     }
 }
 
-/// Ends a connection that does not answer in time: what it was doing may still be done.
+/// Applies a timeout. On expiry the connection is marked broken, and the operation may still complete.
 pub(super) async fn within<T, E: Into<Fault>>(
     time: Duration,
     work: impl Future<Output = Result<T, E>>,
 ) -> Result<T, Fault> {
     match tokio::time::timeout(time, work).await {
         Ok(done) => done.map_err(Into::into),
-        Err(_) => Err(Fault::trouble(Trouble::Slow, format!("no answer within {time:?}"), true)),
+        Err(_) => Err(Fault::new(FailureKind::Slow, format!("timed out after {time:?}"), true)),
     }
 }
 
-/// Which storage it is, by what stands there.
+/// Validates the format version and parses the storage id.
 pub(super) fn identity(id: &[u8], format: i32) -> Result<StoreId, Fault> {
     if format > FORMAT {
-        let text = format!("its tables are of a newer release (format {format}, this one knows {FORMAT})");
-        return Err(Fault::trouble(Trouble::Setting, text, true));
+        let text =
+            format!("its tables were created by a newer release (format {format}, supported: {FORMAT})");
+        return Err(Fault::new(FailureKind::Setting, text, true));
     }
     let id =
-        <[u8; 16]>::try_from(id).map_err(|_| BackendError::Damaged { what: "the storage's id".into() })?;
+        <[u8; 16]>::try_from(id).map_err(|_| BackendError::Damaged { what: "invalid storage id".into() })?;
     Ok(StoreId(u128::from_be_bytes(id)))
 }
 
-/// The numbers of a database have a sign.
+/// Converts to the signed integers that SQL columns use.
 pub(super) fn signed(number: u64) -> Result<i64, BackendError> {
     let bounds = |_| BackendError::Bounds { what: format!("the number {number}: at most {}", i64::MAX) };
     i64::try_from(number).map_err(bounds)
@@ -143,7 +147,7 @@ pub(super) fn stored(epoch: i64, seq: i64, version: i64, value: impl Into<Bytes>
     Stored { granted, version: version.cast_unsigned(), value: value.into() }
 }
 
-/// `None`: it is of no table of ours.
+/// Returns `None` if the number is not a valid table id.
 pub(super) fn table_of(number: i64) -> Option<TableId> {
     u32::try_from(number).ok().map(TableId)
 }

@@ -1,18 +1,18 @@
-//! A backend over a database server that processes share: PostgreSQL, MariaDB, MySQL.
+//! A backend on a shared database server: PostgreSQL, MariaDB or MySQL.
 //!
-//! | module | is |
+//! | module | purpose |
 //! |---|---|
-//! | [`settings`] | where it is |
-//! | [`driver`] | what one kind of server is to the rest |
-//! | [`transfer`] | all of it, to and from a file |
-//! | [`apply`] | a batch, begun again while others are in the way |
-//! | [`work`] | connections that work off what is asked, and come back when they break |
-//! | `postgres`, `mysql` | the kinds |
+//! | [`settings`] | connection settings |
+//! | [`driver`] | the interface that each database implements |
+//! | [`transfer`] | export and import |
+//! | [`apply`] | applying a batch, with retries on conflict |
+//! | [`work`] | the connection pool, with reconnects |
+//! | `postgres`, `mysql` | the drivers |
 //!
-//! A thread of its own drives all connections, so that they outlive whoever asks. Loads that wait together are one question.
-//! Batches go through one connection, one after another; each is one transaction with the checks of its writer and of each
-//! record. A transaction that its client has left open ends by the server's own clock, so that nobody who was frozen in the
-//! middle of one keeps others from fencing him.
+//! A dedicated thread drives all connections, so they are independent of their callers. Queued loads are
+//! batched into one query. Write batches go sequentially through one connection, each as one transaction that
+//! checks the writer's fence and each record's grant. The server times out idle transactions, so a client
+//! frozen mid-transaction cannot prevent others from fencing it.
 
 mod apply;
 pub(crate) mod driver;
@@ -33,28 +33,28 @@ use store::StoreId;
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{mpsc, oneshot};
 
-use super::error::Trouble;
+use super::error::FailureKind;
 use super::{Answer, Applied, Backend, BackendError, Batch, Csn, Stored, TableId, Then};
 use driver::{Driver, Writer};
 use settings::{DatabaseKind, DatabaseSettings};
-use work::Ask;
+use work::Request;
 
-/// Questions that wait; further ones are refused with [`BackendError::Busy`]. A load waits for each record that somebody
-/// wants and that is not in memory.
+/// Maximum number of queued reads; further ones fail with [`BackendError::Busy`]. Each cache miss queues one
+/// load.
 const READS_MAX: usize = 65_536;
-/// Batches that wait.
+/// Maximum number of queued batches.
 const WRITES_MAX: usize = 256;
 
-/// How long a statement waits for what another transaction holds.
+/// Lock wait timeout of a statement.
 const LOCK_WAIT_MAX: Duration = Duration::from_secs(2);
-/// How long the server keeps a transaction whose client says nothing: less than an arbiter takes to evict who is frozen.
+/// Server-side timeout for idle transactions. It is shorter than the global cache's eviction time.
 const IDLE_MAX: Duration = Duration::from_secs(4);
 
 /// Keeps records in a database.
 pub struct Database {
     name: &'static str,
     id: StoreId,
-    reads: mpsc::Sender<Ask>,
+    reads: mpsc::Sender<Request>,
     writes: mpsc::Sender<work::Write>,
 }
 
@@ -65,10 +65,12 @@ impl std::fmt::Debug for Database {
 }
 
 impl Database {
-    /// Connects, and makes the tables if there are none.
+    /// Connects, and creates the tables if they do not exist.
     ///
-    /// Errors: [`Database`](BackendError::Database): [`Setting`](Trouble::Setting) and [`Denied`](Trouble::Denied) are the
-    /// operator's to mend; with others the database may answer later.
+    /// # Errors
+    ///
+    /// [`Database`](BackendError::Database). [`Setting`](Trouble::Setting) and [`Denied`](Trouble::Denied)
+    /// need operator action; other kinds may be transient.
     pub async fn open(settings: &DatabaseSettings) -> Result<Self, BackendError> {
         match settings.kind()? {
             #[cfg(feature = "postgres")]
@@ -93,16 +95,17 @@ impl Database {
                 let all = tokio::task::LocalSet::new();
                 all.block_on(&runtime, work::run(driver, connections, asked, written, opened));
             }
-            // Whoever waits hears that nobody answers.
-            Err(error) => tracing::error!(%error, "the system gives no means to reach the database"),
+            // The caller sees the closed channel.
+            Err(error) => tracing::error!(%error, "failed to create the database runtime"),
         };
-        let no_thread = |error: std::io::Error| other(format!("its thread could not be started: {error}"));
+        let no_thread =
+            |error: std::io::Error| other(format!("failed to spawn the database thread: {error}"));
         std::thread::Builder::new().name(D::NAME.into()).spawn(thread).map_err(no_thread)?;
         let id = opening.await.unwrap_or_else(|_| Err(ended()))?;
         Ok(Self { name: D::NAME, id, reads, writes })
     }
 
-    fn ask<T: Send + 'static>(&self, ask: impl FnOnce(work::Reply<T>) -> Ask) -> Answer<'_, T> {
+    fn ask<T: Send + 'static>(&self, ask: impl FnOnce(work::Reply<T>) -> Request) -> Answer<'_, T> {
         let (reply, answer) = oneshot::channel();
         let sent = sent(self.reads.try_send(ask(reply)), READS_MAX);
         Box::pin(async move {
@@ -111,14 +114,14 @@ impl Database {
         })
     }
 
-    /// Everybody who has written or was fenced.
+    /// Lists the nodes that have written or were fenced.
     pub async fn writers(&self) -> Result<Vec<Writer>, BackendError> {
-        self.ask(|reply| Ask::Writers { only: None, reply }).await
+        self.ask(|reply| Request::Writers { only: None, reply }).await
     }
 
     /// The tables that hold records.
     pub async fn tables(&self) -> Result<Vec<TableId>, BackendError> {
-        self.ask(|reply| Ask::Tables { reply }).await
+        self.ask(|reply| Request::Tables { reply }).await
     }
 }
 
@@ -132,15 +135,15 @@ fn sent<T>(sent: Result<(), TrySendError<T>>, max: usize) -> Result<(), BackendE
 /// For a database that has no id yet.
 #[cfg(any(feature = "postgres", feature = "mysql"))]
 fn fresh_id() -> Result<StoreId, BackendError> {
-    StoreId::fresh().map_err(|error| other(format!("it can't be given an id: {error}")))
+    StoreId::fresh().map_err(|error| other(format!("failed to generate a storage id: {error}")))
 }
 
 fn ended() -> BackendError {
-    other("its thread has ended".to_owned())
+    other("the database thread has exited".to_owned())
 }
 
 fn other(text: String) -> BackendError {
-    BackendError::Database { trouble: Trouble::Other, text }
+    BackendError::Database { trouble: FailureKind::Other, text }
 }
 
 impl Backend for Database {
@@ -148,7 +151,7 @@ impl Backend for Database {
         self.name
     }
 
-    /// Processes share it; whoever is in the same cluster has the same one.
+    /// The same for all processes of a cluster, since they share the database.
     fn id(&self) -> Option<StoreId> {
         Some(self.id)
     }
@@ -156,19 +159,19 @@ impl Backend for Database {
     fn load<'a>(&'a self, table: TableId, key: &'a [u8]) -> Answer<'a, Option<Stored>> {
         let key = Bytes::copy_from_slice(key);
         self.ask(|reply| {
-            // Who waits no longer needs no answer.
+            // The caller may have stopped waiting.
             let then = Box::new(|loaded| drop(reply.send(loaded)));
-            Ask::Load { table, key, then: work::Loading(Some(then)) }
+            Request::Load { table, key, then: work::Loading(Some(then)) }
         })
     }
 
     fn load_then(&self, table: TableId, key: Bytes, then: Then) -> Result<(), Then> {
-        let ask = Ask::Load { table, key, then: work::Loading(Some(then)) };
+        let ask = Request::Load { table, key, then: work::Loading(Some(then)) };
         let Err(TrySendError::Full(ask) | TrySendError::Closed(ask)) = self.reads.try_send(ask) else {
             return Ok(());
         };
         match ask {
-            Ask::Load { mut then, .. } => then.0.take().map_or(Ok(()), Err),
+            Request::Load { mut then, .. } => then.0.take().map_or(Ok(()), Err),
             _ => Ok(()),
         }
     }
@@ -186,12 +189,12 @@ impl Backend for Database {
     }
 
     fn raise_fence(&self, node: Option<NodeId>, below: Fence) -> Answer<'_, ()> {
-        self.ask(|reply| Ask::Raise { node, below, reply })
+        self.ask(|reply| Request::Raise { node, below, reply })
     }
 
     fn durable(&self, node: NodeId) -> Answer<'_, Option<(Fence, Csn)>> {
         let only = Some(node.clone());
-        let found = self.ask(|reply| Ask::Writers { only, reply });
+        let found = self.ask(|reply| Request::Writers { only, reply });
         Box::pin(async move {
             let mut found = found.await?.into_iter();
             Ok(found.find(|writer| writer.node.as_ref() == Some(&node)).and_then(|writer| writer.durable))
@@ -199,11 +202,11 @@ impl Backend for Database {
     }
 
     fn schema(&self) -> Answer<'_, (u64, Bytes)> {
-        self.ask(|reply| Ask::Schema { reply })
+        self.ask(|reply| Request::Schema { reply })
     }
 
     fn register(&self, before: u64, schema: Bytes) -> Answer<'_, bool> {
-        self.ask(|reply| Ask::Register { before, schema, reply })
+        self.ask(|reply| Request::Register { before, schema, reply })
     }
 
     fn scan<'a>(
@@ -213,6 +216,6 @@ impl Backend for Database {
         count: usize,
     ) -> Answer<'a, Vec<(Bytes, Stored)>> {
         let from = from.map(Bytes::copy_from_slice);
-        self.ask(|reply| Ask::Scan { table, from, count, reply })
+        self.ask(|reply| Request::Scan { table, from, count, reply })
     }
 }

@@ -1,8 +1,8 @@
-//! Where a database is, and how it is reached.
+//! Database connection settings.
 
 use std::time::Duration;
 
-use super::super::error::Trouble;
+use super::super::error::FailureKind;
 use crate::backend::BackendError;
 
 /// A kind of server.
@@ -21,7 +21,7 @@ impl DatabaseKind {
         }
     }
 
-    /// Of a URL.
+    /// Returns the kind that the URL's scheme selects.
     pub fn of_url(url: &str) -> Option<Self> {
         match url.split_once("://")?.0 {
             "postgres" | "postgresql" => Some(Self::Postgres),
@@ -31,19 +31,19 @@ impl DatabaseKind {
     }
 }
 
-/// See the module.
+/// How to connect to a database server.
 #[derive(Clone, PartialEq, Eq)]
 pub struct DatabaseSettings {
-    /// `postgres://USER@HOST:PORT/DATABASE` or `mysql://…`; several hosts with a comma between them, of which the first that
-    /// takes writes is used.
+    /// `postgres://USER@HOST:PORT/DATABASE` or `mysql://…`. With several comma-separated hosts, the first
+    /// writable one is used.
     pub url: String,
-    /// In the place of one in the URL.
+    /// Overrides the password in the URL.
     pub password: Option<String>,
-    /// The authorities that the server's certificate is believed from, as PEM; `None`: nothing is encrypted.
+    /// CA certificates for verifying the server, as PEM. `None` disables TLS.
     pub ca: Option<Vec<u8>>,
-    /// Connections for reading; one more writes.
+    /// Number of read connections. One more connection is used for writes.
     pub connections: usize,
-    /// How long one statement may take.
+    /// Statement timeout.
     pub timeout: Duration,
 }
 
@@ -60,16 +60,18 @@ impl DatabaseSettings {
         Self { url, password: None, ca: None, connections: 4, timeout }
     }
 
-    /// Which server the URL names.
+    /// Returns the database kind of the URL.
     ///
-    /// Errors: it names none that is known.
+    /// # Errors
+    ///
+    /// Fails if the scheme is unknown.
     pub fn kind(&self) -> Result<DatabaseKind, BackendError> {
         DatabaseKind::of_url(&self.url)
-            .ok_or_else(|| bad(&self.url, "it begins with postgres:// or mysql://"))
+            .ok_or_else(|| bad(&self.url, "the URL must begin with postgres:// or mysql://"))
     }
 }
 
-/// The authorities of a `ca_file`.
+/// Parses the CA certificates of a `ca_file`.
 #[cfg(any(feature = "postgres", feature = "mysql"))]
 pub(super) fn roots(ca: &[u8]) -> Result<rustls::RootCertStore, String> {
     use rustls::pki_types::CertificateDer;
@@ -77,16 +79,16 @@ pub(super) fn roots(ca: &[u8]) -> Result<rustls::RootCertStore, String> {
 
     let mut roots = rustls::RootCertStore::empty();
     for certificate in CertificateDer::pem_slice_iter(ca) {
-        let certificate = certificate.map_err(|error| format!("its ca_file is no PEM: {error}"))?;
-        roots.add(certificate).map_err(|error| format!("a certificate of its ca_file: {error}"))?;
+        let certificate = certificate.map_err(|error| format!("ca_file is not valid PEM: {error}"))?;
+        roots.add(certificate).map_err(|error| format!("invalid certificate in ca_file: {error}"))?;
     }
-    if roots.is_empty() { Err("its ca_file has no certificate".to_owned()) } else { Ok(roots) }
+    if roots.is_empty() { Err("ca_file contains no certificate".to_owned()) } else { Ok(roots) }
 }
 
-/// A setting that can't be used.
+/// Builds the error for an invalid setting.
 pub(super) fn bad(url: &str, why: impl std::fmt::Display) -> BackendError {
-    let text = format!("{} can't be used: {why}", shown(url));
-    BackendError::Database { trouble: Trouble::Setting, text }
+    let text = format!("cannot use {}: {why}", shown(url));
+    BackendError::Database { trouble: FailureKind::Setting, text }
 }
 
 /// A URL without its password.
@@ -94,7 +96,7 @@ pub(super) fn shown(url: &str) -> String {
     let Some((scheme, rest)) = url.split_once("://") else { return "a URL without ://".to_owned() };
     let end = rest.find('/').unwrap_or(rest.len());
     let (authority, path) = rest.split_at(end);
-    // What stands behind `?` may be a secret too.
+    // The query string may contain secrets too.
     let path = path.split('?').next().unwrap_or_default();
     let hosts = match authority.rsplit_once('@') {
         Some((user, hosts)) => format!("{}@{hosts}", user.split(':').next().unwrap_or_default()),

@@ -1,5 +1,5 @@
-//! Everything that a database holds as keys and values, as a store on one machine would hold it: so that an export of either can
-//! be imported into the other.
+//! Database export and import in the key-value layout of a local store, so that an export of either can be
+//! imported into the other.
 
 use std::ops::Bound;
 
@@ -8,24 +8,24 @@ use bytes::Bytes;
 
 use super::Database;
 use super::driver::Writer;
-use crate::backend::error::Trouble;
+use crate::backend::error::FailureKind;
 use crate::backend::{Backend, BackendError, Batch, Change, Csn, TableId, UNFINISHED, layout};
 
-/// Records that are read at once, and that one batch writes; and the bytes of a batch beyond its first.
+/// Records per read page and per write batch, and the size at which a batch is written.
 const PAGE: usize = 1_000;
 const BATCH_BYTES: usize = 4 * 1024 * 1024;
-/// Who writes what is imported.
+/// The node name under which an import writes.
 const NODE: &str = "import";
 
 impl Database {
-    /// Gives everything, each key with its value. Nobody may be writing meanwhile.
+    /// Calls `each` with every key and value. There must be no concurrent writers.
     pub async fn export<E: From<BackendError>>(
         &self,
         mut each: impl FnMut(&[u8], &[u8]) -> Result<(), E>,
     ) -> Result<(), E> {
         for Writer { node, below, durable } in self.writers().await? {
             if node.as_ref().is_some_and(|node| node.as_str() == NODE) {
-                // What an import has left of itself.
+                // Skip the bookkeeping row of an earlier import.
                 continue;
             }
             if below != Fence::default() {
@@ -57,21 +57,22 @@ impl Database {
         Ok(())
     }
 
-    /// Begins to take in what an export gives.
+    /// Starts an import.
     ///
-    /// Errors: there is something in the database already.
+    /// # Errors
+    ///
+    /// Fails if the database is not empty.
     pub async fn import(&self) -> Result<Import<'_>, BackendError> {
         let (revision, schema) = self.schema().await?;
         let written = self.writers().await?.into_iter().any(|writer| writer.node.is_some());
         if revision > 0 || written || !self.tables().await?.is_empty() {
-            let what =
-                if *schema == *UNFINISHED { "what an import has left that did not end" } else { "records" };
-            let text = format!("it holds {what}; import into an empty database");
-            return Err(BackendError::Database { trouble: Trouble::Setting, text });
+            let what = if *schema == *UNFINISHED { "an unfinished import" } else { "records" };
+            let text = format!("it already contains {what}; import into an empty database");
+            return Err(BackendError::Database { trouble: FailureKind::Setting, text });
         }
         if !self.register(0, Bytes::from_static(UNFINISHED)).await? {
-            let text = "somebody else begins to use it".to_owned();
-            return Err(BackendError::Database { trouble: Trouble::Setting, text });
+            let text = "another process has started to use it".to_owned();
+            return Err(BackendError::Database { trouble: FailureKind::Setting, text });
         }
         let (node, batch) = (node()?, Vec::new());
         Ok(Import {
@@ -91,7 +92,7 @@ fn node() -> Result<NodeId, BackendError> {
     NodeId::new(NODE).map_err(|error| BackendError::Bounds { what: error.to_string() })
 }
 
-/// An import that goes on. Until it has [ended](Self::end) no provider uses the database.
+/// An import in progress. Providers cannot use the database until it has [ended](Self::end).
 #[derive(Debug)]
 pub struct Import<'a> {
     to: &'a Database,
@@ -105,11 +106,15 @@ pub struct Import<'a> {
 }
 
 impl Import<'_> {
-    /// One more key and its value.
+    /// Imports one key and its value.
     ///
-    /// Errors: it is none of a storage of records.
+    /// # Errors
+    ///
+    /// Fails if the key does not belong to a record storage.
     pub async fn put(&mut self, key: &[u8], value: &[u8]) -> Result<(), BackendError> {
-        let foreign = || BackendError::Damaged { what: "a key that no storage of records has".to_owned() };
+        let foreign = || BackendError::Damaged {
+            what: "the export has a key that does not belong to a record storage".to_owned(),
+        };
         let named = |bytes: &[u8]| {
             let text = std::str::from_utf8(bytes).ok();
             text.and_then(|text| NodeId::new(text).ok()).ok_or_else(foreign)
@@ -156,7 +161,7 @@ impl Import<'_> {
         Ok(())
     }
 
-    /// All of it is there: providers may use the database.
+    /// Completes the import, after which providers can use the database.
     pub async fn end(mut self) -> Result<(), BackendError> {
         if !self.batch.is_empty() {
             self.write().await?;
@@ -164,7 +169,7 @@ impl Import<'_> {
         for (node, fence, csn) in self.durable {
             self.to.apply(Batch { node, fence, first: csn, last: csn, changes: Vec::new() }).await?;
         }
-        // Nobody writes below everybody's fence, so it comes last.
+        // The global fence goes last, because it would block the import's own writes.
         self.fences.sort_by_key(|(node, _)| node.is_none());
         for (node, below) in self.fences {
             self.to.raise_fence(node, below).await?;

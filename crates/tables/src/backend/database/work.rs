@@ -1,5 +1,5 @@
-//! Connections that work off what is asked of the database. One that breaks is made anew; while that fails, everybody is
-//! told so at once.
+//! The database connection pool. Broken connections reconnect, and requests fail fast while that does not
+//! succeed.
 
 use std::cell::{Cell, RefCell};
 use std::ops::Bound;
@@ -15,27 +15,27 @@ use tokio::time::Instant;
 
 use super::apply::apply;
 use super::driver::{Answers, Driver, Fault, Session, Writer};
-use crate::backend::error::Trouble;
+use crate::backend::error::FailureKind;
 use crate::backend::{Applied, BackendError, Batch, Stored, TableId, Then};
 
-/// Records that are loaded by one question.
+/// Maximum number of records loaded by one query.
 const LOADS_MAX: usize = 256;
-/// After a connection could not be made, for so long none is tried.
-const AGAIN: Duration = Duration::from_millis(200);
+/// Minimum delay between connection attempts.
+const RETRY_DELAY: Duration = Duration::from_millis(200);
 
-/// Whoever waits for an answer; he may have gone.
+/// The response channel of a request. The receiver may be gone.
 pub(super) type Reply<T> = oneshot::Sender<Result<T, BackendError>>;
 
-/// Who hears of a record that is read: once, whatever becomes of the connection.
+/// A load callback. It is called exactly once, even if the request is dropped.
 pub(super) struct Loading(pub Option<Then>);
 
 impl Loading {
-    /// One who panics takes no connection with him.
+    /// Calls the callback. A panic in it does not affect the connection.
     fn tell(mut self, loaded: Result<Option<Stored>, BackendError>) {
         if let Some(then) = self.0.take()
             && catch_unwind(AssertUnwindSafe(|| then(loaded))).is_err()
         {
-            tracing::error!("who was told of a record has panicked");
+            tracing::error!("record load callback panicked");
         }
     }
 }
@@ -48,8 +48,8 @@ impl Drop for Loading {
     }
 }
 
-/// What any connection can be asked.
-pub(super) enum Ask {
+/// A request that any read connection can serve.
+pub(super) enum Request {
     Load { table: TableId, key: Bytes, then: Loading },
     Raise { node: Option<NodeId>, below: Fence, reply: Reply<()> },
     Writers { only: Option<NodeId>, reply: Reply<Vec<Writer>> },
@@ -59,57 +59,57 @@ pub(super) enum Ask {
     Tables { reply: Reply<Vec<TableId>> },
 }
 
-/// What one connection alone does, in order.
+/// A batch for the single write connection, which applies them in order.
 pub(super) struct Write {
     pub batch: Batch,
     pub reply: Reply<Applied>,
 }
 
-/// Connects once and says which storage the database is; then works until nobody can ask any more.
+/// Connects, reports the storage id, and serves requests until all senders are dropped.
 pub(super) async fn run<D: Driver>(
     driver: D,
     connections: usize,
-    asked: mpsc::Receiver<Ask>,
+    asked: mpsc::Receiver<Request>,
     mut written: mpsc::Receiver<Write>,
     opened: oneshot::Sender<Result<StoreId, BackendError>>,
 ) {
     let first = match driver.connect().await {
         Ok(first) => first,
-        // Who has opened it waits for this, or has gone.
+        // The opener may have stopped waiting.
         Err(fault) => return drop(opened.send(Err(fault.error))),
     };
     let id = first.id();
     if opened.send(Ok(id)).is_err() {
         return;
     }
-    let line = |session| Line { driver: driver.clone(), id, session, failed: None };
+    let connection = |session| Connection { driver: driver.clone(), id, session, failed: None };
     let idle = Rc::new(Idle::default());
     let mut readers = tokio::task::JoinSet::new();
     let mut first = Some(first);
     for _ in 0..connections {
-        readers.spawn_local(read(line(first.take()), idle.clone()));
+        readers.spawn_local(read(connection(first.take()), idle.clone()));
     }
-    readers.spawn_local(hand_out(asked, idle));
-    let mut writer = line(None);
+    readers.spawn_local(dispatch(asked, idle));
+    let mut writer = connection(None);
     while let Some(Write { batch, reply }) = written.recv().await {
         let applied = writer.ask(async |session| apply(session, &batch).await).await;
-        // Who waits no longer says the batch again.
+        // A caller that stopped waiting resends the batch.
         let _ = reply.send(applied);
     }
     while readers.join_next().await.is_some() {}
 }
 
-/// A connection that comes back.
-struct Line<D: Driver> {
+/// A connection that reconnects on demand.
+struct Connection<D: Driver> {
     driver: D,
     id: StoreId,
     session: Option<D::Session>,
     failed: Option<(Instant, BackendError)>,
 }
 
-impl<D: Driver> Line<D> {
-    /// Asks on a connection that works; once more on a new one if it turns out to be broken, since everything that can be
-    /// asked may be asked again.
+impl<D: Driver> Connection<D> {
+    /// Runs a request, retrying once on a new connection if the old one was broken. All requests are
+    /// idempotent.
     async fn ask<T>(
         &mut self,
         mut work: impl AsyncFnMut(&mut D::Session) -> Result<T, Fault>,
@@ -119,7 +119,7 @@ impl<D: Driver> Line<D> {
             Ok(done) => return Ok(done),
             Err(fault) => fault,
         };
-        let slow = matches!(fault.error, BackendError::Database { trouble: Trouble::Slow, .. });
+        let slow = matches!(fault.error, BackendError::Database { trouble: FailureKind::Slow, .. });
         if was_there && fault.broken && !slow {
             match self.once(&mut work).await {
                 Ok(done) => return Ok(done),
@@ -146,27 +146,29 @@ impl<D: Driver> Line<D> {
 
     async fn connect(&mut self) -> Result<D::Session, Fault> {
         if let Some((at, error)) = &self.failed
-            && at.elapsed() < AGAIN
+            && at.elapsed() < RETRY_DELAY
         {
             return Err(error.clone().into());
         }
         let connected = self.driver.connect().await.and_then(|session| match session.id() {
             id if id == self.id => Ok(session),
             id => {
-                let text =
-                    format!("storage {id} answers in the place of {}; start anew if that is meant", self.id);
-                Err(Fault::trouble(Trouble::Denied, text, true))
+                let text = format!(
+                    "expected storage {}, but the server has storage {id}; restart if this is intended",
+                    self.id
+                );
+                Err(Fault::new(FailureKind::Denied, text, true))
             }
         });
         match &connected {
             Ok(_) => {
                 if self.failed.take().is_some() {
-                    tracing::info!("the database is reached again");
+                    tracing::info!("reconnected to the database");
                 }
             }
             Err(fault) => {
                 if self.failed.is_none() {
-                    tracing::warn!(error = %fault.error, "the database can't be reached");
+                    tracing::warn!(error = %fault.error, "failed to connect to the database; retrying");
                 }
                 self.failed = Some((Instant::now(), fault.error.clone()));
             }
@@ -175,18 +177,18 @@ impl<D: Driver> Line<D> {
     }
 }
 
-/// Connections that have nothing to do. The one that was busy last is on top: both its ends are warm.
+/// A stack of idle connections. The most recently used one is reused first, since its caches are warm.
 #[derive(Default)]
 struct Idle {
-    free: RefCell<Vec<oneshot::Sender<Vec<Ask>>>>,
-    /// Somebody is free.
+    free: RefCell<Vec<oneshot::Sender<Vec<Request>>>>,
+    /// Notified when a connection becomes idle.
     told: Notify,
-    /// Nobody asks any more.
+    /// Set once no more requests can arrive.
     closed: Cell<bool>,
 }
 
 impl Idle {
-    async fn take(&self) -> oneshot::Sender<Vec<Ask>> {
+    async fn take(&self) -> oneshot::Sender<Vec<Request>> {
         loop {
             let free = self.free.borrow_mut().pop();
             match free {
@@ -196,8 +198,8 @@ impl Idle {
         }
     }
 
-    /// The next work; `None`: there is none any more.
-    async fn wait(&self) -> Option<Vec<Ask>> {
+    /// Waits for the next requests. Returns `None` on shutdown.
+    async fn wait(&self) -> Option<Vec<Request>> {
         if self.closed.get() {
             return None;
         }
@@ -208,45 +210,45 @@ impl Idle {
     }
 }
 
-/// Gives what waits to whoever is free, and all loads of it at once.
-async fn hand_out(mut asked: mpsc::Receiver<Ask>, idle: Rc<Idle>) {
+/// Dispatches queued requests to idle connections, batching consecutive loads.
+async fn dispatch(mut asked: mpsc::Receiver<Request>, idle: Rc<Idle>) {
     while let Some(first) = asked.recv().await {
         let free = idle.take().await;
         let mut waiting = vec![first];
         while waiting.len() < LOADS_MAX
-            && matches!(waiting.last(), Some(Ask::Load { .. }))
+            && matches!(waiting.last(), Some(Request::Load { .. }))
             && let Ok(next) = asked.try_recv()
         {
             waiting.push(next);
         }
-        // It waits for exactly this.
+        // The idle connection is waiting on this channel.
         drop(free.send(waiting));
     }
     idle.closed.set(true);
     idle.free.borrow_mut().clear();
 }
 
-/// One connection that reads.
-async fn read<D: Driver>(mut line: Line<D>, idle: Rc<Idle>) {
+/// Runs one read connection.
+async fn read<D: Driver>(mut connection: Connection<D>, idle: Rc<Idle>) {
     while let Some(waiting) = idle.wait().await {
         let (mut keys, mut replies) = (Vec::new(), Vec::new());
         for ask in waiting {
             match ask {
-                Ask::Load { table, key, then } => {
+                Request::Load { table, key, then } => {
                     keys.push((table, key));
                     replies.push(then);
                 }
-                other => one(&mut line, other).await,
+                other => one(&mut connection, other).await,
             }
         }
         if !keys.is_empty() {
-            load(&mut line, &keys, replies).await;
+            load(&mut connection, &keys, replies).await;
         }
     }
 }
 
-async fn load<D: Driver>(line: &mut Line<D>, keys: &[(TableId, Bytes)], replies: Vec<Loading>) {
-    let loaded: Result<Vec<_>, _> = line.ask(async |session| session.load(keys).await).await;
+async fn load<D: Driver>(connection: &mut Connection<D>, keys: &[(TableId, Bytes)], replies: Vec<Loading>) {
+    let loaded: Result<Vec<_>, _> = connection.ask(async |session| session.load(keys).await).await;
     match loaded {
         Ok(loaded) => {
             for (reply, stored) in replies.into_iter().zip(loaded) {
@@ -261,34 +263,35 @@ async fn load<D: Driver>(line: &mut Line<D>, keys: &[(TableId, Bytes)], replies:
     }
 }
 
-async fn one<D: Driver>(line: &mut Line<D>, ask: Ask) {
-    // Who waits no longer needs no answer.
+async fn one<D: Driver>(connection: &mut Connection<D>, ask: Request) {
+    // The caller may have stopped waiting.
     match ask {
-        Ask::Load { table, key, then } => load(line, &[(table, key)], vec![then]).await,
-        Ask::Raise { node, below, reply } => {
-            let raised = line.ask(async |session| session.raise(node.as_ref(), below).await).await;
+        Request::Load { table, key, then } => load(connection, &[(table, key)], vec![then]).await,
+        Request::Raise { node, below, reply } => {
+            let raised = connection.ask(async |session| session.raise(node.as_ref(), below).await).await;
             let _ = reply.send(raised);
         }
-        Ask::Writers { only, reply } => {
-            let found = line.ask(async |session| session.writers(only.as_ref()).await).await;
+        Request::Writers { only, reply } => {
+            let found = connection.ask(async |session| session.writers(only.as_ref()).await).await;
             let _ = reply.send(found);
         }
-        Ask::Scan { table, from, count, reply } => {
+        Request::Scan { table, from, count, reply } => {
             let from = from.as_ref().map(AsRef::as_ref);
-            let found: Result<Vec<_>, _> =
-                line.ask(async |session| -> Answers<_> { session.scan(table, from, count).await }).await;
+            let found: Result<Vec<_>, _> = connection
+                .ask(async |session| -> Answers<_> { session.scan(table, from, count).await })
+                .await;
             let _ = reply.send(found);
         }
-        Ask::Schema { reply } => {
-            let found = line.ask(async |session| session.schema().await).await;
+        Request::Schema { reply } => {
+            let found = connection.ask(async |session| session.schema().await).await;
             let _ = reply.send(found);
         }
-        Ask::Register { before, schema, reply } => {
-            let registered = line.ask(async |session| session.register(before, &schema).await).await;
+        Request::Register { before, schema, reply } => {
+            let registered = connection.ask(async |session| session.register(before, &schema).await).await;
             let _ = reply.send(registered);
         }
-        Ask::Tables { reply } => {
-            let found = line.ask(async |session| session.tables().await).await;
+        Request::Tables { reply } => {
+            let found = connection.ask(async |session| session.tables().await).await;
             let _ = reply.send(found);
         }
     }

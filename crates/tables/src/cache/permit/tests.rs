@@ -1,4 +1,4 @@
-//! Scripts in, text out: the life of one record. And a random life, in which each Reduce is answered once in the end.
+//! Scripted snapshot tests of one record's permit, and a randomized model test.
 
 mod ends;
 mod life;
@@ -10,7 +10,7 @@ use expect_test::Expect;
 
 use super::*;
 
-/// The core with what its cell would know.
+/// A permit with the context that its cell would supply.
 #[derive(Debug, Default)]
 struct World {
     permit: Permit,
@@ -110,11 +110,11 @@ fn show(action: Action) -> String {
     }
 }
 
-/// A deposed leader of the group that had the record still believes in the grant as it was.
+/// A deposed leader of the record's former shard may still send the unreduced grant.
 ///
 /// Holds: I2, Z-63, D51.
 #[test]
-fn a_grant_that_was_reduced_does_not_come_back_whole() {
+fn reduced_grant_is_not_restored() {
     let mut world = World::default();
     for line in
         ["modify 1", "granted 1 modify 7 reload", "loaded 7", "unpinned", "reduce 7 share", "modify 2"]

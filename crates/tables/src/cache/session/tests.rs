@@ -1,4 +1,4 @@
-//! What becomes of a cache when its session ends in one place before the other has heard of it.
+//! The cache's behaviour when the storage and the global cache disagree on whether a session has ended.
 
 use std::sync::Arc;
 
@@ -6,24 +6,24 @@ use base::NodeId;
 
 use super::*;
 use crate::arbiter::Arbiter;
-use crate::cache::{Load, Outward};
+use crate::cache::{CacheIo, Load};
 use crate::record::Durability;
-use crate::schema::standing::Standing;
+use crate::schema::registration::Registration;
 use crate::table::Table;
-use crate::tx::{Finish, Home, Level, Tx};
+use crate::tx::{CacheHandle, Finish, Level, Tx};
 use crate::{Record, Shape, TableId};
 
-/// Surroundings that do nothing.
+/// A global-cache client and I/O that do nothing.
 #[derive(Debug)]
-struct Nobody;
+struct Noop;
 
-impl Arbiter for Nobody {
-    fn say(&self, words: &mut Vec<Word>) {
-        words.clear();
+impl Arbiter for Noop {
+    fn say(&self, messages: &mut Vec<ToArbiter>) {
+        messages.clear();
     }
 }
 
-impl Outward for Nobody {
+impl CacheIo for Noop {
     fn load(&self, _: Load) {}
     fn raise(&self, _: Vec<Evicted>) {}
     fn look_at(&self, _: Mono) {}
@@ -47,7 +47,7 @@ impl Record for Coin {
 
 fn cache() -> Arc<Cache> {
     let (node, clock) = (NodeId::new("p").unwrap(), Box::new(|| Mono(1)));
-    let cache = Arc::new(Cache::new(node, "none", 1 << 20, clock, Arc::new(Nobody), Arc::new(Nobody)));
+    let cache = Arc::new(Cache::new(node, "none", 1 << 20, clock, Arc::new(Noop), Arc::new(Noop)));
     cache.opened(Epoch(1), fence(1), Mono(1_000));
     cache
 }
@@ -56,10 +56,10 @@ fn fence(session: u64) -> Fence {
     Fence::new(Epoch(1), session)
 }
 
-/// Holds the only record there is, and commits a change of it.
+/// Acquires the only record and commits a change to it.
 fn commit(cache: &Arc<Cache>, seq: u64) {
-    let table: Table<u64, Coin> = Table::new(cache.clone(), Standing::open());
-    let mut tx = Tx::new(Home::new(cache.clone()), Level::Serializable);
+    let table: Table<u64, Coin> = Table::new(cache.clone(), Registration::open());
+    let mut tx = Tx::new(CacheHandle::new(cache.clone()), Level::Serializable);
     assert!(table.get_or_default(&mut tx, &7).is_err());
     assert!(matches!(tx.finish(false), Finish::NotYet));
     let mut wants = std::mem::take(&mut tx.wants);
@@ -68,7 +68,7 @@ fn commit(cache: &Arc<Cache>, seq: u64) {
     let cell = wants[0].0.clone();
     let request = cell.lock().permit.asked().unwrap();
     let (mode, evicted) = (Mode::Modify, Vec::new());
-    cache.heard(&mut vec![Heard::Granted {
+    cache.heard(&mut vec![FromArbiter::Granted {
         request,
         mode,
         seq,
@@ -77,7 +77,7 @@ fn commit(cache: &Arc<Cache>, seq: u64) {
         evicted,
     }]);
     cache.step_locked(&cell, &mut cell.lock(), Event::Loaded { seq });
-    let mut tx = Tx::new(Home::new(cache.clone()), Level::Serializable);
+    let mut tx = Tx::new(CacheHandle::new(cache.clone()), Level::Serializable);
     table.put(&mut tx, &7, Coin { value: 2 }).unwrap();
     assert!(matches!(tx.finish(true), Finish::Committed(_)));
 }
@@ -86,12 +86,12 @@ fn fenced() -> crate::BackendError {
     crate::BackendError::Fenced { node: NodeId::new("p").unwrap(), fence: fence(1), below: fence(2) }
 }
 
-/// The storage has refused the session, and the arbiter renews it before it hears of that: what would be committed then
-/// could be answered as durable, and would never be written.
+/// The global cache renews a session that the storage has fenced out. Commits in it could be acknowledged as
+/// durable but would never be written.
 ///
 /// Holds: I7, I11.
 #[test]
-fn a_session_that_the_storage_has_refused_is_not_extended() {
+fn fenced_session_is_not_extended() {
     let cache = cache();
     commit(&cache, 1);
     let cut = cache.take().unwrap();
@@ -105,9 +105,9 @@ fn a_session_that_the_storage_has_refused_is_not_extended() {
     assert!(cache.is_leased());
 }
 
-/// A batch was on its way when its session was lost, and is refused when the next one has begun: that one goes on.
+/// A batch of a lost session is rejected after the next session has begun.
 #[test]
-fn a_late_refusal_of_an_earlier_session_ends_no_later_one() {
+fn late_rejection_does_not_end_next_session() {
     let cache = cache();
     commit(&cache, 1);
     let cut = cache.take().unwrap();

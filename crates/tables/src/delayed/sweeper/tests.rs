@@ -1,4 +1,4 @@
-//! Who counts and what is removed: scripts, and a model with providers that stand still, crash and come back.
+//! Scripted sweeper tests, and a model with providers that pause, crash and restart.
 
 mod model;
 
@@ -24,9 +24,9 @@ fn counted(elapsed_ms: u64, by: u64, tick: u64) -> Event {
     Event::Saw(Some(Counted { elapsed_ms, by, tick }))
 }
 
-/// The first one begins the record, adds what passes, and adds no pause as a whole.
+/// The first provider creates the clock and adds elapsed time, capped after a pause.
 #[test]
-fn who_counts_adds_what_has_passed() {
+fn ticker_adds_elapsed_time() {
     let mut one = Sweeper::new(1, INTERVAL, at(0));
     assert_eq!(step(&mut one, at(0), Event::Wake), [Action::Look]);
     let begins = [Action::Tick { seen: None, add_ms: 0 }];
@@ -38,14 +38,14 @@ fn who_counts_adds_what_has_passed() {
     assert_eq!(step(&mut one, at(5), Event::Wake), ticks);
     step(&mut one, at(5), counted(5_000, 1, 2));
     step(&mut one, at(5), Event::Page { rows: vec![], is_last: true });
-    // It stood still for an hour.
+    // It was paused for an hour.
     let ticks = [Action::Tick { seen: Some((1, 2)), add_ms: 7_500 }];
     assert_eq!(step(&mut one, at(3_605), Event::Wake), ticks);
 }
 
 /// A commit that took long is not added a second time.
 #[test]
-fn what_a_commit_takes_is_counted_once() {
+fn commit_latency_is_counted_once() {
     let mut one = Sweeper::new(1, INTERVAL, at(0));
     step(&mut one, at(0), Event::Wake);
     step(&mut one, at(0), Event::Saw(None));
@@ -54,9 +54,9 @@ fn what_a_commit_takes_is_counted_once() {
     assert_eq!(actions[1..], [Action::Tick { seen: Some((1, 1)), add_ms: 2_500 }]);
 }
 
-/// Another one counts when the record has not changed for three intervals, and the first one stops then.
+/// Another provider takes over after three intervals without a tick, and the first one then stops.
 #[test]
-fn who_is_silent_is_taken_over_from() {
+fn stalled_ticker_is_replaced() {
     let mut two = Sweeper::new(2, INTERVAL, at(0));
     step(&mut two, at(0), Event::Wake);
     step(&mut two, at(0), counted(70_000, 1, 9));
@@ -75,16 +75,16 @@ fn who_is_silent_is_taken_over_from() {
     let ticks = [Action::Tick { seen: Some((1, 9)), add_ms: 7_500 }];
     assert_eq!(step(&mut one, at(40), Event::Wake), ticks);
     step(&mut one, at(40), counted(75_000, 2, 11));
-    assert_eq!(step(&mut one, at(50), Event::Wake), [Action::Look], "it is not the one that counts any more");
+    assert_eq!(step(&mut one, at(50), Event::Wake), [Action::Look], "it is no longer the ticker");
 }
 
 fn row(due: u64, record: u128, known: bool) -> Row {
     Row { due, record, table: TableId(1), key: Bytes::from_static(b"k"), known }
 }
 
-/// What can't be removed here keeps nothing behind it from being removed.
+/// Removals of unknown tables do not block later ones.
 #[test]
-fn what_is_not_known_here_is_left_and_counted() {
+fn unknown_tables_are_skipped_and_counted() {
     let mut one = Sweeper::new(1, INTERVAL, at(0));
     step(&mut one, at(0), Event::Wake);
     let actions = step(&mut one, at(0), counted(90_000, 1, 9));
@@ -101,14 +101,14 @@ fn what_is_not_known_here_is_left_and_counted() {
     assert_eq!(one.totals(), Totals { removed: 2, late: 1, failed: 0, left: 3 });
 }
 
-/// What was read, what has passed since, and an interval that who counts may not have added yet.
+/// The reading, the time since, and one interval that the ticker may not have added yet.
 #[test]
-fn a_delay_begins_at_the_latest_time_that_it_may_be() {
+fn delay_counts_from_clock_upper_bound() {
     let known = Known { elapsed_ms: 5_000, at: at(100) };
     assert_eq!(due(known, at(130), INTERVAL, 60_000), 5_000 + 30_000 + 10_000 + 60_000);
 }
 
-/// Whatever is asked for is at most never.
+/// The due time saturates.
 #[test]
 fn a_huge_delay_never_comes() {
     let known = Known { elapsed_ms: u64::MAX - 5, at: at(0) };
@@ -124,8 +124,8 @@ const SECOND: u64 = 1_000_000;
 proptest! {
     #![proptest_config(ProptestConfig { cases: 96, ..ProptestConfig::default() })]
 
-    /// Providers stand still, crash, take over and come back: nothing is removed early, nothing is lost, and what is asked
-    /// for when they are well is removed in time.
+    /// Under pauses, crashes and takeovers no removal is early or lost, and without faults removals are on
+    /// time.
     /// Holds: A53, S22.
     #[test]
     fn nothing_is_lost_and_nothing_is_early(seed: u64, providers in 1..4usize) {
@@ -153,7 +153,7 @@ proptest! {
             }
             world.providers[index].as_mut().unwrap().still = 0;
         }
-        // Somebody counts by now.
+        // There is a ticker by now.
         world.run_until(world.now + 1_000 * SECOND);
         prop_assert!(world.removed > before || world.stands.len() < 40);
         let long = |world: &World| world.stands.values().filter(|stands| stands.2 < DAY * SECOND).count();
@@ -170,15 +170,15 @@ proptest! {
         world.run_until(world.now + 400 * SECOND);
         prop_assert_eq!(long(&world), 0);
         prop_assert!(world.latest <= 25 * SECOND, "{} us late", world.latest);
-        // What is not due stands.
+        // Removals that are not due remain.
         prop_assert_eq!(world.rows.len(), world.stands.len());
     }
 }
 
-/// Thirty days, in milliseconds, are more than 31 bits have; the head of what waits is not due, and stays.
+/// Thirty days in milliseconds exceed 31 bits. The first scheduled removal stays until it is due.
 /// Holds: A53, S22.
 #[test]
-fn thirty_days_are_thirty_days() {
+fn thirty_day_delay_does_not_overflow() {
     let mut world = World::new(7, 2);
     world.faults = false;
     (0..2).for_each(|index| world.start(index));
@@ -190,7 +190,7 @@ fn thirty_days_are_thirty_days() {
     }
     world.run_until(begins + 29 * DAY * SECOND);
     assert_eq!((world.removed, world.rows.len()), (0, 2));
-    // The one that counts is gone, and the other one goes on.
+    // The ticker crashes and the other provider takes over.
     let counts = world.record.unwrap().by;
     let gone =
         world.providers.iter().position(|one| one.as_ref().is_some_and(|one| one.me == counts)).unwrap();

@@ -1,4 +1,4 @@
-//! What passes beside what is registered, what is refused and in which words.
+//! Which schema changes are accepted, and the messages for those that are rejected.
 
 use expect_test::{Expect, expect};
 
@@ -36,7 +36,7 @@ fn table(id: u32, names: &str, key: &str, messages: &[&[&str]]) -> TableShape {
     TableShape { id: TableId(id), names, key: key.to_owned(), graph: Graph { messages } }
 }
 
-/// One after another, each beside what was registered before.
+/// Registers the versions in order.
 fn registered(versions: &[TableShape]) -> Schema {
     versions.iter().fold(Schema::default(), |schema, version| {
         merge(&schema, std::slice::from_ref(version)).unwrap().unwrap_or(schema)
@@ -70,7 +70,7 @@ fn purse() -> TableShape {
 }
 
 #[test]
-fn what_is_registered_grows_and_an_earlier_version_comes_back() {
+fn schema_grows_and_allows_rollback() {
     let next = table(
         1,
         "wallet,purse",
@@ -95,7 +95,7 @@ fn what_is_registered_grows_and_an_earlier_version_comes_back() {
           m3: 1 deep bool
     "#]]
     .assert_eq(&shown(&schema));
-    // Also when the renamed one says no longer what it was called.
+    // Also when the renamed version no longer lists its former name.
     let later = table(1, "wallet", "u64", &[&["1 coins uint64"]]);
     for version in [purse(), next, later] {
         assert_eq!(merge(&schema, &[version]), Ok(None));
@@ -105,7 +105,7 @@ fn what_is_registered_grows_and_an_earlier_version_comes_back() {
 
 /// Holds: A58.
 #[test]
-fn each_thing_that_does_not_fit_is_said_with_its_way_out() {
+fn each_incompatibility_is_reported_with_its_fix() {
     refused(
         &[purse(), table(2, "score", "u64", &[&[]])],
         &[
@@ -123,27 +123,27 @@ fn each_thing_that_does_not_fit_is_said_with_its_way_out() {
             ),
         ],
         &expect![[r#"
-            table `rank`: id 2 is table `score` at the storage; give the new table an id of its own; if `score` was renamed say `was = "score"`
-            table `purse`: the storage has `purse` under id 1, not 3; give it id 1 again, or give a new table a name of its own
-            table `rating`: the storage has `score` under id 2, not 4; give it id 2 again, or give a new table a name of its own
-            table `purse`, field `gold`: tag 1 holds uint64 at the storage and can't become int64; leave tag 1 to `gold` and take a new tag
-            table `purse`, field `place`: tag 2 holds repeated message at the storage and can't become message; leave tag 2 to `places` and take a new tag
-            table `purse`, field `bag`: tag 3 holds map of string to message at the storage and can't become map of uint64 to message; leave tag 3 to `bag` and take a new tag
+            table `rank`: id 2 is registered to table `score`; give the new table its own id, or add `was = "score"` if `score` was renamed
+            table `purse`: `purse` is registered with id 1, not 3; restore id 1, or give the new table its own name
+            table `rating`: `score` is registered with id 2, not 4; restore id 2, or give the new table its own name
+            table `purse`, field `gold`: tag 1 cannot change from uint64 to int64; leave tag 1 to `gold` and use a new tag
+            table `purse`, field `place`: tag 2 cannot change from repeated message to message; leave tag 2 to `places` and use a new tag
+            table `purse`, field `bag`: tag 3 cannot change from map of string to message to map of uint64 to message; leave tag 3 to `bag` and use a new tag
         "#]],
     );
     refused(
         &[purse()],
         &[table(1, "purse", "(u64,text)", PURSE)],
         &expect![[r#"
-            table `purse`: its keys are `u64` at the storage and can't become `(u64,text)`; make a new table with an id of its own, and a transaction that moves the records
+            table `purse`: the key type cannot change from `u64` to `(u64,text)`; create a table with a new id and move the records in a transaction
         "#]],
     );
     refused(
         &[purse()],
         &[table(1, "purse", "u64", &[&["1 silver uint64", "2 places many m1"], &["1 buyer string"]])],
         &expect![[r#"
-            table `purse`, field `silver`: tag 1 is `gold` at the storage; leave tag 1 to `gold` and take a new tag; if `gold` was renamed say `was = "gold"`
-            table `purse`, field `places.buyer`: tag 1 is `seller` at the storage; leave tag 1 to `seller` and take a new tag; if `seller` was renamed say `was = "seller"`
+            table `purse`, field `silver`: tag 1 is registered to `gold`; use a new tag, or add `was = "gold"` if `gold` was renamed
+            table `purse`, field `places.buyer`: tag 1 is registered to `seller`; use a new tag, or add `was = "seller"` if `seller` was renamed
         "#]],
     );
 }
@@ -152,31 +152,31 @@ fn each_thing_that_does_not_fit_is_said_with_its_way_out() {
 ///
 /// Holds: A58.
 #[test]
-fn a_tag_is_not_taken_again() {
+fn removed_tag_cannot_be_reused() {
     let without = table(1, "purse", "u64", &[&["2 silver uint64"]]);
     refused(
         &[table(1, "purse", "u64", &[&["1 gold uint64"]]), without],
         &[table(1, "purse", "u64", &[&["1 copper uint64", "2 silver uint64"]])],
         &expect![[r#"
-            table `purse`, field `copper`: tag 1 is `gold` at the storage; leave tag 1 to `gold` and take a new tag; if `gold` was renamed say `was = "gold"`
+            table `purse`, field `copper`: tag 1 is registered to `gold`; use a new tag, or add `was = "gold"` if `gold` was renamed
         "#]],
     );
 }
 
-/// Two tables of one provider that do not fit beside each other, which the database itself does not see.
+/// A conflict between two tables of one provider, which `Db::table` does not detect.
 #[test]
-fn tables_of_one_version_are_judged_beside_each_other() {
+fn tables_of_one_version_are_cross_checked() {
     refused(
         &[],
         &[purse(), table(2, "purse", "u64", PURSE)],
         &expect![[r#"
-            table `purse`: the storage has `purse` under id 1, not 2; give it id 1 again, or give a new table a name of its own
+            table `purse`: `purse` is registered with id 1, not 2; restore id 1, or give the new table its own name
         "#]],
     );
 }
 
 #[test]
-fn there_are_bounds() {
+fn limits_are_enforced() {
     let long = "n".repeat(NAME_BYTES_MAX + 1);
     for (names, field) in [(long.as_str(), "1 a bool".to_owned()), ("t", format!("1 {long} bool"))] {
         let error = merge(&Schema::default(), &[table(1, names, "u64", &[&[&field]])]).unwrap_err();
@@ -213,7 +213,7 @@ fn there_are_bounds() {
 
 /// One version has one type in two places where another has two: neither gets the other's fields.
 #[test]
-fn a_type_may_be_divided() {
+fn shared_type_can_be_split() {
     let one = table(1, "t", "u64", &[&["1 a m1", "2 b m1"], &["1 x bool"]]);
     let two = table(
         1,
@@ -267,9 +267,9 @@ enum Color {
     Red = 0,
 }
 
-/// A message may hold itself, in every way; tags that are not said are those of `prost`.
+/// Messages may be recursive in every way, and implicit tags follow `prost`.
 #[test]
-fn a_shape_is_what_the_derives_saw() {
+fn derived_shape_matches_the_message() {
     let table =
         TableShape { id: TableId(1), names: vec!["t".into()], key: "u8".into(), graph: graph::<Tree>() };
     let all = registered(&[table]);
@@ -302,9 +302,9 @@ fn keys(mut bytes: &[u8]) -> Vec<u8> {
     tags
 }
 
-/// Bytes that nobody has registered.
+/// Corrupt or unsupported schema bytes.
 #[test]
-fn a_schema_that_can_not_be_read_is_said() {
+fn unreadable_schema_is_reported() {
     assert_eq!(stored::read(&[]), Ok(Schema::default()));
     assert!(stored::read(&[0xff]).unwrap_err().starts_with("it is damaged"));
     assert!(stored::read(&[8, 3]).unwrap_err().starts_with("a later release has written it in format 3"));

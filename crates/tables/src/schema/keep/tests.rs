@@ -31,12 +31,12 @@ enum LaterChoice {
     #[prost(uint32, tag = "2")]
     Small(u32),
     #[prost(string, tag = "3")]
-    Word(String),
+    Text(String),
     #[prost(bool, tag = "4")]
     Newer(bool),
 }
 
-/// The same before, with one spelling less and another of its numbers.
+/// The earlier version, with fewer fields and unpacked numbers.
 #[derive(Clone, PartialEq, prost::Message, crate::Shape)]
 #[record(crate = "crate")]
 struct Earlier {
@@ -63,7 +63,7 @@ enum EarlierChoice {
     #[prost(uint32, tag = "2")]
     Small(u32),
     #[prost(string, tag = "3")]
-    Word(String),
+    Text(String),
 }
 
 fn place(seller: &str, note: &str) -> LaterPlace {
@@ -85,9 +85,9 @@ fn notes(later: &Later) -> Vec<(&str, &str)> {
     later.places.iter().map(|place| (place.seller.as_str(), place.note.as_str())).collect()
 }
 
-/// Also those that are alike in all that is known, and where both versions write the same in another way.
+/// Includes elements whose known fields are equal, and values that the versions encode differently.
 #[test]
-fn an_element_is_known_by_what_is_known_of_it() {
+fn list_elements_are_matched_by_known_fields() {
     let places = [("a", "1"), ("b", "2"), ("a", "3"), ("c", "")].map(|(seller, note)| place(seller, note));
     let later = Later { places: places.into(), choice: None };
     let of = |change: fn(&mut Earlier)| {
@@ -102,7 +102,7 @@ fn an_element_is_known_by_what_is_known_of_it() {
     assert_eq!(of(|e| drop(e.places.remove(1))), is(&["a1", "a3", "c"], 1));
     assert_eq!(of(|e| drop(e.places.remove(3))), is(&["a1", "b2", "a3"], 0));
     assert_eq!(of(|e| e.places.insert(0, EarlierPlace::default())), is(&["", "a1", "b2", "a3", "c"], 0));
-    // Nobody knows which is which any more.
+    // The elements can no longer be matched.
     assert_eq!(
         of(|e| {
             e.places.pop();
@@ -112,14 +112,14 @@ fn an_element_is_known_by_what_is_known_of_it() {
     );
 }
 
-/// What was chosen last counts, whichever version chose.
+/// The last choice wins, regardless of the version that made it.
 #[test]
-fn a_choice_of_a_later_version_stays_until_another_is_made() {
+fn unknown_oneof_variant_stays_until_replaced() {
     let later = Later { places: Vec::new(), choice: Some(LaterChoice::Newer(true)) };
     assert_eq!(rewritten(&later, |earlier| assert_eq!(earlier.choice, None)), (later.clone(), 0));
     for (mine, theirs) in [
         (EarlierChoice::Small(0), LaterChoice::Small(0)),
-        (EarlierChoice::Word("w".into()), LaterChoice::Word("w".into())),
+        (EarlierChoice::Text("w".into()), LaterChoice::Text("w".into())),
     ] {
         let (now, _) = rewritten(&later, |earlier| earlier.choice = Some(mine));
         assert_eq!(now.choice, Some(theirs));

@@ -1,4 +1,4 @@
-//! What providers trade, and what must be true of it.
+//! The trading workload and its invariants.
 
 use tables::{Db, Error, Options, Record, Table};
 
@@ -35,13 +35,13 @@ impl Bank {
         Self { db, accounts, trades }
     }
 
-    /// Makes a provider's next trade, and says which it was.
+    /// Makes a provider's next trade and returns its number.
     pub async fn trade(&self, node: &str, number: u64) -> Result<u64, Error> {
         let mixed = base::hash::mix(number ^ base::hash::bytes(node.as_bytes()));
         let (from, to) = (mixed % ACCOUNTS, (mixed >> 20) % ACCOUNTS);
         let options = Options { timeout: base::Span::secs(30), ..Options::default() };
         let traded = self.db.run_with(options, |tx| {
-            self.accounts.want_mut(tx, &[from, to])?;
+            self.accounts.prefetch_mut(tx, &[from, to])?;
             for (key, coins) in [(from, -3), (to, 3)] {
                 let account = self.accounts.get_or_default(tx, &key)?;
                 if !account.open {

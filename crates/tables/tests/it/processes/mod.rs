@@ -1,5 +1,5 @@
-//! Providers as processes over one storage and one arbiter, which are killed and frozen while they trade: nothing that was
-//! acknowledged is lost, and no coin is made or lost.
+//! Provider processes on one storage and one global cache are killed and frozen while they trade. No
+//! acknowledged trade is lost, and the coin total is constant.
 
 mod bank;
 mod part;

@@ -1,4 +1,4 @@
-//! A process of the test: this test's own program, told by its environment what it is.
+//! Child processes: the test binary itself, with its role in an environment variable.
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::SocketAddr;
@@ -12,18 +12,18 @@ use net::Security;
 use node::Clock;
 use node::config::Time;
 use std::sync::Arc;
-use tables::arbiter::client::{Client, Env, Place};
+use tables::arbiter::client::{Addresses, Client, Env};
 use tables::backend::{Backend, Database, DatabaseSettings};
 use tables::{Db, Settings};
 
 use super::bank::Bank;
 use super::storage::Remote;
 
-/// What a process is: `arbiter ADDR EPOCH` or `provider NODE EPOCH ARBITER STORAGE`. Without it a child's test does nothing.
+/// The role: `arbiter ADDR EPOCH` or `provider NODE EPOCH ARBITER STORAGE`. Without it, `child` does nothing.
 const PART: &str = "LINKSTEAD_TABLES_TEST_PART";
-/// Whatever must happen happens within this, also on a busy machine.
+/// Upper bound for any wait, even on a busy machine.
 pub const PATIENCE: Duration = Duration::from_secs(60);
-/// Who is silent for so long is evicted.
+/// An unresponsive provider is evicted after this time.
 pub const EVICTION: Duration = Duration::from_millis(3_500);
 
 pub fn config(listen: SocketAddr) -> Config {
@@ -38,7 +38,7 @@ pub fn config(listen: SocketAddr) -> Config {
     }
 }
 
-/// Not a test by itself: what the others start, freeze and kill.
+/// Entry point of the child processes that the tests start, freeze and kill.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn child() {
     let Ok(part) = std::env::var(PART) else { return };
@@ -81,12 +81,12 @@ async fn backend(storage: &str) -> Arc<dyn Backend> {
 pub async fn connect(node: &str, epoch: u64, arbiter: &str, storage: &str) -> Db {
     let backend = backend(storage).await;
     let (cluster, node, clock) = ("test".to_owned(), NodeId::new(node).unwrap(), Clock::start());
-    let (security, place) = (Security::Insecure, Place::Listed(vec![arbiter.to_owned()]));
+    let (security, place) = (Security::Insecure, Addresses::Listed(vec![arbiter.to_owned()]));
     let storages = backend.id().map(|id| (backend.name().to_owned(), id)).into_iter().collect();
     let env = Env { cluster, node: node.clone(), epoch: Epoch(epoch), security, clock, storages, place };
     let client = Arc::new(Client::new(env));
     let opening = Db::with(Settings::new(node), backend, client.clone(), clock).unwrap();
-    client.start(opening.hear()).unwrap();
+    client.start(opening.listener()).unwrap();
     opening.done()
 }
 
@@ -107,7 +107,7 @@ fn say(line: &str) {
     }
 }
 
-/// A process that runs, and what it says.
+/// A running child process and its output.
 pub struct Part {
     child: Child,
     lines: Receiver<String>,

@@ -1,4 +1,4 @@
-//! A storage that processes share: kept by the test, reached over a socket. It stands for a database server.
+//! A shared storage that the test serves over a socket, in place of a database server.
 
 use std::net::SocketAddr;
 use std::ops::Bound;
@@ -14,9 +14,9 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::Mutex;
 
-/// Requests and answers, one after another.
+/// A request or response.
 #[derive(Clone, PartialEq, Message)]
-struct Said {
+struct Packet {
     /// 1: load, 2: apply, 3: raise, 4: schema, 5: register. In an answer: 0 fine, 1 fenced, 2 superseded, 3 other.
     #[prost(uint32, tag = "1")]
     what: u32,
@@ -45,19 +45,19 @@ struct One {
     value: Option<Vec<u8>>,
 }
 
-async fn say(stream: &mut TcpStream, said: &Said) -> std::io::Result<()> {
-    let bytes = said.encode_to_vec();
+async fn send(stream: &mut TcpStream, packet: &Packet) -> std::io::Result<()> {
+    let bytes = packet.encode_to_vec();
     stream.write_u32(bytes.len() as u32).await?;
     stream.write_all(&bytes).await
 }
 
-async fn hear(stream: &mut TcpStream) -> std::io::Result<Said> {
+async fn receive(stream: &mut TcpStream) -> std::io::Result<Packet> {
     let mut bytes = vec![0; stream.read_u32().await? as usize];
     stream.read_exact(&mut bytes).await?;
-    Said::decode(bytes.as_slice()).map_err(std::io::Error::other)
+    Packet::decode(bytes.as_slice()).map_err(std::io::Error::other)
 }
 
-/// Serves `backend` to whoever connects.
+/// Serves `backend` on a local port.
 pub async fn serve(backend: Arc<dyn Backend>) -> SocketAddr {
     let listener = Tcp.bind(([127, 0, 0, 1], 0).into()).await.unwrap();
     let addr = listener.local_addr().unwrap();
@@ -67,9 +67,9 @@ pub async fn serve(backend: Arc<dyn Backend>) -> SocketAddr {
             let backend = backend.clone();
             tokio::spawn(async move {
                 // Ends with its caller.
-                while let Ok(said) = hear(&mut stream).await {
-                    let answer = answer(&*backend, said).await;
-                    if say(&mut stream, &answer).await.is_err() {
+                while let Ok(packet) = receive(&mut stream).await {
+                    let answer = answer(&*backend, packet).await;
+                    if send(&mut stream, &answer).await.is_err() {
                         return;
                     }
                 }
@@ -79,18 +79,18 @@ pub async fn serve(backend: Arc<dyn Backend>) -> SocketAddr {
     addr
 }
 
-async fn answer(backend: &dyn Backend, said: Said) -> Said {
-    let node = said.node.as_deref().map(|node| NodeId::new(node).unwrap());
-    match said.what {
-        1 => match backend.load(TableId(said.table), &said.key).await {
+async fn answer(backend: &dyn Backend, packet: Packet) -> Packet {
+    let node = packet.node.as_deref().map(|node| NodeId::new(node).unwrap());
+    match packet.what {
+        1 => match backend.load(TableId(packet.table), &packet.key).await {
             Ok(stored) => {
-                Said { records: stored.map(one_of_stored).into_iter().collect(), ..Said::default() }
+                Packet { records: stored.map(one_of_stored).into_iter().collect(), ..Packet::default() }
             }
             Err(error) => refused(&error),
         },
         2 => {
-            let [epoch, session, first, last] = said.numbers[..] else { panic!("{said:?}") };
-            let changes = said.records.into_iter().map(|one| Change {
+            let [epoch, session, first, last] = packet.numbers[..] else { panic!("{packet:?}") };
+            let changes = packet.records.into_iter().map(|one| Change {
                 table: TableId(one.table),
                 key: one.key.into(),
                 granted: Granted { epoch: Epoch(one.numbers[0]), seq: one.numbers[1] },
@@ -104,21 +104,24 @@ async fn answer(backend: &dyn Backend, said: Said) -> Said {
                 last: Csn(last),
                 changes: changes.collect(),
             };
-            backend.apply(batch).await.map_or_else(|error| refused(&error), |_| Said::default())
+            backend.apply(batch).await.map_or_else(|error| refused(&error), |_| Packet::default())
         }
         4 => match backend.schema().await {
             Ok((revision, schema)) => {
-                Said { numbers: vec![revision], key: schema.to_vec(), ..Said::default() }
+                Packet { numbers: vec![revision], key: schema.to_vec(), ..Packet::default() }
             }
             Err(error) => refused(&error),
         },
-        5 => match backend.register(said.numbers[0], said.key.into()).await {
-            Ok(registered) => Said { numbers: vec![u64::from(registered)], ..Said::default() },
+        5 => match backend.register(packet.numbers[0], packet.key.into()).await {
+            Ok(registered) => Packet { numbers: vec![u64::from(registered)], ..Packet::default() },
             Err(error) => refused(&error),
         },
         _ => {
-            let fence = Fence::new(Epoch(said.numbers[0]), said.numbers[1]);
-            backend.raise_fence(node, fence).await.map_or_else(|error| refused(&error), |()| Said::default())
+            let fence = Fence::new(Epoch(packet.numbers[0]), packet.numbers[1]);
+            backend
+                .raise_fence(node, fence)
+                .await
+                .map_or_else(|error| refused(&error), |()| Packet::default())
         }
     }
 }
@@ -128,13 +131,13 @@ fn one_of_stored(stored: Stored) -> One {
     One { numbers, value: Some(stored.value.to_vec()), ..One::default() }
 }
 
-fn refused(error: &BackendError) -> Said {
+fn refused(error: &BackendError) -> Packet {
     let what = match error {
         BackendError::Fenced { .. } => 1,
         BackendError::Superseded { .. } => 2,
         _ => 3,
     };
-    Said { what, ..Said::default() }
+    Packet { what, ..Packet::default() }
 }
 
 /// The storage as a provider reaches it.
@@ -150,7 +153,7 @@ impl Remote {
         Self { addr, reading: Mutex::new(None), writing: Mutex::new(None) }
     }
 
-    async fn ask(&self, line: &Mutex<Option<TcpStream>>, said: Said) -> Result<Said, BackendError> {
+    async fn ask(&self, line: &Mutex<Option<TcpStream>>, packet: Packet) -> Result<Packet, BackendError> {
         let failed = |error: std::io::Error| BackendError::Storage(StoreError::Failed(error.to_string()));
         let mut line = line.lock().await;
         // A call that was dropped leaves no half of it behind.
@@ -158,8 +161,8 @@ impl Remote {
             Some(stream) => stream,
             None => Tcp.connect(&self.addr.to_string()).await.map_err(failed)?,
         };
-        say(&mut stream, &said).await.map_err(failed)?;
-        let answer = hear(&mut stream).await.map_err(failed)?;
+        send(&mut stream, &packet).await.map_err(failed)?;
+        let answer = receive(&mut stream).await.map_err(failed)?;
         *line = Some(stream);
         let (fence, granted) = (Fence::default(), Granted::default());
         match answer.what {
@@ -184,9 +187,9 @@ impl Backend for Remote {
     }
 
     fn load<'a>(&'a self, table: TableId, key: &'a [u8]) -> Answer<'a, Option<Stored>> {
-        let said = Said { what: 1, table: table.0, key: key.to_vec(), ..Said::default() };
+        let packet = Packet { what: 1, table: table.0, key: key.to_vec(), ..Packet::default() };
         Box::pin(async move {
-            let answer = self.ask(&self.reading, said).await?;
+            let answer = self.ask(&self.reading, packet).await?;
             Ok(answer.records.into_iter().next().map(|one| Stored {
                 granted: Granted { epoch: Epoch(one.numbers[0]), seq: one.numbers[1] },
                 version: one.numbers[2],
@@ -202,20 +205,21 @@ impl Backend for Remote {
             numbers: vec![change.granted.epoch.0, change.granted.seq, change.version],
             value: change.value.as_ref().map(|value| value.to_vec()),
         });
-        let said = Said {
+        let packet = Packet {
             what: 2,
             node: Some(batch.node.to_string()),
             numbers: vec![batch.fence.epoch.0, batch.fence.session, batch.first.0, batch.last.0],
             records: records.collect(),
-            ..Said::default()
+            ..Packet::default()
         };
-        Box::pin(async move { self.ask(&self.writing, said).await.map(|_| Applied::Now) })
+        Box::pin(async move { self.ask(&self.writing, packet).await.map(|_| Applied::Now) })
     }
 
     fn raise_fence(&self, node: Option<NodeId>, below: Fence) -> Answer<'_, ()> {
         let node = node.map(|node| node.to_string());
-        let said = Said { what: 3, node, numbers: vec![below.epoch.0, below.session], ..Said::default() };
-        Box::pin(async move { self.ask(&self.reading, said).await.map(drop) })
+        let packet =
+            Packet { what: 3, node, numbers: vec![below.epoch.0, below.session], ..Packet::default() };
+        Box::pin(async move { self.ask(&self.reading, packet).await.map(drop) })
     }
 
     fn durable(&self, _node: NodeId) -> Answer<'_, Option<(Fence, Csn)>> {
@@ -223,16 +227,16 @@ impl Backend for Remote {
     }
 
     fn schema(&self) -> Answer<'_, (u64, Bytes)> {
-        let said = Said { what: 4, ..Said::default() };
+        let packet = Packet { what: 4, ..Packet::default() };
         Box::pin(async move {
-            let answer = self.ask(&self.reading, said).await?;
+            let answer = self.ask(&self.reading, packet).await?;
             Ok((answer.numbers[0], answer.key.into()))
         })
     }
 
     fn register(&self, before: u64, schema: Bytes) -> Answer<'_, bool> {
-        let said = Said { what: 5, numbers: vec![before], key: schema.to_vec(), ..Said::default() };
-        Box::pin(async move { Ok(self.ask(&self.reading, said).await?.numbers[0] == 1) })
+        let packet = Packet { what: 5, numbers: vec![before], key: schema.to_vec(), ..Packet::default() };
+        Box::pin(async move { Ok(self.ask(&self.reading, packet).await?.numbers[0] == 1) })
     }
 
     fn scan<'a>(&'a self, _: TableId, _: Bound<&'a [u8]>, _: usize) -> Answer<'a, Vec<(Bytes, Stored)>> {

@@ -1,4 +1,4 @@
-//! Two providers trade over the same accounts; what happens to them and to the arbiter meanwhile.
+//! Two providers trade on the same accounts while they and the global cache fail.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -40,7 +40,7 @@ impl World {
         Part::start(&format!("provider {node} {epoch} {} {}", self.addr, self.storage))
     }
 
-    /// What was acknowledged is there, and the sums hold: as another provider sees it.
+    /// Checks from another provider that acknowledged trades exist and the total is unchanged.
     async fn check(&self, acknowledged: [(&str, u64); 2]) {
         let bank = Bank::new(connect("checker", 1, &self.addr, &self.storage).await);
         for (node, acknowledged) in acknowledged {
@@ -102,12 +102,12 @@ async fn a_provider_that_is_killed_mid_trade_comes_back() {
     world.check(acknowledged).await;
 }
 
-/// An arbiter that is killed and restarted is found again; nothing is granted before whoever held something has reasserted
-/// it or has lost its lease.
+/// Providers reconnect to a restarted global cache, which grants nothing until earlier holders have
+/// reasserted or their leases have expired.
 ///
 /// Holds: Z-54, A6.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_arbiter_that_is_killed_is_found_again() {
+async fn providers_reconnect_to_restarted_global_cache() {
     let mut world = World::new().await;
     let (mut a, mut b) = (world.provider("game-1", 1), world.provider("game-2", 1));
     for epoch in 2..4 {
@@ -129,8 +129,8 @@ fn rounds() -> u64 {
     std::env::var("LINKSTEAD_KILL_ROUNDS").ok().and_then(|text| text.parse().ok()).unwrap_or(20)
 }
 
-/// Providers are killed at any moment, one after the other, and now and then the server; each begins anew at once. Nothing
-/// that was acknowledged is lost.
+/// Providers, and sometimes the server, are killed at random moments and restarted at once. No acknowledged
+/// trade is lost.
 async fn kill(mut world: World) {
     let names = ["game-1", "game-2"];
     let mut parts = names.map(|node| world.provider(node, 1));

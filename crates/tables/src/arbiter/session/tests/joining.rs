@@ -1,11 +1,11 @@
-//! What a welcome means.
+//! Handling of login responses.
 
 use expect_test::expect;
 
 use super::check;
 
 #[test]
-fn the_same_session_goes_on_over_another_connection() {
+fn session_resumes_on_new_connection() {
     check(
         "connected
          welcome 7/1
@@ -42,7 +42,7 @@ fn the_same_session_goes_on_over_another_connection() {
 }
 
 #[test]
-fn a_later_life_of_the_arbiter_is_told_what_is_held() {
+fn grants_are_reasserted_after_restart() {
     check(
         "connected
          welcome 7/1
@@ -83,7 +83,7 @@ fn a_later_life_of_the_arbiter_is_told_what_is_held() {
 }
 
 #[test]
-fn what_has_no_answer_when_the_connection_breaks_is_reasserted_again() {
+fn unanswered_reassertions_are_resent() {
     check(
         "connected
          welcome 7/1
@@ -138,7 +138,7 @@ fn what_has_no_answer_when_the_connection_breaks_is_reasserted_again() {
     );
 }
 
-/// Who is told nothing for so long has dropped everything, whatever the arbiter's later life would take.
+/// After lease expiry all records are dropped, even if the restarted global cache would accept them.
 #[test]
 fn after_the_lease_nothing_is_reasserted() {
     check(
@@ -167,7 +167,7 @@ fn after_the_lease_nothing_is_reasserted() {
 }
 
 #[test]
-fn another_session_of_the_same_life_means_that_ours_is_over() {
+fn new_session_in_same_epoch_ends_the_old_one() {
     check(
         "connected
          welcome 7/1
@@ -190,9 +190,9 @@ fn another_session_of_the_same_life_means_that_ours_is_over() {
     );
 }
 
-/// The answer that said so first was lost.
+/// The first login response was lost.
 #[test]
-fn a_session_that_was_never_heard_of_is_opened() {
+fn unknown_session_is_opened() {
     check(
         "connected
          closed
@@ -212,7 +212,7 @@ fn a_session_that_was_never_heard_of_is_opened() {
 }
 
 #[test]
-fn a_session_whose_records_are_dropped_is_left_to_its_eviction() {
+fn dropped_session_waits_for_eviction() {
     check(
         "connected
          welcome 7/1

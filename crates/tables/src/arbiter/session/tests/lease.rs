@@ -7,7 +7,7 @@ use expect_test::expect;
 use super::{Event, Session, Welcome, check, ms, step};
 
 #[test]
-fn the_lease_counts_from_when_the_answered_renewal_was_sent() {
+fn lease_counts_from_renewal_send_time() {
     check(
         "connected
          at 300
@@ -43,7 +43,7 @@ fn the_lease_counts_from_when_the_answered_renewal_was_sent() {
 }
 
 #[test]
-fn without_an_answer_it_releases_and_then_loses_once_each() {
+fn unrenewed_lease_is_released_then_lost_once() {
     check(
         "connected
          welcome 7/1
@@ -100,7 +100,7 @@ fn a_pause_longer_than_the_lease_ends_it_at_once() {
 }
 
 #[test]
-fn an_answer_during_the_release_takes_it_back() {
+fn response_during_release_restores_lease() {
     check(
         "connected
          welcome 7/1

@@ -1,11 +1,11 @@
-//! Who is not let in, whom we don't believe, and leaving.
+//! Rejected logins, invalid welcomes and logout.
 
 use expect_test::expect;
 
 use super::check;
 
 #[test]
-fn refusals_say_whether_to_come_again() {
+fn rejection_code_determines_retry() {
     check(
         "connected
          refused OTHER_STORAGE
@@ -57,7 +57,7 @@ fn refusals_say_whether_to_come_again() {
 }
 
 #[test]
-fn welcomes_that_can_not_be_kept_are_refused() {
+fn invalid_welcomes_are_rejected() {
     check(
         "connected
          welcome 7/1 terms 1000 4000 3000 8750
@@ -109,7 +109,7 @@ fn welcomes_that_can_not_be_kept_are_refused() {
 }
 
 #[test]
-fn who_leaves_drops_everything_before_it_says_so() {
+fn leave_drops_records_before_logout() {
     check(
         "connected
          welcome 7/1

@@ -1,51 +1,57 @@
-//! A batch, as one transaction: its writer is looked at, its records are written where no later grant stands, and all of it
-//! is committed or nothing.
+//! Applies a batch as one transaction: check the writer, write the records unless one has a newer grant,
+//! commit.
 
 use base::{Epoch, Fence};
 use mysql_async::prelude::Queryable;
 use mysql_async::{Error, Params};
 
-use super::super::apply::Made;
+use super::super::apply::Outcome;
 use super::super::driver::{Fault, signed, within};
-use super::rows::{cut, grants, joined, list, records};
-use super::session::My;
-use super::trouble::OUT_OF_RANGE;
-use crate::backend::error::Trouble;
+use super::errors::OUT_OF_RANGE;
+use super::rows::{chunks, grants, joined, list, records};
+use super::session::MysqlSession;
+use crate::backend::error::FailureKind;
 use crate::backend::{BackendError, Batch, Change, Granted, TableId};
 
-/// The batch's writer goes on, if it is not fenced and the batch begins where the last one ended.
+/// Advances the writer's CSN if it is not fenced and the batch directly follows the previous one.
 const GUARD: &str = "update linkstead_writer set epoch = ?, session = ?, csn = ?
     where node = ? and (below_epoch, below_session) <= (?, ?)
     and ((epoch, session) < (?, ?) or (epoch, session) = (?, ?) and csn = ? - 1)";
 
-impl My {
+impl MysqlSession {
     /// `puts`, `removes`: see [`parted`](super::super::apply::parted).
     pub(super) async fn committed(
         &mut self,
         batch: &Batch,
         puts: &[&Change],
         removes: &[&Change],
-    ) -> Result<Made, Fault> {
+    ) -> Result<Outcome, Fault> {
         self.begin().await?;
         match self.written(batch, puts, removes).await {
-            // What is said now may be done though no answer comes: the batch is said again then, and found to be made.
-            Ok(Made::Committed) => self.commit().await.map(|()| Made::Committed),
+            // The commit may succeed without a response. The retried batch is then detected as already
+            // applied.
+            Ok(Outcome::Committed) => self.commit().await.map(|()| Outcome::Committed),
             made => self.roll_back(made).await,
         }
     }
 
-    async fn written(&mut self, batch: &Batch, puts: &[&Change], removes: &[&Change]) -> Result<Made, Fault> {
+    async fn written(
+        &mut self,
+        batch: &Batch,
+        puts: &[&Change],
+        removes: &[&Change],
+    ) -> Result<Outcome, Fault> {
         if !self.guard(batch).await? {
-            return Ok(Made::Guarded);
+            return Ok(Outcome::Guarded);
         }
-        for rows in cut(puts) {
+        for rows in chunks(puts) {
             if !self.put(rows).await? {
-                // Who has it now is seen by this transaction too.
+                // This transaction can see the newer grant.
                 let newer = self.newer(rows).await?;
-                return Ok(newer.map_or(Made::Guarded, Made::Superseded));
+                return Ok(newer.map_or(Outcome::Guarded, Outcome::Superseded));
             }
         }
-        for rows in cut(removes) {
+        for rows in chunks(removes) {
             let remove = format!(
                 "delete r from linkstead_record r join {} c on r.tbl = c.tbl and r.`key` = c.`key`
                  where (r.epoch, r.seq) <= (c.epoch, c.seq)",
@@ -53,13 +59,13 @@ impl My {
             );
             self.run(&remove, Params::Positional(grants(rows)?)).await?;
             if let Some(error) = self.newer(rows).await? {
-                return Ok(Made::Superseded(error));
+                return Ok(Outcome::Superseded(error));
             }
         }
-        Ok(Made::Committed)
+        Ok(Outcome::Committed)
     }
 
-    /// False: the writer may not, or not like this.
+    /// Returns false if the writer is fenced or the batch is out of sequence.
     async fn guard(&mut self, batch: &Batch) -> Result<bool, Fault> {
         let Batch { fence: Fence { epoch, session }, first, last, .. } = *batch;
         let (epoch, session) = (signed(epoch.0)?, signed(session)?);
@@ -82,9 +88,9 @@ impl My {
         Ok(changed > 0)
     }
 
-    /// False: a later grant stands at one of them.
+    /// Returns false if a record has a newer grant.
     async fn put(&mut self, rows: &[&Change]) -> Result<bool, Fault> {
-        // The first of these is judged by what stood there before.
+        // The first assignment compares against the row's old values.
         let put = format!(
             "insert into linkstead_record (tbl, `key`, epoch, seq, version, value) values {}
              on duplicate key update
@@ -95,13 +101,13 @@ impl My {
         let params = Params::Positional(records(rows)?);
         let written = tokio::time::timeout(self.timeout, self.conn.exec_drop(put, params)).await;
         match written {
-            Ok(Err(Error::Server(said))) if said.code == OUT_OF_RANGE => Ok(false),
+            Ok(Err(Error::Server(reported))) if reported.code == OUT_OF_RANGE => Ok(false),
             Ok(written) => Ok(written.map(|()| true)?),
-            Err(_) => Err(Fault::trouble(Trouble::Slow, "no answer to what was written", true)),
+            Err(_) => Err(Fault::new(FailureKind::Slow, "write timed out", true)),
         }
     }
 
-    /// A record that somebody was granted since.
+    /// Finds a record that has a newer grant.
     async fn newer(&mut self, rows: &[&Change]) -> Result<Option<BackendError>, Fault> {
         let newer = format!(
             "select c.tbl, c.epoch, c.seq, r.epoch, r.seq from linkstead_record r

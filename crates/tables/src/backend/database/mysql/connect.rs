@@ -1,4 +1,4 @@
-//! To a server that takes writes, with our tables.
+//! Connects to a writable server and creates missing tables.
 
 use std::time::Duration;
 
@@ -9,15 +9,15 @@ use store::StoreId;
 use super::super::driver::{Driver, FORMAT, Fault, within};
 use super::super::settings::{DatabaseSettings, bad, roots};
 use super::super::{LOCK_WAIT_MAX, fresh_id};
-use super::session::My;
-use super::trouble::NO_TABLE;
+use super::errors::NO_TABLE;
+use super::session::MysqlSession;
 use crate::backend::BackendError;
-use crate::backend::error::Trouble;
+use crate::backend::error::FailureKind;
 
-/// Statements that the server keeps prepared for a connection.
+/// Size of the prepared-statement cache per connection.
 const PREPARED_MAX: usize = 64;
 
-/// What a seq would be that is older than the one that stands there is less than nothing, which its column can't be.
+/// `seq` is unsigned on purpose: a write under an older grant sets it to -1, which the server rejects.
 const TABLES: [&str; 6] = [
     "create table if not exists linkstead_storage
         (one int primary key, id varbinary(16) not null, format int not null) engine = InnoDB",
@@ -34,16 +34,16 @@ const TABLES: [&str; 6] = [
     "insert ignore into linkstead_schema values (1, 0, '')",
 ];
 
-/// Where servers are.
+/// The MySQL driver and its connection options.
 #[derive(Clone)]
 pub(in super::super) struct Mysql {
-    /// Tried one after another.
+    /// Tried in order.
     hosts: Vec<Opts>,
     timeout: Duration,
 }
 
 impl Mysql {
-    /// Errors: what of the settings can't be used.
+    /// Parses the settings. Fails if they are invalid.
     pub fn new(settings: &DatabaseSettings) -> Result<Self, BackendError> {
         let setup = [
             "set session sql_mode = 'STRICT_ALL_TABLES'".to_owned(),
@@ -51,13 +51,13 @@ impl Mysql {
             format!("set session innodb_lock_wait_timeout = {}", LOCK_WAIT_MAX.as_secs()),
         ];
         if let Some(ca) = &settings.ca {
-            // The driver reads it with each connection, and says less about it.
+            // Validate now: the driver parses it on each connect, with less helpful errors.
             roots(ca).map_err(|why| bad(&settings.url, why))?;
         }
         let one = |url: String| {
-            // The driver's words may repeat what stands in the URL.
+            // The driver's error may quote the URL, including its password.
             let parsed = Opts::from_url(&url);
-            let parsed = parsed.map_err(|_| bad(&settings.url, "it is no URL of a server"))?;
+            let parsed = parsed.map_err(|_| bad(&settings.url, "not a valid server URL"))?;
             let password = settings.password.clone().or_else(|| parsed.pass().map(str::to_owned));
             let tls = settings.ca.clone().map(|ca| {
                 SslOpts::default().with_root_certs(vec![ca.into()]).with_disable_built_in_roots(true)
@@ -77,27 +77,27 @@ impl Mysql {
         Ok(Self { hosts, timeout: settings.timeout })
     }
 
-    async fn dial(&self, host: Opts) -> Result<My, Fault> {
+    async fn dial(&self, host: Opts) -> Result<MysqlSession, Fault> {
         let mut conn = within(self.timeout, Conn::new(host)).await?;
         let read_only: Option<bool> =
             within(self.timeout, conn.query_first("select @@global.read_only")).await?;
         if read_only == Some(true) {
-            return Err(Fault::trouble(Trouble::ReadOnly, "it is read-only", true));
+            return Err(Fault::new(FailureKind::ReadOnly, "read_only is set", true));
         }
         let id = match identity(&mut conn, self.timeout).await? {
             Some(id) => id,
             None => {
                 make(&mut conn, self.timeout).await?;
                 identity(&mut conn, self.timeout).await?.ok_or_else(|| {
-                    Fault::trouble(Trouble::Other, "its tables are made and are not there", true)
+                    Fault::new(FailureKind::Other, "tables are missing after being created", true)
                 })?
             }
         };
-        Ok(My { id, conn, timeout: self.timeout })
+        Ok(MysqlSession { id, conn, timeout: self.timeout })
     }
 }
 
-/// One URL for each host of a URL.
+/// Splits a multi-host URL into one URL per host.
 fn hosts(url: &str) -> impl Iterator<Item = String> {
     let (scheme, rest) = url.split_once("://").unwrap_or(("mysql", url));
     let end = rest.find('/').unwrap_or(rest.len());
@@ -112,11 +112,11 @@ fn hosts(url: &str) -> impl Iterator<Item = String> {
 }
 
 impl Driver for Mysql {
-    type Session = My;
+    type Session = MysqlSession;
 
     const NAME: &'static str = "mysql";
 
-    async fn connect(&self) -> Result<My, Fault> {
+    async fn connect(&self) -> Result<MysqlSession, Fault> {
         let mut last = None;
         for host in &self.hosts {
             match self.dial(host.clone()).await {
@@ -124,23 +124,23 @@ impl Driver for Mysql {
                 Err(fault) => last = Some(fault),
             }
         }
-        Err(last.unwrap_or_else(|| Fault::trouble(Trouble::Setting, "it names no host", true)))
+        Err(last.unwrap_or_else(|| Fault::new(FailureKind::Setting, "the URL has no host", true)))
     }
 }
 
-/// Which storage it is; `None`: there are no tables yet.
+/// Reads the storage id. Returns `None` if the tables do not exist yet.
 async fn identity(conn: &mut Conn, timeout: Duration) -> Result<Option<StoreId>, Fault> {
     let asked = conn.query_first::<(Vec<u8>, i32), _>("select id, format from linkstead_storage");
     let found = match tokio::time::timeout(timeout, asked).await {
-        Ok(Err(Error::Server(said))) if said.code == NO_TABLE => return Ok(None),
+        Ok(Err(Error::Server(reported))) if reported.code == NO_TABLE => return Ok(None),
         Ok(found) => found?,
-        Err(_) => return Err(Fault::trouble(Trouble::Slow, "it does not say which storage it is", true)),
+        Err(_) => return Err(Fault::new(FailureKind::Slow, "timed out reading the storage id", true)),
     };
     let Some((id, format)) = found else { return Ok(None) };
     super::super::driver::identity(&id, format).map(Some)
 }
 
-/// Makes what is missing. Whoever comes second finds it there.
+/// Creates missing tables. Safe to run concurrently.
 async fn make(conn: &mut Conn, timeout: Duration) -> Result<(), Fault> {
     for statement in TABLES {
         within(timeout, conn.query_drop(statement)).await?;
@@ -155,7 +155,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_host_of_a_url_is_one() {
+    fn multi_host_url_is_split() {
         let cases = [
             ("mysql://game:pw@a:1,b:2/d?x=1", vec!["mysql://game:pw@a:1/d?x=1", "mysql://game:pw@b:2/d?x=1"]),
             ("mariadb://db/d", vec!["mysql://db/d"]),

@@ -1,17 +1,17 @@
-//! MariaDB and MySQL, and what speaks their protocol.
+//! The driver for MariaDB, MySQL and compatible servers.
 //!
-//! | module | is |
+//! | module | purpose |
 //! |---|---|
-//! | [`connect`] | to a server that takes writes, with our tables |
-//! | [`session`] | what is asked of it |
-//! | [`apply`] | a batch, as one transaction |
-//! | [`rows`] | many values in one statement |
-//! | [`trouble`] | what its errors mean |
+//! | [`connect`] | connecting and creating tables |
+//! | [`session`] | queries |
+//! | [`apply`] | applying a batch as one transaction |
+//! | [`rows`] | multi-row statements |
+//! | [`errors`] | error classification |
 
 mod apply;
 mod connect;
+mod errors;
 mod rows;
 mod session;
-mod trouble;
 
 pub(super) use connect::Mysql;

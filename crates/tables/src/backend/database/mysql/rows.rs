@@ -1,17 +1,17 @@
-//! Many values in one statement. The server prepares one statement for each number of them, so there are few numbers.
+//! Multi-row statements. Each row count needs its own prepared statement, so only a few counts are used.
 
 use mysql_async::Value;
 
 use super::super::driver::signed;
 use crate::backend::{BackendError, Change};
 
-/// Rows that one statement may have; more than any of these are several statements.
+/// The allowed row counts. Other counts are split into several statements.
 const SIZES: [usize; 5] = [256, 64, 16, 4, 1];
-/// Bytes of values beyond the first row.
+/// Maximum size of a statement's values. A single row may exceed it.
 const BYTES_MAX: usize = 4 * 1024 * 1024;
 
-/// Cuts what is to be written into statements.
-pub(super) fn cut<'a, 'c>(mut rows: &'c [&'a Change]) -> impl Iterator<Item = &'c [&'a Change]> {
+/// Splits changes into statement-sized chunks.
+pub(super) fn chunks<'a, 'c>(mut rows: &'c [&'a Change]) -> impl Iterator<Item = &'c [&'a Change]> {
     std::iter::from_fn(move || {
         let mut bytes = 0;
         let fits = |change: &&&Change| {
@@ -26,24 +26,24 @@ pub(super) fn cut<'a, 'c>(mut rows: &'c [&'a Change]) -> impl Iterator<Item = &'
     })
 }
 
-/// How many values a list of so many has: the next larger number that is prepared. What is beyond is the last one again.
+/// Rounds a list length up to a prepared size. The caller pads by repeating the last value.
 pub(super) fn padded(count: usize) -> usize {
     count.next_power_of_two()
 }
 
-/// `each` so many times, with commas between.
+/// Repeats `each`, separated by commas.
 pub(super) fn list(each: &str, count: usize) -> String {
     vec![each; count].join(", ")
 }
 
-/// Changes as a table to join with: `tbl`, `key`, `epoch`, `seq`.
+/// A derived table of changes to join with: `tbl`, `key`, `epoch`, `seq`.
 pub(super) fn joined(count: usize) -> String {
     let first = "select ? as tbl, cast(? as binary) as `key`, ? as epoch, ? as seq";
     let more = " union all select ?, cast(? as binary), ?, ?";
     format!("({first}{})", more.repeat(count.saturating_sub(1)))
 }
 
-/// The values of [`joined`].
+/// The parameters for [`joined`].
 pub(super) fn grants(changes: &[&Change]) -> Result<Vec<Value>, BackendError> {
     let mut values = Vec::with_capacity(changes.len() * 4);
     for change in changes {
@@ -55,7 +55,7 @@ pub(super) fn grants(changes: &[&Change]) -> Result<Vec<Value>, BackendError> {
     Ok(values)
 }
 
-/// The values of whole records.
+/// The parameters for whole records.
 pub(super) fn records(changes: &[&Change]) -> Result<Vec<Value>, BackendError> {
     let mut values = Vec::with_capacity(changes.len() * 6);
     for change in changes {
@@ -79,11 +79,11 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_cut_into_few_kinds_of_statements() {
+    fn changes_are_split_into_few_statement_sizes() {
         let sizes = |bytes: &[usize]| {
             let changes: Vec<_> = bytes.iter().map(|bytes| change(*bytes)).collect();
             let all: Vec<_> = changes.iter().collect();
-            cut(&all).map(<[_]>::len).collect::<Vec<_>>()
+            chunks(&all).map(<[_]>::len).collect::<Vec<_>>()
         };
         assert_eq!(sizes(&[]), Vec::<usize>::new());
         assert_eq!(sizes(&[1; 300]), [256, 16, 16, 4, 4, 4]);

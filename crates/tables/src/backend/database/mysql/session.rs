@@ -1,4 +1,4 @@
-//! What is asked of the server on one connection.
+//! Queries on one MySQL connection.
 
 use std::collections::{BTreeMap, HashMap};
 use std::ops::Bound;
@@ -11,31 +11,31 @@ use mysql_async::{Conn, Params, Value};
 use store::StoreId;
 
 use super::super::IDLE_MAX;
-use super::super::apply::{Made, parted};
+use super::super::apply::{Outcome, parted};
 use super::super::driver::{Answers, Fault, Session, Writer, signed, stored, table_of, within};
 use super::rows::{list, padded};
 use crate::backend::{BackendError, Batch, Change, Stored, TableId};
 
-/// How long the server keeps a connection of which it hears nothing and that has no transaction open, in seconds.
+/// Server-side idle timeout outside a transaction, in seconds.
 const QUIET_MAX_S: u32 = 28_800;
 
 /// A row of the records of one table.
 type Row = (Vec<u8>, i64, i64, i64, Vec<u8>);
 
 /// A connection.
-pub(in super::super) struct My {
+pub(in super::super) struct MysqlSession {
     pub id: StoreId,
     pub conn: Conn,
     pub timeout: Duration,
 }
 
-impl My {
-    /// Several statements in one go.
-    pub(super) async fn say(&mut self, statements: &str) -> Result<(), Fault> {
+impl MysqlSession {
+    /// Executes one or more statements in one round trip.
+    pub(super) async fn execute_batch(&mut self, statements: &str) -> Result<(), Fault> {
         within(self.timeout, self.conn.query_drop(statements)).await
     }
 
-    /// How many rows it has changed.
+    /// Executes a statement and returns the number of affected rows.
     pub(super) async fn run(
         &mut self,
         statement: &str,
@@ -45,35 +45,36 @@ impl My {
         Ok(self.conn.affected_rows())
     }
 
-    /// While it is open the server soon gives up a connection of which it hears nothing: it may hold what others wait for.
+    /// Begins a transaction with a short idle timeout, since it may hold locks that others wait for.
     pub(super) async fn begin(&mut self) -> Result<(), Fault> {
-        self.say(&format!("set session wait_timeout = {}; start transaction", IDLE_MAX.as_secs())).await
+        self.execute_batch(&format!("set session wait_timeout = {}; start transaction", IDLE_MAX.as_secs()))
+            .await
     }
 
     pub(super) async fn commit(&mut self) -> Result<(), Fault> {
-        self.say(&format!("commit; set session wait_timeout = {QUIET_MAX_S}")).await
+        self.execute_batch(&format!("commit; set session wait_timeout = {QUIET_MAX_S}")).await
     }
 
-    /// Ends a transaction with nothing changed; what it ended with is given on.
+    /// Rolls back and passes `done` through.
     pub(super) async fn roll_back<T>(&mut self, done: Result<T, Fault>) -> Result<T, Fault> {
         if matches!(&done, Err(fault) if fault.broken) {
             return done;
         }
-        let ended = self.say(&format!("rollback; set session wait_timeout = {QUIET_MAX_S}")).await;
+        let ended = self.execute_batch(&format!("rollback; set session wait_timeout = {QUIET_MAX_S}")).await;
         ended.map_err(|fault| Fault { broken: true, ..fault })?;
         done
     }
 
-    /// A statement under the lock of everybody's row, as one transaction: who raises everybody's fence, and who is new and begins
-    /// where everybody stands, wait for each other.
-    async fn beside_everybody(
+    /// Runs a statement in a transaction that locks the global fence row. This serializes raising the global
+    /// fence with adding a node, which starts at that fence.
+    async fn with_global_lock(
         &mut self,
         statement: &str,
         params: impl Into<Params> + Send,
     ) -> Result<(), Fault> {
         self.begin().await?;
         let done = async {
-            self.say("select 1 from linkstead_writer where node = '' for update").await?;
+            self.execute_batch("select 1 from linkstead_writer where node = '' for update").await?;
             self.run(statement, params).await
         };
         match done.await {
@@ -82,11 +83,11 @@ impl My {
         }
     }
 
-    /// All that anybody has open is waited for.
+    /// Raises every node's fence, waiting for all open transactions.
     async fn raise_all(&mut self, epoch: i64, session: i64) -> Result<(), Fault> {
         let raise = "update linkstead_writer set below_epoch = ?, below_session = ?
             where (below_epoch, below_session) < (?, ?)";
-        self.beside_everybody(raise, (epoch, session, epoch, session)).await
+        self.with_global_lock(raise, (epoch, session, epoch, session)).await
     }
 
     async fn load_of(&mut self, table: TableId, keys: &[&Bytes]) -> Answers<Row> {
@@ -104,8 +105,8 @@ impl My {
     }
 }
 
-impl Session for My {
-    type Cut<'a> = (Vec<&'a Change>, Vec<&'a Change>);
+impl Session for MysqlSession {
+    type Prepared<'a> = (Vec<&'a Change>, Vec<&'a Change>);
 
     fn id(&self) -> StoreId {
         self.id
@@ -122,29 +123,33 @@ impl Session for My {
                 found.insert((table, Bytes::from(key)), stored(epoch, seq, version, value));
             }
         }
-        // One that is asked for twice is answered twice.
+        // A duplicate key gets a duplicate result.
         Ok(keys.iter().map(|key| found.get(key).cloned()).collect())
     }
 
-    fn cut(batch: &Batch) -> Result<Self::Cut<'_>, BackendError> {
+    fn prepare(batch: &Batch) -> Result<Self::Prepared<'_>, BackendError> {
         Ok(parted(batch))
     }
 
-    async fn transaction(&mut self, batch: &Batch, (puts, removes): &Self::Cut<'_>) -> Result<Made, Fault> {
+    async fn transaction(
+        &mut self,
+        batch: &Batch,
+        (puts, removes): &Self::Prepared<'_>,
+    ) -> Result<Outcome, Fault> {
         self.committed(batch, puts, removes).await
     }
 
     async fn ensure(&mut self, node: &NodeId) -> Result<(), Fault> {
         let insert = "insert ignore into linkstead_writer (node, below_epoch, below_session)
             select ?, below_epoch, below_session from linkstead_writer where node = ''";
-        self.beside_everybody(insert, (node.as_str(),)).await
+        self.with_global_lock(insert, (node.as_str(),)).await
     }
 
     async fn raise(&mut self, node: Option<&NodeId>, below: Fence) -> Result<(), Fault> {
         let (epoch, session) = (signed(below.epoch.0)?, signed(below.session)?);
         let Some(node) = node else { return self.raise_all(epoch, session).await };
         self.ensure(node).await?;
-        // Whoever has a transaction of this node open is waited for: what he writes is there before the fence is.
+        // Waits for the node's open transaction, so its writes land before the fence is raised.
         let raise = "update linkstead_writer set below_epoch = ?, below_session = ?
             where node = ? and (below_epoch, below_session) < (?, ?)";
         self.run(raise, (epoch, session, node.as_str(), epoch, session)).await?;
@@ -158,7 +163,7 @@ impl Session for My {
         let asked = self.conn.exec(statement, (only, only));
         let rows: Vec<(Vec<u8>, i64, i64, i64, i64, i64)> = within(self.timeout, asked).await?;
         let of = |(node, a, b, c, d, e): (Vec<u8>, i64, i64, i64, i64, i64)| {
-            let text = |_| BackendError::Damaged { what: "a node's name is no text".to_owned() };
+            let text = |_| BackendError::Damaged { what: "a node name is not valid UTF-8".to_owned() };
             let node = String::from_utf8(node).map_err(text)?;
             Ok(Writer::of_row(&node, [a, b, c, d, e])?)
         };
@@ -197,7 +202,7 @@ impl Session for My {
     }
 
     async fn tables(&mut self) -> Answers<TableId> {
-        // One look at the index for each.
+        // One index lookup per table.
         let asked = self.conn.query("select distinct tbl from linkstead_record order by tbl");
         let numbers: Vec<i64> = within(self.timeout, asked).await?;
         Ok(numbers.into_iter().filter_map(table_of).collect())

@@ -1,18 +1,18 @@
-//! A batch, as one transaction: its writer is looked at, its records are written where no later grant stands, and all of it
-//! is committed or nothing.
+//! Applies a batch as one transaction: check the writer, write the records unless one has a newer grant,
+//! commit.
 
 use base::Fence;
 
-use super::super::apply::{Made, parted};
+use super::super::apply::{Outcome, parted};
 use super::super::driver::{Fault, signed};
-use super::session::{Params, Pg};
+use super::session::{Params, PostgresSession};
 use crate::backend::{BackendError, Batch, Change, Granted, TableId};
 
-/// Records of one statement, and their bytes beyond the first.
+/// Record count and size at which a statement is full.
 const STATEMENT_RECORDS: usize = 8_192;
 const STATEMENT_BYTES: usize = 8 * 1024 * 1024;
 
-/// Who writes, as the server counts.
+/// The batch's fence and CSN range as SQL integers.
 struct Numbers {
     epoch: i64,
     session: i64,
@@ -20,14 +20,14 @@ struct Numbers {
     last: i64,
 }
 
-/// A batch as the statements take it.
-pub struct Cut<'a> {
+/// A batch converted to statement parameters.
+pub struct Prepared<'a> {
     numbers: Numbers,
     puts: Vec<Columns<'a>>,
     removes: Vec<Columns<'a>>,
 }
 
-impl<'a> Cut<'a> {
+impl<'a> Prepared<'a> {
     pub fn of(batch: &'a Batch) -> Result<Self, BackendError> {
         let Batch { fence: Fence { epoch, session }, first, last, .. } = *batch;
         let (epoch, session) = (signed(epoch.0)?, signed(session)?);
@@ -37,7 +37,7 @@ impl<'a> Cut<'a> {
     }
 }
 
-/// Records in columns, as one statement takes them.
+/// Records as column arrays for one statement.
 #[derive(Default)]
 struct Columns<'a> {
     tables: Vec<i64>,
@@ -82,22 +82,26 @@ impl<'a> Columns<'a> {
     }
 }
 
-impl Pg {
-    pub(super) async fn committed(&mut self, batch: &Batch, cut: &Cut<'_>) -> Result<Made, Fault> {
-        let made = self.written(batch, cut).await;
-        let committed = matches!(made, Ok(Made::Committed));
+impl PostgresSession {
+    pub(super) async fn committed(
+        &mut self,
+        batch: &Batch,
+        prepared: &Prepared<'_>,
+    ) -> Result<Outcome, Fault> {
+        let made = self.written(batch, prepared).await;
+        let committed = matches!(made, Ok(Outcome::Committed));
         if !committed && !matches!(&made, Err(fault) if fault.broken) {
-            self.say("rollback").await.map_err(|fault| Fault { broken: true, ..fault })?;
+            self.execute_batch("rollback").await.map_err(|fault| Fault { broken: true, ..fault })?;
         }
         made
     }
 
-    async fn written(&self, batch: &Batch, cut: &Cut<'_>) -> Result<Made, Fault> {
-        let Cut { numbers: Numbers { epoch, session, first, last }, puts, removes } = cut;
+    async fn written(&self, batch: &Batch, prepared: &Prepared<'_>) -> Result<Outcome, Fault> {
+        let Prepared { numbers: Numbers { epoch, session, first, last }, puts, removes } = prepared;
         let node = batch.node.as_str();
-        // Nobody waits for the answer before the next is sent.
+        // Pipelined: the statements are sent without waiting for responses.
         let params: &Params<'_> = &[&node, epoch, session, first, last];
-        let (begun, guarded) = (self.say("begin"), self.run(&self.statements.guard, params));
+        let (begun, guarded) = (self.execute_batch("begin"), self.run(&self.statements.guard, params));
         let first_put = async {
             match puts.first() {
                 Some(first) => self.put(first).await,
@@ -107,7 +111,7 @@ impl Pg {
         let (begun, guarded, put) = tokio::join!(begun, guarded, first_put);
         begun?;
         if guarded? == 0 {
-            return Ok(Made::Guarded);
+            return Ok(Outcome::Guarded);
         }
         let mut free = put?;
         for columns in puts.iter().skip(1) {
@@ -120,19 +124,19 @@ impl Pg {
         let looked = if free { &[][..] } else { puts };
         for columns in removes.iter().chain(looked) {
             if let Some(error) = self.newer(columns).await? {
-                return Ok(Made::Superseded(error));
+                return Ok(Outcome::Superseded(error));
             }
         }
         if !free {
-            // Who has it now is not known yet; all of it is looked at again.
-            return Ok(Made::Guarded);
+            // The newer grant is not visible yet; retry the whole batch.
+            return Ok(Outcome::Guarded);
         }
-        // What is said now may be done though no answer comes: the batch is said again then, and found to be made.
-        self.say("commit").await?;
-        Ok(Made::Committed)
+        // The commit may succeed without a response. The retried batch is then detected as already applied.
+        self.execute_batch("commit").await?;
+        Ok(Outcome::Committed)
     }
 
-    /// False: a later grant stands at one of them.
+    /// Returns false if a record has a newer grant.
     async fn put(&self, columns: &Columns<'_>) -> Result<bool, Fault> {
         let Columns { tables, keys, epochs, seqs, versions, values, .. } = columns;
         let params: &Params<'_> = &[tables, keys, epochs, seqs, versions, values];

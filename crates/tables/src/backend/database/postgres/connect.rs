@@ -1,4 +1,4 @@
-//! To a server that takes writes, with our tables.
+//! Connects to a writable server and creates missing tables.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,19 +12,19 @@ use tokio_postgres_rustls::MakeRustlsConnect;
 use super::super::driver::{Driver, FORMAT, Fault, within};
 use super::super::settings::{DatabaseSettings, bad, roots};
 use super::super::{IDLE_MAX, LOCK_WAIT_MAX};
-use super::session::{Pg, Statements};
+use super::session::{PostgresSession, Statements};
 use crate::backend::BackendError;
-use crate::backend::error::Trouble;
+use crate::backend::error::FailureKind;
 
-/// Held while tables are made: two who begin at the same time would meet. The server lets it go with its transaction,
-/// whatever becomes of who took it.
+/// Advisory lock that serializes table creation. The server releases it when the transaction ends, even if
+/// the client dies.
 const MAKING: i64 = 0x6c69_6e6b_7374_6431;
 
-/// Every statement finds its rows by the key, however many the server believes that there are, and is planned once.
+/// Forces key lookups regardless of table statistics, and plans each statement once.
 const PLANS: &str =
     "-c plan_cache_mode=force_generic_plan -c jit=off -c enable_hashjoin=off -c enable_mergejoin=off";
 
-/// Numbers of tables are larger than the server's 32 bits have a sign for.
+/// `tbl` is a `bigint` because table ids do not fit a signed 32-bit integer.
 const TABLES: &str = "
 create table if not exists linkstead_storage
     (one int primary key check (one = 1), id bytea not null, format int not null);
@@ -39,7 +39,7 @@ create table if not exists linkstead_schema
 insert into linkstead_writer (node) values ('') on conflict do nothing;
 insert into linkstead_schema values (1, 0, '') on conflict do nothing;";
 
-/// Where a server is.
+/// The PostgreSQL driver and its connection options.
 #[derive(Clone)]
 pub(in super::super) struct Postgres {
     config: Config,
@@ -48,12 +48,12 @@ pub(in super::super) struct Postgres {
 }
 
 impl Postgres {
-    /// Errors: what of the settings can't be used.
+    /// Parses the settings. Fails if they are invalid.
     pub fn new(settings: &DatabaseSettings) -> Result<Self, BackendError> {
         let wrong = |why: String| bad(&settings.url, why);
         let parsed = settings.url.parse::<Config>();
-        // The driver's words may repeat what stands in the URL.
-        let mut config = parsed.map_err(|_| wrong("it is no URL of a server".to_owned()))?;
+        // The driver's error may quote the URL, including its password.
+        let mut config = parsed.map_err(|_| wrong("not a valid server URL".to_owned()))?;
         if let Some(password) = &settings.password {
             config.password(password);
         }
@@ -78,13 +78,13 @@ impl Postgres {
     }
 
     async fn dial(&self) -> Result<Client, Fault> {
-        // What drives the connection ends with it; whoever uses it hears of that at his next question.
+        // The task ends with the connection; the client notices on its next query.
         macro_rules! driven {
             ($tls:expr) => {{
                 let (client, connection) = within(self.timeout * 2, self.config.connect($tls)).await?;
                 tokio::spawn(async move {
                     if let Err(error) = connection.await {
-                        tracing::debug!(%error, "a connection to the database has ended");
+                        tracing::debug!(%error, "database connection closed");
                     }
                 });
                 Ok(client)
@@ -106,13 +106,13 @@ fn tls(ca: &[u8]) -> Result<MakeRustlsConnect, String> {
 }
 
 impl Driver for Postgres {
-    type Session = Pg;
+    type Session = PostgresSession;
 
     const NAME: &'static str = "postgres";
 
-    async fn connect(&self) -> Result<Pg, Fault> {
+    async fn connect(&self) -> Result<PostgresSession, Fault> {
         let client = self.dial().await?;
-        // Acknowledged means that no crash of the server takes it.
+        // An acknowledged commit must survive a server crash.
         let setting = "select set_config('synchronous_commit', 'on', false) \
                        where current_setting('synchronous_commit') = 'off'";
         within(self.timeout, client.batch_execute(setting)).await?;
@@ -121,29 +121,29 @@ impl Driver for Postgres {
             None => {
                 within(self.timeout * 2, make(&client)).await?;
                 identity(&client, self.timeout).await?.ok_or_else(|| {
-                    Fault::trouble(Trouble::Other, "its tables are made and are not there", true)
+                    Fault::new(FailureKind::Other, "tables are missing after being created", true)
                 })?
             }
         };
-        // In a box: eleven statements at once are a large future.
+        // Boxed: preparing all statements at once makes a large future.
         let statements = Box::pin(within(self.timeout, Statements::prepare(&client))).await?;
-        Ok(Pg { id, client, statements, timeout: self.timeout })
+        Ok(PostgresSession { id, client, statements, timeout: self.timeout })
     }
 }
 
-/// Which storage it is; `None`: there are no tables yet.
+/// Reads the storage id. Returns `None` if the tables do not exist yet.
 async fn identity(client: &Client, timeout: Duration) -> Result<Option<StoreId>, Fault> {
     let asked = client.query_opt("select id, format from linkstead_storage", &[]);
     let found = match tokio::time::timeout(timeout, asked).await {
         Ok(Err(error)) if error.code() == Some(&SqlState::UNDEFINED_TABLE) => return Ok(None),
         Ok(found) => found?,
-        Err(_) => return Err(Fault::trouble(Trouble::Slow, "it does not say which storage it is", true)),
+        Err(_) => return Err(Fault::new(FailureKind::Slow, "timed out reading the storage id", true)),
     };
     let Some(row) = found else { return Ok(None) };
     super::super::driver::identity(row.try_get(0)?, row.try_get(1)?).map(Some)
 }
 
-/// Makes what is missing. Whoever comes second finds it there.
+/// Creates missing tables. Safe to run concurrently.
 async fn make(client: &Client) -> Result<(), Fault> {
     let id = super::super::fresh_id()?;
     client.batch_execute("begin").await?;

@@ -1,15 +1,15 @@
-//! PostgreSQL, and what speaks its protocol.
+//! The driver for PostgreSQL and compatible servers.
 //!
-//! | module | is |
+//! | module | purpose |
 //! |---|---|
-//! | [`connect`] | to a server that takes writes, with our tables |
-//! | [`session`] | what is asked of it |
-//! | [`apply`] | a batch, as one transaction |
-//! | [`trouble`] | what its errors mean |
+//! | [`connect`] | connecting and creating tables |
+//! | [`session`] | queries |
+//! | [`apply`] | applying a batch as one transaction |
+//! | [`errors`] | error classification |
 
 mod apply;
 mod connect;
+mod errors;
 mod session;
-mod trouble;
 
 pub(super) use connect::Postgres;

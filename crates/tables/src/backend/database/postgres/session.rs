@@ -1,4 +1,4 @@
-//! What is asked of the server on one connection, in statements that it has prepared.
+//! Prepared queries on one PostgreSQL connection.
 
 use std::ops::Bound;
 use std::time::Duration;
@@ -9,31 +9,31 @@ use store::StoreId;
 use tokio_postgres::types::ToSql;
 use tokio_postgres::{Client, Row, Statement};
 
-use super::super::apply::Made;
+use super::super::apply::Outcome;
 use super::super::driver::{Answers, Fault, Session, Writer, signed, stored, table_of, within};
-use super::apply::Cut;
+use super::apply::Prepared;
 use crate::backend::{BackendError, Batch, Stored, TableId};
 
 const LOAD: &str = "select c.n, r.epoch, r.seq, r.version, r.value
     from unnest($1::bigint[], $2::bytea[]) with ordinality as c (tbl, key, n)
     join linkstead_record r on r.tbl = c.tbl and r.key = c.key";
-/// A single record, which costs the server half of that.
+/// Loads a single record, at half the server cost of `LOAD`.
 const LOAD_ONE: &str = "select epoch, seq, version, value from linkstead_record where tbl = $1 and key = $2";
 const SCAN: &str = "select key, epoch, seq, version, value from linkstead_record
     where tbl = $1 and key >= $2 and ($3 or key <> $2) order by key limit $4";
 const WRITERS: &str = "select node, below_epoch, below_session, epoch, session, csn from linkstead_writer
     where $1::text is null or node = $1 or node = '' order by node";
-/// The tables that hold records, by one look at the index for each.
+/// Lists the tables that have records, with one index lookup per table.
 const TABLES: &str = "with recursive t as (
         (select tbl from linkstead_record order by tbl limit 1)
         union all select (select r.tbl from linkstead_record r where r.tbl > t.tbl order by r.tbl limit 1)
         from t where t.tbl is not null)
     select tbl from t where tbl is not null";
-/// Whoever has a transaction of this node open is waited for: what he writes is there before the fence is.
+/// Waits for the node's open transaction, so its writes land before the fence is raised.
 const RAISE: &str = "insert into linkstead_writer as w (node, below_epoch, below_session) values ($1, $2, $3)
     on conflict (node) do update set below_epoch = $2, below_session = $3
     where (w.below_epoch, w.below_session) < ($2, $3)";
-/// A node that was never seen begins where everybody stands. Who raises everybody's fence meanwhile is waited for.
+/// Adds a new node at the global fence. Waits for a concurrent raise of that fence.
 const ENSURE: &str = "insert into linkstead_writer (node, below_epoch, below_session)
     select $1, below_epoch, below_session from linkstead_writer where node = '' for share
     on conflict do nothing";
@@ -45,12 +45,12 @@ const PUT: &str = "insert into linkstead_record as r (tbl, key, epoch, seq, vers
 const REMOVE: &str = "delete from linkstead_record r
     using unnest($1::bigint[], $2::bytea[], $3::bigint[], $4::bigint[]) as c (tbl, key, epoch, seq)
     where r.tbl = c.tbl and r.key = c.key and (r.epoch, r.seq) <= (c.epoch, c.seq)";
-/// A record that somebody was granted since.
+/// Finds a record that has a newer grant.
 const NEWER: &str = "select c.tbl, c.epoch, c.seq, r.epoch, r.seq
     from unnest($1::bigint[], $2::bytea[], $3::bigint[], $4::bigint[]) as c (tbl, key, epoch, seq)
     join linkstead_record r on r.tbl = c.tbl and r.key = c.key
     where (r.epoch, r.seq) > (c.epoch, c.seq) limit 1";
-/// The batch's writer goes on, if it is not fenced and the batch begins where the last one ended.
+/// Advances the writer's CSN if it is not fenced and the batch directly follows the previous one.
 const GUARD: &str = "update linkstead_writer set epoch = $2, session = $3, csn = $5
     where node = $1 and (below_epoch, below_session) <= ($2, $3)
     and ((epoch, session) < ($2, $3) or (epoch, session) = ($2, $3) and csn = $4::bigint - 1)";
@@ -59,7 +59,7 @@ const SCHEMA: &str = "select revision, tables from linkstead_schema";
 const REGISTER: &str =
     "update linkstead_schema set revision = $1::bigint + 1, tables = $2 where revision = $1";
 
-/// What the server has prepared on a connection.
+/// The prepared statements of a connection.
 pub(super) struct Statements {
     load: Statement,
     load_one: Statement,
@@ -77,7 +77,7 @@ pub(super) struct Statements {
 }
 
 impl Statements {
-    /// All in one go.
+    /// Prepares all statements in one pipeline.
     pub async fn prepare(client: &Client) -> Result<Self, tokio_postgres::Error> {
         let (
             load,
@@ -127,40 +127,40 @@ impl Statements {
 }
 
 /// A connection.
-pub(in super::super) struct Pg {
+pub(in super::super) struct PostgresSession {
     pub id: StoreId,
     pub client: Client,
     pub(super) statements: Statements,
     pub timeout: Duration,
 }
 
-/// The values of one statement.
+/// The parameters of one statement.
 pub(super) type Params<'a> = [&'a (dyn ToSql + Sync)];
 
-impl Pg {
+impl PostgresSession {
     pub(super) async fn rows(&self, statement: &Statement, params: &Params<'_>) -> Result<Vec<Row>, Fault> {
         within(self.timeout, self.client.query(statement, params)).await
     }
 
-    /// How many rows it has changed.
+    /// Executes a statement and returns the number of affected rows.
     pub(super) async fn run(&self, statement: &Statement, params: &Params<'_>) -> Result<u64, Fault> {
         within(self.timeout, self.client.execute(statement, params)).await
     }
 
-    /// Several statements, as one transaction if they do not say otherwise.
-    pub(super) async fn say(&self, statements: &str) -> Result<(), Fault> {
+    /// Executes several statements, by default as one implicit transaction.
+    pub(super) async fn execute_batch(&self, statements: &str) -> Result<(), Fault> {
         within(self.timeout, self.client.batch_execute(statements)).await
     }
 
-    /// All that anybody has open is waited for. Whoever is new meanwhile begins where everybody stands by then: he looks at
-    /// the row that is locked here first.
+    /// Raises every node's fence, waiting for all open transactions. A node added concurrently starts at the
+    /// new fence, because it reads the row that is locked first here.
     async fn raise_all(&self, epoch: i64, session: i64) -> Result<(), Fault> {
         let raise = format!(
             "select 1 from linkstead_writer where node = '' for update;
              update linkstead_writer set below_epoch = {epoch}, below_session = {session}
              where (below_epoch, below_session) < ({epoch}, {session})"
         );
-        self.say(&raise).await
+        self.execute_batch(&raise).await
     }
 }
 
@@ -170,8 +170,8 @@ fn record(row: &Row, at: usize) -> Result<Stored, Fault> {
     Ok(stored(epoch, seq, version, Bytes::copy_from_slice(value)))
 }
 
-impl Session for Pg {
-    type Cut<'a> = Cut<'a>;
+impl Session for PostgresSession {
+    type Prepared<'a> = Prepared<'a>;
 
     fn id(&self) -> StoreId {
         self.id
@@ -188,18 +188,20 @@ impl Session for Pg {
         for row in self.rows(&self.statements.load, &[&tables, &bytes]).await? {
             let place: i64 = row.try_get(0)?;
             let place = usize::try_from(place - 1).ok().and_then(|place| found.get_mut(place));
-            let nobody = || BackendError::Damaged { what: "a record that nobody asked for".to_owned() };
+            let nobody = || BackendError::Damaged {
+                what: "the server returned a record that was not requested".to_owned(),
+            };
             *place.ok_or_else(nobody)? = Some(record(&row, 1)?);
         }
         Ok(found)
     }
 
-    fn cut(batch: &Batch) -> Result<Cut<'_>, BackendError> {
-        Cut::of(batch)
+    fn prepare(batch: &Batch) -> Result<Prepared<'_>, BackendError> {
+        Prepared::of(batch)
     }
 
-    async fn transaction(&mut self, batch: &Batch, cut: &Self::Cut<'_>) -> Result<Made, Fault> {
-        self.committed(batch, cut).await
+    async fn transaction(&mut self, batch: &Batch, prepared: &Self::Prepared<'_>) -> Result<Outcome, Fault> {
+        self.committed(batch, prepared).await
     }
 
     async fn ensure(&mut self, node: &NodeId) -> Result<(), Fault> {
@@ -209,7 +211,7 @@ impl Session for Pg {
     async fn raise(&mut self, node: Option<&NodeId>, below: Fence) -> Result<(), Fault> {
         let (epoch, session) = (signed(below.epoch.0)?, signed(below.session)?);
         let Some(node) = node else { return self.raise_all(epoch, session).await };
-        // A node that is new begins where everybody stands, which may be higher.
+        // A new node starts at the global fence, which may be higher.
         self.ensure(node).await?;
         self.run(&self.statements.raise, &[&node.as_str(), &epoch, &session]).await.map(drop)
     }

@@ -1,11 +1,11 @@
-//! What is asked for does not come, the session ends, the arbiter restarts.
+//! Failed acquires, session loss and global-cache restarts.
 
 use expect_test::expect;
 
 use super::check;
 
 #[test]
-fn a_refusal_and_a_failed_read_end_the_waiting() {
+fn denial_and_load_error_fail_the_waiters() {
     check(
         "share 1
          denied 1
@@ -34,9 +34,9 @@ fn a_refusal_and_a_failed_read_end_the_waiting() {
     );
 }
 
-/// Two want different things at once: who wants more asks again when what was asked for has come.
+/// A waiter that needs a stronger mode acquires again after the first grant.
 #[test]
-fn who_wants_more_than_was_asked_for_is_woken_and_asks_again() {
+fn stronger_waiter_is_woken_and_reacquires() {
     check(
         "share 1
          modify 2
@@ -67,7 +67,7 @@ fn who_wants_more_than_was_asked_for_is_woken_and_asks_again() {
 }
 
 #[test]
-fn with_the_session_everything_is_lost_but_the_question() {
+fn session_loss_keeps_only_the_pending_acquire() {
     check(
         "share 1
          granted 1 share 10 reload
@@ -103,11 +103,11 @@ fn with_the_session_everything_is_lost_but_the_question() {
     );
 }
 
-/// What was read under a grant that was lost, and comes late, is not what the next grant says.
+/// A late load result from a lost grant is not valid for the next grant.
 ///
 /// Holds: I5, I6, Z-54.
 #[test]
-fn what_was_read_under_an_earlier_grant_is_not_used() {
+fn load_of_earlier_grant_is_ignored() {
     check(
         "share 1
          granted 1 share 10 reload
@@ -137,11 +137,11 @@ fn what_was_read_under_an_earlier_grant_is_not_used() {
     );
 }
 
-/// After a restart of the arbiter numbers begin anew: whoever remembers one of before would wait for ever.
+/// Grant numbers start over after a restart; comparing with an old one would block forever.
 ///
 /// Holds: I4, I5.
 #[test]
-fn the_numbers_of_an_earlier_arbiter_are_forgotten() {
+fn grant_numbers_reset_after_restart() {
     check(
         "share 1
          granted 1 share 500 reload
@@ -177,9 +177,9 @@ fn the_numbers_of_an_earlier_arbiter_are_forgotten() {
     );
 }
 
-/// What is being given up when the arbiter restarts is given up under its new number.
+/// A reduce in progress during a restart is confirmed with the new number.
 #[test]
-fn a_flush_under_way_outlives_the_arbiter() {
+fn pending_flush_survives_restart() {
     check(
         "modify 1
          granted 1 modify 500 reload
@@ -214,7 +214,7 @@ fn a_flush_under_way_outlives_the_arbiter() {
 
 /// Holds: Z-41.
 #[test]
-fn what_is_held_is_reduced_when_the_last_hold_ends() {
+fn held_record_is_reduced_after_last_hold() {
     check(
         "modify 1
          granted 1 modify 10 reload
@@ -252,10 +252,10 @@ fn what_is_held_is_reduced_when_the_last_hold_ends() {
     );
 }
 
-/// A record moves to another group of arbiters while a grant of the group before is still on its way. The new one asks for the
-/// record, and is told that it is not held; the grant comes after that and is void.
+/// A record moves to another shard while a grant from the old shard is in flight. The new shard requests a
+/// reduce and learns that the record is not held, so the late grant is void.
 #[test]
-fn a_grant_that_was_overtaken_is_asked_for_again() {
+fn overtaken_grant_is_reacquired() {
     check(
         "modify 1
          reduce 5 invalid
@@ -278,10 +278,10 @@ fn a_grant_that_was_overtaken_is_asked_for_again() {
     );
 }
 
-/// The arbiter missed that the record was reduced, and grants what it believes to be held still: that number is over here, and
-/// another one is asked for.
+/// The global cache missed the reduce confirmation and repeats the old grant. The provider acquires a new
+/// one.
 #[test]
-fn a_grant_that_was_given_up_is_not_taken_again() {
+fn released_grant_is_not_accepted_again() {
     check(
         "modify 1
          granted 1 modify 5 reload
@@ -318,9 +318,9 @@ fn a_grant_that_was_given_up_is_not_taken_again() {
     );
 }
 
-/// What was answered to an earlier life of the arbiter says nothing about the numbers of this one.
+/// Confirmations sent before a restart do not void the new grant numbers.
 #[test]
-fn a_later_arbiter_counts_anew() {
+fn restart_resets_confirmed_grant_number() {
     check(
         "share 1
          granted 1 share 900 reload

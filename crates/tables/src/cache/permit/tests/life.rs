@@ -1,12 +1,12 @@
-//! A record is asked for, used and given up.
+//! Acquiring, using and releasing a record.
 
 use expect_test::expect;
 
 use super::check;
 
-/// Asked for, granted, loaded, used, raised to Modify, and let go.
+/// Acquired, granted, loaded, used, upgraded to Modify, and evicted.
 #[test]
-fn a_record_lives_from_its_first_question_until_it_is_let_go() {
+fn lifecycle_from_acquire_to_eviction() {
     check(
         "share 1
          granted 1 share 10 reload least 4
@@ -48,7 +48,7 @@ fn a_record_lives_from_its_first_question_until_it_is_let_go() {
 
 /// Holds: Z-50, Z-51.
 #[test]
-fn a_reduce_waits_for_the_turn_and_for_the_flush() {
+fn reduce_waits_for_pin_and_flush() {
     check(
         "modify 1
          granted 1 modify 10 reload
@@ -84,9 +84,9 @@ fn a_reduce_waits_for_the_turn_and_for_the_flush() {
     );
 }
 
-/// Who has waited and does not go on loses his turn after a while, and nobody waits for ever.
+/// A stalled waiter loses its pin, so other providers do not wait forever.
 #[test]
-fn a_turn_that_does_not_end_is_over_in_time() {
+fn pin_expires() {
     check(
         "modify 1
          granted 1 modify 10 reload
@@ -121,7 +121,7 @@ fn a_turn_that_does_not_end_is_over_in_time() {
 }
 
 #[test]
-fn a_reduce_while_it_is_loaded_comes_after_the_turn_of_who_waits() {
+fn reduce_during_load_waits_for_waiters() {
     check(
         "share 1
          granted 1 share 10 reload
@@ -166,7 +166,7 @@ fn a_reduce_while_it_is_loaded_comes_after_the_turn_of_who_waits() {
 
 /// Holds: Z-54.
 #[test]
-fn what_is_about_an_earlier_grant_changes_nothing() {
+fn events_of_earlier_grant_are_ignored() {
     check(
         "share 1
          granted 1 share 10 reload
@@ -203,7 +203,7 @@ fn what_is_about_an_earlier_grant_changes_nothing() {
 
 /// A reduce of a grant that was lost with a connection, so that nothing was ever done under it.
 #[test]
-fn a_reduce_of_a_grant_that_never_came_is_answered() {
+fn reduce_of_lost_grant_is_confirmed() {
     check(
         "modify 1
          reduce 10 invalid
@@ -228,7 +228,7 @@ fn a_reduce_of_a_grant_that_never_came_is_answered() {
 
 /// Holds: I6.
 #[test]
-fn a_grant_that_says_so_is_read_again() {
+fn must_reload_grant_reloads() {
     check(
         "share 1
          granted 1 share 10 reload

@@ -1,5 +1,5 @@
-//! A record with an arbiter that is as simple as can be: whatever happens, each Reduce is answered once, nothing is answered
-//! while it is dirty, and whoever waits is woken or told why not.
+//! Model test against a minimal global cache: each Reduce is confirmed once, never while the record is dirty,
+//! and every waiter is woken or failed.
 
 use proptest::prelude::*;
 
@@ -8,22 +8,22 @@ use super::*;
 #[derive(Debug, Clone, Copy)]
 enum Step {
     Want(bool),
-    /// The oldest question is answered.
+    /// The oldest acquire is granted.
     Grant(bool),
     Deny,
-    /// What is being read has come, or can't be had.
+    /// The load succeeds or fails.
     Loaded(bool),
     Unpin,
     GiveUp,
     Dirty,
     Clean,
-    /// The arbiter asks for what it has granted.
+    /// The global cache requests a reduce.
     Reduce(bool),
     Wait(u64),
     LetGo,
     /// The session is over.
     Lose,
-    /// The arbiter restarts, and lets it hold what it held, or not.
+    /// The global cache restarts and accepts or rejects the reassertion.
     Restart(bool),
 }
 
@@ -46,11 +46,11 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
     prop::collection::vec(step, 0..100)
 }
 
-/// The arbiter's side, and the cell's.
+/// A model of the global cache and the cell.
 #[derive(Debug, Default)]
 struct Model {
     world: World,
-    /// What the arbiter believes is held, and under which number.
+    /// The mode and grant number according to the global cache.
     held: Mode,
     seq: u64,
     seqs: u64,
@@ -59,7 +59,7 @@ struct Model {
     loading: Option<u64>,
     waiting: u32,
     woken: u32,
-    /// What was asked to be reduced and is not answered.
+    /// The unconfirmed reduce request.
     reducing: Option<(u64, Mode)>,
 }
 
@@ -89,7 +89,12 @@ impl Model {
             }
         }
         let permit = &self.world.permit;
-        prop_assert!(permit.held() <= self.held, "it believes {:?}, and has {:?}", permit.held(), self.held);
+        prop_assert!(
+            permit.held() <= self.held,
+            "the permit holds {:?}, but the grant is {:?}",
+            permit.held(),
+            self.held
+        );
         prop_assert_eq!(permit.waiting, self.waiting);
         Ok(())
     }
@@ -161,7 +166,7 @@ impl Model {
             self.seqs += 1;
             (self.held, self.seq) = (want, self.seqs);
             if let Some((asked, _)) = &mut self.reducing {
-                // Whoever it was reduced for has given up; it is answered under the new number.
+                // The requester of the reduce has given up; it is confirmed with the new number.
                 *asked = self.seq;
             }
         }
@@ -185,12 +190,12 @@ impl Model {
 proptest! {
     /// Holds: I5, I7, I10.
     #[test]
-    fn each_reduce_is_answered_once_and_nobody_waits_for_ever(steps in steps()) {
+    fn reduces_are_confirmed_once_and_waiters_finish(steps in steps()) {
         let mut model = Model::default();
         for step in steps {
             model.play(step)?;
         }
-        // Everything that is under way comes, and whoever has a turn ends it.
+        // Complete all pending operations and release all pins.
         for _ in 0..8 {
             model.play(Step::Grant(true))?;
             model.play(Step::Loaded(true))?;

@@ -1,10 +1,10 @@
-//! Providers around one storage, that stand still, crash and come back, in a time that is simulated.
+//! A simulation of providers on one storage that pause, crash and restart.
 
 use std::collections::BTreeMap;
 
 use super::*;
 
-/// A small stream of numbers.
+/// A small random number generator.
 pub struct Dice(u64);
 
 impl Dice {
@@ -18,7 +18,7 @@ impl Dice {
     }
 }
 
-/// Something that happens at a provider's start, or to what it has begun.
+/// A scheduled event of a provider instance.
 enum Deed {
     Wake(Mono),
     Commit(Action),
@@ -26,12 +26,12 @@ enum Deed {
 }
 
 pub struct Provider {
-    /// The start, which no other has.
+    /// The unique instance id.
     pub me: u64,
     core: Sweeper,
     /// When its clock began.
     zero: u64,
-    /// It does nothing before.
+    /// It is paused until this time.
     pub still: u64,
     wake: Option<Mono>,
 }
@@ -41,7 +41,7 @@ pub struct World {
     pub now: u64,
     pub dice: Dice,
     pub record: Option<Counted>,
-    /// What is due, and since when and how late each record is to be removed.
+    /// Scheduled removals by due time, and each record's due time, schedule time and delay.
     pub rows: BTreeMap<(u64, u128), ()>,
     pub stands: BTreeMap<u128, (u64, u64, u64)>,
     pub providers: Vec<Option<Provider>>,
@@ -75,7 +75,7 @@ impl World {
         self.deeds.insert((self.now + after, self.count), (me, deed));
     }
 
-    /// Microseconds that something takes.
+    /// A random latency in microseconds.
     fn takes(&mut self) -> u64 {
         let slow = self.faults && self.dice.chance(5);
         self.dice.below(if slow { 30_000_000 } else { 20_000 })
@@ -141,7 +141,7 @@ impl World {
         true
     }
 
-    /// A provider says that a record is to be removed later, or to be kept.
+    /// A provider schedules a removal, and sometimes cancels it.
     pub fn say(&mut self, index: usize, record: u128, delay: u64) {
         let Some(provider) = self.providers[index].as_ref().filter(|provider| provider.still <= self.now)
         else {
@@ -165,7 +165,7 @@ impl World {
             self.now = self.now.max(time);
             let provider = |provider: &Option<Provider>| provider.as_ref().is_some_and(|one| one.me == me);
             let Some(index) = self.providers.iter().position(provider) else {
-                // What a crashed one had begun may be done all the same.
+                // A crashed provider's commit may still be applied.
                 if let Deed::Commit(action) = deed {
                     self.commit(me, action);
                 }

@@ -48,12 +48,12 @@ fn has(all: &Graph, at: usize, mine: &Graph, mine_at: usize, depth: usize) -> bo
 }
 
 proptest! {
-    /// Whatever versions come in whatever order: what was registered stays, who was let in is let in again, and each finds its
-    /// own fields.
+    /// For any sequence of versions, the registered schema only grows, an accepted version stays accepted,
+    /// and each finds its own fields.
     ///
     /// Holds: A58.
     #[test]
-    fn what_was_let_in_stays(versions in prop::collection::vec(version(), 1..8)) {
+    fn accepted_versions_stay_accepted(versions in prop::collection::vec(version(), 1..8)) {
         let mut schema = Schema::default();
         let mut inside: Vec<&TableShape> = Vec::new();
         for version in &versions {
@@ -71,14 +71,14 @@ proptest! {
             }
             for version in &inside {
                 let again = merge(&schema, std::slice::from_ref(*version));
-                // Once more it may tell types apart that another version has in one; nothing is refused.
+                // A second merge may split types that another version shares, but is never rejected.
                 prop_assert!(again.is_ok(), "{:?}", again);
                 let table = schema.tables.iter().find(|table| table.id == version.id).unwrap();
                 prop_assert!(has(&table.graph, 0, &version.graph, 0, 0));
             }
             prop_assert_eq!(stored::read(&stored::write(&schema)), Ok(schema.clone()));
         }
-        // They come and go, and it comes to an end.
+        // Repeated merges converge.
         let mut changes = 0;
         for _ in 0..8 {
             for version in &inside {

@@ -5,7 +5,7 @@ use proptest::prelude::*;
 use super::super::super::pieces::put_varint;
 use super::*;
 
-/// A message as a version sees it: by its tags, without what is zero or empty.
+/// A message as one version sees it: non-default values by tag.
 type Seen = BTreeMap<u32, Val>;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -95,7 +95,7 @@ fn decode(shape: &Graph, at: usize, bytes: &[u8]) -> Seen {
     seen
 }
 
-/// What an earlier version sees of it.
+/// Projects a message onto an earlier version.
 fn project(old: &Graph, at: usize, seen: &Seen) -> Seen {
     let known = seen.iter().filter_map(|(tag, value)| {
         let inner = old.field(at, *tag)?.kind.message().unwrap_or_default();
@@ -112,7 +112,7 @@ fn project(old: &Graph, at: usize, seen: &Seen) -> Seen {
     known.collect()
 }
 
-/// Numbers out of a seed.
+/// A seeded random number generator.
 struct Dice(u64);
 
 impl Dice {
@@ -181,7 +181,7 @@ impl Dice {
     }
 }
 
-/// An earlier version at work on what a later one has written.
+/// An earlier version editing a record written by a later one.
 struct Work<'a> {
     old: &'a Graph,
     dice: &'a mut Dice,
@@ -190,7 +190,7 @@ struct Work<'a> {
 }
 
 impl Work<'_> {
-    /// Changes some of what it sees: what it has then, and what the later version is to see.
+    /// Makes random changes. Returns the result as the earlier version sees it and as the later one should.
     fn change(&mut self, at: usize, value: &Seen) -> (Seen, Seen) {
         let (mut known, mut expected) = (Seen::new(), Seen::new());
         let tags = value.keys().copied().chain(self.old.messages[at].iter().map(|field| field.tag));
@@ -255,7 +255,7 @@ impl Work<'_> {
         })
     }
 
-    /// One element is changed, removed or added, or all are moved, if it can be said which is which.
+    /// Changes, removes or adds one element, or rotates all, provided that they stay distinguishable.
     fn list(&mut self, inner: usize, all: &[Seen]) -> Vec<(Seen, Seen)> {
         let same = |one: &Seen| (project(self.old, inner, one), one.clone());
         let mut both: Vec<_> = all.iter().map(same).collect();
@@ -295,12 +295,12 @@ impl Work<'_> {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(2_000))]
 
-    /// A later version writes, an earlier one changes what it knows and writes, as often as it likes: the later one finds its
-    /// own fields as they were, and what the other has changed.
+    /// After repeated rewrites by an earlier version, the later version sees those changes and its own fields
+    /// intact.
     ///
     /// Holds: A58.
     #[test]
-    fn what_a_later_version_has_written_is_there_afterwards(seed: u64) {
+    fn unknown_fields_survive_rewrites(seed: u64) {
         let mut dice = Dice(seed);
         let new = dice.shape();
         let old = dice.earlier(&new);
@@ -322,7 +322,7 @@ proptest! {
     }
 
     #[test]
-    fn any_bytes_do_no_harm(
+    fn arbitrary_bytes_do_not_panic(
         seed: u64,
         stored in prop::collection::vec(any::<u8>(), 0..40),
         cut in 0_usize..60,

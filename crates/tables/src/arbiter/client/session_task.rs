@@ -1,4 +1,4 @@
-//! The one task that keeps the session: it performs what the core says, and watches the time.
+//! The session task: drives the session state machine, performs its actions and runs its timers.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -8,7 +8,7 @@ use std::time::Duration;
 use base::lease::Terms;
 use base::{Epoch, Fence, Mono, Span};
 use net::calls::CallError;
-use net::hello::Ours;
+use net::hello::LocalIdentity;
 use net::link::Link;
 use net::{NetIo, Security};
 use store::StoreId;
@@ -20,39 +20,40 @@ use wire::cache::{self, message};
 use wire::code;
 use wire::node::Meta;
 
-use super::{Groups, Place, Shared, words};
-use crate::arbiter::session::{Action, Event, Session, Welcome, Why};
-use crate::arbiter::{Hear, Heard, Word};
+use super::{Addresses, Groups, Shared, codec};
+use crate::arbiter::session::{Action, Event, RedialReason, Session, Welcome};
+use crate::arbiter::{ArbiterListener, FromArbiter, ToArbiter};
 
-/// How long a login and a renewal may take. A later answer is worth little: the lease counts from when they were sent.
+/// Login and renewal timeouts. A later response is of little use, since the lease counts from the send time.
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(3);
 const RENEW_TIMEOUT: Duration = Duration::from_secs(4);
-/// Of several arbiters one that does not renew within this is left for the next, well before the lease is over.
+/// Renewal timeout with a replicated global cache: fail over to the next member well before the lease
+/// expires.
 pub(super) const OVERDUE: Duration = Duration::from_millis(1_500);
-/// How long the arbiter has to hear our goodbye.
+/// Timeout for the logout request.
 const BYE_TIMEOUT: Duration = Duration::from_secs(1);
-/// Reassertions go on when less than this waits to be sent.
+/// Reassertions are queued only while the send buffer is below this size.
 const REASSERT_BYTES: usize = 1024 * 1024;
 
-pub(super) struct Keeper {
+pub(super) struct SessionTask {
     pub shared: Arc<Shared>,
-    pub hear: Arc<dyn Hear>,
-    pub ours: Ours,
+    pub listener: Arc<dyn ArbiterListener>,
+    pub identity: LocalIdentity,
     pub security: Security,
     storages: Vec<message::Storage>,
     session: RefCell<Session>,
     pub conn: RefCell<Option<Conn>>,
-    /// What was heard and not handed over.
-    pub heard: RefCell<Vec<Heard>>,
-    /// Reassertions without an answer.
+    /// Messages received but not yet delivered.
+    pub heard: RefCell<Vec<FromArbiter>>,
+    /// Number of unanswered reassertions.
     pub unanswered: Cell<usize>,
-    /// Not to be dialled before.
-    pub stay_away: Cell<Span>,
-    /// How many there are that may lead.
+    /// Minimum delay before the next dial.
+    pub redial_delay: Cell<Span>,
+    /// Number of members that could be the leader.
     pub arbiters: Cell<usize>,
-    /// Where the last one sent us that does not lead.
-    pub sent_on: RefCell<Option<String>>,
-    /// The session that is held, for further groups.
+    /// The leader address from the last redirect.
+    pub redirect: RefCell<Option<String>>,
+    /// The current session, watched by the shard connections.
     held: watch::Sender<Option<Fence>>,
     goodbye: Cell<Option<Goodbye>>,
 }
@@ -63,18 +64,18 @@ enum Goodbye {
     Spare,
 }
 
-/// A connection after its hellos.
+/// A connection that has completed its handshake.
 #[derive(Clone)]
 pub(super) struct Conn {
     pub link: Link,
     pub cut: CancellationToken,
 }
 
-impl Keeper {
+impl SessionTask {
     pub fn new(
         shared: Arc<Shared>,
-        hear: Arc<dyn Hear>,
-        ours: Ours,
+        listener: Arc<dyn ArbiterListener>,
+        identity: LocalIdentity,
         security: Security,
         storages: Vec<(String, StoreId)>,
     ) -> Rc<Self> {
@@ -84,52 +85,52 @@ impl Keeper {
         };
         Rc::new(Self {
             shared,
-            hear,
-            ours,
+            listener,
+            identity,
             security,
             storages: storages.into_iter().map(storage).collect(),
             session: RefCell::default(),
             conn: RefCell::default(),
             heard: RefCell::default(),
             unanswered: Cell::new(0),
-            stay_away: Cell::new(Span::ZERO),
+            redial_delay: Cell::new(Span::ZERO),
             arbiters: Cell::new(0),
-            sent_on: RefCell::default(),
+            redirect: RefCell::default(),
             held: watch::Sender::default(),
             goodbye: Cell::new(None),
         })
     }
 
-    /// Until it is left, outlived or dropped.
+    /// Runs until the client leaves, is superseded or is dropped.
     pub async fn run<N: NetIo>(
         self: Rc<Self>,
         net: N,
-        place: Place,
+        place: Addresses,
         groups: Option<watch::Receiver<Arc<Groups>>>,
     ) {
-        let others = async {
+        let shards = async {
             match groups {
-                Some(groups) => self.others(net.clone(), groups).await,
+                Some(groups) => self.shards(net.clone(), groups).await,
                 None => std::future::pending().await,
             }
         };
         tokio::select! {
             biased;
             () = self.watch() => {}
-            () = others => {}
+            () = shards => {}
             () = self.connections(net.clone(), place) => {}
         }
-        // A client that is dropped without a word keeps no session either.
+        // A client that is dropped without logging out also loses its session.
         self.outside();
         self.held.send_replace(None);
         let fence = self.shared.shown.lock().0;
         if fence.is_some() {
             self.shared.shown.lock().0 = None;
-            self.hear.lost();
+            self.listener.lost();
         }
     }
 
-    /// The session that is held, as it changes.
+    /// Watches the current session.
     pub fn session_changes(&self) -> watch::Receiver<Option<Fence>> {
         self.held.subscribe()
     }
@@ -138,7 +139,7 @@ impl Keeper {
         *self.held.borrow() == Some(fence)
     }
 
-    /// Time, and what callers want.
+    /// Handles timers and requests from callers.
     async fn watch(self: &Rc<Self>) {
         let shared = &self.shared;
         loop {
@@ -158,8 +159,8 @@ impl Keeper {
                 biased;
                 () = shared.stop.cancelled() => return,
                 () = shared.leaving.cancelled() => self.step(Event::Leave),
-                // Also after each step, since another time may be the next one.
-                () = shared.told.notified() => {
+                // Also notified after each step, since the next deadline may have changed.
+                () = shared.changed.notified() => {
                     let abandoned = shared.abandoned.lock().take();
                     self.step(abandoned.map_or(Event::Tick, |fence| Event::Abandon { fence }));
                 }
@@ -171,7 +172,7 @@ impl Keeper {
     async fn bye(&self) {
         let Some(Conn { link, .. }) = self.conn.borrow().clone() else { return };
         if let Err(error) = link.call::<message::Done>(cache::BYE, &message::Done {}, BYE_TIMEOUT).await {
-            tracing::warn!(%error, "the arbiter may not have heard our goodbye; it evicts the session by its lease");
+            tracing::warn!(%error, "failed to log out of the global cache; it will evict the session when the lease expires");
         }
     }
 
@@ -181,13 +182,13 @@ impl Keeper {
         for action in actions {
             self.perform(action);
         }
-        // Whatever was said meanwhile.
+        // Flush messages queued by the actions.
         if let Some(conn) = &*self.conn.borrow() {
             conn.link.outbox.flush();
         }
         let next = self.session.borrow().next();
         if event != Event::Tick && next.is_some() {
-            self.shared.told.notify_one();
+            self.shared.changed.notify_one();
         }
     }
 
@@ -198,59 +199,62 @@ impl Keeper {
             Action::Open { fence, until } => {
                 self.inside("opened", fence, until);
                 if let Some(Conn { link, .. }) = &*self.conn.borrow() {
-                    say_that_is_all(link);
+                    end_reassertions(link);
                 }
-                self.hear.opened(fence.epoch, fence, until);
+                self.listener.opened(fence.epoch, fence, until);
                 self.held.send_replace(Some(fence));
             }
-            // What is held at further groups can't be said again: they know the session by its fence.
-            Action::Reopen { fence } if self.shared.others.are_there() => {
+            // Grants of additional shards cannot be reasserted: those shards identify the session by its
+            // fence.
+            Action::Reopen { fence } if self.shared.shards.is_sharded() => {
                 tracing::error!(
-                    "the first group of arbiters has forgotten its sessions; its grants are to be replicated"
+                    "the first global-cache shard lost its sessions; starting a new session; run that \
+                         shard with replicated grants"
                 );
                 self.step(Event::Abandon { fence });
             }
             Action::Reopen { fence } => {
                 self.held.send_replace(Some(fence));
                 self.inside("reopened", fence, self.shared.clock.now());
-                let words = self.hear.reopened(fence.epoch, fence);
-                self.reassert(words);
+                let messages = self.listener.reopened(fence.epoch, fence);
+                self.reassert(messages);
             }
             Action::Resume => {
                 let (fence, until) = *self.shared.shown.lock();
                 self.inside("resumed", fence.unwrap_or_default(), until);
-                self.hear.resumed();
+                self.listener.resumed();
             }
             Action::Extend { until } => {
                 self.shared.shown.lock().1 = until;
-                self.hear.extended(until);
+                self.listener.extended(until);
             }
             Action::Release => {
                 count("released");
-                self.hear.released();
+                self.listener.released();
             }
             Action::Lose => {
                 count("lost");
                 self.outside();
                 *self.shared.shown.lock() = (None, self.shared.clock.now());
                 self.held.send_replace(None);
-                self.hear.lost();
+                self.listener.lost();
             }
             Action::Redial { after, why } => self.redial(after, why),
             Action::Bye => self.goodbye.set(Some(Goodbye::Say)),
             Action::End => self.goodbye.set(Some(Goodbye::Spare)),
             Action::Outlived => {
-                tracing::error!(node = %self.ours.node, "a later start of this node is at the arbiter; this one is over");
+                tracing::error!(node = %self.identity.node, "a newer instance of this node has logged in to the global cache; this instance is \
+                     superseded");
                 self.goodbye.set(Some(Goodbye::Spare));
                 self.shared.outlived.cancel();
             }
         }
         if self.goodbye.get().is_some() {
-            self.shared.told.notify_one();
+            self.shared.changed.notify_one();
         }
     }
 
-    /// The arbiter has let us in over the present connection: from now on what is said is sent.
+    /// Marks the current connection as logged in. Messages are sent from now on.
     fn inside(&self, how: &'static str, fence: Fence, until: Mono) {
         count(how);
         let link = self.conn.borrow().as_ref().map(|conn| conn.link.clone());
@@ -267,37 +271,40 @@ impl Keeper {
         }
     }
 
-    fn redial(&self, after: Span, why: Why) {
+    fn redial(&self, after: Span, why: RedialReason) {
         match why {
-            Why::Refused(number) => {
+            RedialReason::Refused(number) => {
                 *self.shared.refused.lock() = Some(number);
                 let code = Code::find(number).map_or("UNKNOWN", |code| code.name);
                 if number == code::NOT_LEADER.number {
-                    tracing::debug!("another arbiter leads");
+                    tracing::debug!("global-cache member is not the leader; reconnecting");
                 } else if number == code::SHUTTING_DOWN.number {
-                    tracing::info!("the arbiter stops; it is dialled until it is back");
+                    tracing::info!("global cache is shutting down; reconnecting until it is back");
                 } else {
-                    tracing::error!(code, number, %after, "refused by the arbiter; coming again");
+                    tracing::error!(code, %after, "global cache rejected the session; retrying");
                 }
             }
-            Why::Closed => {}
-            why => tracing::error!(?why, %after, "the arbiter is dialled anew"),
+            RedialReason::Closed => {}
+            why => {
+                tracing::error!(cause = why.description(), %after, "cannot use the global-cache session; reconnecting")
+            }
         }
         self.outside();
-        self.stay_away.set(after);
+        self.redial_delay.set(after);
         if let Some(conn) = &*self.conn.borrow() {
             conn.cut.cancel();
         }
     }
 
-    /// Makes a call of the present connection, and steps with its answer unless that connection is over by then.
+    /// Makes a call on the current connection and feeds the result to the state machine, unless the
+    /// connection has closed by then.
     fn ask<F: Future<Output = Option<Event>> + 'static>(
         self: &Rc<Self>,
         call: impl FnOnce(Rc<Self>, Link, Mono) -> F,
     ) {
         let Some(Conn { link, cut }) = self.conn.borrow().clone() else { return };
         let call = call(self.clone(), link, self.shared.clock.now());
-        let keeper = self.clone();
+        let task = self.clone();
         spawn_local(async move {
             let event = tokio::select! {
                 biased;
@@ -305,8 +312,8 @@ impl Keeper {
                 event = call => event,
             };
             if let Some(event) = event {
-                keeper.step(event);
-                keeper.deliver();
+                task.step(event);
+                task.deliver();
             }
         });
     }
@@ -324,17 +331,17 @@ impl Keeper {
                 };
                 let fence = Fence::new(Epoch(welcome.epoch), welcome.session);
                 let opens_after = ms(welcome.opens_after_ms);
-                tracing::info!(arbiter = %link.peer.node, %fence, fresh = welcome.fresh, %opens_after, "welcomed by the arbiter");
+                tracing::info!(arbiter = %link.peer.node, %fence, fresh = welcome.fresh, %opens_after, "logged in to the global cache");
                 Event::Welcome(Welcome { sent, fence, terms })
             }
             Err(CallError::Refused(refusal)) => {
-                tracing::error!(arbiter = %link.peer.node, code = refusal.code, "no session: {}", refusal.text);
+                tracing::error!(arbiter = %link.peer.node, code = Code::find(refusal.code).map_or("UNKNOWN", |code| code.name), "failed to log in to the global cache: {}", refusal.text);
                 Event::Refused { code: refusal.code }
             }
-            // Whoever serves the connection says so.
+            // The connection loop reports this.
             Err(CallError::Broken) => return None,
             Err(error) => {
-                tracing::error!(arbiter = %link.peer.node, %error, "the login is not answered");
+                tracing::error!(arbiter = %link.peer.node, %error, "failed to log in to the global cache; reconnecting");
                 Event::Closed
             }
         })
@@ -349,39 +356,41 @@ impl Keeper {
                 Some(Event::Refused { code: refusal.code })
             }
             Err(CallError::Timeout) if several => Some(Event::Closed),
-            // The lease counts what is answered.
+            // The lease is extended only by acknowledged renewals.
             Err(_) => None,
         }
     }
 
-    /// Sends as much at a time as the arbiter reads.
-    fn reassert(self: &Rc<Self>, mut words: Vec<Word>) {
+    /// Sends reassertions, with backpressure from the send buffer.
+    fn reassert(self: &Rc<Self>, mut messages: Vec<ToArbiter>) {
         let Some(Conn { link, .. }) = self.conn.borrow().clone() else { return };
-        self.unanswered.set(words.iter().filter(|word| matches!(word, Word::Reassert { .. })).count());
+        self.unanswered
+            .set(messages.iter().filter(|message| matches!(message, ToArbiter::Reassert { .. })).count());
         if self.unanswered.get() == 0 {
-            say_that_is_all(&link);
+            end_reassertions(&link);
             return self.step(Event::Reasserted);
         }
         spawn_local(async move {
-            while !words.is_empty() {
+            while !messages.is_empty() {
                 link.outbox.below(REASSERT_BYTES).await;
-                let mut some: Vec<Word> = words.drain(..words.len().min(cache::RECORDS_MAX)).collect();
-                if words::push(&link, &mut some).is_err() {
-                    // What is not reasserted would be waited for for ever.
+                let mut some: Vec<ToArbiter> =
+                    messages.drain(..messages.len().min(cache::RECORDS_MAX)).collect();
+                if codec::push(&link, &mut some).is_err() {
+                    // Close the connection, or the unsent reassertions would be awaited forever.
                     link.outbox.abandon();
                     return;
                 }
                 link.outbox.wake();
             }
-            say_that_is_all(&link);
+            end_reassertions(&link);
             link.outbox.wake();
         });
     }
 }
 
-/// The arbiter waits for nothing more of what was held in an earlier life of it.
-fn say_that_is_all(link: &Link) {
-    // A connection that takes no more is cut by whoever has something to say on it; the next one says it all again.
+/// Sends the end marker of the reassertions, so that the global cache stops waiting for more.
+fn end_reassertions(link: &Link) {
+    // A full connection is closed by the next sender, and the next connection resends everything.
     let _ = link.push(&Meta::notice(cache::REASSERT), &[], &[]);
 }
 

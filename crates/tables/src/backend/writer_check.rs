@@ -1,20 +1,22 @@
-//! Whether a batch may be made, as far as its writer goes: what every backend asks before it writes.
+//! The writer check that every backend runs before applying a batch: fencing and commit order.
 
 use base::Fence;
 
 use super::Writer;
 use super::{Applied, BackendError, Batch, Csn};
 
-/// `below`: under which fence nobody of the batch's node writes any more. `durable`: how far its commits are durable, and
-/// under which fence.
+/// Checks a batch against its node's minimum fence `below` and last durable commit `durable`. Returns whether
+/// the batch is new.
 ///
-/// Gives whether the batch is new. Errors: [`Fenced`](BackendError::Fenced), [`Order`](BackendError::Order).
-pub(super) fn judge(
+/// # Errors
+///
+/// [`Fenced`](BackendError::Fenced), [`Order`](BackendError::Order).
+pub(super) fn check_writer(
     batch: &Batch,
     below: Fence,
     durable: Option<(Fence, Csn)>,
 ) -> Result<Applied, BackendError> {
-    // A later session of the node has written: the one before is over.
+    // A write by a later session of the node fences out the earlier ones.
     let begun = durable.map(|(fence, _)| fence).unwrap_or_default();
     let below = below.max(begun);
     if !below.admits(batch.fence) {
@@ -26,17 +28,17 @@ pub(super) fn judge(
         }
         if batch.first != Csn(durable.0 + 1) {
             let Batch { first, last, .. } = *batch;
-            tracing::error!(%fence, first = first.0, durable = durable.0, "a batch out of order");
+            tracing::error!(%fence, first = first.0, durable = durable.0, "rejected a batch that is out of order");
             return Err(BackendError::Order { first, last, durable });
         }
     }
     Ok(Applied::Now)
 }
 
-/// As [`judge`], by what a database knows of everybody and of the batch's node; `None`: it does not know the node.
-pub(super) fn judge_writers(batch: &Batch, writers: &[Writer]) -> Result<Option<Applied>, BackendError> {
+/// Like [`check_writer`], from a database's global and per-node rows. Returns `None` if the node has no row.
+pub(super) fn check_writer_rows(batch: &Batch, writers: &[Writer]) -> Result<Option<Applied>, BackendError> {
     let below = writers.iter().map(|writer| writer.below).max().unwrap_or_default();
     let own = writers.iter().find(|writer| writer.node.as_ref() == Some(&batch.node));
-    let judged = judge(batch, below, own.and_then(|own| own.durable))?;
+    let judged = check_writer(batch, below, own.and_then(|own| own.durable))?;
     Ok(own.map(|_| judged))
 }

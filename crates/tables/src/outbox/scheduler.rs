@@ -1,54 +1,54 @@
-//! Core: which entries of one outbox are delivered now.
+//! Core: schedules the deliveries of one outbox.
 //!
-//! Each sender has a lane, in which one entry is delivered after another. One that fails leaves its lane and is tried again
-//! later, while those behind it go on. What there is no room for waits at the storage, where it is found again.
+//! Each sender has a serial queue (a lane). A failed entry leaves its queue and is retried with backoff while
+//! later entries proceed. Entries that do not fit in memory stay in the storage and are found by a scan.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use base::{Mono, NodeId, Span};
 
-/// Entries that wait in memory. Others wait at the storage.
+/// Maximum number of entries queued in memory.
 pub const WAITING_MAX: usize = 4_096;
-/// Entries that are tried again by what is known of their failures. Others are tried when they are found at the storage.
+/// Maximum number of failed entries with a retry timer. Others are retried when a scan finds them.
 const FAILING_MAX: usize = 1_024;
-/// Deliveries at a time.
+/// Maximum number of concurrent deliveries.
 pub const RUNNING_MAX: usize = 16;
-/// Entries of other senders that are watched.
+/// Maximum number of tracked entries of other senders.
 const WATCHED_MAX: usize = 16_384;
-/// Looks at the storage by which an entry of another sender is taken over.
+/// Number of scans that must find another sender's entry before it is taken over.
 const LOOKS: u32 = 3;
-/// The waits after a failure.
-const AGAIN_FIRST: Span = Span::millis(100);
-const AGAIN_MAX: Span = Span::secs(30);
+/// Retry backoff after a failure.
+const BACKOFF_FIRST: Span = Span::millis(100);
+const BACKOFF_MAX: Span = Span::secs(30);
 
-/// Who has sent an entry, and its number.
+/// An entry's sender and number.
 pub type Name = (NodeId, u64);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Event {
     /// A transaction of this provider has committed an entry.
     Committed(u64),
-    /// It has committed more than could be said.
+    /// Commit notifications were dropped because their channel was full.
     Behind,
-    /// All entries that are at the storage, of one sender or, as far as they are looked at, of all.
+    /// The result of a scan: this provider's entries, or with `all` those of every sender.
     Found {
         entries: Vec<Name>,
         all: bool,
     },
-    /// It is not there any more.
+    /// The entry was delivered and removed.
     Delivered(Name),
-    /// It is there, and its delivery has failed.
+    /// Delivery failed and the entry remains.
     Failed(Name),
     Wake,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Action {
-    /// Deliver it; say [`Event::Delivered`] or [`Event::Failed`].
+    /// Deliver the entry; respond with [`Event::Delivered`] or [`Event::Failed`].
     Deliver(Name),
-    /// Look which entries of this provider are at the storage; say [`Event::Found`].
+    /// Scan for this provider's entries; respond with [`Event::Found`].
     Look,
-    /// Say [`Event::Wake`] then.
+    /// Send [`Event::Wake`] at this time.
     WakeAt(Mono),
 }
 
@@ -58,27 +58,27 @@ struct Failing {
     at: Mono,
 }
 
-/// See the module.
+/// The delivery scheduler of one outbox.
 #[derive(Debug)]
-pub struct Lanes {
+pub struct Scheduler {
     me: NodeId,
     waiting: BTreeMap<NodeId, VecDeque<u64>>,
-    /// The same entries, to be found.
+    /// The same entries as a set, for lookup.
     queued: BTreeSet<Name>,
     running: BTreeSet<Name>,
     failing: BTreeMap<Name, Failing>,
-    /// Those of others, and how often they were seen.
+    /// Entries of other senders, with the number of scans that found them.
     watched: BTreeMap<Name, u32>,
-    /// There are more at the storage.
+    /// Whether the storage has entries that are not queued.
     behind: bool,
     looking: bool,
 }
 
-impl Lanes {
+impl Scheduler {
     pub fn new(me: NodeId) -> Self {
         let (waiting, failing, watched) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
         let (queued, running) = (BTreeSet::new(), BTreeSet::new());
-        // What an earlier start has left is looked for at once.
+        // Scan at once for entries left by an earlier instance.
         Self { me, waiting, queued, running, failing, watched, behind: true, looking: false }
     }
 
@@ -87,7 +87,7 @@ impl Lanes {
         (self.queued.len() + self.running.len(), self.failing.len())
     }
 
-    /// Nothing is left to be done that is known, and the storage was looked at.
+    /// Whether the storage has been scanned and no known work remains.
     pub fn is_idle(&self) -> bool {
         self.counts() == (0, 0) && !self.behind && !self.looking
     }
@@ -153,14 +153,14 @@ impl Lanes {
         self.running.remove(&name);
         let tries = self.failing.get(&name).map_or(0, |failing| failing.tries);
         if self.failing.len() >= FAILING_MAX && tries == 0 {
-            // It is found again with the next look at everything.
+            // The next full scan finds it again.
             return;
         }
-        let wait = AGAIN_FIRST.times(1 << tries.min(16)).min(AGAIN_MAX);
+        let wait = BACKOFF_FIRST.times(1 << tries.min(16)).min(BACKOFF_MAX);
         self.failing.insert(name, Failing { tries: tries + 1, at: now + wait });
     }
 
-    /// Begins what may begin: those whose time has come again, then the first of each lane.
+    /// Starts due retries, then the first entry of each queue.
     fn begin(&mut self, now: Mono, actions: &mut Vec<Action>) {
         let due: Vec<Name> = self
             .failing
@@ -168,7 +168,7 @@ impl Lanes {
             .filter(|(name, failing)| failing.at <= now && !self.running.contains(*name))
             .map(|(name, _)| name.clone())
             .collect();
-        // Half of the places at most: those that fail keep no others from being delivered.
+        // Retries use at most half of the slots, so that they cannot starve other entries.
         for name in due {
             let failing = self.running.iter().filter(|name| self.failing.contains_key(*name)).count();
             if failing >= RUNNING_MAX / 2 || self.running.len() >= RUNNING_MAX {
@@ -199,13 +199,17 @@ impl Lanes {
         actions.push(Action::Deliver(name));
     }
 
-    /// What it promises itself.
+    /// Asserts the invariants.
     fn check(&self) {
-        assert!(self.running.len() <= RUNNING_MAX, "more is delivered at a time than may be");
-        assert!(self.queued.len() <= WAITING_MAX, "more waits than may");
-        assert!(self.queued.is_disjoint(&self.running), "what waits is not delivered");
+        assert!(self.running.len() <= RUNNING_MAX, "too many concurrent deliveries");
+        assert!(self.queued.len() <= WAITING_MAX, "too many queued entries");
+        assert!(self.queued.is_disjoint(&self.running), "an entry is both queued and running");
     }
 }
+
+#[deprecated(note = "renamed to `Scheduler`")]
+#[doc(hidden)]
+pub type Lanes = Scheduler;
 
 #[cfg(test)]
 mod tests;

@@ -1,19 +1,19 @@
-//! Words as frames and frames as words.
+//! Encoding and decoding of global-cache messages.
 
 use base::{Epoch, Fence, NodeId, RequestId, Span};
 use net::link::{Closed, Link};
 use net::outbox::NotQueued;
 use prost::Message;
-use wire::cache::{self, Ask, Deny, Grant, Held, Reduce, Reduced, Refused, message};
+use wire::cache::{self, Acquire, Deny, Grant, Held, Reduce, Reduced, Refused, message};
 use wire::code;
 use wire::node::{Frame, Kind, Meta};
 
-use crate::arbiter::{Evicted, Heard, Mode, Word};
+use crate::arbiter::{Evicted, FromArbiter, Mode, ToArbiter};
 
-/// A body is closed when it has so many bytes: asks of long keys stay well below what a frame may have.
+/// Body size at which a frame is closed, so that acquires with long keys stay well below the frame limit.
 const BODY_BYTES_MAX: usize = 256 * 1024;
 
-/// Records of one kind that travel together.
+/// Entries of one kind, batched into one frame.
 struct Body<'a> {
     link: &'a Link,
     kind: Kind,
@@ -42,24 +42,28 @@ impl Body<'_> {
     }
 }
 
-/// Queues words in their order. Errors: the connection takes no more; those that it took are gone from `words`, or were in
-/// the frame that it did not take.
-pub(super) fn push(link: &Link, words: &mut Vec<Word>) -> Result<(), NotQueued> {
+/// Queues messages in order.
+///
+/// # Errors
+///
+/// Fails if the send buffer is full or closed. Messages removed from `messages` were queued or were in the
+/// rejected frame.
+pub(super) fn push(link: &Link, messages: &mut Vec<ToArbiter>) -> Result<(), NotQueued> {
     let mut body = Body { link, kind: cache::ACQUIRE, records: 0, bytes: Vec::new() };
-    for word in words.drain(..) {
-        match word {
-            Word::Ask { request, want, have, key } => body.add(cache::ACQUIRE, |out| {
-                Ask { request: RequestId(request), want: want.byte(), have, key: &key }.encode(out);
+    for message in messages.drain(..) {
+        match message {
+            ToArbiter::Ask { request, want, have, key } => body.add(cache::ACQUIRE, |out| {
+                Acquire { request: RequestId(request), want: want.byte(), have, key: &key }.encode(out);
             })?,
-            Word::Reassert { record, mode } => body.add(cache::REASSERT, |out| {
+            ToArbiter::Reassert { record, mode } => body.add(cache::REASSERT, |out| {
                 out.extend_from_slice(&Held { record, mode: mode.byte(), seq: 0 }.encode());
             })?,
-            Word::Reduced { record, seq, to, flushed } => {
+            ToArbiter::Reduced { record, seq, to, flushed } => {
                 body.close()?;
                 let head = Reduced { record, seq, to: to.byte(), flushed }.encode();
                 link.push(&Meta::notice(cache::REDUCED), &head, &[])?;
             }
-            Word::Refused { record, seq, until } => {
+            ToArbiter::Refused { record, seq, until } => {
                 body.close()?;
                 let until_ms = u32::try_from(until.as_millis()).unwrap_or(u32::MAX);
                 let head = Refused { record, seq, until_ms }.encode();
@@ -70,8 +74,8 @@ pub(super) fn push(link: &Link, words: &mut Vec<Word>) -> Result<(), NotQueued> 
     body.close()
 }
 
-/// What a frame of the arbiter says.
-pub(super) fn read(frame: &Frame<'_>, heard: &mut Vec<Heard>) -> Result<(), Closed> {
+/// Decodes a frame from the global cache.
+pub(super) fn read(frame: &Frame<'_>, heard: &mut Vec<FromArbiter>) -> Result<(), Closed> {
     match frame.meta.kind {
         cache::GRANT => {
             let Grant { request, mode, must_reload, seq, version_min } =
@@ -79,20 +83,20 @@ pub(super) fn read(frame: &Frame<'_>, heard: &mut Vec<Heard>) -> Result<(), Clos
             let evictions = message::Evictions::decode(frame.body).map_err(unreadable)?.evictions;
             let evicted = evictions.into_iter().map(evicted).collect::<Result<_, _>>()?;
             let (mode, must_reload) = (read_mode(mode)?, must_reload != 0);
-            heard.push(Heard::Granted { request, mode, seq, must_reload, version_min, evicted });
+            heard.push(FromArbiter::Granted { request, mode, seq, must_reload, version_min, evicted });
         }
         cache::DENY => {
             let Deny { request, code, retry_after_ms } = Deny::decode(frame.head).map_err(unreadable)?;
             let retry_after = Span::millis(retry_after_ms.into());
-            heard.push(Heard::Denied { request, code, retry_after });
+            heard.push(FromArbiter::Denied { request, code, retry_after });
         }
         cache::REDUCE => {
             let Reduce { record, seq, to, within_ms } = Reduce::decode(frame.head).map_err(unreadable)?;
             let (to, within) = (read_mode(to)?, Span::millis(within_ms.into()));
-            heard.push(Heard::Reduce { record, seq, to, within });
+            heard.push(FromArbiter::Reduce { record, seq, to, within });
         }
         cache::REASSERTED => cache::held(frame.body, |Held { record, seq, .. }| {
-            heard.push(Heard::Reasserted { record, seq: Some(seq).filter(|seq| *seq > 0) });
+            heard.push(FromArbiter::Reasserted { record, seq: Some(seq).filter(|seq| *seq > 0) });
         })
         .map_err(unreadable)?,
         kind => return Err(unreadable(format!("kind {}", kind.0))),

@@ -1,15 +1,15 @@
-//! Servers that speak TLS: believed by the authority that signed them and nobody else, under the name by which they are reached.
+//! TLS: a server is trusted only with a certificate from the configured CA that matches its address.
 
 use std::net::{IpAddr, Ipv4Addr};
 
 use ::servers::{Kind, Server};
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair, SanType};
-use tables::backend::{BackendError, Database, DatabaseSettings, Trouble};
+use tables::backend::{BackendError, Database, DatabaseSettings, FailureKind};
 
 use crate::contract::{ROLES, batch, put, value};
 use tables::Backend;
 
-/// An authority, and what it signs.
+/// A test certificate authority.
 struct Authority {
     issuer: Issuer<'static, KeyPair>,
     pem: String,
@@ -44,17 +44,17 @@ async fn proven(kind: Kind) {
     let database = open(&url, Some(&ours.pem)).await.unwrap();
     database.apply(batch(1, 1, 1, vec![put(ROLES, "a", 1, "1")])).await.unwrap();
     assert_eq!(value(&database, ROLES, "a").await.as_deref(), Some("1"));
-    // Another authority, and none.
+    // A different CA, and no CA.
     for ca in [Some(other.pem.as_str()), None] {
         let refused = open(&url, ca).await.unwrap_err();
         assert!(matches!(refused, BackendError::Database { .. }), "{refused}");
     }
     for ca in ["", "no certificate"] {
         let refused = open(&url, Some(ca)).await.unwrap_err();
-        let known = matches!(refused, BackendError::Database { trouble: Trouble::Setting, .. });
+        let known = matches!(refused, BackendError::Database { trouble: FailureKind::Setting, .. });
         assert!(known, "{refused}");
     }
-    // Signed by whom we believe, for somebody else.
+    // Signed by the trusted CA, but for another address.
     let (certificate, key) = ours.sign([127, 0, 0, 9]);
     let server = Server::start_proven(kind, &certificate, &key).unwrap();
     let refused = open(&server.create("game").unwrap(), Some(&ours.pem)).await.unwrap_err();
@@ -62,11 +62,11 @@ async fn proven(kind: Kind) {
 }
 
 #[tokio::test]
-async fn postgres_is_believed_by_its_certificate() {
+async fn postgres_certificate_is_verified() {
     proven(Kind::Postgres).await;
 }
 
 #[tokio::test]
-async fn mariadb_is_believed_by_its_certificate() {
+async fn mariadb_certificate_is_verified() {
     proven(Kind::Mariadb).await;
 }

@@ -1,0 +1,98 @@
+//! Cache eviction with the CLOCK algorithm. Records that are in use, awaited or unflushed are never evicted.
+
+use std::collections::VecDeque;
+
+use super::cell::{Cell, CellRef};
+use super::permit::Event;
+use super::{Cache, Index};
+
+/// Maximum number of records examined per call.
+const STEPS: usize = 64;
+
+/// The cache's memory accounting and CLOCK ring.
+pub(super) struct Evictor {
+    bytes: usize,
+    bytes_max: usize,
+    /// Cells in the order in which the clock hand visits them.
+    ring: VecDeque<CellRef>,
+}
+
+impl Evictor {
+    pub fn new(bytes_max: usize) -> Self {
+        Self { bytes: 0, bytes_max, ring: VecDeque::new() }
+    }
+
+    pub fn enter(&mut self, cell: CellRef, bytes: usize) {
+        self.bytes += bytes;
+        self.ring.push_back(cell);
+    }
+}
+
+impl Cache {
+    /// Returns the approximate size in bytes and the number of records.
+    pub fn size(&self) -> (usize, usize) {
+        (self.evictor.lock().bytes, self.index.len())
+    }
+
+    /// The cells of all shared records, ordered by record id.
+    pub(crate) fn cells(&self) -> Vec<CellRef> {
+        self.index.all()
+    }
+
+    /// Adjusts the accounted size by `bytes`.
+    pub(super) fn grown(&self, bytes: isize) {
+        let mut evictor = self.evictor.lock();
+        evictor.bytes = evictor.bytes.saturating_add_signed(bytes);
+    }
+
+    /// Evicts a few unused records if the cache is over its limit.
+    pub fn evict(&self) {
+        for _ in 0..STEPS {
+            let cell = {
+                let mut evictor = self.evictor.lock();
+                if evictor.bytes <= evictor.bytes_max {
+                    return;
+                }
+                let Some(cell) = evictor.ring.pop_front() else { return };
+                cell
+            };
+            if !self.try_evict(&cell) {
+                self.evictor.lock().ring.push_back(cell);
+            }
+        }
+    }
+
+    #[deprecated(note = "renamed to `evict`")]
+    #[doc(hidden)]
+    pub fn make_room(&self) {
+        self.evict()
+    }
+
+    /// Evicts a record unless it is in use. Returns whether it was evicted.
+    fn try_evict(&self, cell: &CellRef) -> bool {
+        let mut locked = cell.lock();
+        // A provider-local value has no other copy.
+        if std::mem::take(&mut locked.touched) || (locked.own && locked.value.is_some()) {
+            return false;
+        }
+        self.step_locked(cell, &mut locked, Event::LetGo);
+        if !locked.gone {
+            return false;
+        }
+        let bytes = locked.bytes;
+        // A lookup that finds the cell before this sees `gone` and retries.
+        forget(&self.index, cell, &locked);
+        drop(locked);
+        self.arbiter.send();
+        self.counts.evicted.add(1);
+        let mut evictor = self.evictor.lock();
+        evictor.bytes = evictor.bytes.saturating_sub(bytes);
+        true
+    }
+}
+
+/// Removes the cell from the index and its table.
+fn forget(index: &Index, cell: &CellRef, locked: &Cell) {
+    index.remove(locked.record, cell);
+    locked.shelf.forget(&locked.key, cell);
+}

@@ -1,0 +1,57 @@
+//! Blocks access to a table until it is registered.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use tokio::sync::watch;
+
+use crate::error::Error;
+use crate::tx::Tx;
+
+/// The registration state of a table or partitioning.
+#[derive(Debug)]
+pub(crate) struct Registration {
+    /// The fast-path flag that every access checks.
+    open: AtomicBool,
+    /// The result, or `None` while it is pending.
+    result: watch::Sender<Option<Result<(), Error>>>,
+}
+
+impl Registration {
+    /// Usable at once, for tables that have no storage.
+    pub fn open() -> Arc<Self> {
+        Arc::new(Self { open: AtomicBool::new(true), result: watch::channel(Some(Ok(()))).0 })
+    }
+
+    /// It is to be registered first.
+    pub fn pending() -> Arc<Self> {
+        Arc::new(Self { open: AtomicBool::new(false), result: watch::channel(None).0 })
+    }
+
+    pub fn is_open(&self) -> bool {
+        self.open.load(Ordering::Acquire)
+    }
+
+    /// Publishes the result.
+    pub fn tell(&self, result: Result<(), Error>) {
+        self.open.store(result.is_ok(), Ordering::Release);
+        self.result.send_replace(Some(result));
+    }
+
+    /// Waits for the result.
+    pub async fn wait(&self) -> Result<(), Error> {
+        let mut result = self.result.subscribe();
+        let known = result.wait_for(Option::is_some).await.map(|known| known.clone());
+        // `self` owns the sender, so the channel cannot close.
+        known.ok().flatten().unwrap_or(Err(Error::Stopping))
+    }
+
+    /// Makes a transaction wait for the registration, or fails it if that was rejected.
+    pub fn hold(self: &Arc<Self>, tx: &mut Tx) -> Error {
+        if let Some(Err(error)) = &*self.result.borrow() {
+            return tx.refuse(error.clone());
+        }
+        let registration = self.clone();
+        tx.wait_for(Box::pin(async move { registration.wait().await }))
+    }
+}
