@@ -1,5 +1,5 @@
-//! What the methods of a block become: their descriptions, what runs them, and the type that calls them. A game's names never
-//! meet the names that are written here.
+//! Generates the code of redirect methods: their descriptions, registration and caller type. Generated names
+//! never collide with the game's.
 
 use darling::util::SpannedValue;
 use proc_macro2::{Span, TokenStream};
@@ -56,12 +56,12 @@ pub fn descriptions(block: &Block, known: &[Protocol]) -> TokenStream {
     quote!(&[#(#described),*])
 }
 
-/// A variable of ours, which no argument of a game's is taken for, whatever its name.
+/// Returns a hygienic identifier, which cannot collide with a game's argument.
 fn ours(name: &str) -> Ident {
     Ident::new(name, Span::mixed_site())
 }
 
-/// What puts each method into the table.
+/// Generates the registration of each method.
 pub fn methods(block: &Block) -> TokenStream {
     let [module, context, place, arguments] = ["module", "context", "place", "arguments"].map(ours);
     let each = block.redirects.iter().enumerate().map(|(index, redirect)| {
@@ -104,8 +104,9 @@ pub fn caller(block: &Block) -> TokenStream {
         return TokenStream::new();
     }
     let (ty, calls, name) = (&block.item.self_ty, calls(block), &block.name);
-    let doc =
-        format!("Calls the methods of `{name}`, wherever they run. Had from `setup.redirect::<{name}>()`.");
+    let doc = format!(
+        "Calls the methods of `{name}`, wherever they run. Get it from `setup.redirect::<{name}>()`."
+    );
     let functions =
         block.redirects.iter().enumerate().map(|(index, redirect)| function(block, index, redirect));
     let travels = block.redirects.iter().flat_map(|redirect| {

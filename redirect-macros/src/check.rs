@@ -1,4 +1,4 @@
-//! All mistakes of a block at once, in the words of whoever wrote it, each pointing at the token to change.
+//! Validates a block. All errors are reported at once, in the user's terms, each at the token to change.
 
 use proc_macro2::Span;
 use quote::ToTokens;
@@ -9,15 +9,15 @@ use crate::parse::{Block, Handler};
 
 /// How a gateway may pick a provider.
 pub const CHOICES: &[&str] = &["request", "hash_account", "hash_role", "hash_source", "feed_full", "load"];
-/// From what runs longest under load to what is shed first.
+/// Priority levels, from the last to be shed to the first.
 pub const LEVELS: &[&str] = &["critical_plus", "critical", "normal", "sheddable"];
 /// The largest field number of a protobuf message.
 const FIELD_MAX: i32 = (1 << 29) - 1;
 const PROTOCOLS_MAX: usize = 1_024;
 
-struct Mistakes(Option<Error>);
+struct Errors(Option<Error>);
 
-impl Mistakes {
+impl Errors {
     fn add(&mut self, at: impl Spanned, text: impl std::fmt::Display) {
         self.add_at(at.span(), text);
     }
@@ -31,173 +31,173 @@ impl Mistakes {
     }
 }
 
-/// `unread` is what `parse` could not make sense of.
+/// Validates a block. `unread` holds the errors from `parse`.
 pub fn block(block: &Block, unread: Option<Error>) -> Result<(), Error> {
-    let mut mistakes = Mistakes(unread);
-    shape(block, &mut mistakes);
-    module(block, &mut mistakes);
+    let mut errors = Errors(unread);
+    shape(block, &mut errors);
+    module(block, &mut errors);
     for handler in &block.handlers {
-        arguments(handler, &mut mistakes);
-        signature(handler, &mut mistakes);
+        arguments(handler, &mut errors);
+        signature(handler, &mut errors);
     }
     for redirect in &block.redirects {
-        common(&redirect.method.sig, "method", &mut mistakes);
-        crate::redirect::check(redirect, &mut |at, text| mistakes.add_at(at, text));
+        common(&redirect.method.sig, "method", &mut errors);
+        crate::redirect::check(redirect, &mut |at, text| errors.add_at(at, text));
     }
-    ids(block, &mut mistakes);
-    pushes(block, &mut mistakes);
-    hooks(block, &mut mistakes);
-    mistakes.0.map_or(Ok(()), Err)
+    ids(block, &mut errors);
+    pushes(block, &mut errors);
+    hooks(block, &mut errors);
+    errors.0.map_or(Ok(()), Err)
 }
 
-fn shape(block: &Block, mistakes: &mut Mistakes) {
+fn shape(block: &Block, errors: &mut Errors) {
     let item = &block.item;
     if let Some((trait_, _)) = &item.trait_ {
-        mistakes.add(trait_, "`#[module]` stands above the type's own `impl`, not above one of a trait");
+        errors.add(trait_, "`#[module]` must be on an inherent `impl`, not a trait `impl`");
     }
     if !item.generics.params.is_empty() {
-        mistakes.add(&item.generics, "a module has no generic parameters: it is announced under one id");
+        errors.add(&item.generics, "a module has no generic parameters: it is announced under one id");
     }
     if !matches!(&*item.self_ty, Type::Path(_)) {
-        mistakes.add(&item.self_ty, "a module is a named type");
+        errors.add(&item.self_ty, "a module is a named type");
     }
 }
 
-fn module(block: &Block, mistakes: &mut Mistakes) {
+fn module(block: &Block, errors: &mut Errors) {
     let args = &block.args;
     match &args.id {
         Some(id) if matches!(id.as_ref().0, 0 | 10_000 | 11_000..=11_999) => {
             let given = id.as_ref().0;
-            let text =
-                format!("module id {given} belongs to the framework; 0, 10000 and 11000 to 11999 are taken");
-            mistakes.add(id.span(), text);
+            let text = format!(
+                "module id {given} is reserved for the framework; 0, 10000 and 11000 to 11999 are taken"
+            );
+            errors.add(id.span(), text);
         }
-        // An id that could not be read has been complained about.
-        None if mistakes.0.is_none() => {
-            let text = "a module needs a number of its own in the cluster: `#[module(id = 7)]`";
-            mistakes.add(Span::call_site(), text);
+        // An unparsable id has already been reported.
+        None if errors.0.is_none() => {
+            let text = "a module needs an id that is unique in the cluster: `#[module(id = 7)]`";
+            errors.add(Span::call_site(), text);
         }
         _ => {}
     }
     if let Some(choice) = &args.choice {
-        one_of(&choice.as_ref().0, CHOICES, "choice", choice.span(), mistakes);
+        one_of(&choice.as_ref().0, CHOICES, "choice", choice.span(), errors);
     }
     if let Some(given) = &args.name {
         let name = &given.as_ref().0;
         let allowed = |c: char| c.is_alphanumeric() || matches!(c, '.' | '_');
         if name.is_empty() || name.len() > 128 || !name.chars().all(allowed) {
-            mistakes.add(given.span(), "a module's name has 1 to 128 letters, digits, `_` or `.`");
+            errors.add(given.span(), "a module's name has 1 to 128 letters, digits, `_` or `.`");
         }
     }
     if block.handlers.len() + args.pushes.len() + block.redirects.len() > PROTOCOLS_MAX {
-        mistakes
-            .add(&block.item.self_ty, format!("a module has at most {PROTOCOLS_MAX} handlers and pushes"));
+        errors.add(&block.item.self_ty, format!("a module has at most {PROTOCOLS_MAX} handlers and pushes"));
     }
 }
 
-fn one_of(given: &str, known: &[&str], what: &str, at: proc_macro2::Span, mistakes: &mut Mistakes) {
+fn one_of(given: &str, known: &[&str], noun: &str, at: proc_macro2::Span, errors: &mut Errors) {
     if !known.contains(&given) {
         let known: Vec<_> = known.iter().map(|word| format!("\"{word}\"")).collect();
-        mistakes.add(at, format!("{given:?} is no {what}; there are {}", known.join(", ")));
+        errors.add(at, format!("{given:?} is not a {noun}; expected one of {}", known.join(", ")));
     }
 }
 
-fn arguments(handler: &Handler, mistakes: &mut Mistakes) {
+fn arguments(handler: &Handler, errors: &mut Errors) {
     let args = &handler.args;
     if let Some(level) = &args.level {
-        one_of(&level.as_ref().0, LEVELS, "level", level.span(), mistakes);
+        one_of(&level.as_ref().0, LEVELS, "level", level.span(), errors);
     }
     if let Some(field) = args.route_by.as_ref().filter(|field| !(1..=FIELD_MAX).contains(&field.as_ref().0)) {
-        mistakes.add(field.span(), "`route_by` is the number of a field of the request, from 1 on");
+        errors.add(field.span(), "`route_by` must be the tag of a request field, 1 or more");
     }
     if let Some(field) = &args.once {
         if !(1..=FIELD_MAX).contains(&field.as_ref().0) {
-            let text = "`once` is the number of the request's field that says which request it is, from 1 on";
-            mistakes.add(field.span(), text);
+            let text = "`once` must be the tag of the request id field, 1 or more";
+            errors.add(field.span(), text);
         }
         if !handler.is_transaction() {
-            let text = "what is done once is written in the transaction that does it: take `tx: &mut Tx` instead of `cx: &Cx`";
-            mistakes.add(field.span(), text);
+            let text = "`once` stores the reply in the handler's transaction: take `tx: &mut Tx` instead of `cx: &Cx`";
+            errors.add(field.span(), text);
         }
     }
 }
 
-fn signature(handler: &Handler, mistakes: &mut Mistakes) {
+fn signature(handler: &Handler, errors: &mut Errors) {
     let signature = &handler.method.sig;
     let name = handler.ident();
-    common(signature, "handler", mistakes);
+    common(signature, "handler", errors);
     let arguments: Vec<_> = signature.inputs.iter().skip(2).collect();
     match arguments.as_slice() {
         [FnArg::Typed(request)] => match &*request.ty {
             Type::Reference(reference) => {
-                mistakes.add(reference, "a request is taken by value: it was decoded for this call alone");
+                errors.add(reference, "a request is taken by value: it was decoded for this call alone");
             }
-            Type::ImplTrait(given) => mistakes.add(given, "name the message's type"),
+            Type::ImplTrait(given) => errors.add(given, "name the message's type"),
             _ => {}
         },
-        [] => mistakes.add(
+        [] => errors.add(
             name,
             format!("`{name}` takes no request; write `{name}(&self, cx: &Cx, request: Message)`"),
         ),
-        [_, more, ..] => mistakes.add(more, "a handler takes one message; put more fields into it"),
-        [FnArg::Receiver(receiver)] => mistakes.add(receiver, "`self` comes first"),
+        [_, more, ..] => errors.add(more, "a handler takes one message; put more fields into it"),
+        [FnArg::Receiver(receiver)] => errors.add(receiver, "`self` comes first"),
     }
     if let Some(error) = handler.error().filter(|error| !is_named(error, "Error")) {
-        let text = "a client is told a `linkstead::Error`: write `Result<Reply>`, and `Error::code(…)` for your own codes";
-        mistakes.add(error, text);
+        let text = "a handler's error type is `linkstead::Error`: write `Result<Reply>`, and `Error::code(…)` for your own codes";
+        errors.add(error, text);
     }
     match (handler.reply(), &signature.output) {
         (None, ReturnType::Default) => {
-            mistakes.add(
+            errors.add(
                 name,
                 format!("`{name}` returns nothing; a handler returns `Result<Reply>` or `Result<()>`"),
             );
         }
         (None, ReturnType::Type(_, given)) => {
-            mistakes.add(given, "a handler returns `Result<Reply>` or `Result<()>`")
+            errors.add(given, "a handler returns `Result<Reply>` or `Result<()>`")
         }
         (Some(reply), _) if handler.args.notify.is_on() && !is_unit(reply) => {
-            let text = "a `notify` handler answers nobody: return `Result<()>` or drop `notify`";
-            mistakes.add(reply, text);
+            let text = "a `notify` handler sends no reply: return `Result<()>` or drop `notify`";
+            errors.add(reply, text);
         }
         (Some(reply), _) if matches!(reply, Type::Reference(_)) => {
-            mistakes.add(reply, "a reply is returned by value")
+            errors.add(reply, "a reply is returned by value")
         }
         _ => {}
     }
 }
 
-/// What handlers and hooks have in common: `async fn name(&self, cx: &Cx, …)`.
-fn common(signature: &Signature, what: &str, mistakes: &mut Mistakes) {
+/// Checks the signature that handlers and hooks share: `async fn name(&self, cx: &Cx, …)`.
+fn common(signature: &Signature, noun: &str, errors: &mut Errors) {
     let name = &signature.ident;
     if signature.asyncness.is_none() {
-        mistakes.add(signature.fn_token, format!("a {what} is an `async fn`"));
+        errors.add(signature.fn_token, format!("a {noun} is an `async fn`"));
     }
     if let syn::Safety::Unsafe(token) = &signature.safety {
-        mistakes.add(token, format!("a {what} is called by the framework, so it can't be `unsafe`"));
+        errors.add(token, format!("a {noun} is called by the framework, so it can't be `unsafe`"));
     }
     if !signature.generics.params.is_empty() {
-        mistakes.add(
+        errors.add(
             &signature.generics,
-            format!("a {what} has no generic parameters: its messages are one type each"),
+            format!("a {noun} has no generic parameters: its messages are one type each"),
         );
     }
     match signature.inputs.first() {
         Some(FnArg::Receiver(receiver)) if is_shared_self(receiver) => {}
         Some(FnArg::Receiver(receiver)) => {
             let text =
-                "write `&self`: many sessions call one module at once; keep what changes behind a lock";
-            mistakes.add(receiver, text);
+                "write `&self`: many sessions call one module at once; put mutable state behind a lock";
+            errors.add(receiver, text);
         }
-        _ => mistakes.add(name, format!("`{name}` has no `&self`")),
+        _ => errors.add(name, format!("`{name}` has no `&self`")),
     }
     match signature.inputs.iter().nth(1) {
         Some(FnArg::Typed(cx)) if is_cx(&cx.ty) => {}
-        Some(FnArg::Typed(tx)) if what != "hook" && crate::parse::is_tx(&tx.ty) => {}
-        Some(other) if what != "hook" => mistakes
+        Some(FnArg::Typed(tx)) if noun != "hook" && crate::parse::is_tx(&tx.ty) => {}
+        Some(other) if noun != "hook" => errors
             .add(other, "the first parameter after `&self` is `cx: &Cx`, or `tx: &mut Tx` for a transaction"),
-        Some(other) => mistakes.add(other, "the first parameter after `&self` is `cx: &Cx`"),
-        None => mistakes.add(name, format!("`{name}` has no `cx: &Cx`")),
+        Some(other) => errors.add(other, "the first parameter after `&self` is `cx: &Cx`"),
+        None => errors.add(name, format!("`{name}` has no `cx: &Cx`")),
     }
 }
 
@@ -219,15 +219,16 @@ fn is_unit(ty: &Type) -> bool {
     matches!(ty, Type::Tuple(tuple) if tuple.elems.is_empty())
 }
 
-/// Numbers given by hand; those made from names are compared by the generated code, which has the hash.
-fn ids(block: &Block, mistakes: &mut Mistakes) {
+/// Checks explicit ids. Ids hashed from names are compared by the generated code, which has the hash
+/// function.
+fn ids(block: &Block, errors: &mut Errors) {
     let handlers = block.handlers.iter().map(|handler| (handler.ident(), &handler.args.id));
     let methods = block.redirects.iter().map(|redirect| (redirect.ident(), &redirect.args.id));
     let given = handlers.chain(methods).filter_map(|(name, id)| Some((name, id.as_ref()?)));
     let given: Vec<_> = given.collect();
     for (index, (_, id)) in given.iter().enumerate() {
         if let Some((first, _)) = given[..index].iter().find(|(_, other)| other.as_ref() == id.as_ref()) {
-            mistakes
+            errors
                 .add(id.span(), format!("id {} is already used by `{first}` in this module", id.as_ref().0));
         }
     }
@@ -237,42 +238,42 @@ fn ids(block: &Block, mistakes: &mut Mistakes) {
         if let Some(first) = block.handlers[..index].iter().find(same) {
             let text =
                 format!("`{}` and `{}` both get the constant `{constant}`", first.ident(), handler.ident());
-            mistakes.add(handler.ident(), format!("{text}; rename one"));
+            errors.add(handler.ident(), format!("{text}; rename one"));
         }
     }
 }
 
-fn pushes(block: &Block, mistakes: &mut Mistakes) {
+fn pushes(block: &Block, errors: &mut Errors) {
     for (index, path) in block.args.pushes.iter().enumerate() {
         if block.args.pushes[..index].contains(path) {
-            mistakes.add(path, "this message is named twice in `pushes`");
+            errors.add(path, "this message is named twice in `pushes`");
         }
     }
     for (list, paths) in [("sheddable", &block.args.sheddable), ("critical", &block.args.critical)] {
         for path in paths.iter().filter(|path| !block.args.pushes.contains(path)) {
-            mistakes.add(path, format!("`{list}` names a message that is not in `pushes`"));
+            errors.add(path, format!("`{list}` names a message that is not in `pushes`"));
         }
     }
     for path in block.args.critical.iter().filter(|path| block.args.sheddable.contains(path)) {
-        mistakes.add(path, "this message is both `sheddable` and `critical`");
+        errors.add(path, "this message is both `sheddable` and `critical`");
     }
 }
 
-fn hooks(block: &Block, mistakes: &mut Mistakes) {
+fn hooks(block: &Block, errors: &mut Errors) {
     for hook in &block.broken {
-        common(&hook.sig, "hook", mistakes);
-        extra(hook, mistakes);
+        common(&hook.sig, "hook", errors);
+        extra(hook, errors);
     }
     for second in block.broken.iter().skip(1) {
-        mistakes.add(&second.sig.ident, "a module has one `#[on_broken]`");
+        errors.add(&second.sig.ident, "a module has one `#[on_broken]`");
     }
 }
 
-fn extra(hook: &ImplItemFn, mistakes: &mut Mistakes) {
+fn extra(hook: &ImplItemFn, errors: &mut Errors) {
     if let Some(more) = hook.sig.inputs.iter().nth(2) {
-        mistakes.add(more, "a hook takes `&self` and `cx: &Cx` only");
+        errors.add(more, "a hook takes `&self` and `cx: &Cx` only");
     }
     if let ReturnType::Type(_, given) = &hook.sig.output {
-        mistakes.add(given, "a hook returns nothing: nobody is left to answer");
+        errors.add(given, "a hook returns nothing: its session has ended");
     }
 }

@@ -1,4 +1,5 @@
-//! What a block generates, one function per item. All of it is calls and constants; what they do is `linkstead`'s.
+//! Generates a block's items, one function each. The output is only calls and constants; the logic is in
+//! `linkstead`.
 
 use proc_macro2::{Span, TokenStream};
 use quote::{format_ident, quote, quote_spanned};
@@ -9,7 +10,7 @@ use crate::check::CHOICES;
 use crate::lock::Lock;
 use crate::parse::{Block, Handler, bare, type_name};
 
-/// One protocol of the module, be it a handler's or a push's.
+/// A protocol of the module: a handler, push or method.
 pub struct Protocol {
     pub name: String,
     /// An `i32` expression.
@@ -134,7 +135,7 @@ fn describe(handler: &Handler, Protocol { name, id, .. }: &Protocol) -> TokenStr
     }
 }
 
-/// One call per handler; whatever happens around it is the framework's.
+/// Generates the registration of one handler.
 fn call(index: usize, handler: &Handler) -> TokenStream {
     let name = handler.ident();
     let rpc = constant(name);
@@ -202,7 +203,7 @@ fn pushes(block: &Block) -> TokenStream {
     impls.collect()
 }
 
-/// Two names may hash to one number; the hash is the framework's, so the generated code compares.
+/// Generates checks for hash collisions between names; only the generated code has the hash function.
 fn distinct(block: &Block) -> TokenStream {
     let protocols = protocols(block);
     let mut out = TokenStream::new();
@@ -220,7 +221,7 @@ fn distinct(block: &Block) -> TokenStream {
     out
 }
 
-/// Has the compiler look again when the lock file or its switch changes.
+/// Makes the compiler rebuild when the lock file or its environment variable changes.
 fn watch(lock: &Lock) -> TokenStream {
     let Some(path) = lock.path.as_ref().and_then(|path| path.to_str()) else { return TokenStream::new() };
     quote! {

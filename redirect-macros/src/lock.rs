@@ -1,5 +1,5 @@
-//! `protocols.lock`: one sorted line per protocol, `Module.name module:protocol`. A rename or a changed id is a
-//! compile error instead of a client that gets no answer.
+//! `protocols.lock`: one sorted line per protocol, `Module.name module:protocol`. It turns a rename or a
+//! changed id into a compile error instead of a client that gets no reply.
 
 use std::path::PathBuf;
 
@@ -10,9 +10,9 @@ use syn::Error;
 use crate::parse::Block;
 
 const FILE: &str = "protocols.lock";
-/// `off` builds without looking at the file, so that it can be written anew.
+/// `off` skips the check, so that the file can be regenerated.
 const SWITCH: &str = "LINKSTEAD_LOCK";
-const REMEDY: &str = "if that is meant, run `LINKSTEAD_LOCK=off cargo run -- protocols > protocols.lock`";
+const REMEDY: &str = "if this is intended, run `LINKSTEAD_LOCK=off cargo run -- protocols > protocols.lock`";
 
 /// The file as found.
 pub struct Lock {
@@ -21,7 +21,7 @@ pub struct Lock {
 }
 
 impl Lock {
-    /// The file beside the `Cargo.toml` of the package that is being compiled. Absent: nothing is checked.
+    /// Reads the file next to the compiled package's `Cargo.toml`. Nothing is checked if it is absent.
     pub fn of_package() -> Self {
         let folder = std::env::var_os("CARGO_MANIFEST_DIR").map(PathBuf::from);
         let path = folder.map(|folder| folder.join(FILE)).filter(|path| path.exists());
@@ -35,7 +35,7 @@ impl Lock {
         Self { path: None, text: text.map(str::to_owned) }
     }
 
-    /// What the compiler still has to compare, since ids made from names are known only to the generated code.
+    /// Checks the names and returns assertions for the ids, because only the generated code can hash names.
     pub fn check(&self, block: &Block) -> Result<TokenStream, Error> {
         let Some(text) = &self.text else { return Ok(TokenStream::new()) };
         let id = block.id();
@@ -49,7 +49,7 @@ impl Lock {
         for protocol in &known {
             let (name, value) = (&protocol.name, &protocol.id);
             let Some(locked) = locked(text, name) else {
-                complain(Error::new(protocol.span, format!("`{name}` does not stand in {FILE}; {REMEDY}")));
+                complain(Error::new(protocol.span, format!("`{name}` is not listed in {FILE}; {REMEDY}")));
                 continue;
             };
             let message =
@@ -63,8 +63,9 @@ impl Lock {
         for name in text.lines().filter_map(|line| line.split_whitespace().next()) {
             let ours = name.strip_prefix(&prefix).is_some_and(|rest| !rest.contains('.'));
             if ours && !known.iter().any(|protocol| protocol.name == name) {
-                let text =
-                    format!("`{name}` stands in {FILE} and is gone; clients may still send it; {REMEDY}");
+                let text = format!(
+                    "`{name}` is listed in {FILE} but no longer defined; clients may still send it; {REMEDY}"
+                );
                 complain(Error::new(block.id_span(), text));
             }
         }

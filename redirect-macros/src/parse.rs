@@ -1,4 +1,4 @@
-//! Attributes and signatures as data. Says nothing about whether they make sense; `check` does.
+//! Parses attributes and signatures. `check` validates them.
 
 use crate::redirect::Redirect;
 use darling::ast::NestedMeta;
@@ -11,7 +11,7 @@ use syn::{Attribute, Expr, FnArg, Ident, ImplItem, ImplItemFn, ItemImpl, Meta, P
 pub struct Block {
     pub item: ItemImpl,
     pub args: ModuleArgs,
-    /// What the module is called on the wire.
+    /// The module's name on the wire.
     pub name: String,
     pub handlers: Vec<Handler>,
     pub broken: Vec<ImplItemFn>,
@@ -30,10 +30,10 @@ pub struct ModuleArgs {
     pub name: Option<SpannedValue<Text>>,
     #[darling(default)]
     pub pushes: PathList,
-    /// Of `pushes`.
+    /// A subset of `pushes`.
     #[darling(default)]
     pub sheddable: PathList,
-    /// Of `pushes`.
+    /// A subset of `pushes`.
     #[darling(default)]
     pub critical: PathList,
 }
@@ -73,23 +73,23 @@ impl FromMeta for Number {
     }
 }
 
-/// A word in quotes.
+/// A string literal.
 pub struct Text(pub String);
 
 impl FromMeta for Text {
     fn from_expr(expr: &Expr) -> Result<Self> {
         match expr {
             Expr::Lit(syn::ExprLit { lit: syn::Lit::Str(text), .. }) => Ok(Self(text.value())),
-            other => Err(darling::Error::custom("write a word in quotes").with_span(other)),
+            other => Err(darling::Error::custom("write a string literal").with_span(other)),
         }
     }
 
     fn from_word() -> Result<Self> {
-        Err(darling::Error::custom("needs a word in quotes, such as `level = \"normal\"`"))
+        Err(darling::Error::custom("needs a string literal, such as `level = \"normal\"`"))
     }
 }
 
-/// Said or not.
+/// A flag without a value.
 #[derive(Clone, Copy, Default)]
 pub struct Switch(bool);
 
@@ -105,7 +105,7 @@ impl FromMeta for Switch {
     }
 
     fn from_expr(expr: &Expr) -> Result<Self> {
-        let text = "this is on when it is named and off when it is not; write it without a value";
+        let text = "this is a flag; write it without a value";
         Err(darling::Error::custom(text).with_span(expr))
     }
 }
@@ -165,7 +165,7 @@ impl Block {
         self.args.id.as_ref().map_or(0, |id| id.as_ref().0)
     }
 
-    /// Where the number stands.
+    /// Returns the span of the id.
     pub fn id_span(&self) -> Span {
         self.args.id.as_ref().map_or_else(Span::call_site, SpannedValue::span)
     }
@@ -195,8 +195,8 @@ pub fn bare(ident: &Ident) -> String {
     text.strip_prefix("r#").map_or(text.clone(), str::to_owned)
 }
 
-/// Takes the attributes of ours out of `item`, so that what is left is the block as it was written. What can't be read
-/// is an error, and stands in the block as if it had not been said, so that `check` still sees the rest.
+/// Removes the framework's attributes from `item` and parses them. An unparsable one is reported and treated
+/// as absent, so that `check` still validates the rest.
 pub fn block(args: TokenStream, item: &mut ItemImpl) -> (Block, Option<syn::Error>) {
     let mut errors = darling::Error::accumulator();
     let args: ModuleArgs = errors.handle(attribute(args, "module")).unwrap_or_default();
@@ -231,7 +231,7 @@ pub fn block(args: TokenStream, item: &mut ItemImpl) -> (Block, Option<syn::Erro
     (block, errors.finish().err().map(syn::Error::from))
 }
 
-/// Attributes of ours where they mean nothing.
+/// Rejects the framework's attributes on items that are not functions.
 fn no_function(entry: &mut ImplItem) -> Result<()> {
     let attrs = match entry {
         ImplItem::Const(item) => &mut item.attrs,
@@ -244,7 +244,7 @@ fn no_function(entry: &mut ImplItem) -> Result<()> {
     }
 }
 
-/// What may stand on a function of the block.
+/// The framework's attributes for functions in the block.
 const OURS: &[&str] = &["handler", "on_broken", "redirect_hash", "redirect_all", "redirect_to_server"];
 
 fn places(method: &ImplItemFn) -> Result<()> {
@@ -280,12 +280,12 @@ pub fn take(attrs: &mut Vec<Attribute>, name: &str) -> Option<Attribute> {
     attrs.iter().position(|attr| is(attr, name)).map(|at| attrs.remove(at))
 }
 
-/// By itself or as `linkstead::name`.
+/// Matches the attribute with or without a path such as `linkstead::`.
 fn is(attr: &Attribute, name: &str) -> bool {
     attr.path().segments.last().is_some_and(|segment| segment.ident == name)
 }
 
-/// The last part of a type's path; empty for what has none, such as `()`.
+/// The last part of a type's path; empty for other types, such as `()`.
 pub fn type_name(ty: &Type) -> String {
     match ty {
         Type::Path(path) => {

@@ -1,10 +1,10 @@
-//! What `#[prost(…)]` says of a field, read as `prost` reads it. What `prost` refuses itself is not judged here.
+//! Parses a field's `#[prost(…)]` the way `prost` does. Errors that `prost` reports itself are not checked.
 
 use proc_macro2::Span;
 use syn::punctuated::Punctuated;
 use syn::{Attribute, Error, Expr, Lit, Meta, Token};
 
-/// The kinds of numbers and texts, each with its name in the shape.
+/// Scalar types, each with its name in the shape.
 const SCALARS: &[(&str, &str)] = &[
     ("int32", "Int32"),
     ("int64", "Int64"),
@@ -21,61 +21,59 @@ const SCALARS: &[(&str, &str)] = &[
     ("double", "Double"),
     ("string", "String"),
     ("bytes", "Bytes"),
-    // On the wire it is one.
+    // An enumeration is an int32 on the wire.
     ("enumeration", "Int32"),
 ];
 
-/// What a field holds; scalars by their names in the shape.
+/// A field's type; scalars use their names in the shape.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Holds {
+pub enum FieldType {
     Scalar(&'static str),
     Message,
     Map(&'static str, Option<&'static str>),
     Oneof,
 }
 
-/// A field as its attribute says.
+/// A field as its attribute declares it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Said {
-    pub holds: Holds,
+pub struct FieldAttr {
+    pub ty: FieldType,
     pub many: bool,
-    /// One, or those of a oneof. None: the one behind the field before.
+    /// One tag, or a oneof's tags. Empty means the previous field's tag plus one.
     pub tags: Vec<u32>,
 }
 
-/// Reads the attributes of a field. `at`: the field.
-///
-/// Errors: they say nothing of what it holds, or what can't be kept.
-pub fn read(attrs: &[Attribute], at: Span) -> Result<Said, Error> {
-    let (mut holds, mut many, mut tags) = (None, false, Vec::new());
+/// Parses the attributes of the field at `at`. Fails if they give no type or one that cannot be stored.
+pub fn read(attrs: &[Attribute], at: Span) -> Result<FieldAttr, Error> {
+    let (mut ty, mut many, mut tags) = (None, false, Vec::new());
     for attr in attrs.iter().filter(|attr| attr.path().is_ident("prost")) {
         for meta in attr.parse_args_with(Punctuated::<Meta, Token![,]>::parse_terminated)? {
             let Some(word) = meta.path().get_ident().map(ToString::to_string) else { continue };
             match word.as_str() {
                 "repeated" => many = true,
                 "tag" | "tags" => tags = numbers(&meta),
-                "message" => holds = Some(Holds::Message),
-                "oneof" => holds = Some(Holds::Oneof),
-                "map" | "hash_map" | "btree_map" => holds = map(&meta),
+                "message" => ty = Some(FieldType::Message),
+                "oneof" => ty = Some(FieldType::Oneof),
+                "map" | "hash_map" | "btree_map" => ty = map(&meta),
                 "group" => {
                     let text =
                         "a record has no groups: make it a message, `#[prost(message, optional, tag = …)]`";
                     return Err(Error::new(at, text));
                 }
-                word => holds = holds.or(scalar(word).map(Holds::Scalar)),
+                word => ty = ty.or(scalar(word).map(FieldType::Scalar)),
             }
         }
     }
-    let text = "what it holds is read from `#[prost(…)]`, which does not say it here: \
+    let text = "the field needs a type in its `#[prost(…)]` attribute, such as \
                 `#[prost(uint64, tag = \"1\")]`";
-    holds.map(|holds| Said { holds, many, tags }).ok_or_else(|| Error::new(at, text))
+    ty.map(|ty| FieldAttr { ty, many, tags }).ok_or_else(|| Error::new(at, text))
 }
 
 fn scalar(word: &str) -> Option<&'static str> {
     SCALARS.iter().find(|(name, _)| *name == word).map(|(_, kind)| *kind)
 }
 
-/// The text or the tokens behind an argument.
+/// Returns an argument's value as text.
 fn value(meta: &Meta) -> String {
     match meta {
         Meta::NameValue(pair) => match &pair.value {
@@ -96,13 +94,13 @@ fn numbers(meta: &Meta) -> Vec<u32> {
 }
 
 /// Kinds of a map's key and value; `enumeration(Color)` is one of the latter.
-fn map(meta: &Meta) -> Option<Holds> {
+fn map(meta: &Meta) -> Option<FieldType> {
     let value = value(meta);
     let (key, value) = value.split_once(',')?;
     let word: String = value.trim().chars().take_while(char::is_ascii_alphanumeric).collect();
     let key = scalar(key.trim())?;
     match word.as_str() {
-        "message" => Some(Holds::Map(key, None)),
-        word => scalar(word).map(|value| Holds::Map(key, Some(value))),
+        "message" => Some(FieldType::Map(key, None)),
+        word => scalar(word).map(|value| FieldType::Map(key, Some(value))),
     }
 }

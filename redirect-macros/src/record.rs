@@ -1,5 +1,4 @@
-//! `#[derive(Record)]`: what stands in `#[record(…)]` as data, every mistake in it at once, and the `impl` it writes beside
-//! that of the shape.
+//! `#[derive(Record)]`: parses and validates `#[record(…)]`, and generates the `Record` and `Shape` impls.
 
 use proc_macro2::{Span, TokenStream};
 use quote::{quote, quote_spanned};
@@ -8,20 +7,21 @@ use syn::parse::{ParseStream, Parser};
 use syn::spanned::Spanned;
 use syn::{Data, DeriveInput, Error, Fields, Ident, LitBool, LitInt, LitStr, Path, Token, Type};
 
-use crate::mistakes::Mistakes;
+use crate::errors::Errors;
 use crate::shape;
 use crate::was::{self, NAME_BYTES_MAX, Was};
 
-/// What `#[record(…)]` may say. `crate` is for crates of the framework itself, which do not see `linkstead`.
+/// The arguments of `#[record(…)]`. `crate` is for the framework's own crates, which cannot depend on
+/// `linkstead`.
 const ARGUMENTS: &[&str] = &["table", "id", "key", "durability", "history", "was"];
 const DURABILITIES: &[(&str, &str)] =
     &[("memory", "Memory"), ("grouped", "Grouped"), ("sync", "Sync"), ("outbox", "Outbox")];
-/// Ids from here on are kept back for the framework.
+/// Ids from here on are reserved for the framework.
 const ID_END: u32 = 1 << 31;
-/// And from here on they are in use by it, under names that begin with `_`.
+/// Ids from here on are used by the framework, for tables whose names begin with `_`.
 const ID_OURS: u32 = 0xf000_0000;
 
-/// What was said, each with where. `None`: it was not, or could not be read.
+/// The parsed arguments with their spans. `None` if absent or unparsable.
 #[derive(Default)]
 struct Arguments {
     table: Option<LitStr>,
@@ -30,10 +30,10 @@ struct Arguments {
     durability: Option<LitStr>,
     history: Option<LitBool>,
     path: Option<Path>,
-    /// What the table was called before.
+    /// The table's former names.
     was: Vec<Was>,
-    /// The names, whether or not their values could be read.
-    said: Vec<Ident>,
+    /// The names of all given arguments, including unparsable ones.
+    given: Vec<Ident>,
 }
 
 /// The two `impl`s, or every mistake.
@@ -42,40 +42,40 @@ pub fn derived(item: TokenStream) -> TokenStream {
         Ok(item) => item,
         Err(error) => return error.to_compile_error(),
     };
-    let mut mistakes = Mistakes::default();
-    kind(&item, &mut mistakes);
+    let mut errors = Errors::default();
+    kind(&item, &mut errors);
     let mut arguments = Arguments::default();
     for attr in item.attrs.iter().filter(|attr| attr.path().is_ident("record")) {
         let read = |input: ParseStream<'_>| {
-            all(input, &mut arguments, &mut mistakes);
+            all(input, &mut arguments, &mut errors);
             Ok(())
         };
         if let Err(error) = attr.meta.require_list().and_then(|list| read.parse2(list.tokens.clone())) {
-            mistakes.push(error);
+            errors.push(error);
         }
     }
-    missing(&item, &arguments, &mut mistakes);
-    values(&arguments, &mut mistakes);
+    missing(&item, &arguments, &mut errors);
+    values(&arguments, &mut errors);
     let shape = match &item.data {
         Data::Struct(data)
             if item.generics.params.is_empty() && !matches!(data.fields, Fields::Unnamed(_)) =>
         {
-            shape::implemented(&item, arguments.path.as_ref(), &mut mistakes)
+            shape::implemented(&item, arguments.path.as_ref(), &mut errors)
         }
-        // Said above.
+        // Already reported.
         _ => TokenStream::new(),
     };
     match expand(&item, &arguments) {
-        Some(expanded) => mistakes.or(quote!(#expanded #shape)),
-        None => mistakes.or(TokenStream::new()),
+        Some(expanded) => errors.or(quote!(#expanded #shape)),
+        None => errors.or(TokenStream::new()),
     }
 }
 
-fn kind(item: &DeriveInput, mistakes: &mut Mistakes) {
+fn kind(item: &DeriveInput, errors: &mut Errors) {
     let (name, text) = (&item.ident, "a record is a struct with named fields");
     match &item.data {
         Data::Struct(data) if matches!(data.fields, Fields::Unnamed(_)) => {
-            mistakes.add(
+            errors.add(
                 data.fields.span(),
                 format!("{text}; give each field a name, and a tag with `#[prost(…)]`"),
             );
@@ -85,23 +85,23 @@ fn kind(item: &DeriveInput, mistakes: &mut Mistakes) {
             let more = format!(
                 "put `{name}` into one as a field: `#[prost(oneof = …)]` or `#[prost(enumeration = …)]`"
             );
-            mistakes.add(data.enum_token.span, format!("{text}; {more}"));
+            errors.add(data.enum_token.span, format!("{text}; {more}"));
         }
-        Data::Union(data) => mistakes.add(data.union_token.span, text),
+        Data::Union(data) => errors.add(data.union_token.span, text),
     }
     if !item.generics.params.is_empty() {
-        mistakes.add(item.generics.span(), "a record has no generic parameters: its table holds one type");
+        errors.add(item.generics.span(), "a record has no generic parameters: its table holds one type");
     }
 }
 
-/// `name = value, …`: what can't be read is said, and the reading goes on with the next argument.
-fn all(input: ParseStream<'_>, arguments: &mut Arguments, mistakes: &mut Mistakes) {
+/// Parses `name = value, …`. After an error, parsing resumes at the next argument.
+fn all(input: ParseStream<'_>, arguments: &mut Arguments, errors: &mut Errors) {
     let begins = || input.peek(Ident::peek_any) && input.peek2(Token![=]);
     while !input.is_empty() {
         if let Err(error) = one(input, arguments) {
-            mistakes.push(error);
+            errors.push(error);
             while !input.is_empty() && !input.peek(Token![,]) && !begins() {
-                // A token of any kind is always read.
+                // Parsing a token tree cannot fail.
                 let _ = input.parse::<proc_macro2::TokenTree>();
             }
         }
@@ -118,15 +118,15 @@ fn one(input: ParseStream<'_>, arguments: &mut Arguments) -> syn::Result<()> {
     if word != "crate" && !ARGUMENTS.contains(&word.as_str()) {
         return Err(unknown(&name, &word));
     }
-    if word != "was" && arguments.said.contains(&name) {
-        return Err(Error::new(name.span(), format!("`{word}` is said twice")));
+    if word != "was" && arguments.given.contains(&name) {
+        return Err(Error::new(name.span(), format!("`{word}` is given twice")));
     }
-    arguments.said.push(name.clone());
+    arguments.given.push(name.clone());
     let value = match word.as_str() {
         "id" => "a whole number",
         "key" => "a type",
         "history" => "true or false",
-        _ => "a word in quotes",
+        _ => "a string literal",
     };
     input
         .parse::<Token![=]>()
@@ -150,7 +150,7 @@ fn one(input: ParseStream<'_>, arguments: &mut Arguments) -> syn::Result<()> {
     if input.is_empty() || input.peek(Token![,]) {
         return Ok(());
     }
-    Err(input.error(format!("a comma belongs behind the value of `{word}`")))
+    Err(input.error(format!("expected a comma after the value of `{word}`")))
 }
 
 fn unknown(name: &Ident, word: &str) -> Error {
@@ -174,7 +174,7 @@ fn example(word: &str) -> &'static str {
 }
 
 pub(crate) fn text(input: ParseStream<'_>) -> syn::Result<LitStr> {
-    input.parse().map_err(|error: Error| Error::new(error.span(), "write a word in quotes"))
+    input.parse().map_err(|error: Error| Error::new(error.span(), "write a string literal"))
 }
 
 fn number(input: ParseStream<'_>) -> syn::Result<(u32, Span)> {
@@ -184,54 +184,51 @@ fn number(input: ParseStream<'_>) -> syn::Result<(u32, Span)> {
     Ok((number, literal.span()))
 }
 
-fn missing(item: &DeriveInput, arguments: &Arguments, mistakes: &mut Mistakes) {
-    let whys = [
-        ("table", "a name"),
-        ("id", "a number of its own, which it keeps for ever"),
-        ("key", "the type of its key"),
-    ];
-    for (word, what) in whys {
-        if !arguments.said.iter().any(|said| said == word) {
-            let text = format!("a record's table needs {what}: `#[record({})]`", example(word));
-            mistakes.add(item.ident.span(), text);
+fn missing(item: &DeriveInput, arguments: &Arguments, errors: &mut Errors) {
+    let whys = [("table", "a name"), ("id", "a unique, permanent id"), ("key", "the type of its key")];
+    for (word, noun) in whys {
+        if !arguments.given.iter().any(|given| given == word) {
+            let text = format!("a record's table needs {noun}: `#[record({})]`", example(word));
+            errors.add(item.ident.span(), text);
         }
     }
 }
 
-fn values(arguments: &Arguments, mistakes: &mut Mistakes) {
-    // The framework's own tables stand where a game's can't.
+fn values(arguments: &Arguments, errors: &mut Errors) {
+    // The framework's own tables may use reserved names and ids.
     let ours = arguments.path.is_some();
     if let Some(table) = &arguments.table {
         let name = table.value();
         let allowed = |c: u8| c.is_ascii_lowercase() || c.is_ascii_digit() || c == b'_';
         if name.is_empty() || name.len() > NAME_BYTES_MAX || !name.bytes().all(allowed) {
             let text = format!("a table's name has 1 to {NAME_BYTES_MAX} letters a to z, digits and `_`");
-            mistakes.add(table.span(), text);
+            errors.add(table.span(), text);
         } else if name.starts_with('_') && !ours {
-            mistakes.add(table.span(), "names that begin with `_` belong to the framework");
+            errors.add(table.span(), "names that begin with `_` belong to the framework");
         }
     }
     let present = arguments.table.as_ref().map_or_else(String::new, LitStr::value);
     let allowed = |c: u8| c.is_ascii_lowercase() || c.is_ascii_digit() || c == b'_';
-    was::check(&arguments.was, &present, "table", allowed, mistakes);
+    was::check(&arguments.was, &present, "table", allowed, errors);
     if let Some((id, at)) = arguments.id
         && !((1..ID_END).contains(&id) || ours && id >= ID_OURS)
     {
         let text = format!("table id {id} belongs to the framework; take one from 1 to {}", ID_END - 1);
-        mistakes.add(at, text);
+        errors.add(at, text);
     }
     if let (Some(history), Some(durability)) = (&arguments.history, &arguments.durability)
         && history.value
         && durability.value() == "memory"
     {
-        mistakes.add(history.span(), "a table that only memory has leaves no history");
+        errors.add(history.span(), "a memory-only table cannot have a history");
     }
     if let Some(durability) = &arguments.durability
         && variant(durability).is_none()
     {
         let known: Vec<_> = DURABILITIES.iter().map(|(word, _)| format!("{word:?}")).collect();
-        let text = format!("{:?} is no durability; there are {}", durability.value(), known.join(", "));
-        mistakes.add(durability.span(), text);
+        let text =
+            format!("{:?} is not a durability; expected one of {}", durability.value(), known.join(", "));
+        errors.add(durability.span(), text);
     }
 }
 
@@ -241,7 +238,7 @@ fn variant(durability: &LitStr) -> Option<Ident> {
     Some(Ident::new(variant, Span::call_site()))
 }
 
-/// Nothing without the three that a table needs; `missing` has complained then.
+/// Returns `None` if a required argument is absent, which `missing` has reported.
 fn expand(item: &DeriveInput, arguments: &Arguments) -> Option<TokenStream> {
     let (name, table, key) = (&item.ident, arguments.table.as_ref()?, arguments.key.as_ref()?);
     let (id, _) = arguments.id?;
@@ -252,7 +249,7 @@ fn expand(item: &DeriveInput, arguments: &Arguments) -> Option<TokenStream> {
     };
     let history = arguments.history.as_ref().is_some_and(|history| history.value);
     let was: Vec<_> = arguments.was.iter().map(|was| &was.name).collect();
-    // At the name, so that what the struct lacks is said there.
+    // Spanned at the name, so that missing trait errors point there.
     let header = quote_spanned!(name.span()=> impl #path::Record for #name);
     let kept = quote_spanned!(name.span()=> #path::private::kept::<#name>());
     Some(quote! {

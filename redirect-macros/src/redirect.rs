@@ -1,8 +1,8 @@
-//! Methods that other providers call: `#[redirect_hash]`, `#[redirect_all]`, `#[redirect_to_server]`.
-//! What they are, and what is wrong with them; `calls` writes what becomes of them.
+//! Parses and validates `#[redirect_hash]`, `#[redirect_all]` and `#[redirect_to_server]` methods; `calls`
+//! generates their code.
 //!
-//! In the block the function gets another name, so that nobody calls it beside its owner by mistake; what is called by its own
-//! name is a function of the type that the macro writes, `RankCalls` for `Rank`.
+//! The function is renamed in the block, so that it is not called by mistake on a provider that is not its
+//! owner. Its original name goes to the generated caller type: `RankCalls` for `Rank`.
 
 use darling::util::SpannedValue;
 use darling::{FromMeta, Result};
@@ -12,10 +12,10 @@ use syn::{Attribute, FnArg, Ident, ImplItemFn, Meta, Pat, ReturnType, Type};
 
 use crate::parse::{self, Number, Switch, bare, is_tx};
 
-/// The most groups that a method's data may be in.
+/// The maximum number of groups of a method.
 const GROUPS_MAX: i32 = 65_536;
 
-/// To whom a call goes.
+/// How a call is routed.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
     Hash,
@@ -31,7 +31,7 @@ impl Kind {
         KINDS.iter().find(|(kind, _)| *kind == self).map_or("", |(_, name)| name)
     }
 
-    /// The type of the parameter behind the context.
+    /// Returns the type of the routing parameter, which follows the context.
     fn place(self) -> &'static str {
         match self {
             Kind::Hash | Kind::All => "u32",
@@ -66,15 +66,15 @@ pub struct Redirect {
     pub args: Args,
     /// As it was written.
     pub method: ImplItemFn,
-    /// What it is called in the block.
+    /// Its new name in the block.
     pub inner: Ident,
-    /// The parameters behind the place, of which those marked `#[default]` may be missing.
+    /// The parameters after the routing parameter, and whether each is marked `#[default]`.
     pub arguments: Vec<(FnArg, bool)>,
     /// A `#[default]` on a parameter that every call has.
     pub misplaced: Option<Attribute>,
 }
 
-/// Takes an attribute of ours from a function, and gives it its other name.
+/// Removes a redirect attribute from a function and renames the function.
 pub fn take(method: &mut ImplItemFn) -> Result<Option<Redirect>> {
     let found =
         KINDS.into_iter().find_map(|(kind, name)| Some((kind, parse::take(&mut method.attrs, name)?)));
@@ -152,14 +152,14 @@ impl Redirect {
 
 type Complain<'a> = &'a mut dyn FnMut(Span, String);
 
-/// Every mistake of a method, beside those that it may share with a handler.
+/// Validates a method, except for the checks that it shares with handlers.
 pub fn check(redirect: &Redirect, complain: Complain<'_>) {
     let (args, kind) = (&redirect.args, redirect.kind);
     let attribute = kind.attribute();
     let at = |value: &SpannedValue<Number>| (value.as_ref().0, value.span());
     if let Some((groups, span)) = args.groups.as_ref().map(at) {
         if kind == Kind::Server {
-            complain(span, format!("`#[{attribute}]` goes to one provider by its number and has no groups"));
+            complain(span, format!("`#[{attribute}]` is routed by server id and has no groups"));
         } else if !(1..=GROUPS_MAX).contains(&groups) {
             complain(span, format!("`groups` is 1 to {GROUPS_MAX}"));
         }
@@ -174,7 +174,7 @@ pub fn check(redirect: &Redirect, complain: Complain<'_>) {
         complain(redirect.ident().span(), "`or_other` belongs to `#[redirect_to_server]`".into());
     }
     if args.idempotent.is_on() && !redirect.is_transaction() {
-        let text = "`idempotent` keeps a transaction from keeping its result; take `tx: &mut Tx` or drop it";
+        let text = "`idempotent` only applies to transactions; take `tx: &mut Tx` or drop it";
         complain(redirect.ident().span(), text.into());
     }
     if let Some((_, span)) = args.timeout_ms.as_ref().map(at).filter(|(ms, _)| !(1..=300_000).contains(ms)) {
@@ -200,34 +200,35 @@ fn signature(redirect: &Redirect, complain: Complain<'_>) {
     match redirect.place() {
         Some(place) if last(&place.ty) == wanted => {}
         Some(place) => {
-            let text = format!("the first parameter after the context says where it runs: a `{wanted}`");
+            let text =
+                format!("the first parameter after the context routes the call and must be a `{wanted}`");
             complain(span(&place.ty), text);
         }
         None => {
             let text = format!(
-                "`{name}` does not say where it runs: its first parameter after the context is a `{wanted}`"
+                "`{name}` has no routing parameter: the first one after the context must be a `{wanted}`"
             );
             complain(name.span(), text);
         }
     }
     if let Some(default) = &redirect.misplaced {
-        let text = "every call has this one; `#[default]` belongs to an argument after it";
+        let text = "this parameter is required; `#[default]` is only for later ones";
         complain(span(default), text.into());
     }
     if let Some(error) = redirect.error().filter(|error| last(error) != "Error") {
-        let text = "a caller is told a `linkstead::Error`: write `Result<T>`, and `Error::code(…)` for your own codes";
+        let text = "a method's error type is `linkstead::Error`: write `Result<T>`, and `Error::code(…)` for your own codes";
         complain(span(error), text.into());
     }
     for (argument, _) in &redirect.arguments {
         let FnArg::Typed(typed) = argument else { continue };
         if !matches!(&*typed.pat, Pat::Ident(_)) {
-            complain(span(&typed.pat), "arguments travel by their names: give this one a plain name".into());
+            complain(span(&typed.pat), "arguments are encoded by name: give this one a plain name".into());
         }
         match &*typed.ty {
             Type::Reference(_) => {
                 complain(
                     span(&typed.ty),
-                    "arguments travel to another provider: take this one by value".into(),
+                    "arguments are sent to another provider: take this one by value".into(),
                 );
             }
             Type::ImplTrait(_) => complain(span(&typed.ty), "name the argument's type".into()),

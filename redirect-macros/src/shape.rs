@@ -1,5 +1,5 @@
-//! The shape of a message: which tags it has, what each is called and what it holds. `#[derive(Shape)]` writes it, and
-//! `#[derive(Record)]` for its struct.
+//! Generates a message's shape: the tag, name and type of each field. Used by `#[derive(Shape)]` and
+//! `#[derive(Record)]`.
 
 use proc_macro2::{Span, TokenStream};
 use quote::{quote, quote_spanned};
@@ -8,8 +8,8 @@ use syn::parse::{ParseStream, Parser};
 use syn::spanned::Spanned;
 use syn::{Attribute, Data, DeriveInput, Error, Fields, Ident, Path, Token, Type, Variant};
 
-use crate::mistakes::Mistakes;
-use crate::prost::{self, Holds, Said};
+use crate::errors::Errors;
+use crate::prost::{self, FieldAttr, FieldType};
 use crate::record::text;
 use crate::was::{self, Was};
 
@@ -19,25 +19,25 @@ pub fn derived(item: TokenStream) -> TokenStream {
         Ok(item) => item,
         Err(error) => return error.to_compile_error(),
     };
-    let mut mistakes = Mistakes::default();
+    let mut errors = Errors::default();
     let mut path = None;
     for attr in item.attrs.iter().filter(|attr| attr.path().is_ident("record")) {
         if let Err(error) = attr.parse_args_with(|input: ParseStream<'_>| of_crate(input, &mut path)) {
-            mistakes.push(error);
+            errors.push(error);
         }
     }
     if !item.generics.params.is_empty() {
-        mistakes.add(item.generics.span(), "what has a shape has no generic parameters: it is one message");
+        errors.add(item.generics.span(), "a `Shape` type has no generic parameters: it is one message");
     }
-    let written = implemented(&item, path.as_ref(), &mut mistakes);
-    mistakes.or(written)
+    let written = implemented(&item, path.as_ref(), &mut errors);
+    errors.or(written)
 }
 
-/// Beside a derive of `Shape` the attribute says only where the framework is, to crates of its own.
+/// With `#[derive(Shape)]` the attribute only takes `crate`, for the framework's own crates.
 fn of_crate(input: ParseStream<'_>, path: &mut Option<Path>) -> syn::Result<()> {
     let name: Ident = input.call(Ident::parse_any)?;
     if name != "crate" {
-        let text = format!("`{name}` is for records; a message inside one says nothing here");
+        let text = format!("`{name}` is for records; a nested message takes no arguments");
         return Err(Error::new(name.span(), text));
     }
     input.parse::<Token![=]>()?;
@@ -45,19 +45,19 @@ fn of_crate(input: ParseStream<'_>, path: &mut Option<Path>) -> syn::Result<()> 
     Ok(())
 }
 
-/// Where the framework is.
+/// Returns the path of the framework crate.
 pub fn root(path: Option<&Path>) -> TokenStream {
     path.map_or_else(|| quote!(::linkstead), |path| quote!(#path))
 }
 
 /// `impl Shape`, for a struct of named or numbered fields or for the enum of a oneof.
-pub fn implemented(item: &DeriveInput, path: Option<&Path>, mistakes: &mut Mistakes) -> TokenStream {
+pub fn implemented(item: &DeriveInput, path: Option<&Path>, errors: &mut Errors) -> TokenStream {
     let root = root(path);
     let lines = match &item.data {
-        Data::Struct(data) => of_fields(&data.fields, &root, mistakes),
-        Data::Enum(data) => data.variants.iter().map(|one| of_variant(one, &root, mistakes)).collect(),
+        Data::Struct(data) => of_fields(&data.fields, &root, errors),
+        Data::Enum(data) => data.variants.iter().map(|one| of_variant(one, &root, errors)).collect(),
         Data::Union(data) => {
-            mistakes.add(data.union_token.span, "a union has no shape; a message is a struct");
+            errors.add(data.union_token.span, "a union has no shape; a message is a struct");
             Vec::new()
         }
     };
@@ -73,51 +73,51 @@ pub fn implemented(item: &DeriveInput, path: Option<&Path>, mistakes: &mut Mista
     }
 }
 
-fn of_fields(fields: &Fields, root: &TokenStream, mistakes: &mut Mistakes) -> Vec<TokenStream> {
+fn of_fields(fields: &Fields, root: &TokenStream, errors: &mut Errors) -> Vec<TokenStream> {
     let mut lines = Vec::new();
     let mut next = 1;
     for (at, field) in fields.iter().enumerate() {
         let name = field.ident.as_ref().map_or_else(|| format!("_{at}"), |name| name.unraw().to_string());
         let span = field.ident.as_ref().map_or_else(|| field.ty.span(), Ident::span);
-        let was = earlier(&field.attrs, &name, mistakes);
+        let was = earlier(&field.attrs, &name, errors);
         match prost::read(&field.attrs, span) {
-            Ok(said) => {
-                let tag = said.tags.first().copied().unwrap_or(next);
-                next = said.tags.iter().max().copied().unwrap_or(tag).saturating_add(1);
-                if said.holds == Holds::Oneof
+            Ok(attr) => {
+                let tag = attr.tags.first().copied().unwrap_or(next);
+                next = attr.tags.iter().max().copied().unwrap_or(tag).saturating_add(1);
+                if attr.ty == FieldType::Oneof
                     && let Some(was) = was.first()
                 {
-                    let text = "a oneof has no name at the storage; say `was` in its enum, at the variant";
-                    mistakes.add(was.at, text);
+                    let text = "a oneof has no name in the storage; put `was` on the variant of its enum";
+                    errors.add(was.at, text);
                 }
-                lines.push(line(&said, tag, &name, &was, &field.ty, root));
+                lines.push(line(&attr, tag, &name, &was, &field.ty, root));
             }
-            Err(error) => mistakes.push(error),
+            Err(error) => errors.push(error),
         }
     }
     lines
 }
 
-fn of_variant(variant: &Variant, root: &TokenStream, mistakes: &mut Mistakes) -> TokenStream {
+fn of_variant(variant: &Variant, root: &TokenStream, errors: &mut Errors) -> TokenStream {
     let span = variant.ident.span();
     let name = snake(&variant.ident.unraw().to_string());
-    let was = earlier(&variant.attrs, &name, mistakes);
+    let was = earlier(&variant.attrs, &name, errors);
     let Some(field) = variant.fields.iter().next() else {
         let text = "an enum with a shape is a oneof: each variant holds one value; an enumeration needs none";
-        mistakes.add(span, text);
+        errors.add(span, text);
         return TokenStream::new();
     };
     match prost::read(&variant.attrs, span) {
-        Ok(said) => match said.tags.first() {
-            Some(tag) => return line(&said, *tag, &name, &was, &field.ty, root),
-            None => mistakes.add(span, "a variant of a oneof says its tag: `#[prost(uint64, tag = \"1\")]`"),
+        Ok(attr) => match attr.tags.first() {
+            Some(tag) => return line(&attr, *tag, &name, &was, &field.ty, root),
+            None => errors.add(span, "a oneof variant needs a tag: `#[prost(uint64, tag = \"1\")]`"),
         },
-        Err(error) => mistakes.push(error),
+        Err(error) => errors.push(error),
     }
     TokenStream::new()
 }
 
-/// `BestScore` as `best_score`: what the field would be called beside the others, so that it may move into a oneof.
+/// Converts `BestScore` to `best_score`, so that a field keeps its name when it moves into a oneof.
 fn snake(name: &str) -> String {
     let mut out = String::new();
     for (at, letter) in name.char_indices() {
@@ -129,14 +129,14 @@ fn snake(name: &str) -> String {
     out
 }
 
-/// What a field was called before.
-fn earlier(attrs: &[Attribute], present: &str, mistakes: &mut Mistakes) -> Vec<Was> {
+/// Parses a field's former names.
+fn earlier(attrs: &[Attribute], present: &str, errors: &mut Errors) -> Vec<Was> {
     let mut all = Vec::new();
     for attr in attrs.iter().filter(|attr| attr.path().is_ident("record")) {
         let read = |input: ParseStream<'_>| {
             while !input.is_empty() {
                 let wrong = |at: Span| {
-                    Error::new(at, "a field says what it was called: `#[record(was = \"points\")]`")
+                    Error::new(at, "a field only takes its former name: `#[record(was = \"points\")]`")
                 };
                 let name: Ident = input.call(Ident::parse_any).map_err(|error| wrong(error.span()))?;
                 if name != "was" {
@@ -151,38 +151,38 @@ fn earlier(attrs: &[Attribute], present: &str, mistakes: &mut Mistakes) -> Vec<W
             Ok(())
         };
         if let Err(error) = attr.meta.require_list().and_then(|list| read.parse2(list.tokens.clone())) {
-            mistakes.push(error);
+            errors.push(error);
         }
     }
     let allowed = |c: u8| c.is_ascii_alphanumeric() || c == b'_';
-    was::check(&all, present, "field", allowed, mistakes);
+    was::check(&all, present, "field", allowed, errors);
     all
 }
 
 /// One call that describes a field.
-fn line(said: &Said, tag: u32, name: &str, was: &[Was], ty: &Type, root: &TokenStream) -> TokenStream {
-    let many = said.many;
+fn line(attr: &FieldAttr, tag: u32, name: &str, was: &[Was], ty: &Type, root: &TokenStream) -> TokenStream {
+    let many = attr.many;
     let names = was.iter().map(|was| &was.name);
     let names = quote!(&[#name #(, #names)*]);
     let scalar = |name: &str| {
         let name = Ident::new(name, Span::call_site());
         quote!(#root::private::Scalar::#name)
     };
-    // At the type, so that what it lacks is said there.
-    match &said.holds {
-        Holds::Scalar(kind) => {
+    // Spanned at the type, so that missing trait errors point there.
+    match &attr.ty {
+        FieldType::Scalar(kind) => {
             let kind = scalar(kind);
             quote!(out.scalar(#tag, #names, #many, #kind);)
         }
-        Holds::Message => quote_spanned!(ty.span()=> out.message::<#ty>(#tag, #names, #many);),
-        Holds::Map(key, Some(value)) => {
+        FieldType::Message => quote_spanned!(ty.span()=> out.message::<#ty>(#tag, #names, #many);),
+        FieldType::Map(key, Some(value)) => {
             let (key, value) = (scalar(key), scalar(value));
             quote!(out.map(#tag, #names, #key, #value);)
         }
-        Holds::Map(key, None) => {
+        FieldType::Map(key, None) => {
             let key = scalar(key);
             quote_spanned!(ty.span()=> out.map_of::<#ty>(#tag, #names, #key);)
         }
-        Holds::Oneof => quote_spanned!(ty.span()=> <#ty as #root::Shape>::fields(out);),
+        FieldType::Oneof => quote_spanned!(ty.span()=> <#ty as #root::Shape>::fields(out);),
     }
 }

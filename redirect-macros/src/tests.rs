@@ -1,4 +1,4 @@
-//! The macro without a compiler: blocks in, mistakes or generated items out.
+//! Tests the macros without a compiler: checks the errors or generated items of a block.
 
 use proc_macro2::TokenStream;
 
@@ -6,17 +6,17 @@ use crate::lock::Lock;
 
 mod redirect;
 
-fn mistakes(args: &str, block: &str) -> Vec<String> {
+fn errors(args: &str, block: &str) -> Vec<String> {
     with_lock(args, block, None)
 }
 
 fn with_lock(args: &str, block: &str, lock: Option<&str>) -> Vec<String> {
     let parse = |text: &str| text.parse::<TokenStream>().expect("the test is Rust");
-    said(&crate::expanded(parse(args), parse(block), &Lock::test(lock)).to_string())
+    error_messages(&crate::expanded(parse(args), parse(block), &Lock::test(lock)).to_string())
 }
 
-/// The texts of the errors in what a macro wrote.
-fn said(out: &str) -> Vec<String> {
+/// Extracts the error messages from a macro's output.
+fn error_messages(out: &str) -> Vec<String> {
     let mut found = Vec::new();
     let mut rest = out;
     while let Some(at) = rest.find("compile_error !") {
@@ -37,69 +37,69 @@ fn end_of_string(text: &str) -> usize {
 const SAY: &str = "impl Rank { #[handler] async fn say(&self, cx: &Cx, req: Say) -> Result<Said> { x } }";
 
 #[test]
-fn a_right_block_has_no_mistakes_and_stays_as_written() {
-    assert_eq!(mistakes("id = 7", SAY), Vec::<String>::new());
+fn valid_block_is_left_as_written() {
+    assert_eq!(errors("id = 7", SAY), Vec::<String>::new());
     let out = crate::expanded("id = 7".parse().unwrap(), SAY.parse().unwrap(), &Lock::test(None)).to_string();
     assert!(out.starts_with("impl Rank { async fn say"), "{out}");
     assert!(out.contains("pub const SAY"), "{out}");
 }
 
 #[test]
-fn all_mistakes_of_a_block_come_out_together() {
+fn all_errors_of_a_block_are_reported_together() {
     let block = r#"impl Rank {
         #[handler(level = "low")] fn say(&mut self, cx: &Cx, req: &Say) {}
         #[handler(notify, id = 3)] async fn hum(&self, cx: &Cx, req: Hum) -> Result<u64> { x }
         #[handler(id = 3)] async fn sing(&self, req: Sing) -> Result<()> { x }
         #[on_broken] async fn gone(&self, cx: &Cx) -> u8 { x }
     }"#;
-    let found = mistakes("id = 0, choice = \"random\"", block);
+    let found = errors("id = 0, choice = \"random\"", block);
     let expected = [
-        "module id 0 belongs to the framework; 0, 10000 and 11000 to 11999 are taken",
-        "\"random\" is no choice; there are \"request\", \"hash_account\", \"hash_role\", \"hash_source\", \
+        "module id 0 is reserved for the framework; 0, 10000 and 11000 to 11999 are taken",
+        "\"random\" is not a choice; expected one of \"request\", \"hash_account\", \"hash_role\", \"hash_source\", \
          \"feed_full\", \"load\"",
-        "\"low\" is no level; there are \"critical_plus\", \"critical\", \"normal\", \"sheddable\"",
+        "\"low\" is not a level; expected one of \"critical_plus\", \"critical\", \"normal\", \"sheddable\"",
         "a handler is an `async fn`",
-        "write `&self`: many sessions call one module at once; keep what changes behind a lock",
+        "write `&self`: many sessions call one module at once; put mutable state behind a lock",
         "a request is taken by value: it was decoded for this call alone",
         "`say` returns nothing; a handler returns `Result<Reply>` or `Result<()>`",
-        "a `notify` handler answers nobody: return `Result<()>` or drop `notify`",
+        "a `notify` handler sends no reply: return `Result<()>` or drop `notify`",
         "the first parameter after `&self` is `cx: &Cx`, or `tx: &mut Tx` for a transaction",
         "`sing` takes no request; write `sing(&self, cx: &Cx, request: Message)`",
         "id 3 is already used by `hum` in this module",
-        "a hook returns nothing: nobody is left to answer",
+        "a hook returns nothing: its session has ended",
     ];
     assert_eq!(found, expected);
 }
 
 #[test]
 fn unknown_arguments_name_the_known_ones() {
-    let found = mistakes("id = 7, chioce = \"load\"", SAY);
+    let found = errors("id = 7, chioce = \"load\"", SAY);
     assert!(found[0].contains("chioce") && found[0].contains("choice"), "{found:?}");
-    assert_eq!(mistakes("", SAY), ["a module needs a number of its own in the cluster: `#[module(id = 7)]`"]);
-    assert_eq!(mistakes("id = 7", "struct Rank;"), ["`#[module]` stands above an `impl` block"]);
+    assert_eq!(errors("", SAY), ["a module needs an id that is unique in the cluster: `#[module(id = 7)]`"]);
+    assert_eq!(errors("id = 7", "struct Rank;"), ["`#[module]` must be on an `impl` block"]);
 }
 
 #[test]
-fn the_lock_notices_what_is_new_and_what_is_gone() {
+fn lock_detects_added_and_removed_protocols() {
     assert!(with_lock("id = 7", SAY, Some("Rank.say 7:5\nOther.gone 8:1\n")).is_empty());
     let found = with_lock("id = 7", SAY, Some("Rank.shout 7:5\n"));
     assert!(
         found[0].starts_with(
-            "`Rank.say` does not stand in protocols.lock; if that is meant, run `LINKSTEAD_LOCK"
+            "`Rank.say` is not listed in protocols.lock; if this is intended, run `LINKSTEAD_LOCK"
         )
     );
-    assert!(found[1].starts_with("`Rank.shout` stands in protocols.lock and is gone"));
+    assert!(found[1].starts_with("`Rank.shout` is listed in protocols.lock but no longer defined"));
 }
 
-fn record_mistakes(item: &str) -> Vec<String> {
-    said(&crate::record::derived(item.parse().expect("the test is Rust")).to_string())
+fn record_errors(item: &str) -> Vec<String> {
+    error_messages(&crate::record::derived(item.parse().expect("the test is Rust")).to_string())
 }
 
 const SCORE: &str = r#"#[record(table = "score", id = 101, key = u64)]
     pub struct Score { #[prost(uint64, tag = "1")] best: u64 }"#;
 
 #[test]
-fn a_right_record_is_written_for_games_and_for_crates_of_ours() {
+fn valid_record_expands_for_games_and_framework() {
     let derived = |item: &str| crate::record::derived(item.parse().unwrap()).to_string();
     let out = derived(SCORE);
     assert!(out.starts_with("# [automatically_derived] impl :: linkstead :: Record for Score {"), "{out}");
@@ -111,13 +111,13 @@ fn a_right_record_is_written_for_games_and_for_crates_of_ours() {
     let out = derived(&format!("{ours} struct Owner {{}}"));
     assert!(out.contains("impl crate :: Record for Owner") && out.contains("4026531840u32"), "{out}");
     assert!(out.contains("type Key = (Vec < u8 > , BTreeMap < u8 , u8 > , [u8 ; 4])"), "{out}");
-    // An argument list may end with a comma, and stand in several attributes.
-    assert!(record_mistakes(r#"#[record(table = "a",)] #[record(id = 1, key = u8,)] struct A;"#).is_empty());
+    // An argument list may have a trailing comma and span several attributes.
+    assert!(record_errors(r#"#[record(table = "a",)] #[record(id = 1, key = u8,)] struct A;"#).is_empty());
 }
 
 #[test]
-fn all_mistakes_of_a_record_come_out_together() {
-    let found = record_mistakes(
+fn all_errors_of_a_record_are_reported_together() {
+    let found = record_errors(
         r#"#[record(tabel = "a", 5, id = 0, id = 7, key = "u64", durability = "often")] enum Score<T> { A(T) }"#,
     );
     let expected = [
@@ -126,11 +126,11 @@ fn all_mistakes_of_a_record_come_out_together() {
         "a record has no generic parameters: its table holds one type",
         "Unknown field: `tabel`. Did you mean `table`? There are `table`, `id`, `key`, `durability`, `history`, `was`",
         "write each argument with its name, such as `id = 101`",
-        "`id` is said twice",
+        "`id` is given twice",
         "write a type, without quotes, such as `key = u64`",
         "a record's table needs a name: `#[record(table = \"score\")]`",
         "table id 0 belongs to the framework; take one from 1 to 2147483647",
-        "\"often\" is no durability; there are \"memory\", \"grouped\", \"sync\", \"outbox\"",
+        "\"often\" is not a durability; expected one of \"memory\", \"grouped\", \"sync\", \"outbox\"",
     ];
     assert_eq!(found, expected);
 }
@@ -138,7 +138,7 @@ fn all_mistakes_of_a_record_come_out_together() {
 #[test]
 fn numbers_and_names_of_tables_have_bounds() {
     let record = |table: &str, id: &str| {
-        record_mistakes(&format!("#[record(table = {table:?}, id = {id}, key = u64)] struct A {{}}"))
+        record_errors(&format!("#[record(table = {table:?}, id = {id}, key = u64)] struct A {{}}"))
     };
     let longest = "a".repeat(64);
     for (table, id) in [("a", "1"), (longest.as_str(), "2147483647"), ("a_9", "0x7fff_ffff")] {
@@ -153,11 +153,11 @@ fn numbers_and_names_of_tables_have_bounds() {
     for id in ["0", "2147483648", "0xF000_0000", "4294967296", "-1", "1.5", "\"1\"", "ID"] {
         assert_eq!(record("a", id).len(), 1, "{id}");
     }
-    assert_eq!(record_mistakes("struct A {}").len(), 3);
-    assert_eq!(record_mistakes("#[record] struct A {}").len(), 4);
-    assert_eq!(record_mistakes("#[record(table, id, key)] struct A(u8);").len(), 4);
-    let found = record_mistakes("#[record(table = \"a\" id = 1, key = u8 u8, ix = 3)] struct A {}");
-    let comma = |word: &str| format!("a comma belongs behind the value of `{word}`");
+    assert_eq!(record_errors("struct A {}").len(), 3);
+    assert_eq!(record_errors("#[record] struct A {}").len(), 4);
+    assert_eq!(record_errors("#[record(table, id, key)] struct A(u8);").len(), 4);
+    let found = record_errors("#[record(table = \"a\" id = 1, key = u8 u8, ix = 3)] struct A {}");
+    let comma = |word: &str| format!("expected a comma after the value of `{word}`");
     let unknown =
         "Unknown field: `ix`; there are `table`, `id`, `key`, `durability`, `history`, `was`".to_owned();
     assert_eq!(found, [comma("table"), comma("key"), unknown]);
@@ -168,7 +168,7 @@ fn shaped(item: &str) -> String {
 }
 
 #[test]
-fn a_history_is_kept_or_not() {
+fn history_argument_is_parsed_and_validated() {
     let of = |arguments: &str| {
         let text = format!("#[record({arguments})] struct A {{ #[prost(uint64, tag = \"1\")] a: u64 }}");
         crate::record::derived(text.parse().unwrap()).to_string().replace(' ', "")
@@ -179,11 +179,11 @@ fn a_history_is_kept_or_not() {
     let quoted = of(&format!("{base}, history = \"true\""));
     assert!(quoted.contains("write`history=true`,withoutquotes"), "{quoted}");
     let memory = of(&format!("{base}, history = true, durability = \"memory\""));
-    assert!(memory.contains("atablethatonlymemoryhasleavesnohistory"), "{memory}");
+    assert!(memory.contains("amemory-onlytablecannothaveahistory"), "{memory}");
 }
 
 #[test]
-fn a_shape_has_a_line_for_each_field_in_the_words_of_prost() {
+fn shape_describes_each_prost_field() {
     let out = shaped(
         r#"#[record(crate = "tables")] struct Bag {
             #[prost(uint64)] a: u64,
@@ -221,7 +221,7 @@ fn a_shape_has_a_line_for_each_field_in_the_words_of_prost() {
 }
 
 #[test]
-fn a_record_has_the_names_that_it_had() {
+fn record_lists_its_former_names() {
     let out = crate::record::derived(
         r#"#[record(table = "c", id = 1, key = u8, was = "a", was = "b, b_2")] struct C {
             #[prost(bool)] #[record(was = "closed")] shut: bool,
@@ -235,8 +235,8 @@ fn a_record_has_the_names_that_it_had() {
 }
 
 #[test]
-fn all_mistakes_of_a_shape_come_out_together() {
-    let found = said(
+fn all_errors_of_a_shape_are_reported_together() {
+    let found = error_messages(
         &crate::shape::derived(
             r#"#[record(table = "a")] struct Bag<T> {
                 plain: T,
@@ -250,36 +250,38 @@ fn all_mistakes_of_a_shape_come_out_together() {
         )
         .to_string(),
     );
-    let reads = "what it holds is read from `#[prost(…)]`, which does not say it here: \
+    let reads = "the field needs a type in its `#[prost(…)]` attribute, such as \
                  `#[prost(uint64, tag = \"1\")]`";
     let expected = [
-        "`table` is for records; a message inside one says nothing here",
-        "what has a shape has no generic parameters: it is one message",
+        "`table` is for records; a nested message takes no arguments",
+        "a `Shape` type has no generic parameters: it is one message",
         reads,
         "a record has no groups: make it a message, `#[prost(message, optional, tag = …)]`",
-        "a field says what it was called: `#[record(was = \"points\")]`",
-        "the field is called `shut` now; `was` is for what it was called before",
-        "`was` needs a name that the field had: `was = \"points\"`; \"no-name\" is none",
-        "the field is called `shut` now; `was` is for what it was called before",
-        "a oneof has no name at the storage; say `was` in its enum, at the variant",
+        "a field only takes its former name: `#[record(was = \"points\")]`",
+        "the field is called `shut` now; `was` is for its former names",
+        "`was` needs a name that the field had: `was = \"points\"`; \"no-name\" is not a valid name",
+        "the field is called `shut` now; `was` is for its former names",
+        "a oneof has no name in the storage; put `was` on the variant of its enum",
     ];
     assert_eq!(found, expected);
-    let of = |item: &str| said(&crate::shape::derived(item.parse().expect("the test is Rust")).to_string());
+    let of = |item: &str| {
+        error_messages(&crate::shape::derived(item.parse().expect("the test is Rust")).to_string())
+    };
     let oneof = of("enum Choice { None, #[prost(bool)] Untagged(bool) }");
     assert_eq!(
         oneof,
         [
             "an enum with a shape is a oneof: each variant holds one value; an enumeration needs none",
-            "a variant of a oneof says its tag: `#[prost(uint64, tag = \"1\")]`",
+            "a oneof variant needs a tag: `#[prost(uint64, tag = \"1\")]`",
         ]
     );
     assert_eq!(of("union Both { a: u8 }"), ["a union has no shape; a message is a struct"]);
     let found =
-        record_mistakes(r#"#[record(table = "a", id = 1, key = u8, was = "a", was = "B,b,b")] struct A {}"#);
+        record_errors(r#"#[record(table = "a", id = 1, key = u8, was = "a", was = "B,b,b")] struct A {}"#);
     let expected = [
-        "the table is called `a` now; `was` is for what it was called before",
-        "`was` needs a name that the table had: `was = \"points\"`; \"B\" is none",
-        "`was` says `b` twice",
+        "the table is called `a` now; `was` is for its former names",
+        "`was` needs a name that the table had: `was = \"points\"`; \"B\" is not a valid name",
+        "`was` lists `b` twice",
     ];
     assert_eq!(found, expected);
 }

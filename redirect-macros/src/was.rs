@@ -1,42 +1,40 @@
-//! `was = "…"`: what a table or a field was called before.
+//! `was = "…"`: the former names of a table or field.
 
 use std::collections::BTreeSet;
 
 use proc_macro2::Span;
 use syn::LitStr;
 
-use crate::mistakes::Mistakes;
+use crate::errors::Errors;
 
 /// A name of a table or a field has at most these bytes.
 pub const NAME_BYTES_MAX: usize = 64;
 
-/// One earlier name, and where it was said.
+/// A former name and its span.
 pub struct Was {
     pub name: String,
     pub at: Span,
 }
 
-/// The names of one argument, which has commas between several.
+/// Splits an argument into its comma-separated names.
 pub fn names(text: &LitStr) -> Vec<Was> {
     text.value().split(',').map(|name| Was { name: name.trim().to_owned(), at: text.span() }).collect()
 }
 
-/// `present`: what it is called now. `what`: a table or a field.
-pub fn check(all: &[Was], present: &str, what: &str, allowed: impl Fn(u8) -> bool, mistakes: &mut Mistakes) {
+/// Validates former names. `present` is the current name; `noun` is "table" or "field".
+pub fn check(all: &[Was], present: &str, noun: &str, allowed: impl Fn(u8) -> bool, errors: &mut Errors) {
     let mut seen = BTreeSet::new();
     for was in all {
         let name = was.name.as_str();
         if name.is_empty() || name.len() > NAME_BYTES_MAX || !name.bytes().all(&allowed) {
-            let text =
-                format!("`was` needs a name that the {what} had: `was = \"points\"`; {name:?} is none");
-            mistakes.add(was.at, text);
-        } else if name == present {
-            mistakes.add(
-                was.at,
-                format!("the {what} is called `{name}` now; `was` is for what it was called before"),
+            let text = format!(
+                "`was` needs a name that the {noun} had: `was = \"points\"`; {name:?} is not a valid name"
             );
+            errors.add(was.at, text);
+        } else if name == present {
+            errors.add(was.at, format!("the {noun} is called `{name}` now; `was` is for its former names"));
         } else if !seen.insert(name) {
-            mistakes.add(was.at, format!("`was` says `{name}` twice"));
+            errors.add(was.at, format!("`was` lists `{name}` twice"));
         }
     }
 }

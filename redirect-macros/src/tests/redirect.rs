@@ -1,13 +1,13 @@
-//! Methods that other providers call: each mistake, and what a block becomes.
+//! Redirect methods: each error, and the generated code.
 
 use expect_test::expect_file;
 
-use super::{mistakes, with_lock};
+use super::{errors, with_lock};
 use crate::lock::Lock;
 
 /// The mistakes of one method.
 fn method(text: &str) -> Vec<String> {
-    mistakes("id = 7", &format!("impl Rank {{ {text} }}"))
+    errors("id = 7", &format!("impl Rank {{ {text} }}"))
 }
 
 fn one(text: &str) -> String {
@@ -16,7 +16,7 @@ fn one(text: &str) -> String {
     found[0].clone()
 }
 
-/// A right signature under these attributes.
+/// Checks a valid signature under this attribute.
 fn under(attribute: &str) -> Vec<String> {
     let place = if attribute.starts_with("redirect_to_server") { "ServerId" } else { "u32" };
     method(&format!(
@@ -24,13 +24,13 @@ fn under(attribute: &str) -> Vec<String> {
     ))
 }
 
-/// A signature under a right attribute.
+/// Checks this signature under a valid attribute.
 fn signed(signature: &str) -> Vec<String> {
     method(&format!("#[redirect_hash] {signature} {{ x }}"))
 }
 
 #[test]
-fn right_methods_have_no_mistakes() {
+fn valid_methods_have_no_errors() {
     let right = [
         "redirect_hash",
         "redirect_hash()",
@@ -45,7 +45,7 @@ fn right_methods_have_no_mistakes() {
     let signatures = [
         "async fn a(&self, tx: &mut Tx, hash: u32) -> Result<()>",
         "async fn a(&self, _: &Cx, _: u32, #[default] r#type: Vec<u8>) -> linkstead::Result<Vec<u8>>",
-        // Names that the macro has uses of its own for.
+        // Names that the generated code also uses.
         "async fn a(&self, cx: &Cx, place: u32, from: u32, module: u32, arguments: u32, packed: u32) -> Result<()>",
     ];
     for signature in signatures {
@@ -54,11 +54,11 @@ fn right_methods_have_no_mistakes() {
 }
 
 #[test]
-fn arguments_of_the_attributes_have_bounds_and_belong_somewhere() {
+fn attribute_arguments_are_validated() {
     let cases = [
         (
             "redirect_to_server(groups = 8)",
-            "`#[redirect_to_server]` goes to one provider by its number and has no groups",
+            "`#[redirect_to_server]` is routed by server id and has no groups",
         ),
         ("redirect_hash(groups = 0)", "`groups` is 1 to 65536"),
         ("redirect_all(groups = 65537)", "`groups` is 1 to 65536"),
@@ -73,7 +73,7 @@ fn arguments_of_the_attributes_have_bounds_and_belong_somewhere() {
         ("redirect_hash(or_other)", "`or_other` belongs to `#[redirect_to_server]`"),
         (
             "redirect_hash(idempotent)",
-            "`idempotent` keeps a transaction from keeping its result; take `tx: &mut Tx` or drop it",
+            "`idempotent` only applies to transactions; take `tx: &mut Tx` or drop it",
         ),
         ("redirect_hash(timeout_ms = 0)", "`timeout_ms` is 1 to 300000"),
         ("redirect_hash(timeout_ms = 300001)", "`timeout_ms` is 1 to 300000"),
@@ -92,23 +92,23 @@ fn arguments_of_the_attributes_have_bounds_and_belong_somewhere() {
 }
 
 #[test]
-fn a_signature_says_where_it_runs_and_what_travels() {
+fn signatures_are_validated() {
     let cases = [
         (
             "async fn a(&self, cx: &Cx, role: u64) -> Result<()>",
-            "the first parameter after the context says where it runs: a `u32`",
+            "the first parameter after the context routes the call and must be a `u32`",
         ),
         (
             "async fn a(&self, tx: &mut Tx) -> Result<()>",
-            "`a` does not say where it runs: its first parameter after the context is a `u32`",
+            "`a` has no routing parameter: the first one after the context must be a `u32`",
         ),
         (
             "async fn a(&self, cx: &Cx, hash: u32, (x, y): (u32, u32)) -> Result<()>",
-            "arguments travel by their names: give this one a plain name",
+            "arguments are encoded by name: give this one a plain name",
         ),
         (
             "async fn a(&self, cx: &Cx, hash: u32, name: &str) -> Result<()>",
-            "arguments travel to another provider: take this one by value",
+            "arguments are sent to another provider: take this one by value",
         ),
         (
             "async fn a(&self, cx: &Cx, hash: u32, n: impl Into<u32>) -> Result<()>",
@@ -116,7 +116,7 @@ fn a_signature_says_where_it_runs_and_what_travels() {
         ),
         (
             "async fn a(&self, cx: &Cx, #[default] hash: u32) -> Result<()>",
-            "every call has this one; `#[default]` belongs to an argument after it",
+            "this parameter is required; `#[default]` is only for later ones",
         ),
         (
             "async fn a(&self, cx: &Cx, hash: u32)",
@@ -126,9 +126,9 @@ fn a_signature_says_where_it_runs_and_what_travels() {
         ("async fn a(&self, cx: &Cx, hash: u32) -> Result<&u8>", "a result is returned by value"),
         (
             "async fn a(&self, cx: &Cx, hash: u32) -> Result<u8, String>",
-            "a caller is told a `linkstead::Error`: write `Result<T>`, and `Error::code(…)` for your own codes",
+            "a method's error type is `linkstead::Error`: write `Result<T>`, and `Error::code(…)` for your own codes",
         ),
-        // As of a handler.
+        // The same checks as for a handler.
         ("fn a(&self, cx: &Cx, hash: u32) -> Result<()>", "a method is an `async fn`"),
         (
             "async fn a<T>(&self, cx: &Cx, hash: u32, more: T) -> Result<()>",
@@ -136,7 +136,7 @@ fn a_signature_says_where_it_runs_and_what_travels() {
         ),
         (
             "async fn a(&mut self, cx: &Cx, hash: u32) -> Result<()>",
-            "write `&self`: many sessions call one module at once; keep what changes behind a lock",
+            "write `&self`: many sessions call one module at once; put mutable state behind a lock",
         ),
         (
             "async fn a(&self, hash: u32, at: u32) -> Result<()>",
@@ -147,7 +147,7 @@ fn a_signature_says_where_it_runs_and_what_travels() {
         assert_eq!(signed(signature), [text], "{signature}");
     }
     let server = one("#[redirect_to_server] async fn a(&self, cx: &Cx, server: u32) -> Result<()> { x }");
-    assert_eq!(server, "the first parameter after the context says where it runs: a `ServerId`");
+    assert_eq!(server, "the first parameter after the context routes the call and must be a `ServerId`");
 }
 
 #[test]
@@ -172,8 +172,11 @@ fn the_lock_covers_methods_too() {
         "impl Rank { #[redirect_hash] async fn count(&self, cx: &Cx, hash: u32) -> Result<()> { x } }";
     assert!(with_lock("id = 7", block, Some("Rank.count 7:5\n")).is_empty());
     let found = with_lock("id = 7", block, Some("Rank.number 7:5\n"));
-    assert!(found[0].starts_with("`Rank.count` does not stand in protocols.lock"), "{found:?}");
-    assert!(found[1].starts_with("`Rank.number` stands in protocols.lock and is gone"), "{found:?}");
+    assert!(found[0].starts_with("`Rank.count` is not listed in protocols.lock"), "{found:?}");
+    assert!(
+        found[1].starts_with("`Rank.number` is listed in protocols.lock but no longer defined"),
+        "{found:?}"
+    );
     let out = crate::expanded(
         "id = 7".parse().unwrap(),
         block.parse().unwrap(),
@@ -183,11 +186,11 @@ fn the_lock_covers_methods_too() {
     assert!(out.to_string().contains("`Rank.count` is 7:5 in protocols.lock and another id here"), "{out}");
 }
 
-/// What one block becomes beside its handlers: changed on purpose only.
+/// Snapshot of the code generated for methods; change it only deliberately.
 ///
 /// Holds: Z-42.
 #[test]
-fn what_a_method_becomes_is_frozen() {
+fn generated_method_code_matches_snapshot() {
     let block = "impl Rank {
         /// Counts.
         #[redirect_hash(groups = 8, serial = false, version = 2, version_min = 1, timeout_ms = 50)]

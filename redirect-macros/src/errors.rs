@@ -1,13 +1,13 @@
-//! Mistakes of whoever wrote an item, gathered so that all of them are said at once.
+//! Collects compile errors, so that all of them are reported at once.
 
 use proc_macro2::{Span, TokenStream};
 use syn::Error;
 
-/// See the module.
+/// The errors collected so far.
 #[derive(Default)]
-pub struct Mistakes(Option<Error>);
+pub struct Errors(Option<Error>);
 
-impl Mistakes {
+impl Errors {
     pub fn add(&mut self, at: Span, text: impl std::fmt::Display) {
         self.push(Error::new(at, text));
     }
@@ -19,7 +19,7 @@ impl Mistakes {
         }
     }
 
-    /// What was to be written, if there are none.
+    /// Returns the errors, or `written` if there are none.
     pub fn or(self, written: TokenStream) -> TokenStream {
         self.0.map_or(written, |error| error.to_compile_error())
     }
