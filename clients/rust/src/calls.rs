@@ -1,4 +1,5 @@
-//! Requests in flight on one connection: each ends once, by its answer, by being dropped, or with the connection.
+//! In-flight requests of one connection. Each ends once: by its reply, by being dropped, or with the
+//! connection.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,7 +11,7 @@ use tokio::sync::oneshot;
 
 use crate::{Cause, Error};
 
-/// What the server said: the result code and the body, or why no answer can come any more.
+/// The result code and body of a reply, or why none can arrive.
 pub(crate) type Answer = Result<(i64, Bytes), Cause>;
 
 /// The table of one connection. A clone is the same table.
@@ -20,12 +21,12 @@ pub(crate) struct Calls(Arc<Mutex<Table>>);
 #[derive(Debug, Default)]
 struct Table {
     last: i64,
-    /// In the order they were made, in which they fail when the connection breaks: a simulated run repeats.
+    /// Ordered, so that requests fail in creation order on disconnect and simulations are deterministic.
     waiting: BTreeMap<i64, (TypeId, oneshot::Sender<Answer>)>,
     closed: Option<Cause>,
 }
 
-/// One request's place in the table; dropping it forgets the request.
+/// A request's entry in the table; dropping it removes the entry.
 #[derive(Debug)]
 pub(crate) struct Waiting {
     pub session: i64,
@@ -34,7 +35,7 @@ pub(crate) struct Waiting {
 }
 
 impl Calls {
-    /// Makes room for a request. The table never holds more than `in_flight_max`.
+    /// Registers a request. The table never holds more than `in_flight_max`.
     pub fn begin(&self, type_id: TypeId, in_flight_max: usize) -> Result<Waiting, Error> {
         let mut table = self.0.lock();
         if let Some(cause) = &table.closed {
@@ -50,14 +51,14 @@ impl Calls {
         Ok(Waiting { session, calls: self.clone(), answer })
     }
 
-    /// A session number for a request whose answer nobody waits for.
+    /// Allocates a session number for a request whose reply is ignored.
     pub fn number(&self) -> i64 {
         let mut table = self.0.lock();
         table.last += 1;
         table.last
     }
 
-    /// An answer came. False: nobody waits for it, or it answers another protocol than was asked.
+    /// Delivers a reply. Returns false if no request waits for it or its protocol differs.
     pub fn answer(&self, session: i64, type_id: TypeId, code: i64, body: &[u8]) -> bool {
         let mut table = self.0.lock();
         if table.waiting.get(&session).is_none_or(|(asked, _)| *asked != type_id) {
@@ -75,7 +76,7 @@ impl Calls {
         let waiting = std::mem::take(&mut table.waiting);
         drop(table);
         for (_, (_, sender)) in waiting {
-            // A receiver that is gone has given its request up already.
+            // A dropped receiver has already abandoned its request.
             let _ = sender.send(Err(cause.clone()));
         }
     }

@@ -1,4 +1,4 @@
-//! The door: requests, notices and events of one player's connection.
+//! The client handle: requests, notifications and events of one player's connection.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -15,8 +15,8 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use wire::payload::Head;
 use wire::{Notify, Rpc};
 
+use crate::connector::Connector;
 use crate::event::Queue;
-use crate::keeper::Keeper;
 use crate::link::{Link, Outgoing};
 use crate::{Cause, Error, Events, Options, Pushes};
 
@@ -28,16 +28,16 @@ pub struct Client(Arc<Handle>);
 struct Handle {
     shared: Arc<Shared>,
     cancel: CancellationToken,
-    /// The task behind the client ends with the last handle.
+    /// Stops the connection task when the last handle is dropped.
     _closes: DropGuard,
 }
 
-/// What the client's handles and the task behind them share.
+/// State shared by the client's handles and its connection task.
 #[derive(Debug)]
 pub(crate) struct Shared {
     pub options: Options,
     pub counters: Arc<Counters>,
-    /// The task behind the client has ended.
+    /// The connection task has ended.
     pub ended: CancellationToken,
     state: Mutex<State>,
     events: Queue,
@@ -61,19 +61,20 @@ pub(crate) struct Counters {
     pub reconnects: AtomicU64,
 }
 
-/// What a client has counted since it was made.
+/// A client's counters since it was created.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Stats {
     /// Pushes received.
     pub pushes: u64,
-    /// Events dropped because nobody wants any: see [`Options::events_max`].
+    /// Events dropped because events are disabled: see [`Options::events_max`].
     pub ignored: u64,
     /// Times the connection was not read because the event queue was full.
     pub stalls: u64,
-    /// Answers that came after their request was given up, or to no request.
+    /// Replies that arrived after their request was abandoned, or that match no request.
     pub late_replies: u64,
-    /// Messages of the framework or requests to us that this client doesn't know.
+    /// Framework messages or server requests that this client does not know.
     pub unexpected: u64,
+    /// Successful reconnects.
     pub reconnects: u64,
 }
 
@@ -94,9 +95,11 @@ impl Shared {
 impl Client {
     /// Connects over TCP, handshakes and logs in as the account of `options`. Tries each address once.
     ///
-    /// Errors: [`Error::BadOptions`] without dialling; [`Error::Unreachable`], [`Error::ConnectTimeout`] and
-    /// [`Error::NotLinkd`] about the last address; [`Error::Refused`] or [`Error::Closed`] with the cluster's code
-    /// when it doesn't want this login.
+    /// # Errors
+    ///
+    /// [`Error::BadOptions`] before dialling; [`Error::Unreachable`], [`Error::ConnectTimeout`] or
+    /// [`Error::NotLinkd`] for the last address; [`Error::Refused`] or [`Error::Closed`] with the cluster's
+    /// code if it rejects the login.
     ///
     /// ```no_run
     /// # async fn example() -> Result<(), linkstead_client::Error> {
@@ -111,7 +114,7 @@ impl Client {
     /// As [`connect`](Self::connect), over another network: a simulated one, or a test's double.
     pub async fn connect_over<N: NetIo>(io: N, options: Options) -> Result<Self, Error> {
         options.check()?;
-        // Room for one when nobody wants events: a channel needs it, and its sender is thrown away.
+        // A channel needs a capacity of at least 1; if events are disabled, its sender is dropped.
         let (sender, receiver) = mpsc::channel(options.events_max.max(1));
         let sender = (options.events_max > 0).then_some(sender);
         let counters = Arc::new(Counters::default());
@@ -124,28 +127,29 @@ impl Client {
         });
         let cancel = CancellationToken::new();
         let closes = cancel.clone().drop_guard();
-        let mut keeper = Keeper::new(io, shared.clone(), Outgoing::new(sender, counters), cancel.clone());
-        let connection = keeper.first().await?;
-        tokio::spawn(keeper.run(connection));
+        let mut connector =
+            Connector::new(io, shared.clone(), Outgoing::new(sender, counters), cancel.clone());
+        let connection = connector.first().await?;
+        tokio::spawn(connector.run(connection));
         Ok(Self(Arc::new(Handle { shared, cancel, _closes: closes })))
     }
 
-    /// Asks and waits for the answer, at most [`Options::deadline`]. Dropping the future forgets the request; the
-    /// cluster may execute it all the same.
+    /// Sends a request and waits for the reply for at most [`Options::deadline`]. Dropping the future
+    /// abandons the request; the cluster may still execute it.
     ///
     /// ```no_run
     /// # use linkstead_client::{Client, Error, Rpc};
     /// # #[derive(Clone, PartialEq, prost::Message)]
-    /// # struct Say { #[prost(string, tag = "1")] room: String, #[prost(string, tag = "2")] text: String }
+    /// # struct Post { #[prost(string, tag = "1")] room: String, #[prost(string, tag = "2")] text: String }
     /// # #[derive(Clone, PartialEq, prost::Message)]
-    /// # struct SayReply {}
+    /// # struct PostReply {}
     /// # struct Rooms;
-    /// # impl Rooms { const SAY: Rpc<Say, SayReply> = Rpc::new(2, 1, "Rooms.say"); }
+    /// # impl Rooms { const POST: Rpc<Post, PostReply> = Rpc::new(2, 1, "Rooms.post"); }
     /// # async fn example(client: Client) -> Result<(), Error> {
-    /// let say = Say { room: "attic".into(), text: "hello".into() };
-    /// match client.request(Rooms::SAY, say).await {
-    ///     Ok(SayReply {}) => {}
-    ///     Err(error) if error.game_code().is_some() => println!("the game says no: {error}"),
+    /// let post = Post { room: "attic".into(), text: "hello".into() };
+    /// match client.request(Rooms::POST, post).await {
+    ///     Ok(PostReply {}) => {}
+    ///     Err(error) if error.game_code().is_some() => println!("the game rejected it: {error}"),
     ///     Err(error) => return Err(error),
     /// }
     /// # Ok(()) }
@@ -168,13 +172,13 @@ impl Client {
         A::decode(body).map_err(|error| Error::BadReply { name: rpc.name, reason: error.to_string() })
     }
 
-    /// Sends a message that nobody answers. `Ok` means that it is queued for this connection, no more.
+    /// Sends a message that gets no reply. `Ok` only means that it is queued on this connection.
     pub fn notify<M: Message>(&self, rpc: Notify<M>, message: M) -> Result<(), Error> {
         let shared = &self.0.shared;
         shared.link()?.send(rpc.type_id, Head::PROTOCOL, &message, shared.options.payload_bytes_max)
     }
 
-    /// A request by number, for tools that know a protocol only by its id: the body goes and comes undecoded.
+    /// Sends a request by type id, for tools that know only a protocol's id. The reply is returned undecoded.
     pub async fn call(&self, type_id: TypeId, body: &impl Message, within: Duration) -> Result<Bytes, Error> {
         let Shared { options, .. } = &*self.0.shared;
         let link = self.0.shared.link()?;
@@ -190,7 +194,7 @@ impl Client {
         }
     }
 
-    /// Between the end of a connection and the news of it.
+    /// Maps the error of a connection that has ended but is not yet marked as reconnecting.
     fn not_sent(&self, error: Error) -> Error {
         match error {
             Error::Closed(cause)
@@ -202,20 +206,20 @@ impl Client {
         }
     }
 
-    /// The queue of everything that comes unasked. All handles share it; each event goes to one of them.
+    /// Returns the queue of unsolicited events. All handles share it; each event goes to one of them.
     ///
-    /// It holds [`Options::events_max`] events; when it is full the connection is not read until one is taken, so that
-    /// nothing is lost.
+    /// It holds [`Options::events_max`] events. While it is full the connection is not read, so nothing is
+    /// lost.
     pub fn events(&self) -> Events {
         Events(self.0.shared.events.clone())
     }
 
-    /// The same queue for who only wants pushes.
+    /// Returns the same queue, filtered to pushes.
     pub fn pushes(&self) -> Pushes {
         Pushes(self.events())
     }
 
-    /// Whose connection this is.
+    /// Returns the account of this connection.
     pub fn account(&self) -> &str {
         &self.0.shared.options.account
     }
@@ -228,7 +232,7 @@ impl Client {
         }
     }
 
-    /// Why it is closed for good, once it is.
+    /// Returns the cause, once the client is permanently closed.
     pub fn closed(&self) -> Option<Cause> {
         match &*self.0.shared.state.lock() {
             State::Closed(cause) => Some(cause.clone()),
@@ -241,6 +245,7 @@ impl Client {
         self.0.shared.link().map_or(0, |link| link.calls.in_flight())
     }
 
+    /// Returns the client's counters.
     pub fn stats(&self) -> Stats {
         let counters = &self.0.shared.counters;
         let get = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
@@ -254,7 +259,7 @@ impl Client {
         }
     }
 
-    /// Closes after everything queued was sent, at most 2 s. Requests in flight fail.
+    /// Closes the connection after sending queued data, within 2 s. In-flight requests fail.
     pub async fn close(&self) {
         self.0.cancel.cancel();
         self.0.shared.ended.cancelled().await;

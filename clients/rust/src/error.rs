@@ -1,4 +1,4 @@
-//! What went wrong, whose fault it is, and whether trying again helps.
+//! Client errors, with the party at fault and whether a retry helps.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use wire::code::Code;
 
 use crate::Report;
 
-/// Why a request has no answer, or why there is no connection.
+/// Why a request or a connection attempt failed.
 ///
 /// ```
 /// # use linkstead_client::Error;
@@ -15,66 +15,121 @@ use crate::Report;
 ///     match error.retry() {
 ///         base::Retry::Now | base::Retry::After(_) => "nothing was executed: ask again",
 ///         base::Retry::Unknown => "look at the state first, or repeat with the same request id",
-///         base::Retry::Never => "tell the player",
+///         base::Retry::Never => "notify the player",
 ///     }
 /// }
 /// # assert_eq!(react(&Error::Busy { waiting: 64 }), "nothing was executed: ask again");
 /// ```
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    #[error("the options are wrong: {0}")]
+    /// The options are invalid. Nothing was dialled.
+    #[error("invalid options: {0}")]
     BadOptions(String),
-    #[error("no linkd can be reached at {addr}: {reason}; check the address and that it runs")]
-    Unreachable { addr: String, reason: String },
-    #[error("{addr} did not let us in within {within:?}; try again or another address")]
-    ConnectTimeout { addr: String, within: Duration },
-    /// Nothing was sent. Somebody else may be listening there, or its certificate must be renewed.
-    #[error("{addr} can't prove that it is the server: {reason}")]
-    Unproven { addr: String, reason: String },
-    #[error("{addr} does not speak this client's wire: {reason}")]
-    NotLinkd { addr: String, reason: String },
-    /// [`Token::fresh`](crate::Token::fresh) gave none. Nothing was sent.
-    #[error("there is no token for the login: {0}")]
+    /// The connection could not be established.
+    #[error(
+        "failed to connect to the linkd at {addr}: {reason}; check the address and that the linkd is running"
+    )]
+    Unreachable {
+        /// The address that was dialled.
+        addr: String,
+        /// The cause.
+        reason: String,
+    },
+    /// Dial, handshake and login did not finish in time.
+    #[error("timed out after {within:?} connecting to {addr}; retry or use another address")]
+    ConnectTimeout {
+        /// The address that was dialled.
+        addr: String,
+        /// The timeout.
+        within: Duration,
+    },
+    /// TLS verification failed and nothing was sent. Another server may be listening, or the certificate must
+    /// be renewed.
+    #[error("failed to verify the server at {addr}: {reason}")]
+    Unproven {
+        /// The address that was dialled.
+        addr: String,
+        /// The cause.
+        reason: String,
+    },
+    /// The server does not use this client's protocol.
+    #[error("{addr} does not use this client's protocol: {reason}")]
+    NotLinkd {
+        /// The address that was dialled.
+        addr: String,
+        /// The cause.
+        reason: String,
+    },
+    /// [`Token::fresh`](crate::Token::fresh) failed. Nothing was sent.
+    #[error("failed to get a login token: {0}")]
     NoToken(String),
-    /// The cluster or the game answered no. [`Error::game_code`] tells a game's own codes.
+    /// The cluster or the game rejected the request. [`Error::game_code`] returns game-defined codes.
     #[error("refused: {name} ({code})")]
-    Refused { code: i64, name: &'static str },
-    /// Nothing was sent.
+    Refused {
+        /// The result code.
+        code: i64,
+        /// The code's name.
+        name: &'static str,
+    },
+    /// The client is closed. Nothing was sent.
     #[error("the connection is closed: {0}")]
     Closed(Cause),
-    /// Nothing was sent.
-    #[error("the connection was lost and is being dialled again; nothing was sent")]
+    /// The client is reconnecting. Nothing was sent.
+    #[error("the client is reconnecting; nothing was sent")]
     Reconnecting,
     /// The request was sent, and its connection ended before the answer.
-    #[error("the connection ended before the answer ({0}); the outcome is unknown")]
+    #[error("the connection ended before the reply ({0}); the outcome is unknown")]
     Lost(Cause),
-    #[error("no answer within {0:?}; the outcome is unknown")]
+    /// No reply arrived in time. The request may have been executed.
+    #[error("timed out after {0:?} waiting for the reply; the outcome is unknown")]
     Timeout(Duration),
-    /// Nothing was sent.
-    #[error("{waiting} requests or bytes wait already; nothing was sent")]
-    Busy { waiting: usize },
+    /// Too many requests or bytes are pending. Nothing was sent.
+    #[error("{waiting} requests or bytes are already pending; nothing was sent")]
+    Busy {
+        /// The number of pending requests or bytes.
+        waiting: usize,
+    },
+    /// The message exceeds the payload limit. Nothing was sent.
     #[error("the message has {bytes} bytes, at most {bytes_max} may be sent; send less")]
-    TooLarge { bytes: usize, bytes_max: u32 },
-    #[error("the answer of {name} can't be read: {reason}; client and provider disagree about the message")]
-    BadReply { name: &'static str, reason: String },
+    TooLarge {
+        /// The size of the message.
+        bytes: usize,
+        /// The limit.
+        bytes_max: u32,
+    },
+    /// The reply could not be decoded.
+    #[error(
+        "failed to decode the reply of {name}: {reason}; the client and provider use different message \
+         definitions"
+    )]
+    BadReply {
+        /// The protocol's name.
+        name: &'static str,
+        /// The cause.
+        reason: String,
+    },
 }
 
 /// Why a connection ended.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Cause {
-    #[error("closed by us")]
+    /// The client closed it.
+    #[error("closed by the client")]
     ByUs,
-    #[error("closed by the server without a word")]
+    /// The server closed it without a report.
+    #[error("closed by the server without a reason")]
     ByServer,
-    /// The report that came right before the end.
+    /// The server sent this report immediately before closing.
     #[error("ended by the server: {0}")]
     Reported(Report),
-    #[error("nothing was heard for {0:?}")]
+    /// The server sent nothing for this long.
+    #[error("received nothing for {0:?}")]
     Silent(Duration),
-    #[error("broken: {0}")]
+    /// An I/O error, or a login that failed during a reconnect.
+    #[error("connection failed: {0}")]
     Broken(String),
-    /// A bug of the server, or something else listens there.
-    #[error("the server sent what this wire doesn't know: {0}")]
+    /// A server bug, or a different service is listening.
+    #[error("the server violated the protocol: {0}")]
     BadFrame(String),
 }
 
@@ -90,8 +145,8 @@ impl Error {
         Self::Refused { code, name }
     }
 
-    /// Whose fault it is, seen from the cluster: `Client` is this side, `Peer` another node or the network between,
-    /// `Us` the cluster.
+    /// Returns the party at fault, as the cluster sees it: `Client` is this side, `Peer` another node or the
+    /// network, `Us` the cluster.
     pub fn blame(&self) -> Blame {
         match self {
             Error::BadOptions(_) | Error::TooLarge { .. } | Error::Busy { .. } | Error::NoToken(_) => {
@@ -107,7 +162,7 @@ impl Error {
         }
     }
 
-    /// Whether asking again can help. `Unknown` means that it may have been executed.
+    /// Returns whether a retry can help. `Unknown` means that the request may have been executed.
     pub fn retry(&self) -> Retry {
         match self {
             Error::BadOptions(_)
@@ -124,7 +179,7 @@ impl Error {
         }
     }
 
-    /// The registry's entry, when the cluster refused: compare with `wire::code::NO_PROVIDER` and its like.
+    /// Returns the registry code if the cluster rejected the request, such as `wire::code::NO_PROVIDER`.
     pub fn code(&self) -> Option<&'static Code> {
         match self {
             Error::Refused { code, .. } => Code::of_result(*code),
@@ -133,7 +188,7 @@ impl Error {
         }
     }
 
-    /// The module and its own number, when the game refused.
+    /// Returns the module and its code if the game rejected the request.
     ///
     /// ```
     /// # use linkstead_client::Error;
@@ -154,6 +209,7 @@ fn game_code(code: i64) -> Option<(ModuleId, i32)> {
 }
 
 impl Cause {
+    /// Returns the party at fault; see [`Error::blame`].
     pub fn blame(&self) -> Blame {
         match self {
             Cause::ByUs => Blame::Client,
@@ -172,7 +228,7 @@ impl Cause {
         }
     }
 
-    /// The registry's entry that the server gave as its reason.
+    /// Returns the registry code that the server gave as its reason.
     pub fn code(&self) -> Option<&'static Code> {
         match self {
             Cause::Reported(report) => report.code(),
@@ -187,7 +243,7 @@ mod tests {
     use wire::code;
 
     #[test]
-    fn a_refusal_says_what_the_registry_says() {
+    fn refusal_takes_its_details_from_the_registry() {
         let error = Error::refused(code::NO_PROVIDER.result());
         assert_eq!(error, Error::Refused { code: -102, name: "NO_PROVIDER" });
         assert_eq!((error.code(), error.game_code()), (Some(&code::NO_PROVIDER), None));
@@ -195,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn a_games_code_is_split_and_never_taken_for_ours() {
+    fn game_codes_are_distinct_from_framework_codes() {
         let error = Error::refused((7 << 32) | 0xffff_ffff);
         assert_eq!(error.game_code(), Some((ModuleId(7), -1)));
         assert_eq!((error.code(), error.retry()), (None, Retry::Never));
@@ -205,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn a_kicked_client_stays_away_and_a_drained_one_comes_back() {
+    fn kick_is_final_and_shutdown_is_retryable() {
         let reported = |code: &Code| {
             Cause::Reported(Report { from: 0, number: code.number.into(), text: String::new() })
         };

@@ -1,4 +1,4 @@
-//! What comes without being asked for: pushes of providers, reports of the gateway, and the connection's own fate.
+//! Unsolicited events: pushes from providers, error reports, and changes of the connection state.
 
 use std::fmt;
 use std::sync::Arc;
@@ -14,41 +14,48 @@ use crate::Cause;
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Event {
-    /// A provider sent this.
+    /// A push from a provider.
     Push(Push),
-    /// The gateway or a provider says that something is wrong. The connection may live on.
+    /// The gateway or a provider reported an error. The connection may stay open.
     Report(Report),
     /// The connection is gone and is being dialled again. Requests in flight failed with
     /// [`Error::Lost`](crate::Error::Lost).
     Lost(Cause),
-    /// A new connection is authenticated at `addr`, after `tries` dials. The game's own login is yours to repeat:
-    /// to the providers this is a new session.
-    Reconnected { addr: String, tries: u32 },
-    /// The last event: the client is at its end.
+    /// A new connection is authenticated at `addr`, after `tries` attempts. Providers see a new session, so
+    /// the caller must repeat the game's own login.
+    Reconnected {
+        /// The linkd's address.
+        addr: String,
+        /// The number of attempts.
+        tries: u32,
+    },
+    /// The last event: the client is closed.
     Closed(Cause),
 }
 
 /// A message that a provider pushed, not yet decoded.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Push {
+    /// The message's module and protocol id.
     pub type_id: TypeId,
+    /// The encoded message.
     pub body: Bytes,
 }
 
 impl Push {
-    /// The message, if this push is a `P`: `None` when it is another type, an error when it can't be read.
+    /// Decodes the push as a `P`. Returns `None` if it is another type.
     ///
     /// ```
     /// # use linkstead_client::Push;
     /// # #[derive(Clone, PartialEq, prost::Message)]
-    /// # struct Said { #[prost(string, tag = "1")] text: String }
-    /// # impl wire::Push for Said {
+    /// # struct Posted { #[prost(string, tag = "1")] text: String }
+    /// # impl wire::Push for Posted {
     /// #     const TYPE_ID: base::TypeId = base::TypeId(0x2_0000_0001);
-    /// #     const NAME: &'static str = "Rooms.Said";
+    /// #     const NAME: &'static str = "Rooms.Posted";
     /// # }
-    /// # let push = Push { type_id: <Said as wire::Push>::TYPE_ID, body: prost::Message::encode_to_vec(&Said::default()).into() };
-    /// if let Some(said) = push.decode::<Said>() {
-    ///     println!("{:?}", said?);
+    /// # let push = Push { type_id: <Posted as wire::Push>::TYPE_ID, body: prost::Message::encode_to_vec(&Posted::default()).into() };
+    /// if let Some(posted) = push.decode::<Posted>() {
+    ///     println!("{:?}", posted?);
     /// }
     /// # Ok::<(), prost::DecodeError>(())
     /// ```
@@ -57,14 +64,15 @@ impl Push {
     }
 }
 
-/// What the server says went wrong outside any request.
+/// An error that the server reports outside any request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Report {
-    /// 0 the gateway, 1 a provider, 2 a dynamic module that is bound to nobody.
+    /// The source: 0 the gateway, 1 a provider, 2 an unbound dynamic module.
     pub from: i64,
-    /// From the gateway a number of the registry; from a provider the game's own, or KICKED; from a dynamic module
-    /// its id.
+    /// A registry code from the gateway; a game code or KICKED from a provider; the module id for a dynamic
+    /// module.
     pub number: i64,
+    /// The server's description.
     pub text: String,
 }
 
@@ -95,7 +103,7 @@ pub(crate) type Queue = Arc<Mutex<mpsc::Receiver<Event>>>;
 pub struct Events(pub(crate) Queue);
 
 impl Events {
-    /// The next event; `None` when the client is at its end and everything was taken. Cancel-safe.
+    /// Returns the next event, or `None` once the client is closed and the queue is empty. Cancel-safe.
     pub async fn next(&self) -> Option<Event> {
         self.0.lock().await.recv().await
     }
@@ -106,19 +114,24 @@ impl Events {
     }
 }
 
-/// Takes pushes only. Whatever else comes is logged and passed over, so use either this or [`Events`].
+/// Receives only pushes. Other events are logged and skipped, so use either this or [`Events`].
 #[derive(Debug, Clone)]
 pub struct Pushes(pub(crate) Events);
 
 impl Pushes {
-    /// The next push; `None` when the client is at its end and everything was taken. Cancel-safe.
+    /// Returns the next push, or `None` once the client is closed and the queue is empty. Cancel-safe.
     pub async fn next(&self) -> Option<Push> {
         loop {
             match self.0.next().await? {
                 Event::Push(push) => return Some(push),
-                other => {
-                    tracing::info!(target: "client", event = ?other, "passed over while waiting for a push")
+                Event::Report(report) => tracing::info!(target: "client", %report, "skipped an error report"),
+                Event::Lost(cause) => {
+                    tracing::info!(target: "client", %cause, "skipped a connection-lost event")
                 }
+                Event::Reconnected { addr, tries } => {
+                    tracing::info!(target: "client", addr, tries, "skipped a reconnect event")
+                }
+                Event::Closed(cause) => tracing::info!(target: "client", %cause, "skipped the close event"),
             }
         }
     }

@@ -1,17 +1,17 @@
-//! The Rust client of a Linkstead cluster, and the bots that load one.
+//! The Rust client for a Linkstead cluster, and bots for load tests.
 //!
 //! ```no_run
 //! use linkstead_client::{Client, Event, Options};
 //! # use wire::Rpc;
 //! # #[derive(Clone, PartialEq, prost::Message)]
-//! # struct Say { #[prost(string, tag = "1")] room: String, #[prost(string, tag = "2")] text: String }
+//! # struct Post { #[prost(string, tag = "1")] room: String, #[prost(string, tag = "2")] text: String }
 //! # #[derive(Clone, PartialEq, prost::Message)]
-//! # struct SayReply {}
+//! # struct PostReply {}
 //! # struct Rooms;
-//! # impl Rooms { const SAY: Rpc<Say, SayReply> = Rpc::new(2, 1, "Rooms.say"); }
+//! # impl Rooms { const POST: Rpc<Post, PostReply> = Rpc::new(2, 1, "Rooms.post"); }
 //! # async fn example() -> Result<(), linkstead_client::Error> {
 //! let client = Client::connect(Options::new("127.0.0.1:7710", "alice")).await?;
-//! client.request(Rooms::SAY, Say { room: "attic".into(), text: "hello".into() }).await?;
+//! client.request(Rooms::POST, Post { room: "attic".into(), text: "hello".into() }).await?;
 //! while let Some(event) = client.events().next().await {
 //!     match event {
 //!         Event::Push(push) => println!("{push:?}"),
@@ -22,25 +22,27 @@
 //! # Ok(()) }
 //! ```
 //!
-//! | module | is |
+//! | module | purpose |
 //! |---|---|
-//! | [`options`] | where to connect, as whom, and every bound |
-//! | [`token`] | what a login is proven with |
-//! | [`client`] | the door: requests, notices, events |
-//! | [`event`] | what comes without being asked for |
-//! | [`error`] | what went wrong, whose fault, whether to retry |
-//! | `calls` | requests in flight on one connection |
-//! | `reader` | what arrives, frame by frame |
-//! | `link` | one connection from its dial to its end |
-//! | `keeper` | keeps a client connected |
+//! | [`options`] | addresses, account and limits |
+//! | [`token`] | login credentials |
+//! | [`client`] | the client handle: requests, notifications, events |
+//! | [`event`] | unsolicited events |
+//! | [`error`] | errors, with blame and retry advice |
+//! | `calls` | in-flight requests of one connection |
+//! | `reader` | decodes incoming frames |
+//! | `link` | the lifecycle of one connection |
+//! | `connector` | connects and reconnects |
 //! | [`bots`] | scripted players with assertions and percentiles |
+
+#![warn(missing_docs)]
 
 pub mod bots;
 mod calls;
 pub mod client;
+mod connector;
 pub mod error;
 pub mod event;
-mod keeper;
 mod link;
 pub mod options;
 mod reader;

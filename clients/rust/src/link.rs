@@ -1,4 +1,4 @@
-//! One connection from its dial to its end.
+//! The lifecycle of one connection.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -23,19 +23,19 @@ use crate::client::Counters;
 use crate::reader::Reader;
 use crate::{Cause, Error, Event, Options};
 
-/// A connection on which we said nothing or heard nothing for this long gets a keep-alive.
+/// A keep-alive is sent when either direction has been idle for this long.
 pub const KEEP_ALIVE_EVERY: Duration = Duration::from_secs(25);
-/// A server not heard for this long, keep-alives unanswered, is gone.
+/// A server that sends nothing for this long, despite keep-alives, is considered dead.
 pub const SILENCE_MAX: Duration = Duration::from_secs(60);
-/// A report this fresh, with nothing behind it, is why the server closed.
-const LAST_WORDS_AGE_MAX: Duration = Duration::from_secs(5);
-/// How long a close waits for what is queued to leave, and then for the server's own close.
+/// A final report this recent is taken as the reason for the server's close.
+const LAST_REPORT_AGE_MAX: Duration = Duration::from_secs(5);
+/// How long a close waits for queued data to be sent, and then again for the server's close.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
-/// Room for one read. Small: a process may hold a thousand clients.
+/// Read buffer size. Small, because a process may hold a thousand clients.
 const READ_BYTES: usize = 8 * 1024;
-/// Capacity that a drained outbox keeps.
+/// Capacity that an empty send buffer retains.
 const OUTBOX_KEEP_BYTES: usize = 16 * 1024;
-/// The most that a payload's head takes: family, code and session.
+/// Maximum size of a payload head: family, code and session.
 const HEAD_BYTES_MAX: usize = 1 + 9 + 9;
 
 /// The sending side of one connection.
@@ -49,7 +49,8 @@ pub(crate) struct Link {
 }
 
 impl Link {
-    /// Queues one frame and has it sent: at once when it is the only one, else together with others of this turn.
+    /// Queues a frame. It is flushed immediately if it is the only request, and batched with others
+    /// otherwise.
     pub fn send(
         &self,
         type_id: TypeId,
@@ -64,7 +65,7 @@ impl Link {
         let whole = wire::frame::HEADER_BYTES + HEAD_BYTES_MAX + len;
         let write = |out: &mut BytesMut| {
             payload::encode_frame(out, type_id, head, |out| {
-                // `BytesMut` grows as needed, so encoding into it can't run out of room.
+                // `BytesMut` grows as needed, so encoding cannot fail.
                 let _ = message.encode(out);
             });
         };
@@ -87,7 +88,7 @@ impl Link {
 
     fn keep_alive(&self) {
         let session = self.calls.number();
-        // A full outbox needs no keep-alive: the bytes in it show that we live.
+        // A full send buffer needs no keep-alive: its data shows that the client is alive.
         if self.outbox.push(64, |out| handshake::keep_alive(out, session)).is_ok() {
             self.outbox.wake();
         }
@@ -102,8 +103,8 @@ pub(crate) struct Connection<S> {
     scratch: Vec<u8>,
     reader: Reader,
     writer: JoinHandle<std::io::Result<()>>,
-    heard: Instant,
-    asked: Instant,
+    last_received: Instant,
+    last_keep_alive: Instant,
 }
 
 impl<S> Drop for Connection<S> {
@@ -146,10 +147,10 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection<S> {
             Arc::new(Link { outbox, calls: Calls::default(), since: now, last_sent: AtomicU64::new(0) });
         let reader = Reader::new(link.clone(), counters);
         let (inbox, scratch) = (Inbox::default(), vec![0; READ_BYTES]);
-        Self { link, read, inbox, scratch, reader, writer, heard: now, asked: now }
+        Self { link, read, inbox, scratch, reader, writer, last_received: now, last_keep_alive: now }
     }
 
-    /// The answer to Auth, or why none came.
+    /// Logs in and returns the reply to Auth.
     async fn log_in(&mut self, options: &Options, token: &Secret) -> Result<Answer, Cause> {
         while options.handshake && !self.reader.greeted {
             self.receive().await?;
@@ -161,7 +162,7 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection<S> {
             app_version: options.app_version.as_bytes(),
             queue_token: options.queue_token.expose(),
         };
-        // One write: the handshake's end and the login behind it. An outbox takes its first bytes whatever the bound.
+        // Sends the end of the handshake and the login in one write. An empty send buffer accepts any size.
         let _ = self.link.outbox.push(0, |out| {
             if options.handshake {
                 handshake::client_done(out);
@@ -175,7 +176,7 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection<S> {
                 answer = answer.wait() => return Ok(answer),
                 received = self.receive() => {
                     if let Err(cause) = received {
-                        // An answer and the close behind it may come in one read.
+                        // The reply and the close may arrive in one read.
                         self.link.calls.close(&cause);
                         return Ok(answer.wait().await);
                     }
@@ -184,13 +185,13 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection<S> {
         }
     }
 
-    /// One read and everything in it.
+    /// Reads once and decodes everything received.
     async fn receive(&mut self) -> Result<(), Cause> {
         let Self { inbox, read, scratch, reader, .. } = self;
         let received = inbox.receive(read, scratch, |bytes| reader.decode(bytes)).await;
         match received {
             Ok(Some(Ok(()))) => {
-                self.heard = Instant::now();
+                self.last_received = Instant::now();
                 Ok(())
             }
             Ok(Some(Err(cause))) => Err(cause),
@@ -199,15 +200,15 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection<S> {
         }
     }
 
-    /// A report right before the end says why. One that came long before has nothing to do with it.
+    /// Returns the close cause: a report immediately before the close, or else `otherwise`.
     fn ended(&mut self, otherwise: Cause) -> Cause {
-        let fresh = self.heard.elapsed() <= LAST_WORDS_AGE_MAX;
-        self.reader.last_words.take().filter(|_| fresh).map_or(otherwise, Cause::Reported)
+        let fresh = self.last_received.elapsed() <= LAST_REPORT_AGE_MAX;
+        self.reader.last_report.take().filter(|_| fresh).map_or(otherwise, Cause::Reported)
     }
 
     /// Serves the connection to its end. Every request still in flight fails then.
     pub async fn run(mut self, events: &Outgoing, cancel: &CancellationToken) -> Cause {
-        self.heard = Instant::now();
+        self.last_received = Instant::now();
         let cause = tokio::select! {
             biased;
             () = cancel.cancelled() => Cause::ByUs,
@@ -215,23 +216,23 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection<S> {
         };
         self.link.calls.close(&cause);
         if cause == Cause::ByUs {
-            self.say_goodbye().await;
+            self.close_gracefully().await;
         }
         cause
     }
 
     async fn serve(&mut self, events: &Outgoing) -> Cause {
-        let mut beat = std::pin::pin!(sleep_until(self.next_beat()));
+        let mut timer = std::pin::pin!(sleep_until(self.next_keep_alive()));
         loop {
             self.deliver(events).await;
             tokio::select! {
                 biased;
-                () = &mut beat => {
-                    if self.heard.elapsed() >= SILENCE_MAX {
+                () = &mut timer => {
+                    if self.last_received.elapsed() >= SILENCE_MAX {
                         return Cause::Silent(SILENCE_MAX);
                     }
-                    self.beat();
-                    beat.as_mut().reset(self.next_beat());
+                    self.keep_alive_if_due();
+                    timer.as_mut().reset(self.next_keep_alive());
                 }
                 received = self.receive() => {
                     if let Err(cause) = received {
@@ -243,44 +244,44 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection<S> {
         }
     }
 
-    /// Hands over what was gathered. While the queue is full the connection is not read, but we stay alive for the
-    /// server; its silence doesn't count against it, for we don't listen.
+    /// Delivers the decoded events. While the queue is full the connection is not read, but keep-alives are
+    /// still sent, and the server is not timed out.
     async fn deliver(&mut self, events: &Outgoing) {
         let gathered = std::mem::take(&mut self.reader.events);
         for event in gathered {
             let Some(event) = events.offer(event) else { continue };
             let mut waiting = std::pin::pin!(events.put(event));
             loop {
-                let beat = self.next_beat();
+                let due = self.next_keep_alive();
                 tokio::select! {
                     biased;
                     () = &mut waiting => break,
-                    () = sleep_until(beat) => self.beat(),
+                    () = sleep_until(due) => self.keep_alive_if_due(),
                 }
-                self.heard = Instant::now();
+                self.last_received = Instant::now();
             }
-            self.heard = Instant::now();
+            self.last_received = Instant::now();
         }
     }
 
-    /// When to look again whether a keep-alive is due or the server is silent.
-    fn next_beat(&self) -> Instant {
-        let idle_since = self.link.last_sent().min(self.heard).max(self.asked);
-        (idle_since + KEEP_ALIVE_EVERY).min(self.heard + SILENCE_MAX)
+    /// Returns when to next check for a due keep-alive or a server timeout.
+    fn next_keep_alive(&self) -> Instant {
+        let idle_since = self.link.last_sent().min(self.last_received).max(self.last_keep_alive);
+        (idle_since + KEEP_ALIVE_EVERY).min(self.last_received + SILENCE_MAX)
     }
 
-    /// Sends a keep-alive if one is due: whatever was said or heard meanwhile has put it off.
-    fn beat(&mut self) {
-        if Instant::now() < self.next_beat() {
+    /// Sends a keep-alive unless recent traffic has postponed it.
+    fn keep_alive_if_due(&mut self) {
+        if Instant::now() < self.next_keep_alive() {
             return;
         }
-        self.asked = Instant::now();
+        self.last_keep_alive = Instant::now();
         self.link.keep_alive();
     }
 
-    /// Lets what is queued leave, and waits for the server to close too: a socket closed with unread bytes would make
-    /// the kernel throw our last frames away.
-    async fn say_goodbye(&mut self) {
+    /// Flushes queued data and waits for the server to close too. Closing a socket with unread data would
+    /// make the kernel discard the last frames.
+    async fn close_gracefully(&mut self) {
         self.link.outbox.close();
         let _ = timeout(CLOSE_TIMEOUT, &mut self.writer).await;
         let drained = async { while self.receive().await.is_ok() {} };
@@ -288,7 +289,7 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection<S> {
     }
 }
 
-/// The filling end of the event queue.
+/// The sending end of the event queue.
 #[derive(Debug, Clone)]
 pub(crate) struct Outgoing {
     sender: Option<mpsc::Sender<Event>>,
@@ -300,7 +301,7 @@ impl Outgoing {
         Self { sender, counters }
     }
 
-    /// Queues the event if there is room; else gives it back.
+    /// Queues the event, or returns it if the queue is full.
     pub fn offer(&self, event: Event) -> Option<Event> {
         let Some(sender) = &self.sender else {
             self.counters.ignored.fetch_add(1, Ordering::Relaxed);
@@ -311,7 +312,7 @@ impl Outgoing {
             Err(mpsc::error::TrySendError::Full(event)) => {
                 if self.counters.stalls.fetch_add(1, Ordering::Relaxed) == 0 {
                     let bound = sender.max_capacity();
-                    tracing::warn!(target: "client", bound, "events wait to be taken; the connection is not read until one is");
+                    tracing::warn!(target: "client", bound, "the event queue is full; pausing reads until an event is taken");
                 }
                 Some(event)
             }
@@ -322,7 +323,7 @@ impl Outgoing {
         }
     }
 
-    /// Queues the event as soon as there is room.
+    /// Queues the event, waiting for capacity.
     pub async fn put(&self, event: Event) {
         if let Some(sender) = &self.sender {
             // Closed: the client and all its event handles are gone.

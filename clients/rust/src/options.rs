@@ -1,4 +1,4 @@
-//! Where to connect, as whom, and every bound of a client.
+//! A client's addresses, account and limits.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use net::tls::ClientTls;
 
 use crate::{Error, Token};
 
-/// Everything a client is started with. Make one with [`Options::new`] and change what you need:
+/// The options of a client. Create them with [`Options::new`] and override fields as needed:
 ///
 /// ```
 /// use linkstead_client::{Options, Reconnect};
@@ -25,41 +25,44 @@ pub struct Options {
     pub addrs: Vec<String>,
     /// 1 to 128 bytes of UTF-8 without control characters.
     pub account: String,
-    /// The account's proof; what it must be is up to the linkd. Empty for `open` authentication.
+    /// The account's credential, as the linkd requires it. Empty for `open` authentication.
     pub token: Token,
-    /// The game's version as "a.b.c.d", or empty: then any main version serves this client.
+    /// The game's version as "a.b.c.d". If empty, providers of any major version serve this client.
     pub app_version: String,
-    /// What a login queue gave this account; usually empty.
+    /// The token from a login queue; usually empty.
     pub queue_token: Secret,
     /// How long dial, handshake and login may take in all, per address.
     pub connect_timeout: Duration,
     /// The deadline of [`Client::request`](crate::Client::request).
     pub deadline: Duration,
-    /// Requests that may wait for an answer at once; one more gets [`Error::Busy`]. A provider runs 64 per session.
+    /// Limit on in-flight requests; further ones get [`Error::Busy`]. A provider allows 64 per session.
     pub in_flight_max: usize,
-    /// Events that may wait to be taken. When so many wait, **the connection is no longer read** until one is taken:
-    /// nothing is lost, answers wait behind the events, and the linkd ends a client that stays so. 0 says that nobody
-    /// will ask for events: then they are counted in [`Stats::ignored`](crate::Stats::ignored) and dropped.
+    /// Capacity of the event queue. While it is full, **the connection is not read**: nothing is lost,
+    /// replies wait behind the events, and the linkd disconnects a client that stays blocked. 0 disables
+    /// events: they are dropped and counted in [`Stats::ignored`](crate::Stats::ignored).
     pub events_max: usize,
-    /// Payload bytes a frame of ours may have; a larger message is [`Error::TooLarge`] and is not sent.
+    /// Maximum payload size of an outgoing frame; a larger message fails with [`Error::TooLarge`].
     pub payload_bytes_max: u32,
-    /// Bytes that may wait to be written; beyond it a request gets [`Error::Busy`].
+    /// Size limit of the send buffer; beyond it a request gets [`Error::Busy`].
     pub outbox_bytes_max: usize,
-    /// Wait for the linkd's greeting before speaking. Off for a listener with `handshake = "none"`.
+    /// Wait for the linkd's greeting before sending. Turn off for a listener with `handshake = "none"`.
     pub handshake: bool,
     /// Dial again when the connection is lost; `None` ends the client instead.
     pub reconnect: Option<Reconnect>,
-    /// Inside TLS, as [`Options::tls`] sets it; `None` is in clear. With it nothing is ever sent in clear.
+    /// TLS settings, as set by [`Options::tls`]; `None` is plaintext. With TLS there is no fallback to
+    /// plaintext.
     pub tls: Option<ClientTls>,
 }
 
-/// How a lost connection is taken up again: at once at the next address, then with waits that double and are drawn at
-/// random between half and the whole of themselves, so that a thousand clients don't come back at one instant.
+/// The reconnect policy: try the next address immediately, then back off exponentially. Each delay is
+/// randomized between half and its full length, so that clients do not all return at once.
 #[derive(Debug, Clone)]
 pub struct Reconnect {
+    /// The first backoff delay.
     pub first_wait: Duration,
+    /// The maximum backoff delay.
     pub wait_max: Duration,
-    /// Dials in a row that may fail before the client gives up; 0 is for ever.
+    /// Consecutive failed attempts before the client gives up; 0 is unlimited.
     pub tries_max: u32,
 }
 
@@ -70,7 +73,7 @@ impl Default for Reconnect {
 }
 
 impl Options {
-    /// `addrs`: one linkd, or several with commas between.
+    /// Creates default options. `addrs` is one linkd or a comma-separated list.
     pub fn new(addrs: &str, account: impl Into<String>) -> Self {
         Self {
             addrs: addrs
@@ -94,15 +97,19 @@ impl Options {
         }
     }
 
-    /// Connects inside TLS 1.3. `roots`: PEM text with the authorities to believe; there are no others. `server_name`:
-    /// the DNS name or address that the gateway's certificate must carry. An error says what is wrong with either.
+    /// Enables TLS 1.3. `roots` is PEM text with the only CA certificates to trust. `server_name` is the DNS
+    /// name or address that the gateway's certificate must have.
+    ///
+    /// # Errors
+    ///
+    /// Fails if either is invalid.
     pub fn tls(mut self, roots: &str, server_name: &str) -> Result<Self, Error> {
         let tls = ClientTls::player(roots.as_bytes(), server_name);
         self.tls = Some(tls.map_err(|error| Error::BadOptions(error.to_string()))?);
         Ok(self)
     }
 
-    /// The same with this proof.
+    /// Sets the login token.
     pub fn token(self, token: impl Into<Token>) -> Self {
         Self { token: token.into(), ..self }
     }
@@ -135,7 +142,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn options_nobody_could_connect_with_are_refused_before_dialling() {
+    fn invalid_options_are_rejected_before_dialling() {
         let fine = Options::new("a:1, b:2,", "alice");
         assert_eq!(fine.addrs, ["a:1", "b:2"]);
         assert!(fine.check().is_ok());

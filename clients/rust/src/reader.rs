@@ -1,5 +1,5 @@
-//! What arrives on one connection, frame by frame: answers to their requests, keep-alives answered, the rest gathered
-//! as events. Reads no socket and no clock.
+//! Decodes the incoming frames of one connection: delivers replies, answers keep-alives and collects the rest
+//! as events. Does no I/O and reads no clock.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -23,18 +23,18 @@ pub(crate) struct Reader {
     counters: Arc<Counters>,
     /// The server has greeted.
     pub greeted: bool,
-    /// What one read brought and nobody has taken yet: bounded by the bytes of that read.
+    /// Undelivered events of the last read; bounded by its size.
     pub events: Vec<Event>,
-    /// The report that nothing has followed so far: if the connection ends now, that is why.
-    pub last_words: Option<Report>,
+    /// The last frame, if it was a report. If the connection ends now, this is the reason.
+    pub last_report: Option<Report>,
 }
 
 impl Reader {
     pub fn new(link: Arc<Link>, counters: Arc<Counters>) -> Self {
-        Self { link, counters, greeted: false, events: Vec::new(), last_words: None }
+        Self { link, counters, greeted: false, events: Vec::new(), last_report: None }
     }
 
-    /// Takes every whole frame off the front. Returns the bytes used up; an error ends the connection.
+    /// Decodes all complete frames. Returns the bytes consumed; an error ends the connection.
     pub fn decode(&mut self, bytes: &[u8]) -> (usize, Result<(), Cause>) {
         let mut used = 0;
         loop {
@@ -56,10 +56,10 @@ impl Reader {
     fn frame(&mut self, frame: Frame<'_>) -> Result<(), Cause> {
         let (head, body) =
             payload::decode(frame.payload).map_err(|error| Cause::BadFrame(error.to_string()))?;
-        self.last_words = None;
+        self.last_report = None;
         match head.family {
             Family::Response => self.response(frame.type_id, head, body),
-            Family::Request => self.asked(frame.type_id, head.session),
+            Family::Request => self.request(frame.type_id, head.session),
             Family::Protocol => return self.message(frame.type_id, body),
         }
         Ok(())
@@ -71,11 +71,11 @@ impl Reader {
             return;
         }
         self.counters.late_replies.fetch_add(1, Ordering::Relaxed);
-        tracing::debug!(target: "client", %type_id, session = head.session, "an answer nobody waits for");
+        tracing::debug!(target: "client", %type_id, session = head.session, "ignoring a reply that matches no request");
     }
 
-    /// The server asks us: only whether we live.
-    fn asked(&mut self, type_id: TypeId, session: i64) {
+    /// Replies to a server request; only keep-alives are supported.
+    fn request(&mut self, type_id: TypeId, session: i64) {
         let answer = |out: &mut BytesMut| match type_id {
             handshake::KEEP_ALIVE => handshake::keep_alive_answer(out, session),
             other => payload::encode_refusal(out, other, session, wire::code::UNKNOWN_PROTOCOL.result()),
@@ -83,7 +83,7 @@ impl Reader {
         if type_id != handshake::KEEP_ALIVE {
             self.counters.unexpected.fetch_add(1, Ordering::Relaxed);
         }
-        // A full outbox needs no answer: the bytes in it show that we live.
+        // A full send buffer needs no reply: its data shows that the client is alive.
         if self.link.outbox.push(64, answer).is_ok() {
             self.link.outbox.wake();
         }
@@ -98,14 +98,14 @@ impl Reader {
             REPORT_ERROR => match ReportError::decode(body) {
                 Ok(ReportError { from, code, text }) => {
                     let report = Report { from, number: code, text };
-                    self.last_words = Some(report.clone());
+                    self.last_report = Some(report.clone());
                     self.events.push(Event::Report(report));
                 }
                 Err(error) => return Err(Cause::BadFrame(error.to_string())),
             },
             framework if framework.module().0 == 0 => {
                 self.counters.unexpected.fetch_add(1, Ordering::Relaxed);
-                tracing::debug!(target: "client", type_id = %framework, "a message of the framework that this client doesn't know");
+                tracing::debug!(target: "client", type_id = %framework, "ignoring an unknown framework message");
             }
             _ => {
                 self.counters.pushes.fetch_add(1, Ordering::Relaxed);
@@ -116,11 +116,12 @@ impl Reader {
     }
 }
 
-/// Whether a greeting asks for neither encryption nor compression, which this wire doesn't have.
+/// Checks that a greeting requests neither encryption nor compression, which this protocol lacks.
 fn is_plain(mut greeting: &[u8]) -> Result<(), Cause> {
-    let unreadable = |_| Cause::BadFrame("its greeting can't be read".into());
-    let refuse =
-        |what: &str| Err(Cause::BadFrame(format!("its greeting asks for {what}, which we don't have")));
+    let unreadable = |_| Cause::BadFrame("failed to decode its greeting".into());
+    let refuse = |feature: &str| {
+        Err(Cause::BadFrame(format!("its greeting requests {feature}, which is not supported")))
+    };
     if read_long(&mut greeting).map_err(unreadable)? != 0 {
         return refuse("encryption");
     }
@@ -144,9 +145,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_greeting_that_asks_for_what_we_lack_is_refused() {
+    fn greeting_with_unsupported_features_is_rejected() {
         assert!(is_plain(&[0, 0, 0, 0, 0]).is_ok());
-        assert!(is_plain(&[0, 3, 1, 2, 3, 0, 0, 2, 2, 1]).is_ok(), "the ancestor's default greeting");
+        assert!(is_plain(&[0, 3, 1, 2, 3, 0, 0, 2, 2, 1]).is_ok(), "Zeze's default greeting");
         assert!(is_plain(&[0]).is_ok());
         assert!(is_plain(&[1, 0, 0, 0, 0]).is_err());
         assert!(is_plain(&[0, 0, 1, 0, 0]).is_err());

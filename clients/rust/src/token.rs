@@ -1,4 +1,4 @@
-//! The proof of an account, fixed or fetched anew for each login.
+//! An account's credential, either fixed or fetched for each login.
 
 use std::fmt;
 use std::pin::Pin;
@@ -8,7 +8,7 @@ use base::Secret;
 
 type Fetched = Pin<Box<dyn Future<Output = Result<Secret, String>> + Send>>;
 
-/// What a login is proven with; `Debug` shows `***`. A ticket is good for one login only, so a client that reconnects
+/// A login credential; `Debug` shows `***`. A ticket is valid for one login only, so a client that reconnects
 /// needs [`Token::fresh`].
 ///
 /// ```
@@ -37,8 +37,9 @@ impl Default for Inner {
 }
 
 impl Token {
-    /// Asks `fetch` before each login, within the time of [`Options::connect_timeout`](crate::Options). An error of it
-    /// ends that try as [`Error::NoToken`](crate::Error::NoToken); it is logged, so it must not hold the token.
+    /// Calls `fetch` before each login, within [`Options::connect_timeout`](crate::Options). Its error fails
+    /// that attempt with [`Error::NoToken`](crate::Error::NoToken) and is logged, so it must not contain the
+    /// token.
     pub fn fresh<F>(fetch: impl Fn() -> F + Send + Sync + 'static) -> Self
     where
         F: Future<Output = Result<String, String>> + Send + 'static,

@@ -1,4 +1,4 @@
-//! One bot as its scenario sees it: requests that are timed, pushes that are kept, checks that are counted.
+//! A bot as its scenario sees it: timed requests, buffered pushes and counted checks.
 
 use std::collections::{HashMap, VecDeque};
 use std::fmt;
@@ -18,11 +18,11 @@ use crate::bots::random::Random;
 use crate::bots::run::Run;
 use crate::{Client, Error, Event, Events};
 
-/// Pushes of one type kept for the scenario. The oldest goes when one more comes, which the summary counts as
-/// `pushes_forgotten`: a scenario that doesn't look at a type of push need not care.
+/// Pushes buffered per type. When the buffer is full the oldest is dropped and counted in `pushes_forgotten`,
+/// so a scenario may ignore a type of push.
 pub const PUSHES_KEPT_MAX: usize = 1024;
 
-/// Why a bot gave up.
+/// Why a bot failed.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 pub enum Failure {
     /// A [`check`](Bot::check) did not hold.
@@ -30,12 +30,28 @@ pub enum Failure {
     Check(String),
     /// A request or the login failed.
     #[error("{step}: {error}")]
-    Request { step: &'static str, error: Error },
+    Request {
+        /// The name of the step.
+        step: &'static str,
+        /// The cause.
+        error: Error,
+    },
     /// An expected push did not come.
-    #[error("no {name} came within {within:?}")]
-    NoPush { name: &'static str, within: Duration },
-    #[error("a {name} can't be read: {reason}")]
-    BadPush { name: &'static str, reason: String },
+    #[error("timed out after {within:?} waiting for {name}")]
+    NoPush {
+        /// The name of the push.
+        name: &'static str,
+        /// The timeout.
+        within: Duration,
+    },
+    /// A push could not be decoded.
+    #[error("failed to decode {name}: {reason}")]
+    BadPush {
+        /// The name of the push.
+        name: &'static str,
+        /// The cause.
+        reason: String,
+    },
     /// The last round did not end in time.
     #[error("still playing {0:?} after the end")]
     Overdue(Duration),
@@ -52,7 +68,7 @@ impl Failure {
 pub struct Bot {
     /// 0 to the plan's number of bots, exclusive.
     pub index: u32,
-    /// Rounds begun before this one.
+    /// Number of earlier rounds.
     pub round: u64,
     /// This bot's own random numbers.
     pub random: Random,
@@ -74,11 +90,13 @@ impl Bot {
         Self { index, round: 0, random, events: client.events(), client, kept: HashMap::new(), run }
     }
 
-    /// The bot's connection, for what this type doesn't offer. Take events here only, else they are missed there.
+    /// Returns the bot's client, for operations that this type lacks. Do not take events from it, or the bot
+    /// misses them.
     pub fn client(&self) -> Client {
         self.client.clone()
     }
 
+    /// Returns this bot's account.
     pub fn account(&self) -> &str {
         self.client.account()
     }
@@ -93,12 +111,12 @@ impl Bot {
         self.run.plan.account(index)
     }
 
-    /// The time is up: finish.
+    /// Returns whether the run's time is up.
     pub fn is_over(&self) -> bool {
         Instant::now() >= self.run.ends
     }
 
-    /// Asks, times the answer under the protocol's name, and keeps pushes that come meanwhile.
+    /// Sends a request and records its latency under the protocol's name. Pushes are buffered meanwhile.
     pub async fn request<Q, A>(&mut self, rpc: Rpc<Q, A>, message: Q) -> Result<A, Failure>
     where
         Q: Message,
@@ -109,8 +127,8 @@ impl Bot {
         answer.map_err(|error| Failure::Request { step: rpc.name, error })
     }
 
-    /// Sends all of them at once, in this order, and waits for every answer; each is timed under the protocol's name.
-    /// At most [`Options::in_flight_max`](crate::Options::in_flight_max).
+    /// Sends all requests at once, in order, and waits for every reply. Each is timed under the protocol's
+    /// name. At most [`Options::in_flight_max`](crate::Options::in_flight_max).
     pub async fn request_all<Q, A>(&mut self, rpc: Rpc<Q, A>, messages: Vec<Q>) -> Result<Vec<A>, Failure>
     where
         Q: Message,
@@ -141,8 +159,8 @@ impl Bot {
         answers.map_err(|error| Failure::Request { step: rpc.name, error })
     }
 
-    /// As [`request`](Self::request), for requests that the game may refuse: its own codes come back as `Ok(Err(…))`
-    /// and are no failure.
+    /// Like [`request`](Self::request), but a game-defined error is returned as `Ok(Err(…))` and is not a
+    /// failure.
     pub async fn try_request<Q, A>(&mut self, rpc: Rpc<Q, A>, message: Q) -> Result<Result<A, Error>, Failure>
     where
         Q: Message,
@@ -155,20 +173,20 @@ impl Bot {
         }
     }
 
-    /// As [`request`](Self::request), but a refusal that names a wait is waited for and asked again, at most
-    /// `again_max` times, as a well-behaved client does with a cluster that is full for the moment. The summary counts
-    /// these as `retried`.
-    pub async fn request_patiently<Q, A>(
+    /// Like [`request`](Self::request), but if the error specifies a retry delay, waits and retries up to
+    /// `retries_max` times, as a well-behaved client does with a busy cluster. The summary counts these as
+    /// `retried`.
+    pub async fn request_with_retry<Q, A>(
         &mut self,
         rpc: Rpc<Q, A>,
         message: Q,
-        again_max: u32,
+        retries_max: u32,
     ) -> Result<A, Failure>
     where
         Q: Message + Clone,
         A: Message + Default,
     {
-        for _ in 0..again_max {
+        for _ in 0..retries_max {
             match self.request(rpc, message.clone()).await {
                 Err(Failure::Request { error, .. }) if let Retry::After(wait) = error.retry() => {
                     self.run.tally.retried();
@@ -181,12 +199,26 @@ impl Bot {
         self.request(rpc, message).await
     }
 
-    /// Sends a message that nobody answers.
+    /// Another name for [`request_with_retry`](Self::request_with_retry).
+    pub async fn request_patiently<Q, A>(
+        &mut self,
+        rpc: Rpc<Q, A>,
+        message: Q,
+        retries_max: u32,
+    ) -> Result<A, Failure>
+    where
+        Q: Message + Clone,
+        A: Message + Default,
+    {
+        self.request_with_retry(rpc, message, retries_max).await
+    }
+
+    /// Sends a message that gets no reply.
     pub fn notify<M: Message>(&mut self, rpc: Notify<M>, message: M) -> Result<(), Failure> {
         self.client.notify(rpc, message).map_err(|error| Failure::Request { step: rpc.name, error })
     }
 
-    /// Times anything as one request of the step `name`, and keeps pushes that come meanwhile. Failed ones are not
+    /// Times any future as one request of the step `name`, buffering pushes meanwhile. Failures are not
     /// timed.
     pub async fn timed<T, E>(
         &mut self,
@@ -201,30 +233,31 @@ impl Bot {
         result
     }
 
-    /// Waits as long as the plan says a player thinks.
+    /// Waits for the plan's think time.
     pub async fn think(&mut self) {
         let think = self.run.plan.think.clone();
         self.think_for(think).await;
     }
 
-    /// Waits, drawn evenly from `range`; pushes that come meanwhile are kept.
+    /// Waits for a time drawn uniformly from `range`, buffering pushes meanwhile.
     pub async fn think_for(&mut self, range: Range<Duration>) {
         let wait = self.random.duration(&range);
         self.listening(sleep(wait)).await;
     }
 
-    /// An assertion: when `holds` is false the bot has failed, and `text` says in what.
+    /// Asserts `holds`; otherwise the bot fails with `text`.
     pub fn check(&self, holds: bool, text: impl Into<String>) -> Result<(), Failure> {
         if holds { Ok(()) } else { Err(Failure::Check(text.into())) }
     }
 
-    /// The next push of type `P`, in order of arrival; one that came before counts. Other types stay kept.
+    /// Returns the next push of type `P` in arrival order, including buffered ones. Other types stay
+    /// buffered.
     pub async fn push<P: wire::Push>(&mut self, within: Duration) -> Result<P, Failure> {
         let found = self.push_or_none::<P>(within).await?;
         found.ok_or(Failure::NoPush { name: P::NAME, within })
     }
 
-    /// As [`push`](Self::push), where none is no failure.
+    /// Like [`push`](Self::push), but a timeout returns `None`.
     pub async fn push_or_none<P: wire::Push>(&mut self, within: Duration) -> Result<Option<P>, Failure> {
         let give_up = Instant::now() + within;
         loop {
@@ -235,7 +268,7 @@ impl Bot {
             }
             match timeout_at(give_up, self.events.next()).await {
                 Ok(Some(event)) => self.keep(event),
-                // The connection's end: nothing can come any more.
+                // The connection has ended or the time is up.
                 Ok(None) | Err(_) => return Ok(None),
             }
         }
@@ -260,7 +293,8 @@ impl Bot {
         }
     }
 
-    /// Closes the connection and logs in anew, as a player does whose phone was in a tunnel. Kept pushes go.
+    /// Closes the connection and logs in again, like a player after a network outage. Buffered pushes are
+    /// dropped.
     pub async fn reconnect(&mut self) -> Result<(), Failure> {
         self.client.close().await;
         self.drain();
@@ -271,7 +305,7 @@ impl Bot {
         Ok(())
     }
 
-    /// The end of the bot.
+    /// Disconnects the bot and records its counters.
     pub(crate) async fn leave(mut self) {
         self.client.close().await;
         self.drain();
@@ -284,7 +318,7 @@ impl Bot {
         }
     }
 
-    /// Runs `work` while keeping pushes, so that a busy room never stops the connection's reading.
+    /// Runs `work` while buffering pushes, so that many pushes never stall the connection.
     async fn listening<T>(&mut self, work: impl Future<Output = T>) -> T {
         let mut work = pin!(work);
         loop {

@@ -7,22 +7,22 @@
 //! use linkstead_client::bots::{self, Bot, Failure, Plan, Scenario};
 //! # use wire::Rpc;
 //! # #[derive(Clone, PartialEq, prost::Message)]
-//! # struct Say { #[prost(string, tag = "1")] text: String }
+//! # struct Post { #[prost(string, tag = "1")] text: String }
 //! # #[derive(Clone, PartialEq, prost::Message)]
-//! # struct Said { #[prost(string, tag = "1")] text: String }
-//! # impl wire::Push for Said {
+//! # struct Posted { #[prost(string, tag = "1")] text: String }
+//! # impl wire::Push for Posted {
 //! #     const TYPE_ID: base::TypeId = base::TypeId(0x2_0000_0001);
-//! #     const NAME: &'static str = "Rooms.Said";
+//! #     const NAME: &'static str = "Rooms.Posted";
 //! # }
 //! # struct Rooms;
-//! # impl Rooms { const SAY: Rpc<Say, ()> = Rpc::new(2, 1, "Rooms.say"); }
+//! # impl Rooms { const POST: Rpc<Post, ()> = Rpc::new(2, 1, "Rooms.post"); }
 //! struct Talker;
 //!
 //! impl Scenario for Talker {
 //!     async fn run(&self, bot: &mut Bot) -> Result<(), Failure> {
-//!         bot.request(Rooms::SAY, Say { text: "hello".into() }).await?;
-//!         let said: Said = bot.push(std::time::Duration::from_secs(2)).await?;
-//!         bot.check(said.text == "hello", "what is said comes back")?;
+//!         bot.request(Rooms::POST, Post { text: "hello".into() }).await?;
+//!         let posted: Posted = bot.push(std::time::Duration::from_secs(2)).await?;
+//!         bot.check(posted.text == "hello", "the text comes back")?;
 //!         bot.think().await;
 //!         Ok(())
 //!     }
@@ -35,15 +35,15 @@
 //! # }
 //! ```
 //!
-//! | module | is |
+//! | module | purpose |
 //! |---|---|
-//! | [`plan`] | how many, how fast, how long |
+//! | [`plan`] | number of bots, ramp-up and duration |
 //! | [`bot`] | one player, as its scenario sees it |
-//! | [`random`] | a bot's own random numbers |
+//! | [`random`] | per-bot random numbers |
 //! | `run` | starts, ramps and ends a run |
-//! | [`summary`] | what came of it |
-//! | `tally` | counters and histograms while it runs |
-//! | `progress` | the bar on a terminal |
+//! | [`summary`] | the results |
+//! | `tally` | counters and histograms during the run |
+//! | `progress` | the progress bar |
 
 pub mod bot;
 pub mod plan;
@@ -59,10 +59,11 @@ pub use random::Random;
 pub use run::{run, run_over};
 pub use summary::{Step, Summary};
 
-/// What bots do. One value serves all bots of a run, so state that they share is its fields.
+/// The behaviour of bots. One value serves all bots of a run, so its fields are their shared state.
 pub trait Scenario: Send + Sync + 'static {
-    /// One round of one bot, played again until the time is up. A long round looks at [`Bot::is_over`] now and then.
+    /// Plays one round; repeated until the time is up. A long round should check [`Bot::is_over`]
+    /// periodically.
     ///
-    /// An error ends the bot for good and stands in the summary; the others play on.
+    /// An error ends this bot and is listed in the summary; the others continue.
     fn run(&self, bot: &mut Bot) -> impl Future<Output = Result<(), Failure>> + Send;
 }

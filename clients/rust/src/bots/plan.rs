@@ -1,4 +1,4 @@
-//! How many bots, how fast they come, how long they stay.
+//! The parameters of a run: number of bots, ramp-up and duration.
 
 use std::fmt;
 use std::ops::Range;
@@ -7,9 +7,10 @@ use std::time::Duration;
 
 use crate::{Options, Token};
 
-/// A run's numbers. Make one with [`Plan::new`] and change what you need.
+/// The parameters of a run. Create one with [`Plan::new`] and override fields as needed.
 #[derive(Debug, Clone)]
 pub struct Plan {
+    /// Number of bots.
     pub bots: u32,
     /// Bots that start per second; 0 starts all at once.
     pub ramp: u32,
@@ -23,26 +24,26 @@ pub struct Plan {
     pub addrs: String,
     /// Bot n plays as account `{account}{n}`.
     pub account: String,
-    /// Failures kept as texts; the others are counted.
+    /// Number of failures whose text is recorded; the others are only counted.
     pub failures_max: usize,
     /// How long a bot may take for its last round once the time is up. A bot that takes longer has failed.
     pub grace: Duration,
     /// Show a bar while it runs, if standard error is a terminal.
     pub progress: bool,
-    /// What the bots' connections are made with; addresses and accounts are the plan's.
+    /// Client options for the bots; addresses and accounts come from the plan.
     pub options: Options,
-    /// Gives each bot a new token for each login; `None`: all have that of `options`.
+    /// Generates a token for each login; with `None`, all bots use the token in `options`.
     pub tokens: Option<Tokens>,
 }
 
-/// A new token for an account, or why there is none.
+/// A function that returns a new token for an account, or an error.
 #[derive(Clone)]
 pub struct Tokens(Arc<Make>);
 
 type Make = dyn Fn(&str) -> Result<String, String> + Send + Sync;
 
 impl Tokens {
-    /// `make` is called on the bots' threads, so it must not wait.
+    /// Wraps `make`, which is called on the bots' threads and must not block.
     pub fn new(make: impl Fn(&str) -> Result<String, String> + Send + Sync + 'static) -> Self {
         Self(Arc::new(make))
     }
@@ -75,7 +76,7 @@ impl Plan {
         .ramped_within_a_fifth()
     }
 
-    /// Lets the bots arrive evenly within the first fifth of the run, whatever their number.
+    /// Lets the bots arrive evenly within the first fifth of the run.
     pub fn ramped_within_a_fifth(mut self) -> Self {
         let seconds = u32::try_from(self.seconds.div_ceil(5)).unwrap_or(u32::MAX).max(1);
         self.ramp = self.bots.div_ceil(seconds);

@@ -12,9 +12,9 @@ use tokio::time::{Instant, interval};
 use crate::bots::run::Run;
 
 const REDRAW_EVERY: Duration = Duration::from_millis(250);
-const LOOK: &str = "{bar:30} {elapsed} of {len} s  {msg}";
+const TEMPLATE: &str = "{bar:30} {elapsed} of {len} s  {msg}";
 
-/// The task that draws; it ends and wipes the bar when this is dropped.
+/// The drawing task. Dropping this stops it and clears the bar.
 pub(crate) struct Progress(Option<(JoinHandle<()>, ProgressBar)>);
 
 impl Progress {
@@ -23,7 +23,7 @@ impl Progress {
             return Self(None);
         }
         let bar = ProgressBar::new(run.plan.seconds);
-        if let Ok(style) = ProgressStyle::with_template(LOOK) {
+        if let Ok(style) = ProgressStyle::with_template(TEMPLATE) {
             bar.set_style(style);
         }
         Self(Some((tokio::spawn(draw(run.clone(), bar.clone())), bar)))

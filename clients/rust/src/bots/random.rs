@@ -1,4 +1,4 @@
-//! A bot's own random numbers: the same seed and index give the same ones, however many bots run beside it.
+//! Per-bot random numbers, determined by seed and index regardless of how many bots run.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -10,10 +10,12 @@ use base::hash::mix;
 pub struct Random(u64);
 
 impl Random {
+    /// Creates the stream with this seed and index.
     pub fn new(seed: u64, stream: u64) -> Self {
         Self(mix(seed ^ mix(stream.wrapping_add(1))))
     }
 
+    /// Returns the next number.
     pub fn number(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         mix(self.0)

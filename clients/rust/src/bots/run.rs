@@ -12,7 +12,7 @@ use crate::bots::tally::Tally;
 use crate::bots::{Bot, Failure, Plan, Scenario, Summary};
 use crate::{Client, Error};
 
-/// What the bots of one run share.
+/// State shared by the bots of one run.
 pub(crate) struct Run {
     pub plan: Plan,
     pub tally: Tally,
@@ -20,7 +20,7 @@ pub(crate) struct Run {
     dial: Dial,
 }
 
-/// Connects bot n, over whatever network the run has: so that a [`Bot`] has no type parameter.
+/// Connects a bot over the run's network. Type-erased, so that [`Bot`] has no type parameter.
 type Dial = Box<dyn Fn(crate::Options) -> Dialling + Send + Sync>;
 type Dialling = std::pin::Pin<Box<dyn Future<Output = Result<Client, Error>> + Send>>;
 
@@ -30,7 +30,7 @@ impl Run {
         let connected = (self.dial)(self.plan.options(index)).await;
         match &connected {
             Ok(_) => self.tally.logged_in(),
-            Err(error) => tracing::debug!(target: "client", index, %error, "a bot was not let in"),
+            Err(error) => tracing::debug!(target: "client", index, %error, "bot failed to connect"),
         }
         connected.map_err(|error| Failure::Request { step: "connect", error })
     }
@@ -65,9 +65,9 @@ pub async fn run_over<N: NetIo>(io: N, scenario: impl Scenario, plan: Plan) -> S
     Summary::new(run.plan.bots, started.elapsed(), &run.tally)
 }
 
-/// One bot's life.
+/// Runs one bot from connect to disconnect.
 async fn play(index: u32, starts: Instant, run: Arc<Run>, scenario: Arc<impl Scenario>) {
-    // A bot that would start after the end still plays one round: the plan asked for it.
+    // A bot that would start after the end still plays one round, because the plan includes it.
     sleep_until(starts).await;
     let mut bot = match run.connect(index).await {
         Ok(client) => Bot::new(index, client, run.clone()),

@@ -1,4 +1,4 @@
-//! What came of a run, as one JSON object.
+//! The results of a run, as one JSON object.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::bots::tally::{Tally, histogram};
 
-/// The result of a run. Times are microseconds; every request that was answered counts in them.
+/// The results of a run. Latencies are in microseconds and cover every answered request.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Summary {
     /// Bots started.
@@ -24,28 +24,34 @@ pub struct Summary {
     pub errors: u64,
     /// Bots that ended with a check that did not hold.
     pub failed_assertions: u64,
+    /// Median latency.
     pub p50_us: u64,
+    /// 99th percentile latency.
     pub p99_us: u64,
     /// Rounds played to their end.
     pub rounds: u64,
-    /// How long it took.
+    /// Duration of the run.
     pub seconds: f64,
-    /// Pushes that came in greater numbers than a bot keeps.
+    /// Pushes dropped because a bot's buffer was full.
     pub pushes_forgotten: u64,
-    /// Requests that were refused for the moment and asked again.
+    /// Requests that were temporarily rejected and retried.
     pub retried: u64,
-    /// By step, which is a protocol's name or what the scenario called it.
+    /// Latencies by step: a protocol's name, or a name that the scenario chose.
     pub steps: BTreeMap<String, Step>,
     /// The first failures, at most the plan's `failures_max`.
     pub failures: Vec<String>,
 }
 
-/// One step's times.
+/// The latencies of one step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Step {
+    /// Number of timed requests.
     pub count: u64,
+    /// Median latency in microseconds.
     pub p50_us: u64,
+    /// 99th percentile latency in microseconds.
     pub p99_us: u64,
+    /// Maximum latency in microseconds.
     pub max_us: u64,
 }
 
@@ -83,7 +89,7 @@ impl Summary {
         }
     }
 
-    /// Whether no bot failed and at least one played: what an exit code says.
+    /// Returns whether no bot failed and at least one played. Determines the exit code.
     pub fn passed(&self) -> bool {
         self.errors == 0 && self.failed_assertions == 0 && (self.bots == 0 || self.rounds > 0)
     }

@@ -1,5 +1,5 @@
-//! Counters and histograms of a run while it goes on. Bots share shards of them, so that a thousand bots neither wait
-//! for one lock nor keep a thousand histograms.
+//! Counters and histograms of a running load test. They are sharded, so that a thousand bots neither contend
+//! for one lock nor need a thousand histograms.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -12,10 +12,10 @@ use crate::Client;
 use crate::bots::Failure;
 
 const SHARDS: usize = 16;
-/// Longer answers count as this long.
+/// Latencies are capped at this.
 const LONGEST_US: u64 = 60_000_000;
 
-/// Everything a run counts.
+/// The counters of a run.
 #[derive(Debug)]
 pub(crate) struct Tally {
     shards: Vec<Mutex<BTreeMap<&'static str, Histogram<u64>>>>,
@@ -73,7 +73,7 @@ impl Tally {
         self.retried.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// A connection is at its end: takes over what it counted.
+    /// Adds the counters of a closed connection.
     pub fn closed(&self, client: &Client) {
         self.pushes.fetch_add(client.stats().pushes, Ordering::Relaxed);
     }

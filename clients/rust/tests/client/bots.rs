@@ -1,4 +1,4 @@
-//! Bots against the scripted server: what they do, what they count, how they end.
+//! Bots against the scripted server: their behaviour, counters and termination.
 
 use std::time::Duration;
 
@@ -9,22 +9,22 @@ use wire::{code, handshake};
 
 use crate::double::{Dials, SAY, Server, Text, network, push, text};
 
-/// Says a number and sees it pushed back.
+/// Sends a number and expects it to be pushed back.
 struct Talk;
 
 impl Scenario for Talk {
     async fn run(&self, bot: &mut Bot) -> Result<(), Failure> {
         let number = bot.random.number().to_string();
         let reply = bot.request(SAY, text(&number)).await?;
-        bot.check(reply.text == number, "the reply is what was said")?;
+        bot.check(reply.text == number, "the reply echoes the request")?;
         let said: Text = bot.push(Duration::from_secs(1)).await?;
-        bot.check(said.text == number, "the push is what was said")?;
+        bot.check(said.text == number, "the push echoes the request")?;
         bot.think().await;
         Ok(())
     }
 }
 
-/// Answers each client's requests and pushes what was said; what begins with `wrong` is pushed wrong.
+/// Serves each client's requests with the bytes that `answer` returns.
 async fn serve(mut dials: Dials, answer: fn(&mut Server, i64, Text) -> Vec<u8>) {
     let mut sessions = JoinSet::new();
     while let Some(mut server) = dials.recv().await {
@@ -85,13 +85,13 @@ async fn the_same_seed_plays_the_same() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn failed_checks_are_counted_and_the_first_are_told() {
+async fn failed_checks_are_counted_and_first_are_listed() {
     let plan = Plan { failures_max: 3, ..plan(10) };
     let summary = play(Talk, plan, |_, session, said| echo(session, &said.text, "something else")).await;
     assert_eq!((summary.failed_assertions, summary.errors, summary.passed()), (10, 0, false));
     assert_eq!(summary.failures.len(), 3);
     assert!(
-        summary.failures[0].ends_with("check failed: the push is what was said"),
+        summary.failures[0].ends_with("check failed: the push echoes the request"),
         "{:?}",
         summary.failures
     );
@@ -119,14 +119,14 @@ async fn refusals_are_errors_and_end_their_bot_only() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn bots_nobody_lets_in_fail_and_the_run_still_ends() {
+async fn run_ends_when_no_bot_can_connect() {
     let plan = Plan { addrs: "down-1:1".into(), ..plan(5) };
     let (net, _dials) = network(64);
     let summary = bots::run_over(net, Talk, plan).await;
     assert_eq!((summary.logins, summary.errors, summary.passed()), (0, 5, false));
 }
 
-/// Never comes back from its first round.
+/// Never returns from its first round.
 struct Stuck;
 
 impl Scenario for Stuck {
@@ -175,7 +175,7 @@ async fn the_summary_is_one_json_object_with_the_promised_fields() {
     assert_eq!(serde_json::from_value::<Summary>(json).unwrap(), summary);
 }
 
-/// Asks several at once.
+/// Sends several requests at once.
 struct Burst;
 
 impl Scenario for Burst {
@@ -198,17 +198,17 @@ async fn a_burst_is_sent_in_order_and_each_answer_is_counted() {
     assert_eq!((summary.requests, summary.steps["Rooms.say"].count), (5, 5));
 }
 
-/// Comes back until it is let in.
+/// Retries until it is accepted.
 struct Patient;
 
 impl Scenario for Patient {
     async fn run(&self, bot: &mut Bot) -> Result<(), Failure> {
-        bot.request_patiently(SAY, text("let me in"), 3).await.map(drop)
+        bot.request_with_retry(SAY, text("let me in"), 3).await.map(drop)
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_patient_bot_waits_as_long_as_the_refusal_says_and_not_for_ever() {
+async fn retries_wait_as_specified_and_are_limited() {
     let started = Instant::now();
     let plan = Plan { bots: 1, seconds: 0, ramp: 0, ..Plan::new("linkd-1:7710") };
     let summary = play(Patient, plan, |_, session, _| {

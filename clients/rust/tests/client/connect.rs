@@ -1,4 +1,4 @@
-//! Getting in: greeting, login, and every way it can fail.
+//! Connecting: greeting, login and their failures.
 
 use std::time::Duration;
 
@@ -29,7 +29,7 @@ async fn a_client_answers_the_greeting_and_logs_in_behind_it() {
     assert_eq!(client.unwrap().account(), "alice");
 }
 
-/// Whatever the pieces, the same connection comes of them.
+/// The connection works however the bytes are fragmented.
 /// Holds: BI-046.
 #[tokio::test]
 async fn bytes_may_come_one_by_one() {
@@ -61,7 +61,7 @@ async fn without_handshake_the_client_speaks_first() {
 }
 
 #[tokio::test]
-async fn a_refused_login_says_why() {
+async fn rejected_login_returns_its_code() {
     let refused = connect!(alice(), |server| {
         let (session, _) = server.auth().await;
         server.send(|out| payload::encode_refusal(out, AUTH, session, code::NAME_INVALID.result())).await;
@@ -96,7 +96,7 @@ async fn an_answer_and_a_close_in_one_read_are_both_seen() {
 }
 
 #[tokio::test]
-async fn something_else_at_the_port_is_named_so() {
+async fn non_linkd_server_is_detected() {
     let http = connect!(alice(), |server| {
         server.send(|out| out.extend_from_slice(b"HTTP/1.1 400 Bad Request\r\n\r\n")).await;
     });
@@ -104,7 +104,7 @@ async fn something_else_at_the_port_is_named_so() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_silent_server_costs_the_connect_timeout_and_no_more() {
+async fn unresponsive_server_hits_the_connect_timeout() {
     let started = tokio::time::Instant::now();
     let (net, _dials) = network(4096);
     let error = Client::connect_over(net, alice()).await.unwrap_err();
@@ -133,7 +133,7 @@ async fn every_address_is_tried_once() {
 }
 
 #[tokio::test]
-async fn what_is_queued_leaves_before_the_close() {
+async fn queued_data_is_sent_before_close() {
     let (client, mut server) = connected(alice()).await;
     client.notify(crate::double::WAVE, crate::double::text("bye")).unwrap();
     let serve = async {
@@ -150,7 +150,7 @@ async fn what_is_queued_leaves_before_the_close() {
 }
 
 #[tokio::test]
-async fn over_a_real_socket_it_is_the_same() {
+async fn client_works_over_a_real_socket() {
     let (addr, accept) = crate::double::listening().await;
     let serve = async {
         let mut server = accept.await;

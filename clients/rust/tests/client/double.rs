@@ -1,4 +1,4 @@
-//! A network whose far ends the test holds, and a server that says what the test tells it to.
+//! A fake network whose server ends the test holds, and a scripted server.
 
 use std::io;
 use std::net::SocketAddr;
@@ -40,7 +40,7 @@ pub struct Double {
     pipe_bytes: usize,
 }
 
-/// Where the far ends of dials come out. At most 2,048 wait: dials beyond that wait too.
+/// Receives the server end of each dial. Beyond 2,048 queued, dials wait.
 pub type Dials = mpsc::Receiver<Server>;
 
 pub fn network(pipe_bytes: usize) -> (Double, Dials) {
@@ -67,7 +67,7 @@ impl NetIo for Double {
 
     async fn connect(&self, addr: &str) -> io::Result<DuplexStream> {
         if addr.starts_with("down") {
-            return Err(io::Error::other("nobody listens"));
+            return Err(io::Error::other("connection refused"));
         }
         if addr.starts_with("mute") {
             std::future::pending::<()>().await;
@@ -108,7 +108,7 @@ pub struct Server {
     buf: BytesMut,
 }
 
-/// What a client sent.
+/// A frame from the client.
 #[derive(Debug, PartialEq)]
 pub struct Received {
     pub type_id: TypeId,
@@ -153,7 +153,7 @@ impl Server {
         (auth.head.session, String::from_utf8(account).unwrap())
     }
 
-    /// Lets the client in. Returns its account.
+    /// Accepts the login and returns its account.
     pub async fn admit(&mut self) -> String {
         let (session, account) = self.auth().await;
         self.send(|out| payload::encode_refusal(out, AUTH, session, 0)).await;
@@ -193,7 +193,7 @@ pub fn push(out: &mut BytesMut, said: &str) {
     payload::encode_frame(out, type_id, Head::PROTOCOL, |out| out.extend_from_slice(&body));
 }
 
-/// A client that is let in, and its server.
+/// Returns a logged-in client and its server.
 pub async fn connected(options: Options) -> (Client, Server) {
     let (net, mut dials) = network(64 * 1024);
     let server = async {

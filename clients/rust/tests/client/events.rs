@@ -1,4 +1,4 @@
-//! What comes unasked: pushes in order, a bounded queue that stops the reading, reports, keep-alives.
+//! Unsolicited events: push order, backpressure from the bounded queue, reports and keep-alives.
 
 use std::time::Duration;
 
@@ -46,7 +46,7 @@ async fn pushes_right_behind_the_login_are_not_lost() {
 #[tokio::test(start_paused = true)]
 async fn a_full_queue_stops_the_reading_and_loses_nothing() {
     let (client, mut server) = connected(Options { events_max: 4, ..alice() }).await;
-    // More than one read brings.
+    // More than fits in one read.
     let said = |i: usize| format!("{i} {}", "x".repeat(1000));
     let serve = async {
         let (session, _) = server.said().await;
@@ -58,7 +58,7 @@ async fn a_full_queue_stops_the_reading_and_loses_nothing() {
     };
     let ask = async {
         let answer = client.request_within(SAY, text("x"), Duration::from_secs(1)).await;
-        assert!(answer.is_err(), "the answer waits behind pushes nobody takes");
+        assert!(answer.is_err(), "the answer waits behind unread pushes");
     };
     let (_server, ()) = tokio::join!(serve, ask);
     for i in 0..20 {
@@ -67,7 +67,7 @@ async fn a_full_queue_stops_the_reading_and_loses_nothing() {
     assert!(client.stats().stalls > 0);
 }
 
-/// While it does not read, a client still shows that it lives, and does not take its own deafness for silence.
+/// While it does not read, a client still sends keep-alives and does not time the server out.
 #[tokio::test(start_paused = true)]
 async fn a_client_that_does_not_read_stays_alive_for_the_server() {
     let (client, mut server) = connected(Options { events_max: 1, ..alice() }).await;
@@ -129,7 +129,7 @@ async fn an_old_report_is_not_the_cause() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_idle_client_sends_keep_alives_and_a_silent_server_is_noticed() {
+async fn idle_client_pings_and_detects_a_dead_server() {
     let (client, mut server) = connected(alice()).await;
     let started = Instant::now();
     let asked = server.next().await.unwrap();
@@ -164,7 +164,7 @@ async fn a_busy_client_needs_no_keep_alives() {
 }
 
 #[tokio::test]
-async fn the_servers_keep_alive_is_answered_and_its_requests_are_refused() {
+async fn server_pings_are_answered_and_requests_rejected() {
     let (client, mut server) = connected(alice()).await;
     server.send(|out| keep_alive(out, 42)).await;
     let answer = server.next().await.unwrap();
@@ -177,7 +177,7 @@ async fn the_servers_keep_alive_is_answered_and_its_requests_are_refused() {
 }
 
 #[tokio::test]
-async fn bytes_of_no_frame_end_the_connection() {
+async fn malformed_frame_closes_the_connection() {
     let (client, mut server) = connected(alice()).await;
     server.send(|out| out.extend_from_slice(&[0xff; 12])).await;
     assert!(matches!(client.events().next().await, Some(Event::Closed(Cause::BadFrame(_)))));

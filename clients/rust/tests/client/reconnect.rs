@@ -1,4 +1,4 @@
-//! A lost connection is taken up again, and nobody is left guessing what became of requests.
+//! Reconnecting after a lost connection, and the errors of the affected requests.
 
 use std::time::Duration;
 
@@ -25,7 +25,7 @@ fn steady() -> Options {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_lost_connection_comes_back_and_requests_in_flight_say_unknown() {
+async fn reconnect_fails_in_flight_requests_as_unknown() {
     let (client, mut server, mut dials) = connected(steady()).await;
     let lose = async {
         server.said().await;
@@ -66,7 +66,7 @@ async fn the_next_address_is_dialled_first() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn failed_dials_wait_longer_each_time_and_are_bounded_if_asked() {
+async fn reconnect_backs_off_and_respects_tries_max() {
     let reconnect = Reconnect { tries_max: 6, ..Reconnect::default() };
     let (client, server, dials) = connected(Options { reconnect: Some(reconnect), ..alice() }).await;
     drop((server, dials));

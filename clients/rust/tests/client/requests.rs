@@ -49,7 +49,7 @@ async fn a_notice_is_a_protocol_without_session() {
 
 /// Holds: BI-064.
 #[tokio::test(start_paused = true)]
-async fn a_late_answer_is_counted_and_disturbs_nobody() {
+async fn late_reply_is_counted_and_ignored() {
     let (client, mut server) = connected(alice()).await;
     let started = Instant::now();
     let late = client.request_within(SAY, text("slow"), Duration::from_millis(50)).await;
@@ -85,7 +85,7 @@ async fn requests_in_flight_are_bounded() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn bytes_waiting_to_leave_are_bounded() {
+async fn send_buffer_is_bounded() {
     let (client, _server) = connected(Options { outbox_bytes_max: 100_000, ..alice() }).await;
     let large = text(&"x".repeat(60_000));
     let mut sent = 0;

@@ -1,4 +1,4 @@
-//! Keeps a client connected: opens the first connection, serves it, and dials again when it is lost.
+//! The connection task: opens the first connection, serves it, and reconnects when it is lost.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -13,8 +13,8 @@ use crate::client::{Shared, State};
 use crate::link::{Connection, Outgoing};
 use crate::{Cause, Error, Event, Reconnect};
 
-/// The task behind a client.
-pub(crate) struct Keeper<N: NetIo> {
+/// The background task of a client.
+pub(crate) struct Connector<N: NetIo> {
     io: N,
     shared: Arc<Shared>,
     events: Outgoing,
@@ -23,14 +23,14 @@ pub(crate) struct Keeper<N: NetIo> {
     addr: usize,
 }
 
-impl<N: NetIo> Keeper<N> {
+impl<N: NetIo> Connector<N> {
     pub fn new(io: N, shared: Arc<Shared>, events: Outgoing, cancel: CancellationToken) -> Self {
         let addr = shared.options.first_addr();
         Self { io, shared, events, cancel, addr }
     }
 
-    /// The first connection: each address once, in order. The last one's error is the answer, unless another says
-    /// that trying elsewhere is no use.
+    /// Opens the first connection, trying each address once in order. Returns the last error, or the first
+    /// that makes other addresses pointless.
     pub async fn first(&mut self) -> Result<Connection<Secured<N::Stream>>, Error> {
         let mut tries = self.shared.options.addrs.len();
         loop {
@@ -46,14 +46,15 @@ impl<N: NetIo> Keeper<N> {
         }
     }
 
-    /// Serves `connection` and, if the options say so, its successors, until the client is closed or nothing helps.
+    /// Serves `connection`, reconnecting if configured, until the client is closed or a permanent error
+    /// occurs.
     pub async fn run(mut self, mut connection: Connection<Secured<N::Stream>>) {
         let cause = loop {
             let cause = Box::pin(connection.run(&self.events, &self.cancel)).await;
             let reconnect = self.shared.options.reconnect.clone();
             let Some(reconnect) = reconnect.filter(|_| cause.retry() != Retry::Never) else { break cause };
             self.shared.set(State::Reconnecting);
-            tracing::info!(target: "client", %cause, "connection lost, dialling again");
+            tracing::info!(target: "client", %cause, "connection lost; reconnecting");
             match self.again(cause, &reconnect).await {
                 Ok(next) => connection = next,
                 Err(cause) => break cause,
@@ -108,12 +109,12 @@ impl<N: NetIo> Keeper<N> {
                 }
                 Err(error) if is_final(&error) => return Err(last_cause(error)),
                 Err(error) if tries == reconnect.tries_max => {
-                    tracing::debug!(target: "client", %error, tries, "given up");
+                    tracing::debug!(target: "client", %error, tries, "failed to reconnect; giving up");
                     return Err(lost);
                 }
                 Err(error) => {
                     let wait = backoff.wait();
-                    tracing::debug!(target: "client", %error, ?wait, "dial failed");
+                    tracing::debug!(target: "client", %error, ?wait, "failed to reconnect; retrying");
                     sleep(wait).await;
                 }
             }
@@ -124,7 +125,7 @@ impl<N: NetIo> Keeper<N> {
         self.addr = (self.addr + 1) % self.shared.options.addrs.len();
     }
 
-    /// One dial with handshake and login, and the client's requests go there from then on.
+    /// Dials, handshakes and logs in once. The client's requests then use the new connection.
     async fn dial(&self) -> Result<Connection<Secured<N::Stream>>, Error> {
         let options = &self.shared.options;
         let addr = &options.addrs[self.addr];
@@ -145,7 +146,7 @@ impl<N: NetIo> Keeper<N> {
         Ok(connection)
     }
 
-    /// Inside TLS, if the options say so.
+    /// Wraps the stream in TLS if configured.
     async fn secure(
         &self,
         stream: N::Stream,
@@ -163,7 +164,7 @@ impl<N: NetIo> Keeper<N> {
     }
 }
 
-/// Another address or another try gives the same answer.
+/// Returns whether a retry or another address would fail the same way.
 fn is_final(error: &Error) -> bool {
     match error {
         Error::Refused { .. } => error.retry() == Retry::Never,
@@ -173,7 +174,7 @@ fn is_final(error: &Error) -> bool {
     }
 }
 
-/// How a refused login ends a client that was connected before.
+/// Converts a rejected login during a reconnect to the client's close cause.
 fn last_cause(error: Error) -> Cause {
     match error {
         Error::Closed(cause) => cause,
