@@ -1,24 +1,25 @@
-//! What a game links: its modules become a provider that gateways route requests to.
+//! The library that a game links. It turns the game's modules into a provider, to which gateways route
+//! requests.
 //!
-//! A module is a type with an `impl` block under [`#[module]`](macro@module); each `#[handler]` in it is one request of
-//! clients. [`provider`] makes a program of them.
+//! A module is a type with an `impl` block under [`#[module]`](macro@module); each `#[handler]` in it serves
+//! one kind of client request. [`provider`] builds a program from modules.
 //!
 //! ```no_run
 //! use linkstead::{Cx, Result, module};
 //!
 //! #[derive(Clone, PartialEq, prost::Message)]
-//! pub struct Say { #[prost(string, tag = "1")] pub text: String }
+//! pub struct Post { #[prost(string, tag = "1")] pub text: String }
 //! #[derive(Clone, PartialEq, prost::Message)]
-//! pub struct Said { #[prost(string, tag = "1")] pub who: String, #[prost(string, tag = "2")] pub text: String }
+//! pub struct Posted { #[prost(string, tag = "1")] pub author: String, #[prost(string, tag = "2")] pub text: String }
 //!
 //! pub struct Chat;
 //!
-//! #[module(id = 7, choice = "hash_account", pushes(Said))]
+//! #[module(id = 7, choice = "hash_account", pushes(Posted))]
 //! impl Chat {
-//!     /// Everybody who is connected to any gateway hears it.
+//!     /// Broadcasts to the clients of every gateway.
 //!     #[handler(level = "sheddable")]
-//!     async fn say(&self, cx: &Cx, say: Say) -> Result<()> {
-//!         cx.broadcast(&Said { who: cx.account().to_string(), text: say.text });
+//!     async fn post(&self, cx: &Cx, post: Post) -> Result<()> {
+//!         cx.broadcast(&Posted { author: cx.account().to_string(), text: post.text });
 //!         Ok(())
 //!     }
 //! }
@@ -29,10 +30,13 @@
 //! }
 //! ```
 //!
-//! Requests of one session run one after another, in the order the client sent them, and the end of the session comes
-//! last; `#[handler(parallel)]` overlaps. Handlers of different sessions run at once. A handler that does not wait runs
-//! on the thread that received it, so it must not block: no `std::fs`, no `block_in_place`; put long computations into
-//! `tokio::task::spawn_blocking`. A handler that panics answers EXCEPTION and harms nobody else.
+//! Requests of one session run sequentially, in the order the client sent them, and the end of the session
+//! comes last; `#[handler(parallel)]` allows overlap. Handlers of different sessions run concurrently. A
+//! handler that does not wait runs on the I/O thread that received it, so it must not block: no `std::fs`, no
+//! `block_in_place`; put long computations into `tokio::task::spawn_blocking`. If a handler panics, its
+//! request gets EXCEPTION and no other is affected.
+
+#![warn(missing_docs)]
 
 // A folder imports only from those before it: shared, records, types, gateway, api, redirect, tx, dispatch, runtime.
 mod api;
@@ -55,8 +59,8 @@ pub use client;
 pub use dispatch::methods::{Methods, Redirected};
 pub use dispatch::module::{Handlers, Module, Payload};
 pub use gateway::auth::{AuthRequest, Authenticator};
-pub use gateway::broadcast::{Audience, Reached};
-pub use gateway::delivery::Checked;
+pub use gateway::broadcast::{Audience, BroadcastReport};
+pub use gateway::delivery::LinkCheck;
 pub use gateway::dial_plan::Linkd;
 pub use gateway::disable::Acknowledged;
 pub use gateway::link_ref::LinkRef;
@@ -77,12 +81,12 @@ pub use runtime::start::{Builder, Env, Linkds};
 pub use shared::config::{Choice, Config, ModuleConfig, Overload, PRESETS};
 pub use shared::descriptor::{Descriptor, Protocol};
 pub use shared::error::{Error, Result};
-pub use shared::method::{Method, Way};
+pub use shared::method::{Method, RedirectMode};
 pub use shared::overload;
 pub use shared::records_config::{Arbiter, BackendKind, RecordsConfig};
 pub use shared::start_error::StartError;
 pub use tables::history;
-pub use tables::rank::{Place, Score, Scored, Standing, Top};
+pub use tables::rank::{Rank, Score, Scored, Standing, Top};
 pub use tables::{AutoKey, Changed, Db, Durability, EntryId, Key, Outbox, Record, Shape, Table, TableId};
 pub use tables::{Groups, Leaderboard, LeaderboardConfig};
 pub use tables::{Level as Isolation, Options as TxOptions};
@@ -91,12 +95,21 @@ pub use types::TypesError;
 pub use wire::code;
 pub use wire::{Code, Level, Notify, Push, Rpc};
 
-/// Begins a provider called `name`, which names its program and, with the server id, its node: `chat-1`.
+/// Another name for [`BroadcastReport`].
+pub use BroadcastReport as Reached;
+/// Another name for [`LinkCheck`].
+pub use LinkCheck as Checked;
+/// Another name for [`Rank`].
+pub use Rank as Place;
+/// Another name for [`RedirectMode`].
+pub use RedirectMode as Way;
+
+/// Creates a provider builder. `name` names the program and, with the server id, its node: `chat-1`.
 pub fn provider(name: &str) -> Builder {
     Builder::new(name)
 }
 
-/// What generated code refers to. Not for games.
+/// Items for generated code. Not for games.
 #[doc(hidden)]
 pub mod private {
     pub use base::TypeId;
@@ -107,7 +120,7 @@ pub mod private {
     pub use crate::redirect::{GROUPS, TIMEOUT, server};
     pub use serde;
 
-    /// Whether a number stands in a list.
+    /// Returns whether `list` contains `id`.
     pub const fn contains(list: &[i32], id: i32) -> bool {
         let mut at = 0;
         while at < list.len() {

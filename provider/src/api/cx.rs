@@ -1,4 +1,4 @@
-//! What a handler knows of the session it serves, and what it can do about it.
+//! The context of a handler: its session and the operations on it.
 
 use std::sync::Arc;
 
@@ -6,9 +6,9 @@ use base::{Account, AppVersion, Role, ServerId};
 use wire::payload::Head;
 use wire::{Push, code};
 
-use super::call_context::Called;
+use super::call_context::CallContext;
 use super::links::Links;
-use crate::gateway::broadcast::{Audience, Reached};
+use crate::gateway::broadcast::{Audience, BroadcastReport};
 use crate::gateway::link_ref::LinkRef;
 use crate::gateway::online::Online;
 use crate::gateway::send;
@@ -18,12 +18,12 @@ use crate::shared::common::Common;
 use crate::shared::error::{Error, Result};
 use crate::shared::metrics::Drop;
 
-/// The session a request came from. Cheap to clone, and a clone may outlive the request.
+/// The context of a request: the session it came from. Cheap to clone, and a clone may outlive the request.
 ///
-/// In a method that another provider called, it is the session for which that was done, whose gateway this provider may
-/// reach as well; or, when no client was at the beginning, a context that has none.
+/// In a redirect method it is the session on whose behalf the call was made; this provider may reach that
+/// session's gateway too. If no client started the call, the context has no session.
 ///
-/// What a handler sends leaves at once and in the order it was said, all of it before the reply, which is last.
+/// Pushes are sent immediately and in order, all before the reply.
 ///
 /// ```
 /// use linkstead::{Cx, Error, Result, Role, module};
@@ -53,7 +53,7 @@ pub struct Cx(Of);
 #[derive(Clone)]
 enum Of {
     Session(Arc<Session>),
-    Call(Arc<Called>),
+    Call(Arc<CallContext>),
 }
 
 impl Cx {
@@ -61,11 +61,11 @@ impl Cx {
         Self(Of::Session(session))
     }
 
-    pub(crate) fn of_call(called: Arc<Called>) -> Self {
+    pub(crate) fn of_call(called: Arc<CallContext>) -> Self {
         Self(Of::Call(called))
     }
 
-    /// `None` in a call.
+    /// Returns `None` in a redirect call.
     pub(crate) fn session(&self) -> Option<&Arc<Session>> {
         match &self.0 {
             Of::Session(session) => Some(session),
@@ -73,8 +73,8 @@ impl Cx {
         }
     }
 
-    /// `None` for a session's own request.
-    pub(crate) fn called(&self) -> Option<&Arc<Called>> {
+    /// Returns `None` in a client's request.
+    pub(crate) fn called(&self) -> Option<&Arc<CallContext>> {
         match &self.0 {
             Of::Session(_) => None,
             Of::Call(called) => Some(called),
@@ -92,8 +92,9 @@ impl Cx {
         }
     }
 
-    /// Who logged in on this session; never changes. In a call that no client began: the calling node, as `@game-1`. A client
-    /// may have that name, too, if the game's logins allow it: nothing is decided by it.
+    /// Returns the account logged in on this session, which never changes. In a call without a client it is
+    /// the calling node, such as `@game-1`. A client can have that name too if the game's logins allow it, so
+    /// the framework bases no decision on it.
     pub fn account(&self) -> &Account {
         match &self.0 {
             Of::Session(session) => &session.account,
@@ -101,11 +102,11 @@ impl Cx {
         }
     }
 
-    /// The role played now, as this or another provider set it last.
+    /// Returns the current role, as last set by this or another provider.
     pub fn role(&self) -> Option<Role> {
         match &self.0 {
             Of::Session(session) => session.role(),
-            Of::Call(called) => called.within.session.as_ref().and_then(|session| session.role),
+            Of::Call(called) => called.scope.session.as_ref().and_then(|session| session.role),
         }
     }
 
@@ -114,12 +115,13 @@ impl Cx {
         self.session().map_or("", |session| &session.client_addr)
     }
 
-    /// The client's version; 0.0.0.0 when it did not say, and in a call.
+    /// The client's version; 0.0.0.0 if it sent none, and in a call.
     pub fn app_version(&self) -> AppVersion {
         self.session().map(|session| session.app_version).unwrap_or_default()
     }
 
-    /// Where this session is, to be kept and sent to later. In a call that no client began, nobody is there.
+    /// Returns this session's address, for sending to it later. In a call without a client it addresses no
+    /// session.
     pub fn link(&self) -> LinkRef {
         match &self.0 {
             Of::Session(session) => session.link(),
@@ -127,24 +129,28 @@ impl Cx {
         }
     }
 
-    /// Why the session ended: 0 when the client closed it, else a number of the code registry. `None` while it lives;
-    /// in `#[on_broken]` there is always one.
+    /// Returns why the session ended: 0 if the client closed it, otherwise a registry code. `None` while it
+    /// is open; always `Some` in `#[on_broken]`.
     pub fn end(&self) -> Option<i32> {
         self.session().and_then(|session| session.end())
     }
 
-    /// Sends to this session. `Ok` means queued. Errors, with nothing sent: `UNAVAILABLE` (its linkd is gone), `BUSY`
-    /// (the linkd reads too slowly).
+    /// Pushes to this session. `Ok` means queued.
+    ///
+    /// # Errors
+    ///
+    /// `UNAVAILABLE` if its linkd is gone, `BUSY` if the linkd reads too slowly. Nothing is sent in either
+    /// case.
     pub fn push<P: Push>(&self, push: &P) -> Result<()> {
         let Some(session) = self.session() else { return self.push_to(&self.link(), push) };
         let conn = &session.conn;
         let sent =
             send::to_one(conn, session.sid, P::TYPE_ID, Head::PROTOCOL, P::LEVEL, send::Body::Message(push));
-        let meters = &conn.gateways.common.meters;
+        let metrics = &conn.gateways.common.metrics;
         match sent {
-            Ok(()) => meters.pushes.add(1),
-            Err(net::outbox::NotQueued::Full { .. }) => meters.dropped(Drop::PushFull),
-            Err(net::outbox::NotQueued::Closed) => meters.dropped(Drop::PushNoLink),
+            Ok(()) => metrics.pushes.add(1),
+            Err(net::outbox::NotQueued::Full { .. }) => metrics.dropped(Drop::PushFull),
+            Err(net::outbox::NotQueued::Closed) => metrics.dropped(Drop::PushNoLink),
         }
         sent.map_err(Error::from)
     }
@@ -170,7 +176,7 @@ impl Cx {
     }
 
     /// See [`Links::broadcast_counted`].
-    pub async fn broadcast_counted<P: Push>(&self, audience: Audience, push: &P) -> Reached {
+    pub async fn broadcast_counted<P: Push>(&self, audience: Audience, push: &P) -> BroadcastReport {
         self.links().broadcast_counted(audience, push).await
     }
 
@@ -184,29 +190,33 @@ impl Cx {
         self.links().kick(link, code, text).await
     }
 
-    /// Logs a role in on this session, or out with `None`. Every linkd decision and provider that sees a later message of
-    /// this session sees the new role. Errors: `UNKNOWN_SESSION` when the session is over and in a call, `BUSY`,
-    /// `UNAVAILABLE`.
+    /// Logs a role in on this session, or out with `None`. Every linkd decision and provider that sees a
+    /// later message of this session sees the new role.
+    ///
+    /// # Errors
+    ///
+    /// `UNKNOWN_SESSION` if the session has ended or in a call; `BUSY`; `UNAVAILABLE`.
     pub fn set_role(&self, role: Option<Role>) -> Result<()> {
         match self.session() {
             Some(session) => session.set_role(role),
-            None => {
-                Err(Error::framework(&code::UNKNOWN_SESSION, "a role is set where its client is connected"))
-            }
+            None => Err(Error::framework(
+                &code::UNKNOWN_SESSION,
+                "a role can only be set in a client's request, not in a redirect call",
+            )),
         }
     }
 
-    /// Who is here, at this provider.
+    /// Returns the sessions on this provider.
     pub fn online(&self) -> &Online {
         &self.gateways().online
     }
 
-    /// For sending later, from outside a handler.
+    /// Returns a handle for sending later, outside a handler.
     pub fn links(&self) -> Links {
         Links(self.gateways().clone())
     }
 
-    /// This provider's number.
+    /// Returns this provider's server id.
     pub fn server_id(&self) -> ServerId {
         self.common().identity.server_id
     }

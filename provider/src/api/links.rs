@@ -1,12 +1,12 @@
-//! The gateways this provider is connected to, and how to reach a session through them from anywhere.
+//! Sends to client sessions through the connected gateways.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use wire::Push;
 
-use crate::gateway::broadcast::{self, Audience, Reached};
-use crate::gateway::delivery::{self, Checked};
+use crate::gateway::broadcast::{self, Audience, BroadcastReport};
+use crate::gateway::delivery::{self, LinkCheck};
 use crate::gateway::disable::{self, Acknowledged};
 use crate::gateway::link_ref::LinkRef;
 use crate::gateway::state::Gateways;
@@ -34,77 +34,85 @@ use crate::shared::metrics::Drop;
 pub struct Links(pub(crate) Arc<Gateways>);
 
 impl Links {
-    /// Sends to one session. `Ok` means queued on its linkd's connection. Errors, with nothing sent: `UNAVAILABLE` (no
-    /// connection to that linkd), `UNKNOWN_SESSION` (that linkd has started anew), `BUSY` (it reads too slowly).
+    /// Pushes to one session. `Ok` means queued on its linkd's connection.
+    ///
+    /// # Errors
+    ///
+    /// `UNAVAILABLE` (no connection to that linkd), `UNKNOWN_SESSION` (that linkd has restarted), `BUSY` (it
+    /// reads too slowly). Nothing is sent in these cases.
     pub fn push_to<P: Push>(&self, link: &LinkRef, push: &P) -> Result<()> {
-        let meters = &self.0.common.meters;
-        let conn = self.0.conns.find(link).inspect_err(|_| meters.dropped(Drop::PushNoLink))?;
+        let metrics = &self.0.common.metrics;
+        let conn = self.0.conns.find(link).inspect_err(|_| metrics.dropped(Drop::PushNoLink))?;
         let head = wire::payload::Head::PROTOCOL;
         send::to_one(&conn, link.sid, P::TYPE_ID, head, P::LEVEL, send::Body::Message(push))
-            .inspect_err(|_| meters.dropped(Drop::PushFull))?;
-        meters.pushes.add(1);
+            .inspect_err(|_| metrics.dropped(Drop::PushFull))?;
+        metrics.pushes.add(1);
         Ok(())
     }
 
-    /// Sends to many sessions, encoding once. Answers for how many it was queued; the rest is counted under
+    /// Pushes to many sessions, encoding once. Returns the number it was queued for; the rest are counted in
     /// `linkstead_provider_dropped_total`.
     pub fn push_all<P: Push>(&self, links: &[LinkRef], push: &P) -> usize {
         self.send_all(links, P::LEVEL, &send::whole(P::TYPE_ID, push))
     }
 
-    /// As [`push_all`](Self::push_all), of what is a client's frame already.
+    /// Like [`push_all`](Self::push_all), for an encoded client frame.
     pub(crate) fn send_all(&self, links: &[LinkRef], level: wire::Level, frame: &[u8]) -> usize {
         let mut queued = 0;
         let (groups, lost) = self.0.conns.group(links);
         for (conn, sids) in groups.values() {
             let sent = send::to_many(conn, sids, level, frame);
-            self.0.common.meters.dropped_many(Drop::PushFull, (sids.len() - sent) as u64);
+            self.0.common.metrics.dropped_many(Drop::PushFull, (sids.len() - sent) as u64);
             queued += sent;
         }
-        self.0.common.meters.dropped_many(Drop::PushNoLink, lost.len() as u64);
-        self.0.common.meters.pushes.add(queued as u64);
+        self.0.common.metrics.dropped_many(Drop::PushNoLink, lost.len() as u64);
+        self.0.common.metrics.pushes.add(queued as u64);
         queued
     }
 
-    /// Sends to every client of every connected linkd, whoever serves it. Answers for how many workers of linkds it was
-    /// queued; a linkd has at least one.
+    /// Pushes to every client of every connected linkd, whichever provider serves it. Returns the number of
+    /// linkd workers it was queued for; a linkd has at least one.
     pub fn broadcast<P: Push>(&self, push: &P) -> usize {
         self.broadcast_to(Audience::Everybody, push)
     }
 
-    /// As [`broadcast`](Self::broadcast), to the clients of this audience.
+    /// Like [`broadcast`](Self::broadcast), limited to an audience.
     pub fn broadcast_to<P: Push>(&self, audience: Audience, push: &P) -> usize {
         broadcast::cast(&self.0, audience, P::LEVEL, &send::whole(P::TYPE_ID, push))
     }
 
-    /// As [`broadcast_to`](Self::broadcast_to), and waits until each worker of each linkd has said what became of it.
-    pub async fn broadcast_counted<P: Push>(&self, audience: Audience, push: &P) -> Reached {
+    /// Like [`broadcast_to`](Self::broadcast_to), but waits for the result from each linkd worker.
+    pub async fn broadcast_counted<P: Push>(&self, audience: Audience, push: &P) -> BroadcastReport {
         broadcast::count(&self.0, audience, P::LEVEL, send::whole(P::TYPE_ID, push)).await
     }
 
-    /// As [`push_all`](Self::push_all), and waits until the linkds have said whom it did not reach: sessions that are
-    /// gone, whose linkd can't be reached or takes no more. A client that reads too slowly is closed instead, which is
-    /// heard as the end of its session.
+    /// Like [`push_all`](Self::push_all), but waits for the linkds and returns the sessions it missed: those
+    /// that are gone, or whose linkd is unreachable or full. A client that reads too slowly is disconnected
+    /// instead, which is reported as the end of its session.
     pub async fn push_counted<P: Push>(&self, links: &[LinkRef], push: &P) -> Vec<LinkRef> {
         delivery::push(&self.0, links, P::LEVEL, send::whole(P::TYPE_ID, push)).await
     }
 
-    /// Asks the linkds whether these sessions are still there, to clean up after those that are not.
-    pub async fn check(&self, links: &[LinkRef]) -> Checked {
+    /// Checks with the linkds whether these sessions still exist, so that the game can clean up after ended
+    /// ones.
+    pub async fn check(&self, links: &[LinkRef]) -> LinkCheck {
         delivery::check(&self.0, links).await
     }
 
-    /// Closes this provider to new players, or opens it again: from the acknowledgement of a linkd on it sends nobody
-    /// new here; who is here stays. Waits for all connected linkds, at most `timeout` (more than 5 s are 5 s), and says
-    /// who has not answered; ask again then.
+    /// Disables this provider for new players, or enables it again. After acknowledging, a linkd routes no
+    /// new sessions here; existing ones stay. Waits for all connected linkds for at most `timeout` (capped at
+    /// 5 s) and reports those that did not respond; call again in that case.
     pub async fn set_disabled(&self, disabled: bool, timeout: Duration) -> Acknowledged {
         disable::set(&self.0, disabled, timeout.min(Duration::from_secs(5))).await
     }
 
-    /// Ends a session: the client receives `code` and `text`, and nothing of the session runs here any more. It is
-    /// repeated until its linkd has confirmed it or can hold the session no more (it has started anew, or its lease at the
-    /// directory is over). Returns then; fails with `UNAVAILABLE` after 15 s, and with `BUSY` when too many kicks wait.
-    /// The kick goes on, also when this future is dropped.
+    /// Ends a session: the client receives `code` and `text`, and no more of its requests run here. The kick
+    /// is retried until the linkd confirms it or can no longer hold the session (it restarted, or its lease
+    /// at the service manager expired). It continues even if this future is dropped or times out.
+    ///
+    /// # Errors
+    ///
+    /// `UNAVAILABLE` after 15 s; `BUSY` if too many kicks are pending.
     pub async fn kick(&self, link: &LinkRef, code: i32, text: &str) -> Result<()> {
         kick_sender::kick(&self.0, link, code, text).await
     }

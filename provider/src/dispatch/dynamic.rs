@@ -8,8 +8,11 @@ use crate::gateway::link_ref::LinkRef;
 use crate::shared::error::Result;
 
 impl Cx {
-    /// Binds dynamic module `M` to this provider for this session. Errors: what the linkd refuses with, such as
-    /// `UNKNOWN_SESSION` or `NOT_OWNER`.
+    /// Binds dynamic module `M` to this provider for this session.
+    ///
+    /// # Errors
+    ///
+    /// The code that the linkd rejects it with, such as `UNKNOWN_SESSION` or `NOT_OWNER`.
     pub async fn bind<M: Module>(&self) -> Result<()> {
         let refused = self.links().bind::<M>(&[self.link()]).await?;
         bind::only(&refused)
@@ -23,8 +26,8 @@ impl Cx {
 }
 
 impl Links {
-    /// Binds dynamic module `M` to this provider for these sessions: their requests to it come here until unbound.
-    /// Answers the sessions for which nothing was done, each with a number of the code registry.
+    /// Binds dynamic module `M` to this provider for these sessions, until they are unbound. Returns the
+    /// sessions that were not bound, each with a registry code.
     pub async fn bind<M: Module>(&self, links: &[LinkRef]) -> Result<Vec<(LinkRef, i32)>> {
         bind::bind(&self.0, &M::DESCRIPTOR, links).await
     }

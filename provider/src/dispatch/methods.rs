@@ -11,19 +11,20 @@ use tables::Durability;
 use super::module::Module;
 use crate::api::cx::Cx;
 use crate::redirect::Calls;
+use crate::redirect::codec::{self, CallInfo};
 use crate::redirect::method::{Argument, Entry, Start};
-use crate::redirect::run::{self, Ask};
 use crate::shared::error::Result;
 use crate::shared::method::Method;
-use crate::tx::drive::{Ended, Way, drive};
+use crate::tx::drive::{Ended, RunOptions, drive};
 use crate::tx::{Tx, once};
 
-/// A module that others call. Written by `#[module]` for each block that has a `#[redirect_…]` method.
+/// A module with redirect methods. Implemented by `#[module]` for each block that has a `#[redirect_…]`
+/// method.
 pub trait Redirected: Module {
-    /// What calls them: `RankCalls` for a module `Rank`.
+    /// The generated caller type: `RankCalls` for a module `Rank`.
     type Calls;
 
-    /// What calls the methods, from what reaches their owners.
+    /// Wraps the untyped handle in the generated caller type.
     fn calls(calls: Calls) -> Self::Calls;
 }
 
@@ -40,7 +41,7 @@ impl<M: Module> Methods<M> {
         methods
     }
 
-    /// Adds a method that is no transaction.
+    /// Adds a non-transactional method.
     pub fn plain<Q, A, F, R>(&mut self, method: &'static Method, run: F)
     where
         Q: DeserializeOwned + Send + 'static,
@@ -51,15 +52,15 @@ impl<M: Module> Methods<M> {
         let module = self.module.clone();
         self.add(
             method,
-            Box::new(move |cx, body, ask| {
-                let arguments: Q = run::read(body)?;
-                let running = run(module.clone(), cx, ask.place, arguments);
-                Ok(Box::pin(async move { run::write(&running.await?) }))
+            Box::new(move |cx, body, info| {
+                let arguments: Q = codec::read(body)?;
+                let running = run(module.clone(), cx, info.place, arguments);
+                Ok(Box::pin(async move { codec::write(&running.await?) }))
             }),
         );
     }
 
-    /// Adds a method that is a transaction: its arguments are read anew for each run.
+    /// Adds a transactional method. Its arguments are decoded again for each attempt.
     pub fn transaction<Q, A, F, R>(&mut self, method: &'static Method, run: F)
     where
         Q: DeserializeOwned + Send + 'static,
@@ -70,16 +71,16 @@ impl<M: Module> Methods<M> {
         let module = self.module.clone();
         self.add(
             method,
-            Box::new(move |cx, body, ask| {
-                let mut first = Some(run::read::<Q>(body)?);
+            Box::new(move |cx, body, info| {
+                let mut first = Some(codec::read::<Q>(body)?);
                 let (module, body) = (module.clone(), body.clone());
                 Ok(Box::pin(async move {
-                    let place = ask.place;
+                    let place = info.place;
                     let handler = |tx| {
-                        let arguments = first.take().map_or_else(|| run::read(&body), Ok)?;
+                        let arguments = first.take().map_or_else(|| codec::read(&body), Ok)?;
                         Ok(run(module.clone(), tx, place, arguments))
                     };
-                    transaction(cx, method, ask, handler).await
+                    transaction(cx, method, info, handler).await
                 }))
             }),
         );
@@ -90,28 +91,28 @@ impl<M: Module> Methods<M> {
     }
 }
 
-/// Runs a method that is a transaction; its result as it travels.
+/// Runs a transactional method and returns its encoded result.
 async fn transaction<A, F>(
     cx: Cx,
     method: &'static Method,
-    ask: Ask,
+    info: CallInfo,
     handler: impl FnMut(Tx) -> Result<F>,
 ) -> Result<Bytes>
 where
     A: Serialize,
     F: Future<Output = Result<A>>,
 {
-    let table = cx.common().once.get().filter(|_| ask.once > 0);
+    let table = cx.common().once.get().filter(|_| info.once > 0);
     let once = table.map(|table| {
-        let group = method.group(ask.place).unwrap_or(ask.place);
-        let (node, epoch) = (&ask.caller.0, ask.caller.1);
-        once::of_call(table, (node, epoch), (ask.module, group), ask.once, ask.digest)
+        let group = method.group(info.place).unwrap_or(info.place);
+        let (node, epoch) = (&info.caller.0, info.caller.1);
+        once::of_call(table, (node, epoch), (info.module, group), info.once, info.digest)
     });
-    let durability = if ask.elsewhere { Durability::Sync } else { Durability::Memory };
-    let encode = |result: &A| run::write(result).map(Vec::from);
-    let way = Way { protocol: method.name, once, durability, encode };
-    match drive(&cx, &way, handler).await {
-        Ended::Ran(result) => run::write(&result?),
+    let durability = if info.elsewhere { Durability::Sync } else { Durability::Memory };
+    let encode = |result: &A| codec::write(result).map(Vec::from);
+    let options = RunOptions { protocol: method.name, once, durability, encode };
+    match drive(&cx, &options, handler).await {
+        Ended::Ran(result) => codec::write(&result?),
         Ended::Before(reply) => Ok(reply.into()),
     }
 }

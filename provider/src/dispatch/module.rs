@@ -1,4 +1,4 @@
-//! What a module is to the framework: its description and its handlers. `#[module]` writes the implementation.
+//! The `Module` trait and handler registration. `#[module]` generates the implementation.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -15,24 +15,24 @@ use crate::gateway::job::Work;
 use crate::gateway::reply::Answer;
 use crate::shared::descriptor::{Descriptor, Protocol};
 use crate::shared::error::{Error, Result};
-use crate::tx::drive::{Ended, Way, drive};
+use crate::tx::drive::{Ended, RunOptions, drive};
 use crate::tx::{Tx, once};
 
-/// A numbered group of protocols that gateways route to a provider. Written by `#[module]`.
+/// A numbered set of protocols that gateways route to a provider. Implemented by `#[module]`.
 pub trait Module: Send + Sync + Sized + 'static {
-    /// What is announced to every gateway.
+    /// The description announced to every gateway.
     const DESCRIPTOR: Descriptor;
 
-    /// Puts each handler into the table.
+    /// Registers the handlers.
     fn handlers(handlers: &mut Handlers<Self>);
 
-    /// Puts each method that other providers call into the table.
+    /// Registers the redirect methods.
     fn methods(_methods: &mut Methods<Self>) {}
 }
 
-/// What a request, a reply or a push may be: anything that derives `prost::Message`.
+/// A request, reply or push: any type that derives `prost::Message`.
 #[diagnostic::on_unimplemented(
-    message = "`{Self}` can't travel between a client and a handler",
+    message = "`{Self}` cannot be sent between a client and a handler",
     label = "not a protobuf message",
     note = "derive it: `#[derive(Clone, PartialEq, prost::Message)]`, each field with `#[prost(…, tag = \"…\")]`"
 )]
@@ -41,9 +41,9 @@ pub trait Payload: Message + Default + 'static {}
 #[diagnostic::do_not_recommend]
 impl<M: Message + Default + 'static> Payload for M {}
 
-/// Begins one request: reads the body where it was received and builds the work that ends with the answer.
+/// Decodes a request from the receive buffer and builds the future that runs it and replies.
 pub(crate) type Start = Box<dyn Fn(Cx, Answer, &[u8]) -> Result<Work, prost::DecodeError> + Send + Sync>;
-/// Runs when a session is over.
+/// Runs when a session has ended.
 pub(crate) type Hook = Arc<dyn Fn(Cx) -> Work + Send + Sync>;
 
 /// One row of the dispatch table.
@@ -70,7 +70,7 @@ impl<M: Module> Handlers<M> {
         handlers
     }
 
-    /// Adds a handler, which gives the session back with its result: the reply needs it.
+    /// Adds a handler. It returns the context with its result, because the reply needs it.
     pub fn request<Q, A, F, R>(&mut self, protocol: &'static Protocol, _rpc: Rpc<Q, A>, handler: F)
     where
         Q: Payload,
@@ -86,7 +86,7 @@ impl<M: Module> Handlers<M> {
             Ok(Box::pin(async move {
                 let (cx, result) = handler(module, cx, request).await;
                 if let Err(unsent) = answer.finish(cx.session(), protocol, result) {
-                    // In a box of its own: every request carries the room for what is written here.
+                    // Boxed, so that this rare path does not enlarge every request's future.
                     Box::pin(answer.wait(cx.session(), unsent)).await;
                 }
             }))
@@ -94,7 +94,7 @@ impl<M: Module> Handlers<M> {
         self.entries.push(Entry { type_id, protocol, start });
     }
 
-    /// Adds a handler that is a transaction. `field`: the request's that says which request it is, if it is done once.
+    /// Adds a transactional handler. `field` is the tag of the request id field used for deduplication, or 0.
     pub fn transaction<Q, A, F, R>(
         &mut self,
         protocol: &'static Protocol,
@@ -114,7 +114,7 @@ impl<M: Module> Handlers<M> {
             let (module, body) = (module.clone(), body.to_vec());
             Ok(Box::pin(async move {
                 let run = |tx| {
-                    // The first run has what was decoded to see whether it can be.
+                    // The first attempt reuses the request that was decoded for validation.
                     let request = first.take().map_or_else(|| Q::decode(body.as_slice()), Ok);
                     let request =
                         request.map_err(|error| Error::framework(&code::DECODE_ERROR, error.to_string()))?;
@@ -124,8 +124,8 @@ impl<M: Module> Handlers<M> {
                     Ok(once) => {
                         let encode = |reply: &A| Ok(reply.encode_to_vec());
                         let durability = Durability::Memory;
-                        let way = Way { protocol: protocol.name, once, durability, encode };
-                        drive(&cx, &way, run).await
+                        let options = RunOptions { protocol: protocol.name, once, durability, encode };
+                        drive(&cx, &options, run).await
                     }
                     Err(error) => Ended::Ran(Err(error)),
                 };
@@ -134,7 +134,7 @@ impl<M: Module> Handlers<M> {
                     Ended::Before(reply) => A::decode(reply.as_slice()).map_err(|error| {
                         Error::framework(
                             &code::EXCEPTION,
-                            format!("a reply that was kept can't be read: {error}"),
+                            format!("failed to decode a stored reply: {error}"),
                         )
                     }),
                 };
@@ -147,7 +147,7 @@ impl<M: Module> Handlers<M> {
         self.transactional = true;
     }
 
-    /// Adds what runs after the last request of a session that ended.
+    /// Adds the hook that runs after the last request of an ended session.
     pub fn broken<F, R>(&mut self, handler: F)
     where
         F: Fn(Arc<M>, Cx) -> R + Send + Sync + Copy + 'static,

@@ -1,5 +1,5 @@
-//! The hot path: a request is found, decoded where it was received, and run to its end in the reader, as long as the
-//! batch has not used up its time. What doesn't end at once goes to the pool.
+//! The hot path: looks up a request, decodes it in the receive buffer and runs it on the reader thread while
+//! the batch has time left. Requests that do not finish immediately go to the pool.
 
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
@@ -22,39 +22,39 @@ use crate::gateway::request_queue::{Action, Dropped, Event};
 use crate::gateway::session::{Opened, Session};
 use crate::shared::metrics::Drop;
 
-/// A batch that has used this much runs nothing more itself: others wait behind it.
+/// After this time a batch runs no more requests inline, because other work waits behind it.
 const INLINE_BUDGET: Span = Span::micros(200);
 
-/// Requests between two looks at the clock: a look costs about a tenth of a small request.
+/// Requests between two clock reads; a read costs about a tenth of a small request.
 const REQUESTS_PER_CLOCK: u32 = 8;
 
 /// Why a request is not run.
-enum Unfit {
+enum Rejection {
     NoSession(Dropped),
-    /// The code for who asks; the cause to count when nobody does.
+    /// The code to reply with, and the cause to count if no reply is expected.
     Refused(&'static Code, Option<Drop>),
 }
 
 /// Receives the frames of one linkd connection.
-pub(crate) struct Intake {
+pub(crate) struct RequestReader {
     conn: Arc<Conn>,
     table: Arc<Table>,
     /// When the batch began; `None` between batches.
     batch: Option<Mono>,
-    /// Read before the batch, after every few requests of it and after one that waits, which is often enough.
+    /// Read before the batch, after every few requests, and after a request that waits.
     now: Mono,
     /// Requests run since the clock was read.
     unclocked: u32,
-    /// Counted here and added up at the batch's end.
+    /// Counted locally and added to the metrics at the end of the batch.
     requests: u64,
     inline: u64,
     actions: Vec<ConnAction>,
 }
 
-impl Handler for Intake {
+impl Handler for RequestReader {
     fn around<W, R>(whole: &mut W, part: impl Fn(&mut W) -> &mut Self, batch: impl FnOnce(&mut W) -> R) -> R {
         let conn = part(whole).conn.clone();
-        // Whatever a handler spawns or waits for belongs to the pool, where it would go on.
+        // Tasks and timers that a handler creates must belong to the pool, where it would continue.
         let _pool = conn.gateways.common.pool().enter();
         batch(whole)
     }
@@ -74,7 +74,7 @@ impl Handler for Intake {
                 auth::authenticate(&self.conn.gateways, &self.conn.link, &frame);
                 Ok(())
             }
-            kind => Err(refused(format!("kind {} does not belong on a provider's connection", kind.0))),
+            kind => Err(refused(format!("unexpected message kind {} on a provider connection", kind.0))),
         }
     }
 
@@ -82,12 +82,12 @@ impl Handler for Intake {
         let Some(began) = self.batch.take() else { return };
         self.count();
         self.conn.batch_end();
-        // What ran here kept everything behind it waiting.
+        // Inline work delayed everything behind it.
         self.conn.gateways.common.gauge.note(self.now.since(began));
     }
 }
 
-impl Intake {
+impl RequestReader {
     pub fn new(conn: Arc<Conn>, table: Arc<Table>) -> Self {
         Self {
             conn,
@@ -101,11 +101,11 @@ impl Intake {
         }
     }
 
-    /// Before anything is sent: whoever has an answer finds it counted.
+    /// Updates the metrics before anything is sent, so that a request is counted when its reply arrives.
     fn count(&mut self) {
-        let meters = &self.conn.gateways.common.meters;
-        meters.requests.add(std::mem::take(&mut self.requests));
-        meters.inline.add(std::mem::take(&mut self.inline));
+        let metrics = &self.conn.gateways.common.metrics;
+        metrics.requests.add(std::mem::take(&mut self.requests));
+        metrics.inline.add(std::mem::take(&mut self.inline));
     }
 
     fn dispatch(&mut self, frame: Frame<'_>) -> Result<(), Closed> {
@@ -113,11 +113,11 @@ impl Intake {
         self.requests += 1;
         let gateways = &self.conn.gateways;
         let Ok((head, body)) = payload::decode(frame.body) else {
-            gateways.common.meters.dropped(Drop::BadPayload);
+            gateways.common.metrics.dropped(Drop::BadPayload);
             return Ok(());
         };
         let Some(answer) = Answer::to(type_id, head) else {
-            gateways.common.meters.dropped(Drop::Response);
+            gateways.common.metrics.dropped(Drop::Response);
             return Ok(());
         };
         let mut actions = std::mem::take(&mut self.actions);
@@ -126,10 +126,10 @@ impl Intake {
         self.actions = actions;
         match admitted {
             Ok(()) => {}
-            Err(Unfit::NoSession(why)) => self.conn.gateways.common.meters.dropped(why.into()),
-            Err(Unfit::Refused(code, drop)) => {
+            Err(Rejection::NoSession(why)) => self.conn.gateways.common.metrics.dropped(why.into()),
+            Err(Rejection::Refused(code, drop)) => {
                 if let (None, Some(drop)) = (answer.request, drop) {
-                    self.conn.gateways.common.meters.dropped(drop);
+                    self.conn.gateways.common.metrics.dropped(drop);
                 }
                 answer.refuse(&self.conn, link_sid, code);
             }
@@ -137,7 +137,7 @@ impl Intake {
         Ok(())
     }
 
-    /// Looks the session up, builds the work and has the core queue it, all under one lock.
+    /// Looks up the session, builds the job and queues it, all under one lock.
     fn admit(
         &self,
         sid: LinkSid,
@@ -145,22 +145,22 @@ impl Intake {
         answer: Answer,
         body: &[u8],
         actions: &mut Vec<ConnAction>,
-    ) -> Result<(), Unfit> {
+    ) -> Result<(), Rejection> {
         let mut sessions = self.conn.sessions();
-        let session = sessions.state(sid).map_err(Unfit::NoSession)?;
+        let session = sessions.state(sid).map_err(Rejection::NoSession)?;
         let entry = self.table.get(type_id);
-        let entry = entry.ok_or(Unfit::Refused(&code::UNKNOWN_PROTOCOL, Some(Drop::UnknownNotify)))?;
+        let entry = entry.ok_or(Rejection::Refused(&code::UNKNOWN_PROTOCOL, Some(Drop::UnknownNotify)))?;
         if !self.conn.gateways.common.gauge.pressure().admits(entry.protocol.level) {
-            return Err(Unfit::Refused(&code::BUSY, None));
+            return Err(Rejection::Refused(&code::BUSY, None));
         }
-        let unreadable = |_| Unfit::Refused(&code::DECODE_ERROR, Some(Drop::BadNotify));
+        let unreadable = |_| Rejection::Refused(&code::DECODE_ERROR, Some(Drop::BadNotify));
         let work = (entry.start)(Cx::new(session.clone()), answer, body).map_err(unreadable)?;
         let parallel = entry.protocol.parallel;
         sessions.step(self.now, Event::Dispatch { sid, job: Job { work, answer }, parallel }, actions);
         Ok(())
     }
 
-    /// Steps the core and does what it wants; requests run here while there is time.
+    /// Steps the request queues and performs the actions; requests run inline while there is time.
     fn step(&mut self, event: ConnEvent) {
         let mut actions = std::mem::take(&mut self.actions);
         self.conn.step_into(self.now, event, &mut actions);
@@ -191,7 +191,7 @@ impl Intake {
             self.conn.link.outbox.flush_early();
         }
         match polled {
-            // The pool polls it again, and that registers the waker which counts.
+            // The pool polls it again, which registers the real waker.
             Poll::Pending => return self.conn.hand_over(sid, job, parallel, waited),
             Poll::Ready(Ok(())) => {}
             Poll::Ready(Err(text)) => self.conn.broke(sid, job.answer, &text),
@@ -201,12 +201,12 @@ impl Intake {
     }
 
     fn opened(&mut self, body: &[u8]) -> Result<(), Closed> {
-        let bad = |why: String| refused(format!("an Opened can't be read: {why}"));
+        let bad = |why: String| refused(format!("failed to decode an Opened message: {why}"));
         let opened = message::Opened::decode(body).map_err(|error| bad(error.to_string()))?;
         let account = Account::new(&opened.account).map_err(|error| bad(error.to_string()))?;
         let sid = LinkSid(opened.link_sid);
         if !matches!(self.conn.session(sid), Err(Dropped::NotOpen)) {
-            self.conn.gateways.common.meters.dropped(Drop::Ignored);
+            self.conn.gateways.common.metrics.dropped(Drop::Ignored);
             return Ok(());
         }
         let opened = Opened {
@@ -218,7 +218,7 @@ impl Intake {
         };
         let state = Session::open(self.conn.clone(), opened);
         self.step(Event::Opened { sid, state });
-        if self.conn.gateways.kicking.contains(&self.conn.link_ref(sid)) {
+        if self.conn.gateways.kicks.contains(&self.conn.link_ref(sid)) {
             self.step(Event::Kicked { sid });
         }
         Ok(())
@@ -228,7 +228,7 @@ impl Intake {
         let UserState { link_sid, role } = UserState::decode(head).map_err(bad_head)?;
         match self.conn.session(link_sid) {
             Ok(session) => session.role_changed(role),
-            Err(why) => self.conn.gateways.common.meters.dropped(why.into()),
+            Err(why) => self.conn.gateways.common.metrics.dropped(why.into()),
         }
         Ok(())
     }

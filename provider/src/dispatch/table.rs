@@ -1,4 +1,4 @@
-//! Every handler of every module of this provider, by the number that stands on a request.
+//! The handlers of all modules, by request type id.
 
 use std::sync::Arc;
 
@@ -20,12 +20,12 @@ use crate::shared::start_error::StartError;
 #[derive(Default)]
 pub(crate) struct Table {
     entries: FastMap<TypeId, Entry>,
-    /// What runs when a session is over, in the order of the modules.
+    /// Session-end hooks, in module order.
     pub hooks: Vec<(&'static str, Hook)>,
     pub modules: Vec<Descriptor>,
     /// Some handlers are transactions.
     pub transactional: bool,
-    /// What other providers call.
+    /// The redirect methods.
     pub methods: MethodTable,
 }
 
@@ -53,14 +53,14 @@ impl Table {
         Ok(())
     }
 
-    /// Names what `protocols.lock` should hold, sorted.
+    /// Returns the sorted lines of `protocols.lock`.
     pub fn lock(modules: &[Descriptor]) -> Vec<String> {
         let mut lines: Vec<String> = modules.iter().flat_map(Descriptor::lock_lines).collect();
         lines.sort();
         lines
     }
 
-    /// Handlers in all.
+    /// Returns the number of handlers.
     pub fn len(&self) -> usize {
         self.entries.len()
     }
@@ -84,7 +84,7 @@ impl ModuleHooks for Table {
         common.spawn(async move {
             for (module, hook) in &self.hooks {
                 if let Err(panic) = job::run(hook(Cx::new(session.clone()))).await {
-                    session.conn.gateways.common.meters.panics.add(1);
+                    session.conn.gateways.common.metrics.panics.add(1);
                     tracing::error!(module, panic, "the hook of an ended session panicked");
                 }
             }

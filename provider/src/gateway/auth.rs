@@ -1,4 +1,4 @@
-//! The game's own judgement of logins, for `linkd.auth = "module"`.
+//! Authentication of logins by the game, for `linkd.auth = "module"`.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -16,30 +16,30 @@ use wire::node::Frame;
 use super::state::Gateways;
 use crate::shared::error::{Error, Result};
 
-/// Judgements under way at once; a gateway that asks for more is answered BUSY.
+/// Limit on concurrent authentications; further requests get BUSY.
 const RUNNING_MAX: usize = 1_024;
-/// When a gateway names no deadline.
+/// The timeout if the gateway specifies none.
 const DEADLINE: Duration = Duration::from_secs(10);
 
-/// A player who wants in.
+/// A login to authenticate.
 #[derive(Debug, Clone)]
 pub struct AuthRequest {
-    /// What the client says it is, if it says anything. Not proven.
+    /// The account that the client claims, if any. Not verified.
     pub account: Option<Account>,
-    /// The proof, up to 64 KiB: whatever the game's clients send. `Debug` shows `***`.
+    /// The game-defined credential, up to 64 KiB. `Debug` shows `***`.
     pub token: Secret,
-    /// Of the client; 0 when it states none.
+    /// The client's version; 0 if it sends none.
     pub app_version: AppVersion,
     /// The client's `address:port`.
     pub client_addr: String,
 }
 
-/// Says who a player is. One provider with an authenticator is enough for a cluster; of several a gateway always asks
-/// the same one for an account.
+/// Authenticates players. One provider with an authenticator is enough for a cluster; if there are several, a
+/// gateway always uses the same one for a given account.
 ///
-/// The answer is awaited `linkd.auth_call_timeout` (5 s unless set) and then given up. A gateway never asks twice for one
-/// login: a proof may be good only once. An [`Error::Game`] tells the client `AUTH_REFUSED`; of an
-/// [`Error::Framework`] it hears the code when that is the client's to mend.
+/// The gateway waits for `linkd.auth_call_timeout` (5 s by default). It never retries a login, because a
+/// credential may be single-use. An [`Error::Game`] reaches the client as `AUTH_REFUSED`; the code of an
+/// [`Error::Framework`] is passed on if the client is at fault.
 ///
 /// ```
 /// use linkstead::{Account, AuthRequest, Authenticator, Error, Result, module};
@@ -60,59 +60,60 @@ pub struct AuthRequest {
 /// let game = linkstead::provider("game").authenticator(Passwords).module(|_| Ok(Cave));
 /// ```
 pub trait Authenticator: Send + Sync + 'static {
-    /// The account that the proof proves, or why not. Two judgements may run at once. Dropped at any `.await` when the
-    /// time is over.
+    /// Returns the account that the credential proves. Calls may run concurrently. On timeout the future is
+    /// dropped at any `.await`.
     fn authenticate(&self, request: AuthRequest) -> impl Future<Output = Result<Account>> + Send;
 }
 
-type Judging = Pin<Box<dyn Future<Output = Result<Account>> + Send>>;
+type AuthFuture = Pin<Box<dyn Future<Output = Result<Account>> + Send>>;
 
-/// An authenticator whose type is forgotten, with its bound.
+/// A type-erased authenticator with its concurrency limit.
 #[derive(Clone)]
-pub(crate) struct Judge {
-    judge: Arc<dyn Fn(AuthRequest) -> Judging + Send + Sync>,
+pub(crate) struct AuthHandler {
+    auth_handler: Arc<dyn Fn(AuthRequest) -> AuthFuture + Send + Sync>,
     running: Arc<Semaphore>,
 }
 
-impl Judge {
+impl AuthHandler {
     pub fn new(authenticator: impl Authenticator) -> Self {
         let authenticator = Arc::new(authenticator);
-        let judge = move |request| -> Judging {
+        let auth_handler = move |request| -> AuthFuture {
             let authenticator = authenticator.clone();
             Box::pin(async move { authenticator.authenticate(request).await })
         };
-        Self { judge: Arc::new(judge), running: Arc::new(Semaphore::new(RUNNING_MAX)) }
+        Self { auth_handler: Arc::new(auth_handler), running: Arc::new(Semaphore::new(RUNNING_MAX)) }
     }
 }
 
-/// Answers an Authenticate exactly once, unless the connection ends first.
+/// Replies to an Authenticate exactly once, unless the connection ends first.
 pub(crate) fn authenticate(gateways: &Arc<Gateways>, link: &Link, frame: &Frame<'_>) {
     let call = frame.meta.call;
     let refuse = |code: &'static Code, text: &str| {
-        // What can't be queued is a connection that ends, and the gateway knows then.
+        // Queueing fails only on a closing connection, which the gateway notices.
         let _ = link.refuse(call, code, text);
     };
-    let Some(judge) = &gateways.judge else {
+    let Some(auth_handler) = &gateways.auth_handler else {
         return refuse(&code::ROLE_VIOLATION, "this provider has no authenticator");
     };
     let Some(request) = read(frame.body) else {
-        return refuse(&code::DECODE_ERROR, "an Authenticate can't be read");
+        return refuse(&code::DECODE_ERROR, "failed to decode an Authenticate message");
     };
     if gateways.common.draining.load(std::sync::atomic::Ordering::Acquire) {
-        return refuse(&code::BUSY, "this provider stops");
+        return refuse(&code::BUSY, "the provider is shutting down");
     }
-    let Ok(permit) = judge.running.clone().try_acquire_owned() else {
-        return refuse(&code::BUSY, "too many logins are being judged");
+    let Ok(permit) = auth_handler.running.clone().try_acquire_owned() else {
+        return refuse(&code::BUSY, "too many concurrent authentications");
     };
     let deadline = match frame.meta.deadline_ms {
         0 => DEADLINE,
         ms => Duration::from_millis(ms.into()),
     };
-    let (judging, link, pool) = ((judge.judge)(request), link.clone(), gateways.common.pool().clone());
+    let (authenticating, link, pool) =
+        ((auth_handler.auth_handler)(request), link.clone(), gateways.common.pool().clone());
     gateways.common.spawn(async move {
         let _permit = permit;
-        // A task of its own, so that a panic is seen here.
-        let mut running = pool.spawn(judging);
+        // A separate task, so that a panic can be caught here.
+        let mut running = pool.spawn(authenticating);
         let code = match tokio::time::timeout(deadline, &mut running).await {
             Ok(Ok(Ok(account))) => {
                 let account = account.as_str().to_owned();
@@ -132,7 +133,7 @@ pub(crate) fn authenticate(gateways: &Arc<Gateways>, link: &Link, frame: &Frame<
                 &code::TIMEOUT
             }
         };
-        // The text stays here: it may say something about the proof.
+        // The error text is not sent: it may reveal something about the credential.
         let _ = link.refuse(call, code, "");
     });
 }

@@ -1,5 +1,4 @@
-//! Back-pressure toward a linkd that reads slowly: replies wait for room, and while much waits nothing more is read
-//! from it.
+//! Backpressure for a linkd that reads slowly: replies wait for buffer space, and reading from it pauses.
 
 use std::future::Future;
 use std::io;
@@ -13,10 +12,10 @@ use tokio::io::{AsyncRead, ReadBuf};
 
 use crate::shared::common::Common;
 
-/// While this much waits to be sent, nothing is read. The other half of the outbox takes what the requests already here
-/// still send.
+/// Reading pauses while this much is queued. The other half of the send buffer is for requests already in
+/// flight.
 pub const PAUSE_BYTES: usize = net::link::OUTBOX_BYTES_MAX / 2;
-/// Reading and waiting replies go on when less than this waits.
+/// Reading and waiting replies resume below this.
 const RESUME_BYTES: usize = PAUSE_BYTES / 2;
 
 /// Tries `push` until it is queued or the connection closes.
@@ -35,26 +34,26 @@ pub(crate) async fn retry(
     }
 }
 
-/// The reading half of a connection, which pauses while its sending half is crowded. A linkd that keeps it paused for
-/// longer than a peer may be silent is given up.
-pub(crate) struct Gate<R> {
+/// The read half of a connection, paused while the send buffer is too full. A linkd that keeps it paused for
+/// longer than the heartbeat timeout is disconnected.
+pub(crate) struct ReadThrottle<R> {
     read: R,
     outbox: Outbox,
     common: Arc<Common>,
     pause: Option<Pin<Box<dyn Future<Output = ()> + Send>>>,
 }
 
-impl<R> Gate<R> {
+impl<R> ReadThrottle<R> {
     pub fn new(read: R, outbox: Outbox, common: Arc<Common>) -> Self {
         Self { read, outbox, common, pause: None }
     }
 
-    fn poll_room(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+    fn poll_capacity(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         if self.pause.is_none() {
             if self.outbox.queued() < PAUSE_BYTES {
                 return Poll::Ready(());
             }
-            self.common.meters.pauses.add(1);
+            self.common.metrics.pauses.add(1);
             let outbox = self.outbox.clone();
             self.pause = Some(Box::pin(async move { outbox.below(RESUME_BYTES).await }));
             self.outbox.wake();
@@ -67,10 +66,10 @@ impl<R> Gate<R> {
     }
 }
 
-impl<R: AsyncRead + Unpin> AsyncRead for Gate<R> {
+impl<R: AsyncRead + Unpin> AsyncRead for ReadThrottle<R> {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let this = self.get_mut();
-        ready!(this.poll_room(cx));
+        ready!(this.poll_capacity(cx));
         Pin::new(&mut this.read).poll_read(cx, buf)
     }
 }

@@ -1,4 +1,4 @@
-//! Dynamic modules: tying sessions to this provider and letting them go.
+//! Binds sessions to this provider for a dynamic module, and unbinds them.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -35,7 +35,7 @@ pub(crate) async fn unbind(
     each(gateways, module, links, link::UNBIND, call).await
 }
 
-/// One call per connection and `BIND_SIDS_MAX` sessions.
+/// Makes one call per connection and per `BIND_SIDS_MAX` sessions.
 async fn each<M: prost::Message>(
     gateways: &Arc<Gateways>,
     module: &Descriptor,

@@ -1,4 +1,4 @@
-//! To everybody: one frame for each worker of each linkd, which hands it to its clients in turns.
+//! Broadcasts: one frame per linkd worker, which delivers it to its clients in batches.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,27 +15,28 @@ use super::state::Gateways;
 use crate::shared::error::Error;
 use crate::shared::metrics::Drop;
 
-/// How long a worker may take to hand a broadcast to all its clients.
+/// How long a worker may take to deliver a broadcast to all its clients.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Which clients a broadcast is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Audience {
+    /// All clients.
     #[default]
     Everybody,
-    /// Clients whose version has the same first number as this provider's, and those that state none.
+    /// Clients with the same major version as this provider, and clients that send no version.
     SameVersion,
 }
 
-/// What became of a broadcast.
+/// The outcome of a broadcast.
 #[derive(Debug, Clone, Default)]
-pub struct Reached {
+pub struct BroadcastReport {
     /// Sessions it was queued for.
     pub sent: u64,
-    /// Sessions that did not get it, because their linkd sends more than it may.
+    /// Sessions that were skipped because their linkd exceeded its egress limit.
     pub shed: u64,
-    /// Workers of linkds that did not take it, and why: `LIMIT` (too large), `BUSY` (too many at once), `TIMEOUT` and
-    /// `UNAVAILABLE` (some of their clients may have got it).
+    /// Linkd workers that failed, and why: `LIMIT` (too large), `BUSY` (too many concurrent broadcasts),
+    /// `TIMEOUT` or `UNAVAILABLE` (some of their clients may have received it).
     pub failed: Vec<(NodeId, Error)>,
 }
 
@@ -48,28 +49,28 @@ impl Audience {
     }
 }
 
-/// Sends and forgets. Answers for how many workers it was queued.
+/// Sends without waiting. Returns the number of workers it was queued for.
 pub(crate) fn cast(gateways: &Gateways, audience: Audience, level: Level, frame: &[u8]) -> usize {
     let version = audience.version(gateways);
     let sent = |conn: &Arc<Conn>| match send::to_all(conn, version, level, frame) {
         Ok(()) => true,
         Err(_) => {
-            gateways.common.meters.dropped(Drop::PushFull);
+            gateways.common.metrics.dropped(Drop::PushFull);
             false
         }
     };
     gateways.conns.announced().iter().filter(|conn| sent(conn)).count()
 }
 
-/// Sends and waits until every worker has said what became of it.
+/// Sends and waits for every worker's result.
 pub(crate) async fn count(
     gateways: &Arc<Gateways>,
     audience: Audience,
     level: Level,
     frame: BytesMut,
-) -> Reached {
+) -> BroadcastReport {
     let (version, frame) = (audience.version(gateways), frame.freeze());
-    let (mut reached, mut asked) = (Reached::default(), Vec::new());
+    let (mut reached, mut asked) = (BroadcastReport::default(), Vec::new());
     for conn in gateways.conns.announced() {
         let (node, frame) = (conn.link.peer.node.clone(), frame.clone());
         let meta = Meta::notice(link::BROADCAST).at(level);
@@ -87,7 +88,7 @@ pub(crate) async fn count(
             }
             Ok(Err(error)) => reached.failed.push((node, error.into())),
             Err(_) => {
-                let text = "the provider stopped meanwhile";
+                let text = "the provider stopped before the linkd responded";
                 reached.failed.push((node, Error::framework(&wire::code::SHUTTING_DOWN, text)));
             }
         }

@@ -1,4 +1,4 @@
-//! One connection to one worker of one linkd: its sessions, and what the session core wants done.
+//! A connection to one linkd worker: owns its request queues and performs their actions.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -21,7 +21,7 @@ use super::state::Gateways;
 use super::{kick_sender, kick_tracker};
 use crate::shared::metrics::Drop;
 
-/// What the session core deals in here.
+/// The event and action types of this connection's request queues.
 pub(crate) type ConnEvent = Event<Arc<Session>, Job>;
 pub(crate) type ConnAction = Action<Arc<Session>, Job>;
 
@@ -39,19 +39,20 @@ pub(crate) struct Conn {
     pub gateways: Arc<Gateways>,
     hooks: Arc<dyn ModuleHooks>,
     sessions: Mutex<Sessions<Arc<Session>, Job>>,
-    /// The worker of the linkd that is at the other end.
+    /// The index of the linkd worker.
     worker: u8,
-    /// The linkd knows who we are, and takes what we send.
+    /// The linkd has accepted our Announce and accepts other messages.
     announced: AtomicBool,
-    /// Announced, bound and subscribed: requests come.
+    /// Announce, Bind and Subscribe are done, so requests arrive.
     introduced: AtomicBool,
     load_seq: AtomicU64,
-    /// What the linkd knows of whether this provider takes new players; `None` while it is asked.
-    pub told_disabled: tokio::sync::Mutex<Option<bool>>,
+    /// The disabled state that the linkd has acknowledged; `None` while a call is in flight.
+    pub acked_disabled: tokio::sync::Mutex<Option<bool>>,
 }
 
 std::thread_local! {
-    /// The generation of the connection whose batch this thread is handling; its reader flushes at the batch's end.
+    /// The generation of the connection whose batch this thread is handling; its reader flushes after the
+    /// batch.
     static BATCH: std::cell::Cell<u64> = const { std::cell::Cell::new(0) };
 }
 
@@ -70,7 +71,7 @@ impl Conn {
             announced: AtomicBool::new(false),
             introduced: AtomicBool::new(false),
             load_seq: AtomicU64::new(0),
-            told_disabled: tokio::sync::Mutex::default(),
+            acked_disabled: tokio::sync::Mutex::default(),
         })
     }
 
@@ -83,7 +84,7 @@ impl Conn {
         self.announced.load(Ordering::SeqCst)
     }
 
-    /// The linkd takes what we say from now on, kicks that waited for it first.
+    /// Marks the connection as announced and sends the kicks that waited for it.
     pub fn set_announced(&self) {
         self.announced.store(true, Ordering::SeqCst);
         let peer = &self.link.peer;
@@ -93,7 +94,7 @@ impl Conn {
         );
     }
 
-    /// A session of the linkd at the other end.
+    /// Returns the address of a session on this connection.
     pub fn link_ref(&self, sid: LinkSid) -> LinkRef {
         LinkRef { linkd: self.link.peer.node.clone(), epoch: self.link.peer.epoch, sid }
     }
@@ -119,12 +120,12 @@ impl Conn {
         self.sessions.lock().len()
     }
 
-    /// The session that a frame names, or why it gets nothing done.
+    /// Returns the session of a frame, or the reason to drop the frame.
     pub fn session(&self, sid: LinkSid) -> Result<Arc<Session>, Dropped> {
         self.sessions.lock().state(sid).cloned()
     }
 
-    /// Something was queued: the reader's batch sends it at its end, anyone else has it sent soon.
+    /// Schedules a flush after a write, unless this thread's reader flushes at the end of its batch.
     pub fn pushed(&self) {
         if BATCH.get() != self.link.generation.0 {
             self.link.outbox.wake();
@@ -141,17 +142,17 @@ impl Conn {
         self.link.outbox.flush();
     }
 
-    /// The session core, for the reader, which holds it for one decision at a time.
+    /// Locks the request queues. The reader holds the lock for one decision at a time.
     pub fn sessions(&self) -> MutexGuard<'_, Sessions<Arc<Session>, Job>> {
         self.sessions.lock()
     }
 
-    /// Steps the core, for the reader, which runs what it can itself.
+    /// Steps the request queues and leaves the actions to the caller.
     pub fn step_into(&self, now: base::Mono, event: ConnEvent, actions: &mut Vec<ConnAction>) {
         self.sessions.lock().step(now, event, actions);
     }
 
-    /// Steps the core and does what it wants; requests go to the pool.
+    /// Steps the request queues and performs the actions; requests go to the pool.
     pub fn step(self: &Arc<Self>, event: ConnEvent) {
         let mut actions = Vec::new();
         self.step_into(self.gateways.common.clock.now(), event, &mut actions);
@@ -160,7 +161,7 @@ impl Conn {
         }
     }
 
-    /// Does what the core wants. A request goes to the pool, which then runs whatever of its session waits behind it.
+    /// Performs one action. A request goes to the pool, which then runs its session's queued requests too.
     pub fn perform(self: &Arc<Self>, action: ConnAction) {
         match action {
             Action::Run { sid, job, parallel, waited } => self.hand_over(sid, job, parallel, waited),
@@ -171,9 +172,9 @@ impl Conn {
                 };
                 job.answer.refuse(self, sid, code);
             }
-            Action::Drop { why, .. } => self.gateways.common.meters.dropped(why.into()),
+            Action::Drop { why, .. } => self.gateways.common.metrics.dropped(why.into()),
             Action::Gone { state, cause, .. } => self.gone(state, cause),
-            Action::Ignored { .. } => self.gateways.common.meters.dropped(Drop::Ignored),
+            Action::Ignored { .. } => self.gateways.common.metrics.dropped(Drop::Ignored),
             Action::Idle => self.gateways.idle.notify_waiters(),
         }
     }
@@ -187,16 +188,16 @@ impl Conn {
             while let Some(job) = next.take() {
                 let now = conn.gateways.common.clock.now();
                 waited = waited + now.since(queued);
-                conn.gateways.common.meters.pooled.add(1);
+                conn.gateways.common.metrics.pooled.add(1);
                 conn.gateways.common.gauge.note(now.since(queued));
-                conn.gateways.common.meters.wait.record(waited.0 as f64 / 1e6);
+                conn.gateways.common.metrics.wait.record(waited.0 as f64 / 1e6);
                 next = conn.run(sid, job, parallel).await;
                 (waited, queued) = (Span::ZERO, conn.gateways.common.clock.now());
             }
         });
     }
 
-    /// Runs one request to its end and answers the one that comes next in the same session.
+    /// Runs one request to completion and returns the session's next one.
     async fn run(self: &Arc<Self>, sid: LinkSid, job: Job, parallel: bool) -> Option<Job> {
         let Job { work, answer } = job;
         if let Err(text) = job::run(work).await {
@@ -214,22 +215,22 @@ impl Conn {
         next
     }
 
-    /// A handler panicked: still one answer.
+    /// Reports a handler panic. The request still gets one reply.
     pub fn broke(self: &Arc<Self>, sid: LinkSid, answer: Answer, text: &str) {
-        self.gateways.common.meters.panics.add(1);
-        self.gateways.common.meters.errors.add(1);
+        self.gateways.common.metrics.panics.add(1);
+        self.gateways.common.metrics.errors.add(1);
         let protocol = self.hooks.protocol_name(answer.type_id);
-        tracing::error!(protocol, "the handler panicked: {text}");
+        tracing::error!(protocol, "handler panicked: {text}; replying EXCEPTION");
         answer.fail(self, sid, &code::EXCEPTION);
     }
 
-    /// A session is over and nothing of it runs: nobody finds it any more, then the modules' hooks run.
+    /// Unregisters an ended session that has no running requests, then runs the modules' hooks.
     fn gone(self: &Arc<Self>, session: Arc<Session>, cause: i32) {
         session.close(cause);
         self.hooks.clone().session_ended(session);
     }
 
-    /// The connection is over: every session with it.
+    /// Ends all sessions of a closed connection.
     pub fn close(self: &Arc<Self>) {
         let bytes = self.link.outbox.abandon();
         if bytes != 0 {
@@ -239,7 +240,7 @@ impl Conn {
         self.gateways.connections_changed();
     }
 
-    /// Tells the linkd how loaded this provider is. A full connection is skipped: the next report says more.
+    /// Sends a load report. It is skipped if the send buffer is full; the next one supersedes it.
     pub fn report(&self, report: &Report) {
         let seq = self.load_seq.fetch_add(1, Ordering::AcqRel) + 1;
         let config = &self.gateways.common.config;

@@ -1,4 +1,4 @@
-//! What linkds say of sessions: whom a push missed, and who is still there.
+//! Calls that return per-session results from linkds: counted pushes and liveness checks.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,7 +21,7 @@ fn refs(conn: &Conn, sids: impl IntoIterator<Item = u64>) -> impl Iterator<Item 
     sids.into_iter().map(|sid| conn.link_ref(LinkSid(sid)))
 }
 
-/// Sends to many sessions and answers those it did not reach.
+/// Pushes to many sessions and returns those it did not reach.
 pub(crate) async fn push(
     gateways: &Arc<Gateways>,
     links: &[LinkRef],
@@ -30,18 +30,22 @@ pub(crate) async fn push(
 ) -> Vec<LinkRef> {
     let frame = frame.freeze();
     let (groups, mut missed) = gateways.conns.group(links);
-    gateways.common.meters.dropped_many(Drop::PushNoLink, missed.len() as u64);
+    gateways.common.metrics.dropped_many(Drop::PushNoLink, missed.len() as u64);
     for (conn, sids) in groups.into_values() {
         for chunk in sids.chunks(SEND_SIDS_MAX) {
             let head: Vec<u8> = chunk.iter().flat_map(|sid| sid.0.to_le_bytes()).collect();
             let meta = Meta::notice(link::SEND).at(level);
             match conn.link.call_with::<message::SendResult>(meta, &head, &frame, TIMEOUT).await {
                 Ok(result) => {
-                    gateways.common.meters.pushes.add(chunk.len().saturating_sub(result.missed.len()) as u64);
+                    gateways
+                        .common
+                        .metrics
+                        .pushes
+                        .add(chunk.len().saturating_sub(result.missed.len()) as u64);
                     missed.extend(refs(&conn, result.missed));
                 }
                 Err(_) => {
-                    gateways.common.meters.dropped_many(Drop::PushFull, chunk.len() as u64);
+                    gateways.common.metrics.dropped_many(Drop::PushFull, chunk.len() as u64);
                     missed.extend(refs(&conn, chunk.iter().map(|sid| sid.0)));
                 }
             }
@@ -50,14 +54,14 @@ pub(crate) async fn push(
     missed
 }
 
-/// Asks each linkd about its sessions.
-pub(crate) async fn check(gateways: &Arc<Gateways>, links: &[LinkRef]) -> Checked {
-    let mut checked = Checked::default();
+/// Queries each linkd for the state of its sessions.
+pub(crate) async fn check(gateways: &Arc<Gateways>, links: &[LinkRef]) -> LinkCheck {
+    let mut checked = LinkCheck::default();
     let mut asked = Vec::new();
     for link in links {
         match gateways.conns.find(link) {
             Ok(_) => asked.push(link.clone()),
-            // Its linkd has started anew.
+            // Its linkd has restarted.
             Err(Error::Framework { code, .. }) if code.number == wire::code::UNKNOWN_SESSION.number => {
                 checked.gone.push(link.clone());
             }
@@ -78,11 +82,11 @@ pub(crate) async fn check(gateways: &Arc<Gateways>, links: &[LinkRef]) -> Checke
     checked
 }
 
-/// What a [`Links::check`] found. Those that are in neither list are there.
+/// The result of [`Links::check`](crate::Links::check). Sessions in neither list still exist.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Checked {
-    /// These have ended and never come back.
+pub struct LinkCheck {
+    /// Sessions that have ended for good.
     pub gone: Vec<LinkRef>,
-    /// Nobody knows: their linkd can't be reached.
+    /// Sessions whose linkd is unreachable.
     pub unknown: Vec<LinkRef>,
 }

@@ -1,46 +1,61 @@
-//! Core: to which linkds this provider keeps a connection. One per worker of each linkd that is listed; one that is
-//! listed no longer keeps its connection until that breaks by itself.
+//! Core: decides which linkds to dial. There is one connection per worker of each listed linkd. A linkd that
+//! is no longer listed keeps its connection until that closes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use base::{Epoch, NodeId};
 
-/// A gateway as it is listed.
+/// A gateway's entry in the service list.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Linkd {
+    /// The gateway's node id.
     pub node: NodeId,
+    /// The gateway's incarnation.
     pub epoch: Epoch,
     /// Its provider port, `host:port`.
     pub address: String,
-    /// It has workers 0 to this, not included; each takes a connection of its own.
+    /// Number of workers; each needs its own connection.
     pub workers: u16,
 }
 
-/// One connection to keep.
+/// Identifies a connection to a linkd worker.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Key {
+    /// The gateway's node id.
     pub node: NodeId,
+    /// The gateway's incarnation.
     pub epoch: Epoch,
+    /// The worker's index.
     pub worker: u8,
 }
 
+/// An input to [`Linkds`].
 #[derive(Debug)]
 pub enum Event {
-    /// All linkds that are known now.
+    /// The current list of linkds.
     Listed(Vec<Linkd>),
-    /// A dialler that was told to forget its linkd has lost its last connection.
+    /// The last connection of a forgotten target has ended.
     Ended(Key),
 }
 
+/// An output of [`Linkds`].
 #[derive(Debug, PartialEq, Eq)]
 pub enum Action {
-    /// Keep a connection there.
-    Dial { key: Key, address: String },
-    /// Once the connection breaks, dial no more. A healthy one stays.
-    Forget { key: Key },
+    /// Maintain a connection to this address.
+    Dial {
+        /// The linkd worker.
+        key: Key,
+        /// Its provider port.
+        address: String,
+    },
+    /// Stop redialling. An open connection stays.
+    Forget {
+        /// The linkd worker.
+        key: Key,
+    },
 }
 
-/// The connections that are kept.
+/// The set of connections to maintain.
 #[derive(Debug, Default)]
 pub struct Linkds {
     listed: BTreeMap<Key, String>,
@@ -54,6 +69,7 @@ struct Dialler {
 }
 
 impl Linkds {
+    /// Applies an event and appends the resulting actions.
     pub fn step(&mut self, event: Event, actions: &mut Vec<Action>) {
         match event {
             Event::Listed(linkds) => {
@@ -70,7 +86,7 @@ impl Linkds {
                 self.diallers.remove(&key);
             }
         }
-        // One that is listed again while its old connection still lives waits for the end of that.
+        // A linkd that is listed again while its old connection is open is dialled after that ends.
         for (key, address) in &self.listed {
             if !self.diallers.contains_key(key) {
                 let dialler = Dialler { address: address.clone(), forgotten: false };
@@ -80,15 +96,15 @@ impl Linkds {
         }
     }
 
-    /// Connections that there should be.
+    /// Returns the connections that should exist.
     pub fn wanted(&self) -> BTreeSet<Key> {
         self.listed.keys().cloned().collect()
     }
 
-    /// What always holds between two steps.
+    /// Asserts the invariants.
     pub fn check(&self) {
         for key in self.listed.keys() {
-            assert!(self.diallers.contains_key(key), "{key:?} is listed and nobody dials it");
+            assert!(self.diallers.contains_key(key), "{key:?} is listed but not dialled");
         }
         for (key, dialler) in &self.diallers {
             let listed = self.listed.get(key) == Some(&dialler.address);
@@ -138,7 +154,7 @@ mod tests {
 
     /// Holds: Q30.
     #[test]
-    fn one_that_comes_back_while_its_connection_lives_is_not_dialled_twice() {
+    fn relisted_linkd_is_not_dialled_twice() {
         let mut linkds = Linkds::default();
         let one = || Event::Listed(vec![linkd("linkd-1", 5, 1, 1)]);
         step(&mut linkds, one());
@@ -149,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn a_restarted_linkd_is_another_one() {
+    fn restarted_linkd_gets_a_new_connection() {
         let mut linkds = Linkds::default();
         step(&mut linkds, Event::Listed(vec![linkd("linkd-1", 5, 1, 1)]));
         let restarted = step(&mut linkds, Event::Listed(vec![linkd("linkd-1", 9, 1, 1)]));

@@ -1,4 +1,4 @@
-//! One request on its way through: the work that runs it, and what remains to be said if that work breaks.
+//! A request in flight: the future that runs it, and the reply destination in case it panics.
 
 use std::future::Future;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -9,16 +9,16 @@ use base::fault::panic_text;
 
 use super::reply::Answer;
 
-/// Runs one request to its answer. It alone keeps its session: what else a request needs goes by the session's sid.
+/// Runs one request and sends its reply. Only this future holds the session; everything else uses the sid.
 pub(crate) type Work = Pin<Box<dyn Future<Output = ()> + Send>>;
 
-/// The payload of the session core.
+/// The payload of the request queues.
 pub(crate) struct Job {
     pub work: Work,
     pub answer: Answer,
 }
 
-/// Polls once. A panic ends the work; the text says what it was. The process and the session live on.
+/// Polls once. A panic ends the future and is returned as text; the process and the session survive.
 pub(crate) fn poll<F: Future + ?Sized>(
     work: &mut Pin<Box<F>>,
     cx: &mut Context<'_>,
@@ -29,7 +29,7 @@ pub(crate) fn poll<F: Future + ?Sized>(
     }
 }
 
-/// Runs to the end, on the pool.
+/// Runs to completion, on the pool.
 pub(crate) async fn run(mut work: Work) -> Result<(), String> {
     std::future::poll_fn(move |cx| poll(&mut work, cx)).await
 }

@@ -1,4 +1,4 @@
-//! Ending a session at its linkd: what the core of kicks says, done.
+//! Sends kicks to linkds: performs the actions of the kick tracker.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,22 +17,22 @@ use super::request_queue;
 use super::state::Gateways;
 use crate::shared::error::{Error, Result};
 
-/// How long one try waits for its answer.
-const TRY: Duration = Duration::from_secs(2);
-/// How long a caller waits; the kick goes on without it.
-const PATIENCE: Duration = Duration::from_micros(LEASE.0);
+/// Timeout of one attempt.
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a caller waits; the kick continues afterwards.
+const CALLER_TIMEOUT: Duration = Duration::from_micros(LEASE.0);
 
-/// The kicks of a provider.
-pub(crate) struct Kicking {
+/// The pending kicks of a provider.
+pub(crate) struct KickSender {
     state: Mutex<State>,
-    /// There is none under way, which is the usual case for whoever asks about a session.
+    /// Lock-free fast path for the usual case that no kick is pending.
     none: AtomicBool,
 }
 
 #[derive(Default)]
 struct State {
     core: Kicks,
-    /// For each that the core knows.
+    /// One entry per kick in the tracker.
     orders: BTreeMap<LinkRef, Order>,
 }
 
@@ -42,12 +42,12 @@ struct Order {
     waiters: Vec<oneshot::Sender<Result<()>>>,
 }
 
-impl Kicking {
+impl KickSender {
     pub fn new() -> Self {
         Self { none: AtomicBool::new(true), state: Mutex::default() }
     }
 
-    /// Whether nothing of this session may run here.
+    /// Returns whether this session is being kicked, so that none of its requests may run.
     pub fn contains(&self, link: &LinkRef) -> bool {
         !self.none.load(Ordering::Acquire) && self.state.lock().core.contains(link)
     }
@@ -57,68 +57,73 @@ impl Kicking {
 pub(crate) async fn kick(gateways: &Arc<Gateways>, link: &LinkRef, code: i32, text: &str) -> Result<()> {
     let (waiter, done) = oneshot::channel();
     let kick = message::Kick { link_sid: link.sid.0, code, text: text.to_owned(), report_only: false };
-    let asked = {
-        let mut state = gateways.kicking.state.lock();
+    let to_send = {
+        let mut state = gateways.kicks.state.lock();
         let order = state.orders.entry(link.clone()).or_insert_with(|| Order { kick, waiters: Vec::new() });
         order.waiters.push(waiter);
         state.step(gateways, Event::Begin(link.clone()))
     };
-    asked.into_iter().for_each(|(link, kick)| ask(gateways, link, kick));
-    let late =
-        || Error::framework(&code::UNAVAILABLE, format!("{} has not confirmed the kick yet", link.linkd));
-    let stopped = || Error::framework(&code::SHUTTING_DOWN, "the provider stopped meanwhile");
+    to_send.into_iter().for_each(|(link, kick)| send_kick(gateways, link, kick));
+    let late = || {
+        Error::framework(
+            &code::UNAVAILABLE,
+            format!("timed out waiting for {} to confirm the kick", link.linkd),
+        )
+    };
+    let stopped =
+        || Error::framework(&code::SHUTTING_DOWN, "the provider stopped before the linkd responded");
     tokio::select! {
         biased;
         done = done => done.unwrap_or_else(|_| Err(stopped())),
         () = gateways.goodbye.cancelled() => Err(stopped()),
-        () = tokio::time::sleep(PATIENCE) => Err(late()),
+        () = tokio::time::sleep(CALLER_TIMEOUT) => Err(late()),
     }
 }
 
-/// Steps the core and does what it says.
+/// Steps the tracker and performs its actions.
 pub(crate) fn step(gateways: &Arc<Gateways>, event: Event<'_>) {
-    let asked = gateways.kicking.state.lock().step(gateways, event);
-    asked.into_iter().for_each(|(link, kick)| ask(gateways, link, kick));
+    let to_send = gateways.kicks.state.lock().step(gateways, event);
+    to_send.into_iter().for_each(|(link, kick)| send_kick(gateways, link, kick));
 }
 
 impl State {
-    /// Whom to ask now, outside of the lock.
+    /// Returns the kicks to send after the lock is released.
     fn step(&mut self, gateways: &Gateways, event: Event<'_>) -> Vec<(LinkRef, message::Kick)> {
-        let (mut actions, mut asked) = (Vec::new(), Vec::new());
+        let (mut actions, mut to_send) = (Vec::new(), Vec::new());
         self.core.step(gateways.common.clock.now(), event, &mut actions);
-        gateways.kicking.none.store(self.core.is_empty(), Ordering::Release);
+        gateways.kicks.none.store(self.core.is_empty(), Ordering::Release);
         for action in actions {
             match action {
                 Action::Ask(link) => {
                     let kick = self.orders.get(&link).map(|order| order.kick.clone());
-                    asked.extend(kick.map(|kick| (link, kick)));
+                    to_send.extend(kick.map(|kick| (link, kick)));
                 }
-                Action::Done(link) => self.tell(&link, Ok(())),
+                Action::Done(link) => self.notify_waiters(&link, Ok(())),
                 Action::Refused(link) => {
-                    let text = "too many kicks wait for their linkds";
-                    self.tell(&link, Err(Error::framework(&code::BUSY, text)));
+                    let text = "too many pending kicks";
+                    self.notify_waiters(&link, Err(Error::framework(&code::BUSY, text)));
                 }
             }
         }
-        // Who was told already is forgotten by the core without a word.
+        // The tracker drops already reported kicks without an action.
         if self.orders.len() > self.core.len() {
             self.orders.retain(|link, _| self.core.contains(link));
         }
-        debug_assert_eq!(self.orders.len(), self.core.len(), "a kick without words, or words without a kick");
-        asked
+        debug_assert_eq!(self.orders.len(), self.core.len(), "the orders and the tracker's kicks differ");
+        to_send
     }
 
-    fn tell(&mut self, link: &LinkRef, outcome: Result<()>) {
+    fn notify_waiters(&mut self, link: &LinkRef, outcome: Result<()>) {
         let Some(order) = self.orders.get_mut(link) else { return };
         for waiter in order.waiters.drain(..) {
-            // Who waits no longer needs no answer.
+            // The waiter may have given up.
             let _ = waiter.send(outcome.clone());
         }
     }
 }
 
-/// One try. The session stops here first.
-fn ask(gateways: &Arc<Gateways>, link: LinkRef, kick: message::Kick) {
+/// Makes one attempt, after stopping the session locally.
+fn send_kick(gateways: &Arc<Gateways>, link: LinkRef, kick: message::Kick) {
     let conn = match gateways.conns.find(&link) {
         Ok(conn) => conn,
         Err(Error::Framework { code, .. }) if code.number == code::UNKNOWN_SESSION.number => {
@@ -129,9 +134,9 @@ fn ask(gateways: &Arc<Gateways>, link: LinkRef, kick: message::Kick) {
     conn.step(request_queue::Event::Kicked { sid: link.sid });
     let there = gateways.clone();
     gateways.common.spawn(async move {
-        let event = match conn.link.call::<()>(link::KICK, &kick, TRY).await {
+        let event = match conn.link.call::<()>(link::KICK, &kick, ATTEMPT_TIMEOUT).await {
             Ok(()) => Event::Confirmed(link),
-            // Gone is what was asked for.
+            // The session is already gone, which is the goal.
             Err(CallError::Refused(refusal)) if refusal.code == code::UNKNOWN_SESSION.number => {
                 Event::Confirmed(link)
             }

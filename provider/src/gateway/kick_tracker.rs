@@ -1,8 +1,9 @@
-//! Core: sessions that are being kicked. A kick is repeated until its linkd has confirmed it or that start of the linkd
-//! can hold no sessions any more. Until then, and if the linkd comes back after all, nothing of the session runs here.
+//! Core: tracks pending kicks. A kick is retried until its linkd confirms it or that linkd incarnation can no
+//! longer hold sessions. Until then, and if the linkd comes back after all, no request of the session runs
+//! here.
 //!
-//! That another start of a linkd is known means that the one before has lost its name, which it may not have heard yet:
-//! its sessions count as ended, and still none of those that were kicked begins anything over a connection to it.
+//! When a newer incarnation of a linkd is known, the older one is superseded but may not know it yet. Its
+//! sessions count as ended, yet the kicked ones still may not start requests over a connection to it.
 
 use std::collections::BTreeMap;
 use std::mem;
@@ -12,60 +13,65 @@ use base::{Epoch, Mono, NodeId, Span};
 use super::dial_plan::Linkd;
 use super::link_ref::LinkRef;
 
-/// Kicks that may wait for their linkds; the next one is refused.
+/// Limit on pending kicks; further ones are rejected.
 pub const KICKS_MAX: usize = 65_536;
-/// A linkd that the directory does not list and that was not reached for this long has no sessions; one that has another
-/// start, and was not reached for this long, is dialled by nobody any more.
+/// After being unreachable for this long, an unlisted linkd is assumed to have no sessions, and a superseded
+/// one is assumed to be no longer dialled.
 pub const LEASE: Span = Span::secs(15);
-/// The waits between two tries, doubled each time.
-const AGAIN_FIRST: Span = Span::millis(50);
-const AGAIN_MAX: Span = Span::secs(1);
+/// Retry backoff, doubled after each attempt.
+const BACKOFF_FIRST: Span = Span::millis(50);
+const BACKOFF_MAX: Span = Span::secs(1);
 
+/// An input to the tracker.
 #[derive(Debug)]
 pub enum Event<'a> {
     /// End this session.
     Begin(LinkRef),
-    /// Its linkd says that it is ended, or that there is no such session.
+    /// The linkd reported that the session has ended or does not exist.
     Confirmed(LinkRef),
-    /// Its linkd was asked and did not answer.
+    /// The linkd did not respond.
     Failed(LinkRef),
     /// There is no connection to its linkd.
     Unreachable(LinkRef),
-    /// All linkds that are known now.
+    /// The current list of linkds.
     Listed(&'a [Linkd]),
-    /// A connection to this start of a linkd takes calls.
+    /// A connection to this linkd incarnation now accepts calls.
     Connected {
+        /// The linkd's node id.
         linkd: &'a NodeId,
+        /// Its incarnation.
         epoch: Epoch,
     },
+    /// Time has passed.
     Tick,
 }
 
+/// An output of the tracker.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Action {
-    /// Tell its linkd, and say what came of it.
+    /// Send the kick to the linkd and report the outcome.
     Ask(LinkRef),
-    /// It is ended, or gone with its linkd.
+    /// The session has ended, or is gone with its linkd.
     Done(LinkRef),
-    /// Too many are under way; nothing was done.
+    /// Too many kicks are pending; nothing was done.
     Refused(LinkRef),
 }
 
 #[derive(Debug, Clone)]
 struct Kick {
-    /// When to ask; `None` while an answer is awaited.
+    /// Time of the next attempt; `None` while one is in flight.
     next: Option<Mono>,
     wait: Span,
-    /// Since when its linkd is neither listed nor reached.
+    /// Since when the linkd has been neither listed nor reachable.
     missing: Option<Mono>,
-    /// Taken for done since its linkd's lease is over, or since that has another start. Remembered, since that linkd may
-    /// only have been cut off.
+    /// Reported as done because the linkd's lease expired or it was superseded. Retained, because the linkd
+    /// may only be partitioned.
     over: bool,
-    /// Its linkd has another start.
-    outlived: bool,
+    /// The linkd has a newer incarnation.
+    superseded: bool,
 }
 
-/// The kicks under way.
+/// The pending kicks.
 #[derive(Debug, Default)]
 pub struct Kicks {
     kicks: BTreeMap<LinkRef, Kick>,
@@ -73,6 +79,7 @@ pub struct Kicks {
 }
 
 impl Kicks {
+    /// Applies an event and appends the resulting actions.
     pub fn step(&mut self, now: Mono, event: Event<'_>, actions: &mut Vec<Action>) {
         match event {
             Event::Begin(link) => self.begin(link, actions),
@@ -86,11 +93,11 @@ impl Kicks {
                     *newest = (*newest).max(*epoch);
                 }
                 for Linkd { node, epoch, .. } in linkds {
-                    self.outlive(node, *epoch, actions);
+                    self.supersede(node, *epoch, actions);
                 }
             }
             Event::Connected { linkd, epoch } => {
-                self.outlive(linkd, epoch, actions);
+                self.supersede(linkd, epoch, actions);
                 let here = |link: &LinkRef| link.linkd == *linkd && link.epoch == epoch;
                 for (link, kick) in
                     self.kicks.iter_mut().filter(|(link, kick)| here(link) && kick.next.is_some())
@@ -103,15 +110,17 @@ impl Kicks {
         }
     }
 
-    /// Whether nothing of this session may run.
+    /// Returns whether this session is being kicked, so that none of its requests may run.
     pub fn contains(&self, link: &LinkRef) -> bool {
         self.kicks.contains_key(link)
     }
 
+    /// Returns whether no kick is tracked.
     pub fn is_empty(&self) -> bool {
         self.kicks.is_empty()
     }
 
+    /// Returns the number of tracked kicks.
     pub fn len(&self) -> usize {
         self.kicks.len()
     }
@@ -122,10 +131,10 @@ impl Kicks {
             let Some(over) = over else { return actions.push(Action::Refused(link)) };
             self.kicks.remove(&over);
         }
-        let outlived = self.listed.get(&link.linkd).is_some_and(|epoch| *epoch > link.epoch);
-        let kick = Kick { next: None, wait: AGAIN_FIRST, missing: None, over: outlived, outlived };
+        let superseded = self.listed.get(&link.linkd).is_some_and(|epoch| *epoch > link.epoch);
+        let kick = Kick { next: None, wait: BACKOFF_FIRST, missing: None, over: superseded, superseded };
         self.kicks.insert(link.clone(), kick);
-        actions.extend(outlived.then(|| Action::Done(link.clone())));
+        actions.extend(superseded.then(|| Action::Done(link.clone())));
         actions.push(Action::Ask(link));
     }
 
@@ -139,16 +148,16 @@ impl Kicks {
         let listed = self.listed.contains_key(&link.linkd);
         let Some(kick) = self.kicks.get_mut(link) else { return };
         kick.next = Some(now + kick.wait);
-        kick.wait = kick.wait.times(2).min(AGAIN_MAX);
-        let there = reached || (listed && !kick.outlived);
+        kick.wait = kick.wait.times(2).min(BACKOFF_MAX);
+        let there = reached || (listed && !kick.superseded);
         kick.missing = if there { None } else { kick.missing.or(Some(now)) };
     }
 
-    /// This start of the linkd is known: the sessions of an earlier one are gone.
-    fn outlive(&mut self, node: &NodeId, epoch: Epoch, actions: &mut Vec<Action>) {
+    /// Records a linkd incarnation; the sessions of earlier ones are gone.
+    fn supersede(&mut self, node: &NodeId, epoch: Epoch, actions: &mut Vec<Action>) {
         let old = |link: &LinkRef| link.linkd == *node && link.epoch < epoch;
-        for (link, kick) in self.kicks.iter_mut().filter(|(link, kick)| old(link) && !kick.outlived) {
-            kick.outlived = true;
+        for (link, kick) in self.kicks.iter_mut().filter(|(link, kick)| old(link) && !kick.superseded) {
+            kick.superseded = true;
             if !mem::replace(&mut kick.over, true) {
                 actions.push(Action::Done(link.clone()));
             }
@@ -157,7 +166,7 @@ impl Kicks {
 
     fn tick(&mut self, now: Mono, actions: &mut Vec<Action>) {
         let missing = |kick: &Kick| kick.missing.is_some_and(|since| now.since(since) >= LEASE);
-        self.kicks.retain(|_, kick| !(kick.outlived && missing(kick)));
+        self.kicks.retain(|_, kick| !(kick.superseded && missing(kick)));
         for (link, kick) in &mut self.kicks {
             if !kick.over && missing(kick) {
                 kick.over = true;
@@ -170,14 +179,14 @@ impl Kicks {
         }
     }
 
-    /// What always holds between two steps.
+    /// Asserts the invariants.
     pub fn check(&self) {
         assert!(self.kicks.len() <= KICKS_MAX, "kicks are bounded");
         for (link, kick) in &self.kicks {
             let newer = self.listed.get(&link.linkd).is_some_and(|epoch| *epoch > link.epoch);
-            assert!(!newer || kick.outlived, "{link} is kicked at a start of its linkd that is over");
-            assert!(!kick.outlived || kick.over, "{link} waits for a start of its linkd that is over");
-            assert!(kick.wait <= AGAIN_MAX, "{link} waits too long");
+            assert!(!newer || kick.superseded, "{link} is not marked superseded although its linkd is");
+            assert!(!kick.superseded || kick.over, "{link} waits for a superseded linkd");
+            assert!(kick.wait <= BACKOFF_MAX, "{link} waits too long");
         }
     }
 }

@@ -4,14 +4,15 @@ use std::fmt;
 
 use base::{Epoch, LinkSid, NodeId};
 
-/// One client session, for ever: a linkd's start never uses a link sid twice, and another start has another epoch. Keep
-/// it in memory as long as you like; sending to a session that is gone does nothing.
+/// Identifies one client session permanently: a linkd never reuses a link sid within an epoch, and a restart
+/// changes the epoch. It can be held indefinitely; sending to an ended session does nothing.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LinkRef {
     /// The gateway that holds the connection.
     pub linkd: NodeId,
-    /// Which start of it.
+    /// The gateway's incarnation.
     pub epoch: Epoch,
+    /// The session's id on that gateway.
     pub sid: LinkSid,
 }
 

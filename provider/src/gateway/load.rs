@@ -1,4 +1,4 @@
-//! Core: when linkds are told how loaded this provider is. At once when something matters, rarely when calm.
+//! Core: decides when to report load to linkds: immediately on an urgent change, rarely when it is stable.
 
 use std::collections::VecDeque;
 
@@ -6,13 +6,13 @@ use base::{Mono, Span};
 
 use crate::shared::config::Config;
 
-/// Looks that are kept to count the logins of the last second.
-const LOOKS_MAX: usize = 64;
+/// Samples retained to count the logins of the last second.
+const SAMPLES_MAX: usize = 64;
 
-/// One look at the provider.
+/// One sample of the provider's load.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Sample {
-    /// Sessions here.
+    /// Open sessions.
     pub online: u32,
     /// Logins since the start.
     pub logins: u64,
@@ -20,28 +20,33 @@ pub struct Sample {
     pub overload: u32,
 }
 
+/// An input to [`Load`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Event {
+    /// A new sample was taken.
     Look(Sample),
 }
 
+/// An output of [`Load`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Action {
-    /// Tell every linkd.
+    /// Send the report to every linkd.
     Report(Report),
 }
 
-/// What linkds are told.
+/// A load report for linkds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Report {
+    /// Open sessions.
     pub online: u32,
     /// Logins in the last second.
     pub online_new: u32,
+    /// 0 fine, 1 threshold, 2 overload.
     pub overload: u32,
 }
 
 impl Config {
-    /// What observers of this provider see.
+    /// Converts a report for the service manager.
     pub(crate) fn load(&self, report: &Report) -> node::directory::Load {
         let &Report { online, online_new, overload } = report;
         let (propose_max_online, max_online_new) = (self.propose_max_online, self.max_online_new);
@@ -49,20 +54,21 @@ impl Config {
     }
 }
 
-/// The pace of reports.
+/// Schedules load reports.
 #[derive(Debug)]
 pub struct Load {
     min: Span,
     max: Span,
     propose_max_online: u32,
     max_online_new: u32,
-    looks: VecDeque<(Mono, u64)>,
+    samples: VecDeque<(Mono, u64)>,
     last: Option<(Mono, Report)>,
-    /// The wait that is in force; doubles while nothing changes.
+    /// The current interval; doubles while nothing changes.
     interval: Span,
 }
 
 impl Load {
+    /// Creates a scheduler with the configured intervals and limits.
     pub fn new(config: &Config) -> Self {
         let (min, max) = (config.load_report_min.span(), config.load_report_max.span());
         Self {
@@ -70,17 +76,18 @@ impl Load {
             max,
             propose_max_online: config.propose_max_online,
             max_online_new: config.max_online_new,
-            looks: VecDeque::new(),
+            samples: VecDeque::new(),
             last: None,
             interval: min,
         }
     }
 
-    /// The last report, for a linkd that has just come.
+    /// Returns the last report, for a newly connected linkd.
     pub fn last(&self) -> Report {
         self.last.map_or_else(Report::default, |(_, report)| report)
     }
 
+    /// Applies an event and appends the resulting actions.
     pub fn step(&mut self, now: Mono, event: Event, actions: &mut Vec<Action>) {
         let Event::Look(sample) = event;
         let online_new = self.logins_of_last_second(now, sample.logins);
@@ -102,7 +109,8 @@ impl Load {
         }
     }
 
-    /// What linkds must know at once: another level, the login rate or the proposed maximum newly exceeded.
+    /// Returns whether a change is urgent: a new overload level, or the login rate or player limit newly
+    /// exceeded.
     fn matters(&self, last: &Report, report: &Report) -> bool {
         let newly = |was: u32, is: u32, limit: u32| was <= limit && is > limit;
         last.overload != report.overload
@@ -116,26 +124,26 @@ impl Load {
     }
 
     fn logins_of_last_second(&mut self, now: Mono, logins: u64) -> u32 {
-        if self.looks.is_empty() {
-            // Before the first look nobody was here.
-            self.looks.push_back((now, 0));
+        if self.samples.is_empty() {
+            // There were no logins before the first sample.
+            self.samples.push_back((now, 0));
         }
-        self.looks.push_back((now, logins));
+        self.samples.push_back((now, logins));
         let old = |(at, _): &(Mono, u64)| now.since(*at) > Span::secs(1);
-        while self.looks.len() > LOOKS_MAX || self.looks.front().is_some_and(old) {
-            self.looks.pop_front();
+        while self.samples.len() > SAMPLES_MAX || self.samples.front().is_some_and(old) {
+            self.samples.pop_front();
         }
-        let before = self.looks.front().map_or(logins, |(_, before)| *before);
+        let before = self.samples.front().map_or(logins, |(_, before)| *before);
         u32::try_from(logins.saturating_sub(before)).unwrap_or(u32::MAX)
     }
 
-    /// What always holds between two steps.
+    /// Asserts the invariants.
     pub fn check(&self) {
         assert!(
             self.interval >= self.min && self.interval <= self.max.max(self.min),
-            "the interval keeps its bounds"
+            "the interval is within its bounds"
         );
-        assert!(self.looks.len() <= LOOKS_MAX, "looks are bounded");
+        assert!(self.samples.len() <= SAMPLES_MAX, "samples are bounded");
     }
 }
 
@@ -144,7 +152,7 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    /// Seconds at which a report left, looking five times a second for a minute.
+    /// Returns the reports of one minute with their times in milliseconds, sampling five times a second.
     fn reports(sample: impl Fn(u64) -> Sample) -> Vec<(u64, Report)> {
         let mut load = Load::new(&Config::default());
         let mut out = Vec::new();
@@ -159,7 +167,7 @@ mod tests {
 
     /// Holds: Z-26.
     #[test]
-    fn reports_grow_rare_while_calm_and_frequent_with_change() {
+    fn report_interval_grows_while_load_is_stable() {
         let calm: Vec<u64> = reports(|_| Sample::default()).into_iter().map(|(at, _)| at).collect();
         assert_eq!(calm, [0, 1_000, 3_000, 7_000, 15_000, 25_000, 35_000, 45_000, 55_000]);
         let busy = reports(|millis| Sample { online: (millis / 200) as u32, ..Sample::default() });
@@ -168,7 +176,7 @@ mod tests {
 
     /// Holds: Z-25, Z-26.
     #[test]
-    fn what_matters_is_told_at_once() {
+    fn urgent_changes_are_reported_immediately() {
         let overloaded =
             reports(|millis| Sample { overload: u32::from(millis >= 20_400), ..Sample::default() });
         assert!(overloaded.iter().any(|(at, report)| *at == 20_400 && report.overload == 1));
@@ -181,7 +189,7 @@ mod tests {
     proptest! {
         /// Holds: Z-26.
         #[test]
-        fn silence_never_lasts_longer_than_the_longest_interval(online in prop::collection::vec(0..3u32, 300)) {
+        fn report_gap_never_exceeds_the_maximum(online in prop::collection::vec(0..3u32, 300)) {
             let sample = |millis: u64| Sample { online: online[(millis / 200) as usize], ..Sample::default() };
             let reports = reports(sample);
             prop_assert!(reports.windows(2).all(|pair| pair[1].0 - pair[0].0 <= 10_000));

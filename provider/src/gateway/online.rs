@@ -1,4 +1,4 @@
-//! Who is here: the sessions that gateways opened at this provider.
+//! Index of the sessions that gateways opened on this provider.
 
 use base::generation::Owned;
 use base::{Account, Generation, Role};
@@ -6,8 +6,8 @@ use parking_lot::RwLock;
 
 use super::link_ref::LinkRef;
 
-/// The sessions opened at this provider, by account and by role. Of two sessions of one account the newer is found; when
-/// the older one ends, that changes nothing.
+/// The sessions on this provider, by account and by role. If an account has two sessions, lookups return the
+/// newer, and the end of the older has no effect.
 ///
 /// ```no_run
 /// # fn example(cx: &linkstead::Cx) {
@@ -29,27 +29,28 @@ struct Tables {
 }
 
 impl Online {
-    /// The newest session of `account` here. Its linkd may have closed it a moment ago.
+    /// Returns the newest session of `account`. Its linkd may have just closed it.
     pub fn account(&self, account: &Account) -> Option<LinkRef> {
         self.0.read().accounts.get(account).cloned()
     }
 
-    /// The session that `role` plays on here.
+    /// Returns the session on which `role` is logged in.
     pub fn role(&self, role: Role) -> Option<LinkRef> {
         self.0.read().roles.get(&role).cloned()
     }
 
-    /// Every account's newest session here, by account. Copies all of them: for a push to everybody here use it at most
+    /// Returns every account's newest session, ordered by account. It copies all of them, so call it at most
     /// a few times a second.
     pub fn links(&self) -> Vec<LinkRef> {
         self.0.read().accounts.iter().map(|(_, _, link)| link.clone()).collect()
     }
 
-    /// Accounts here.
+    /// Returns the number of online accounts.
     pub fn len(&self) -> usize {
         self.0.read().accounts.len()
     }
 
+    /// Returns whether no account is online.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }

@@ -1,4 +1,4 @@
-//! The connections to linkds, and which of them reaches a session.
+//! The set of connections to linkds, and lookup by session.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,19 +13,20 @@ use super::dial_plan::Key;
 use super::link_ref::LinkRef;
 use crate::shared::error::{Error, Result};
 
-/// Every connection, by the linkd's start and worker. Read on each send, changed when one comes or goes. Two starts of a
-/// linkd may both be connected for a while: the one before is listed no longer, and holds its sessions until it ends.
+/// All connections, by linkd incarnation and worker. Read on each send; written on connect and disconnect.
+/// Two incarnations of a linkd may be connected for a while: the older is no longer listed, but keeps its
+/// sessions until it ends.
 #[derive(Default)]
-pub(crate) struct Conns {
+pub(crate) struct ConnectionRegistry {
     map: ArcSwap<Map>,
     change: Mutex<()>,
 }
 
 type Map = BTreeMap<Key, Arc<Conn>>;
-/// Sessions by the connection that reaches them.
+/// Sessions grouped by connection.
 pub(crate) type Groups = BTreeMap<Generation, (Arc<Conn>, Vec<LinkSid>)>;
 
-impl Conns {
+impl ConnectionRegistry {
     /// The newest connection wins.
     pub fn insert(&self, conn: Arc<Conn>) {
         let _one = self.change.lock();
@@ -34,7 +35,7 @@ impl Conns {
         self.map.store(Arc::new(map));
     }
 
-    /// Removes that connection, and not one that came after it.
+    /// Removes this connection, but not a newer one with the same key.
     pub fn remove(&self, conn: &Conn) {
         let (key, generation) = (conn.key(), conn.link.generation);
         let _one = self.change.lock();
@@ -49,34 +50,34 @@ impl Conns {
         self.map.load().values().cloned().collect()
     }
 
-    /// Those on which something may be said already.
+    /// Returns the connections that already accept messages.
     pub fn announced(&self) -> Vec<Arc<Conn>> {
         self.map.load().values().filter(|conn| conn.is_announced()).cloned().collect()
     }
 
-    /// How many of these take requests for this provider.
+    /// Counts the connections in `keys` that route requests to this provider.
     pub fn introduced(&self, keys: &BTreeSet<Key>) -> usize {
         let map = self.map.load();
         keys.iter().filter(|key| map.get(key).is_some_and(|conn| conn.is_introduced())).count()
     }
 
-    /// The connection to a session's linkd worker, in the start that holds the session.
+    /// Returns the connection to the linkd worker and incarnation that hold a session.
     pub fn find(&self, link: &LinkRef) -> Result<Arc<Conn>> {
         let map = self.map.load();
         let key = Key { node: link.linkd.clone(), epoch: link.epoch, worker: link.sid.worker() };
-        // A linkd cuts off whoever speaks before it has announced itself.
+        // A linkd disconnects a provider that sends before it has announced itself.
         if let Some(conn) = map.get(&key).filter(|conn| conn.is_announced()) {
             return Ok(conn.clone());
         }
         let later = map.range(key..).take_while(|(key, _)| key.node == link.linkd);
         if later.into_iter().any(|(key, conn)| key.epoch > link.epoch && conn.is_announced()) {
-            let text = format!("{} has started anew, and its sessions are gone", link.linkd);
+            let text = format!("{} has restarted, and its sessions are gone", link.linkd);
             return Err(Error::framework(&code::UNKNOWN_SESSION, text));
         }
         Err(Error::framework(&code::UNAVAILABLE, format!("no connection to {}", link.linkd)))
     }
 
-    /// Sessions by connection, and those that no connection reaches.
+    /// Groups sessions by connection. Also returns the unreachable ones.
     pub fn group(&self, links: &[LinkRef]) -> (Groups, Vec<LinkRef>) {
         let (mut groups, mut lost) = (Groups::new(), Vec::new());
         for link in links {

@@ -1,4 +1,4 @@
-//! The end of a request: what goes back to the client, if anything does.
+//! Sends the reply to a client's request.
 
 use std::sync::Arc;
 
@@ -18,16 +18,16 @@ use crate::shared::descriptor::Protocol;
 use crate::shared::error::Result;
 use crate::shared::metrics::Drop;
 
-/// Whom a request answers to.
+/// The destination of a request's reply.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Answer {
     pub type_id: TypeId,
-    /// The client's number of its request; `None` when it wants no answer.
+    /// The client's request id; `None` if it expects no reply.
     pub request: Option<i64>,
 }
 
 impl Answer {
-    /// `None` for a response: no handler waits for one.
+    /// Returns `None` for a response frame, which has no handler.
     pub fn to(type_id: TypeId, head: Head) -> Option<Self> {
         match head.family {
             Family::Request => Some(Self { type_id, request: Some(head.session) }),
@@ -36,25 +36,29 @@ impl Answer {
         }
     }
 
-    /// Sends the result of a handler. Gives it back when there is no room for it: then [`wait`](Self::wait) does.
+    /// Sends a handler's result. If the send buffer is full, returns it for [`wait`](Self::wait).
     pub fn finish<A: Message>(
         self,
         session: Option<&Arc<Session>>,
         protocol: &'static Protocol,
         result: Result<A>,
     ) -> Result<(), Unsent<A>> {
-        // Only a session's own requests are answered here.
+        // Only requests of a client session are replied to here.
         let Some(session) = session else { return Ok(()) };
-        let meters = &session.conn.gateways.common.meters;
+        let metrics = &session.conn.gateways.common.metrics;
         if let Err(error) = &result {
-            meters.errors.add(1);
+            metrics.errors.add(1);
             tracing::debug!(protocol = protocol.name, %error, "refused");
         }
         let Some(request) = self.request else { return Ok(()) };
         let reply = match result {
             Ok(reply) if reply.encoded_len() + HEAD_BYTES_MAX > PAYLOAD_BYTES_CEILING as usize => {
                 let bytes = reply.encoded_len();
-                tracing::warn!(protocol = protocol.name, bytes, "the reply is larger than a frame may be");
+                tracing::warn!(
+                    protocol = protocol.name,
+                    bytes,
+                    "failed to send a reply: it exceeds the frame size limit; replying REPLY_TOO_LARGE"
+                );
                 Err(code::REPLY_TOO_LARGE.result())
             }
             Ok(reply) => Ok(reply),
@@ -70,7 +74,7 @@ impl Answer {
         }
     }
 
-    /// Sends what found no room, when there is some: the linkd reads slowly.
+    /// Sends a reply once the send buffer of a slow linkd has space.
     pub async fn wait<A: Message>(self, session: Option<&Arc<Session>>, unsent: Unsent<A>) {
         let Some(session) = session else { return };
         let conn = &session.conn;
@@ -79,13 +83,13 @@ impl Answer {
         sent.unwrap_or_else(|_| lost(conn));
     }
 
-    /// Refuses a request that no handler saw.
+    /// Rejects a request that never reached a handler.
     pub fn refuse(self, conn: &Arc<Conn>, sid: LinkSid, code: &Code) {
-        conn.gateways.common.meters.refused(code);
+        conn.gateways.common.metrics.refused(code);
         self.fail(conn, sid, code);
     }
 
-    /// Answers with this code instead of a result. Never waits: when there is no room, the pool does.
+    /// Replies with an error code. Never waits: if the send buffer is full, a pool task retries.
     pub fn fail(self, conn: &Arc<Conn>, sid: LinkSid, code: &Code) {
         let Some(request) = self.request else { return };
         let unsent = Unsent::<()> { request, reply: Err(code.result()) };
@@ -100,10 +104,10 @@ impl Answer {
     }
 }
 
-/// A reply that is not on its way yet.
+/// A reply that is not queued yet.
 pub(crate) struct Unsent<A> {
     request: i64,
-    /// Or the result that stands instead.
+    /// The reply, or the result code to send instead.
     reply: Result<A, i64>,
 }
 
@@ -118,7 +122,7 @@ impl<A: Message> Unsent<A> {
     }
 }
 
-/// The linkd tells its clients that this provider is gone.
+/// Counts a lost reply. The linkd itself notifies its clients that this provider is gone.
 fn lost(conn: &Conn) {
-    conn.gateways.common.meters.dropped(Drop::ReplyLinkClosed);
+    conn.gateways.common.metrics.dropped(Drop::ReplyLinkClosed);
 }

@@ -1,4 +1,4 @@
-//! Client frames on their way out, written straight into the connection's buffer.
+//! Writes outgoing client frames directly into the connection's send buffer.
 
 use base::{AppVersion, LinkSid, Role, TypeId};
 use bytes::{BufMut, BytesMut};
@@ -15,11 +15,11 @@ use super::connection::Conn;
 /// A payload head is at most this long: family, result code, RPC session.
 pub(crate) const HEAD_BYTES_MAX: usize = 1 + 9 + 9;
 
-/// What stands behind a payload's head.
+/// The body that follows a payload head.
 #[derive(Debug)]
 pub(crate) enum Body<'a, M> {
     Message(&'a M),
-    /// The empty bean that every client of the wire can read.
+    /// The empty bean, which every client can decode.
     Refusal,
 }
 
@@ -41,14 +41,14 @@ impl<M: Message> Body<'_, M> {
 
     fn write(self, out: &mut BytesMut) {
         match self {
-            // `BytesMut` grows as needed, so encoding into it can't run out of room.
+            // `BytesMut` grows as needed, so encoding cannot fail.
             Body::Message(message) => message.encode_raw(out),
             Body::Refusal => out.put_u8(0),
         }
     }
 }
 
-/// One client frame to one session, in one go: node header, link sid, client frame.
+/// Queues a frame for one session in a single write: node header, link sid, client frame.
 pub(crate) fn to_one<M: Message>(
     conn: &Conn,
     sid: LinkSid,
@@ -57,9 +57,9 @@ pub(crate) fn to_one<M: Message>(
     level: Level,
     body: Body<'_, M>,
 ) -> Result<(), NotQueued> {
-    let room = node::HEADER_BYTES + 8 + frame::HEADER_BYTES + HEAD_BYTES_MAX + body.len();
-    conn.link.outbox.push(room, |out| {
-        out.reserve(room);
+    let capacity = node::HEADER_BYTES + 8 + frame::HEADER_BYTES + HEAD_BYTES_MAX + body.len();
+    conn.link.outbox.push(capacity, |out| {
+        out.reserve(capacity);
         let start = out.len();
         node::encode(out, &Meta::notice(link::SEND).at(level), &sid.0.to_le_bytes(), &[]);
         payload::encode_frame(out, type_id, head, |out| body.write(out));
@@ -77,7 +77,7 @@ pub(crate) fn whole<M: Message>(type_id: TypeId, message: &M) -> BytesMut {
     out
 }
 
-/// One client frame to many sessions of one connection. Answers how many it was queued for.
+/// Queues a frame for many sessions of one connection. Returns the number it was queued for.
 pub(crate) fn to_many(conn: &Conn, sids: &[LinkSid], level: Level, frame: &[u8]) -> usize {
     let mut queued = 0;
     let mut head = Vec::with_capacity(8 * sids.len().min(SEND_SIDS_MAX));
@@ -92,7 +92,7 @@ pub(crate) fn to_many(conn: &Conn, sids: &[LinkSid], level: Level, frame: &[u8])
     queued
 }
 
-/// One client frame to every session of a linkd whose client has this main version; 0 is everybody.
+/// Queues a frame for every session of a linkd with this major version; 0 means all.
 pub(crate) fn to_all(conn: &Conn, version: AppVersion, level: Level, frame: &[u8]) -> Result<(), NotQueued> {
     conn.link.push(&Meta::notice(link::BROADCAST).at(level), &version.0.to_le_bytes(), frame)?;
     conn.pushed();

@@ -11,11 +11,12 @@ use super::link_ref::LinkRef;
 use super::send;
 use crate::shared::error::{Error, Result};
 
-/// What never changes of a session, and who plays on it now.
+/// A session's immutable data and its current role.
 pub(crate) struct Session {
     pub conn: Arc<Conn>,
     pub sid: LinkSid,
-    /// Of this session, not of its connection: two sessions of one account may share a connection.
+    /// The session's own generation, not its connection's: two sessions of one account may share a
+    /// connection.
     pub generation: Generation,
     pub account: Account,
     pub client_addr: String,
@@ -26,11 +27,11 @@ pub(crate) struct Session {
 #[derive(Default)]
 struct Login {
     role: Option<Role>,
-    /// The code of the cause, once the session is over.
+    /// The cause code, once the session has ended.
     end: Option<i32>,
 }
 
-/// What an Opened says.
+/// The content of an Opened message.
 pub(crate) struct Opened {
     pub sid: LinkSid,
     pub account: Account,
@@ -51,7 +52,7 @@ impl Session {
         if let Some(role) = role {
             gateways.online.play(role, generation, session.link());
         }
-        gateways.common.meters.logins.add(1);
+        gateways.common.metrics.logins.add(1);
         session
     }
 
@@ -68,11 +69,11 @@ impl Session {
         self.login.lock().end
     }
 
-    /// The game logs a role in or out: the linkd is told, on the session's own queue, before anything sent later.
+    /// Logs a role in or out. The linkd is notified on the session's queue, ahead of anything sent later.
     pub fn set_role(&self, role: Option<Role>) -> Result<()> {
         let mut login = self.login.lock();
         if login.end.is_some() {
-            return Err(Error::framework(&code::UNKNOWN_SESSION, "the session is over"));
+            return Err(Error::framework(&code::UNKNOWN_SESSION, "the session has ended"));
         }
         send::user_state(&self.conn, self.sid, role)?;
         self.change(&mut login, role);
@@ -98,7 +99,7 @@ impl Session {
         login.role = role;
     }
 
-    /// It is over: nobody finds it any more, and no role can be set on it.
+    /// Unregisters the session. No role can be set on it afterwards.
     pub fn close(&self, cause: i32) {
         let mut login = self.login.lock();
         login.end = Some(cause);

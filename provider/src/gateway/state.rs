@@ -7,50 +7,50 @@ use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
 use wire::link::message;
 
-use super::auth::Judge;
-use super::kick_sender::Kicking;
+use super::auth::AuthHandler;
+use super::kick_sender::KickSender;
 use super::load::Report;
 use super::online::Online;
-use super::registry::Conns;
+use super::registry::ConnectionRegistry;
 use crate::shared::common::Common;
 
 /// The connections to gateways, and the sessions on them.
 pub(crate) struct Gateways {
     pub common: Arc<Common>,
     pub online: Online,
-    /// Who judges logins here.
-    pub judge: Option<Judge>,
-    pub conns: Conns,
-    /// An operator or the game has closed this provider to new players.
+    /// The game's authenticator, if any.
+    pub auth_handler: Option<AuthHandler>,
+    pub conns: ConnectionRegistry,
+    /// An operator or the game has disabled this provider for new players.
     pub closed: AtomicBool,
-    /// It stops, and is closed for good.
+    /// The provider is shutting down and stays disabled.
     pub stopping: AtomicBool,
     /// Sessions that are being kicked.
-    pub kicking: Kicking,
+    pub kicks: KickSender,
     /// A connection has become idle while draining.
     pub idle: Notify,
-    /// Connections say goodbye and end.
+    /// Cancelled to make connections send a goodbye and close.
     pub goodbye: CancellationToken,
-    /// Another start of this node was admitted since: this one can serve nobody any more.
-    pub outlived: CancellationToken,
-    /// What every linkd was told last.
+    /// Cancelled when a newer incarnation of this node is admitted, so that this one can no longer serve.
+    pub superseded: CancellationToken,
+    /// The last load report.
     pub report: watch::Sender<Report>,
-    /// Counts introductions and ends of connections.
+    /// Counts connections that became ready or ended.
     pub changed: watch::Sender<u64>,
 }
 
 impl Gateways {
-    pub fn new(common: Arc<Common>, judge: Option<Judge>) -> Arc<Self> {
+    pub fn new(common: Arc<Common>, auth_handler: Option<AuthHandler>) -> Arc<Self> {
         Arc::new(Self {
             online: Online::default(),
-            judge,
-            conns: Conns::default(),
+            auth_handler,
+            conns: ConnectionRegistry::default(),
             closed: AtomicBool::new(common.config.initially_disabled),
             stopping: AtomicBool::new(false),
-            kicking: Kicking::new(),
+            kicks: KickSender::new(),
             idle: Notify::new(),
             goodbye: CancellationToken::new(),
-            outlived: CancellationToken::new(),
+            superseded: CancellationToken::new(),
             report: watch::Sender::default(),
             changed: watch::Sender::default(),
             common,
@@ -64,16 +64,16 @@ impl Gateways {
             disabled,
             region: self.common.config.region.clone(),
             prefix: self.common.config.prefix.clone(),
-            authenticator: self.judge.is_some(),
+            authenticator: self.auth_handler.is_some(),
         }
     }
 
-    /// Whether linkds are to choose this provider for nothing new.
+    /// Returns whether linkds must not route new sessions here.
     pub fn is_disabled(&self) -> bool {
         self.closed.load(Ordering::SeqCst) || self.stopping.load(Ordering::SeqCst)
     }
 
-    /// A connection was introduced or has ended.
+    /// Signals that a connection became ready or ended.
     pub fn connections_changed(&self) {
         self.changed.send_modify(|count| *count += 1);
     }

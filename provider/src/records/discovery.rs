@@ -6,11 +6,12 @@ use tokio::sync::watch;
 
 use crate::shared::subscription::follow;
 
-/// The service that arbiters offer.
+/// The service name of the global cache.
 const ARBITER: &str = "arbiter";
 
-/// Where the first group of arbiters is, which gives sessions. Of those that are alone it is the latest start, since two of them
-/// know nothing of each other; of a group all, which send us to whoever leads.
+/// Watches the addresses of the first global-cache shard, which grants sessions. Of standalone servers only
+/// the newest incarnation is used, because they do not coordinate. Of a Raft group all members are used;
+/// followers redirect to the leader.
 pub(crate) fn arbiters(directory: &Directory) -> watch::Receiver<Vec<String>> {
     follow(directory, ARBITER, |services| {
         let group = |one: &Instance| one.service.extra.get(EXTRA_GROUP).cloned();

@@ -1,62 +1,62 @@
-//! What a database of records counts, for the metrics recorder: looked at now and then, since it counts for itself.
+//! Exports the database's own counters to the metrics recorder by polling them.
 
 use metrics::{Counter, Gauge, counter, gauge};
 use parking_lot::Mutex;
 use tables::Status;
 
-/// A total of the database, and how much of it was told.
+/// A database counter and the part of it already exported.
 struct Total {
     exported: Counter,
     of: fn(&Status) -> u64,
-    told: u64,
+    reported: u64,
 }
 
 impl Total {
     fn new(exported: Counter, of: fn(&Status) -> u64) -> Self {
-        Self { exported, of, told: 0 }
+        Self { exported, of, reported: 0 }
     }
 
-    /// Adds and does not set: databases of one process are one series, which is their sum.
-    fn look(&mut self, status: &Status) {
+    /// Adds the difference instead of setting, because all databases of a process share one series.
+    fn update(&mut self, status: &Status) {
         let now = (self.of)(status);
-        self.exported.increment(now.saturating_sub(self.told));
-        self.told = self.told.max(now);
+        self.exported.increment(now.saturating_sub(self.reported));
+        self.reported = self.reported.max(now);
     }
 }
 
-/// What stands somewhere now.
+/// A database gauge and its last exported value.
 struct Level {
     exported: Gauge,
     of: fn(&Status) -> f64,
-    told: f64,
+    reported: f64,
 }
 
 impl Level {
     fn new(exported: Gauge, of: fn(&Status) -> f64) -> Self {
-        Self { exported, of, told: 0.0 }
+        Self { exported, of, reported: 0.0 }
     }
 
-    fn look(&mut self, status: &Status) {
+    fn update(&mut self, status: &Status) {
         let now = (self.of)(status);
-        self.exported.increment(now - self.told);
-        self.told = now;
+        self.exported.increment(now - self.reported);
+        self.reported = now;
     }
 
     fn leave(&mut self) {
-        self.exported.decrement(self.told);
+        self.exported.decrement(self.reported);
     }
 }
 
-/// All of them.
-pub(super) struct Meters(Mutex<All>);
+/// The metrics of one database.
+pub(super) struct Metrics(Mutex<All>);
 
 struct All {
     totals: Vec<Total>,
     levels: Vec<Level>,
 }
 
-impl Meters {
-    /// Takes the handles from the recorder that is installed now.
+impl Metrics {
+    /// Registers the metrics with the currently installed recorder.
     pub fn new() -> Self {
         let totals = vec![
             Total::new(counter!("linkstead_records_asked_total"), |s| s.asked),
@@ -100,15 +100,15 @@ impl Meters {
         Self(Mutex::new(All { totals, levels }))
     }
 
-    pub fn look(&self, status: &Status) {
+    pub fn update(&self, status: &Status) {
         let All { totals, levels } = &mut *self.0.lock();
-        totals.iter_mut().for_each(|total| total.look(status));
-        levels.iter_mut().for_each(|level| level.look(status));
+        totals.iter_mut().for_each(|total| total.update(status));
+        levels.iter_mut().for_each(|level| level.update(status));
     }
 }
 
-impl Drop for Meters {
-    /// What others of this process tell stays.
+impl Drop for Metrics {
+    /// Removes only this database's share of each gauge.
     fn drop(&mut self) {
         self.0.get_mut().levels.iter_mut().for_each(Level::leave);
     }

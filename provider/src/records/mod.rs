@@ -1,15 +1,15 @@
-//! `[provider.records]`: where this provider keeps its records, and how its database begins and ends.
+//! Opens and closes the provider's database, as configured in `[provider.records]`.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use node::config::BadSetting;
-use tables::arbiter::client::{self, Client, Place};
+use tables::arbiter::client::{self, Addresses, Client};
 use tables::outbox::OutboxStatus;
 use tables::{Backend, Db, OpenError, Settings};
 use tokio_util::sync::CancellationToken;
 
-use self::metrics::Meters;
+use self::metrics::Metrics;
 use crate::shared::common::Common;
 use crate::shared::records_config::Arbiter;
 use crate::shared::start_error::StartError;
@@ -20,15 +20,15 @@ mod open;
 
 pub(crate) use open::shared;
 
-/// A provider's database and its way to the arbiter.
+/// A provider's database and its global-cache client.
 pub(crate) struct Records {
     db: Db,
     client: Option<Arc<Client>>,
-    meters: Meters,
+    metrics: Metrics,
 }
 
 impl Records {
-    /// Begins: opens the storage, unless the process has one open already, and logs in at the arbiter.
+    /// Opens the storage, unless a shared one is given, and connects to the global cache.
     pub fn begin(common: &Common, shared: Option<Arc<dyn Backend>>) -> Result<Self, StartError> {
         let (config, identity) = (&common.config.records, &common.identity);
         let backend = match shared {
@@ -43,10 +43,10 @@ impl Records {
         };
         if config.arbiter == Arbiter::Embedded {
             let db = Db::embedded(settings, backend, identity.epoch).map_err(no_thread)?;
-            return Ok(Self { db, client: None, meters: Meters::new() });
+            return Ok(Self { db, client: None, metrics: Metrics::new() });
         }
         let Some(directory) = &common.directory else {
-            let why = "this provider has no directory that could list an arbiter";
+            let why = "this provider has no service manager through which to find the global cache";
             return Err(BadSetting::new("provider", "records.arbiter", why).into());
         };
         let storages = backend.id().map(|id| (backend.name().to_owned(), id)).into_iter().collect();
@@ -57,21 +57,24 @@ impl Records {
             security: common.security.clone(),
             clock: common.clock,
             storages,
-            place: Place::Watched(discovery::arbiters(directory)),
+            place: Addresses::Watched(discovery::arbiters(directory)),
         };
         let client = Arc::new(Client::new(env).with_groups(client::groups(directory)));
         let opening = Db::with(settings, backend, client.clone(), common.clock).map_err(no_thread)?;
-        client.start(opening.hear()).map_err(StartError::from)?;
-        Ok(Self { db: opening.done(), client: Some(client), meters: Meters::new() })
+        client.start(opening.listener()).map_err(StartError::from)?;
+        Ok(Self { db: opening.done(), client: Some(client), metrics: Metrics::new() })
     }
 
     pub fn db(&self) -> &Db {
         &self.db
     }
 
-    /// Waits until all tables are registered at the storage, however long it is away: nobody hears of the provider before.
+    /// Waits until all tables are registered in the storage, however long it is unavailable. The provider is
+    /// not advertised before that.
     ///
-    /// Errors: one does not fit, or it is cancelled; the records have ended then.
+    /// # Errors
+    ///
+    /// Fails on a schema mismatch or cancellation; the database is stopped in that case.
     pub async fn registered(&self, cancel: &CancellationToken) -> Result<(), StartError> {
         let registered = tokio::select! {
             biased;
@@ -86,7 +89,7 @@ impl Records {
         })
     }
 
-    /// Writes what is committed and gives back what is held.
+    /// Flushes commits and releases all records.
     pub async fn end(&self) {
         self.db.stop().await;
         if let Some(client) = &self.client {
@@ -94,12 +97,12 @@ impl Records {
         }
     }
 
-    /// Tells the metrics how it stands. One caller, now and then.
-    pub fn look(&self) {
-        self.meters.look(&self.db.status());
+    /// Updates the metrics. Called periodically, by one caller.
+    pub fn update(&self) {
+        self.metrics.update(&self.db.status());
     }
 
-    /// What `/status` shows.
+    /// Returns the status for `/status`.
     pub fn json(&self) -> serde_json::Value {
         let status = self.db.status();
         let arbiter = self.client.as_ref().map(|client| {

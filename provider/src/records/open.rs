@@ -6,40 +6,40 @@ use std::time::Duration;
 
 use node::config::BadSetting;
 use tables::Backend;
-use tables::backend::{self, BackendError, Database, DatabaseSettings, LocalKind, Trouble};
+use tables::backend::{self, BackendError, Database, DatabaseSettings, FailureKind, LocalKind};
 
 use crate::shared::records_config::{BackendKind, RecordsConfig};
 use crate::shared::start_error::StartError;
 
-/// Between two tries to reach a server.
-const AGAIN: Duration = Duration::from_millis(500);
+/// Delay between attempts to connect to a database server.
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 fn bad(key: &str, why: impl ToString) -> BadSetting {
     BadSetting::new("provider", &format!("records.{key}"), why.to_string())
 }
 
-/// A storage of this process alone.
-///
-/// Errors: the setting that can't be used, and why.
+/// Opens a storage that is local to this process. An error names the unusable setting.
 pub(super) fn own(config: &RecordsConfig) -> Result<Arc<dyn Backend>, StartError> {
     let kind = match config.backend {
         BackendKind::Memory => {
-            tracing::warn!("records are kept in memory and are lost with this process");
+            tracing::warn!("records are stored in memory and will be lost when this process exits");
             LocalKind::Memory
         }
         BackendKind::Sled => LocalKind::Sled,
         BackendKind::Redb => LocalKind::Redb,
         BackendKind::Postgres | BackendKind::Mysql => {
-            return Err(bad("backend", "the server is reached when the provider starts").into());
+            return Err(bad("backend", "a database server can only be opened during provider startup").into());
         }
     };
     Ok(backend::open(kind, &config.data_dir).map_err(|error| bad("data_dir", error))?)
 }
 
-/// What is given; or the server that providers share, reached by now; `None`: the records are kept elsewhere. Waits until the
-/// server can be reached.
+/// Returns the given storage, or connects to the shared database server, retrying until it is reachable.
+/// Returns `None` for a local backend.
 ///
-/// Errors: the setting that can't be used, and why; the server does not let this user in.
+/// # Errors
+///
+/// Fails if a setting is unusable or the server rejects the user.
 pub(crate) async fn shared(
     given: Option<Arc<dyn Backend>>,
     config: &RecordsConfig,
@@ -61,17 +61,17 @@ pub(crate) async fn shared(
             Err(error) => error,
         };
         match &error {
-            BackendError::Database { trouble: Trouble::Denied | Trouble::Setting, .. } => {
+            BackendError::Database { trouble: FailureKind::Denied | FailureKind::Setting, .. } => {
                 return Err(bad("url", error).into());
             }
             BackendError::Database { .. } if !warned => {
                 warned = true;
-                tracing::warn!(%error, "waiting for the database of the records");
+                tracing::warn!(%error, "failed to connect to the record database; retrying");
             }
             BackendError::Database { .. } => {}
             _ => return Err(bad("url", error).into()),
         }
-        tokio::time::sleep(AGAIN).await;
+        tokio::time::sleep(RETRY_DELAY).await;
     }
 }
 

@@ -1,4 +1,4 @@
-//! A call of each group: one outcome for each, whatever becomes of it.
+//! Calls every group of a method, with exactly one outcome per group.
 
 use std::marker::PhantomData;
 use std::pin::Pin;
@@ -6,46 +6,46 @@ use std::task::{Context, Poll};
 
 use tokio_stream::Stream;
 
-use super::ask::{Asking, Request};
+use super::codec;
 use super::method::Argument;
-use super::run;
-use crate::api::call_context::Within;
+use super::outgoing::{OutgoingCall, Request};
+use crate::api::call_context::CallScope;
 use crate::shared::error::Result;
 
-/// Groups that are asked at once; the rest follow as those answer.
+/// Limit on groups called concurrently; the rest follow as those respond.
 pub const TOGETHER_MAX: usize = 64;
 
-/// The results of a call of each group, in the order in which they come: exactly one for each group, be it an error. Dropping
-/// it gives up those that have not come.
+/// The results of a call to every group, in arrival order: exactly one per group, possibly an error. Dropping
+/// it cancels the outstanding calls.
 ///
 /// ```ignore
 /// let mut answers = self.rank.top(cx, 10);
 /// while let Some((group, entries)) = answers.next().await { … }
 /// ```
-#[must_use = "nothing is asked before the first `next`"]
+#[must_use = "nothing is called before the first `next`"]
 pub struct Answers<A> {
     request: Result<Request>,
-    within: Within,
+    scope: CallScope,
     next: u32,
     groups: u32,
-    asking: Vec<(u32, Box<Asking>)>,
+    outgoing: Vec<(u32, Box<OutgoingCall>)>,
     result: PhantomData<fn() -> A>,
 }
 
 impl<A: Argument> Answers<A> {
-    pub(super) fn new(request: Result<Request>, within: &Within) -> Self {
-        // One that can't even be written has one outcome all the same.
+    pub(super) fn new(request: Result<Request>, scope: &CallScope) -> Self {
+        // A request that failed to encode still yields one outcome.
         let groups = request.as_ref().map_or(1, |request| request.method.groups().unwrap_or(0));
-        let (within, asking) = (within.clone(), Vec::new());
-        Self { request, within, next: 0, groups, asking, result: PhantomData }
+        let (scope, outgoing) = (scope.clone(), Vec::new());
+        Self { request, scope, next: 0, groups, outgoing, result: PhantomData }
     }
 
-    /// The next group that has answered, and what. `None`: all have.
+    /// Returns the next group that responded and its result, or `None` after the last.
     pub async fn next(&mut self) -> Option<(u32, Result<A>)> {
         std::future::poll_fn(|cx| self.poll_answer(cx)).await
     }
 
-    /// Waits for all; each group's result in the place of the group.
+    /// Waits for all results and returns them indexed by group.
     pub async fn collect(mut self) -> Vec<Result<A>> {
         let mut all: Vec<_> = (0..self.groups).map(|_| None).collect();
         while let Some((group, result)) = self.next().await {
@@ -54,7 +54,7 @@ impl<A: Argument> Answers<A> {
         all.into_iter().flatten().collect()
     }
 
-    /// Waits for all; the first error there is, if there is one.
+    /// Waits for all results, or returns the first error.
     pub async fn all(mut self) -> Result<Vec<A>> {
         let mut all = Vec::new();
         while let Some((_, result)) = self.next().await {
@@ -64,29 +64,29 @@ impl<A: Argument> Answers<A> {
     }
 
     fn poll_answer(&mut self, cx: &mut Context<'_>) -> Poll<Option<(u32, Result<A>)>> {
-        while self.next < self.groups && self.asking.len() < TOGETHER_MAX {
+        while self.next < self.groups && self.outgoing.len() < TOGETHER_MAX {
             let group = self.next;
             self.next += 1;
             match &self.request {
                 Ok(request) => {
                     let request = Request { place: group, ..request.clone() };
-                    match Asking::new(request, self.within.clone(), true) {
-                        Ok(asking) => self.asking.push((group, asking)),
+                    match OutgoingCall::new(request, self.scope.clone(), true) {
+                        Ok(outgoing) => self.outgoing.push((group, outgoing)),
                         Err(error) => return Poll::Ready(Some((group, Err(error)))),
                     }
                 }
                 Err(error) => return Poll::Ready(Some((group, Err(error.clone())))),
             }
         }
-        for at in 0..self.asking.len() {
-            let (group, asking) = &mut self.asking[at];
-            if let Poll::Ready(answer) = asking.poll_answer(cx) {
+        for at in 0..self.outgoing.len() {
+            let (group, outgoing) = &mut self.outgoing[at];
+            if let Poll::Ready(answer) = outgoing.poll_answer(cx) {
                 let group = *group;
-                drop(self.asking.swap_remove(at));
-                return Poll::Ready(Some((group, answer.and_then(|bytes| run::read(&bytes)))));
+                drop(self.outgoing.swap_remove(at));
+                return Poll::Ready(Some((group, answer.and_then(|bytes| codec::read(&bytes)))));
             }
         }
-        if self.asking.is_empty() { Poll::Ready(None) } else { Poll::Pending }
+        if self.outgoing.is_empty() { Poll::Ready(None) } else { Poll::Pending }
     }
 }
 

@@ -1,4 +1,4 @@
-//! What games call other providers by.
+//! The API through which games call other providers.
 
 use std::sync::Arc;
 
@@ -7,16 +7,16 @@ use serde::Serialize;
 
 use super::Redirects;
 use super::all::Answers;
-use super::ask::{Answer, Asking, Request};
+use super::codec;
 use super::method::Argument;
-use super::run;
-use crate::api::call_context::Within;
+use super::outgoing::{Answer, OutgoingCall, Request};
+use crate::api::call_context::CallScope;
 use crate::api::cx::Cx;
 use crate::shared::descriptor::Descriptor;
 use crate::shared::error::Result;
 use crate::shared::method::Method;
 
-/// Reaches the methods of one module, wherever they run. The macro writes a type of its own around it, with one function per
+/// Calls the methods of one module, wherever they run. The macro wraps it in a type with one function per
 /// method: see [`Setup::redirect`](crate::Setup::redirect).
 #[derive(Clone)]
 pub struct Calls {
@@ -24,17 +24,17 @@ pub struct Calls {
     module: &'static Descriptor,
 }
 
-/// Where a call is made: in a transaction, which queues it until the commit and hears nothing of it, or outside of one, which
-/// waits for the result.
+/// The context of a call. A transaction queues the call until it commits and gets no result; any other
+/// context waits for the result.
 ///
-/// | from | one call gives | a call of each group gives |
+/// | from | a single call returns | a call to every group returns |
 /// |---|---|---|
 /// | `&Tx` | `Result<()>`: it is queued | the same |
-/// | `&Cx` | [`Answer`], a future of the result | [`Answers`], one result for each group |
+/// | `&Cx` | [`Answer`], a future of the result | [`Answers`], one result per group |
 pub trait Caller: sealed::Sealed {
-    /// Of one call.
+    /// The return type of a single call.
     type Answer<A: Argument>;
-    /// Of a call of each group.
+    /// The return type of a call to every group.
     type Answers<A: Argument>;
 
     #[doc(hidden)]
@@ -53,7 +53,7 @@ impl Calls {
         Self { redirects, module }
     }
 
-    /// One call: of the owner of a hash, or of a server. `place`: which.
+    /// Calls the owner of a hash, or a server. `place` is the hash or server id.
     #[doc(hidden)]
     pub fn one<C: Caller, Q: Serialize, A: Argument>(
         &self,
@@ -65,7 +65,7 @@ impl Calls {
         from.one(self.request(method, place, arguments))
     }
 
-    /// A call of each group.
+    /// Calls every group.
     #[doc(hidden)]
     pub fn each<C: Caller, Q: Serialize, A: Argument>(
         &self,
@@ -77,7 +77,7 @@ impl Calls {
     }
 
     fn request<Q: Serialize>(&self, method: &'static Method, place: u32, arguments: &Q) -> Result<Request> {
-        let body: Bytes = run::write(arguments)?;
+        let body: Bytes = codec::write(arguments)?;
         Ok(Request { redirects: self.redirects.clone(), module: self.module, method, place, body })
     }
 }
@@ -87,11 +87,11 @@ impl Caller for Cx {
     type Answers<A: Argument> = Answers<A>;
 
     fn one<A: Argument>(&self, request: Result<Request>) -> Answer<A> {
-        Answer::new(request, Within::of(self))
+        Answer::new(request, CallScope::of(self))
     }
 
     fn each<A: Argument>(&self, request: Result<Request>) -> Answers<A> {
-        Answers::new(request, &Within::of(self))
+        Answers::new(request, &CallScope::of(self))
     }
 }
 
@@ -112,24 +112,24 @@ impl Queued {
         self.elsewhere
     }
 
-    /// Nobody waits for it: what becomes of it is counted, and its failure is in the log.
-    pub fn leave(self, cx: &Cx) {
-        let (request, within) = (self.request, Within::after(cx));
+    /// Sends the call without waiting. A failure is counted and logged.
+    pub fn dispatch(self, cx: &Cx) {
+        let (request, scope) = (self.request, CallScope::after(cx));
         let (redirects, method) = (request.redirects.clone(), request.method.name);
-        // It leaves before what is said after it.
-        let begun = Asking::new(request, within, false).and_then(|mut asking| {
-            asking.send()?;
-            Ok(asking)
+        // Sent now, so that it precedes later effects.
+        let begun = OutgoingCall::new(request, scope, false).and_then(|mut outgoing| {
+            outgoing.send()?;
+            Ok(outgoing)
         });
         let there = redirects.clone();
         there.common.spawn(async move {
             let answer = match begun {
-                Ok(mut asking) => std::future::poll_fn(|cx| asking.poll_answer(cx)).await,
+                Ok(mut outgoing) => std::future::poll_fn(|cx| outgoing.poll_answer(cx)).await,
                 Err(error) => Err(error),
             };
             if let Err(error) = answer {
-                redirects.common.meters.calls_lost.add(1);
-                tracing::warn!(method, %error, "a call after a commit came to nothing");
+                redirects.common.metrics.calls_lost.add(1);
+                tracing::warn!(method, %error, "post-commit call failed; dropping it");
             }
         });
     }

@@ -1,5 +1,5 @@
-//! Calls as they come from other nodes: each is read where it was received, and run there to its end while the batch has
-//! time.
+//! Receives calls from other nodes. Each is decoded and run on the reader thread while the batch has time
+//! left.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,73 +13,73 @@ use wire::node::Frame;
 use wire::redirect::{self, CALL};
 
 use super::Redirects;
-use super::desk::{Caller, Event, Origin};
+use super::codec::CallInfo;
+use super::executor::{Budget, Job};
 use super::method::{TIMEOUT, TIMEOUT_MAX};
-use super::office::{Budget, Job};
 use super::outcome::digest;
-use super::run::Ask;
-use crate::api::call_context::{Neighbour, Within};
+use super::scheduler::{Caller, Event, Origin};
+use crate::api::call_context::{CallOrigin, CallScope};
 
-/// A batch that has used this much runs nothing more itself: others wait behind it.
+/// After this time a batch runs no more calls inline, because other work waits behind it.
 const INLINE_BUDGET: Span = Span::millis(1);
 
-/// What takes the frames of redirect on each connection that comes in.
+/// Creates a call reader for each incoming mesh connection.
 #[derive(Clone)]
-pub(crate) struct Desks(pub Arc<Redirects>);
+pub(crate) struct CallReaderFactory(pub Arc<Redirects>);
 
-impl Desks {
+impl CallReaderFactory {
     /// The reader of one connection.
-    pub fn open(&self, link: &Link) -> Intake {
+    pub fn open(&self, link: &Link) -> CallReader {
         let redirects = self.0.clone();
-        let caller = redirects.office.met(link);
+        let caller = redirects.executor.met(link);
         let from =
-            Arc::new(Neighbour::new(redirects.gateways.clone(), link.peer.node.clone(), link.peer.epoch));
-        Intake { redirects, from, link: link.clone(), caller, began: None, now: Mono::ZERO, unclocked: 0 }
+            Arc::new(CallOrigin::new(redirects.gateways.clone(), link.peer.node.clone(), link.peer.epoch));
+        CallReader { redirects, from, link: link.clone(), caller, began: None, now: Mono::ZERO, unclocked: 0 }
     }
 }
 
-/// Calls between two looks at the clock: a look costs about as much as a tenth of a small call.
+/// Calls between two clock reads; a read costs about a tenth of a small call.
 const CALLS_PER_CLOCK: u32 = 8;
 
 /// Receives the calls of one connection.
-pub(crate) struct Intake {
+pub(crate) struct CallReader {
     redirects: Arc<Redirects>,
-    from: Arc<Neighbour>,
+    from: Arc<CallOrigin>,
     link: Link,
     caller: Option<Caller>,
     /// When the batch began; `None` between batches.
     began: Option<(Mono, Instant)>,
-    /// Read at the batch's begin, and after every few calls of it.
+    /// Read at the start of the batch and after every few calls.
     now: Mono,
     /// Calls since the clock was read.
     unclocked: u32,
 }
 
-impl Handler for Intake {
+impl Handler for CallReader {
     fn around<W, R>(whole: &mut W, part: impl Fn(&mut W) -> &mut Self, batch: impl FnOnce(&mut W) -> R) -> R {
         let from = part(whole).from.clone();
-        // Whatever a method spawns or waits for belongs to the pool, where it would go on.
+        // Tasks and timers that a method creates must belong to the pool, where it would continue.
         let _pool = from.gateways.common.pool().enter();
         batch(whole)
     }
 
     fn frame(&mut self, frame: Frame<'_>) -> Result<(), Closed> {
         if frame.meta.kind != CALL {
-            let text = format!("kind {} does not belong on this connection", frame.meta.kind.0);
+            let text = format!("unexpected message kind {} on a mesh connection", frame.meta.kind.0);
             return Err(Closed::Refused { code: &code::BAD_MESSAGE, text });
         }
         let bad =
             |error: redirect::BadHead| Closed::Refused { code: &code::BAD_MESSAGE, text: error.to_string() };
         let head = redirect::decode(frame.head).map_err(bad)?;
         let Some(caller) = self.caller else {
-            let text = "a later start of the node has called".to_owned();
+            let text = "a newer process of this node has connected".to_owned();
             return Err(Closed::Refused { code: &code::STALE_EPOCH, text });
         };
         let redirects = self.redirects.clone();
         let (began, at) = self.clocked(&redirects);
         let until = at + left(frame.meta.deadline_ms);
         let body = Bytes::copy_from_slice(frame.body);
-        let ask = Ask {
+        let info = CallInfo {
             place: head.place,
             module: head.method.module().0,
             caller: (self.from.node.clone(), self.from.epoch),
@@ -87,23 +87,23 @@ impl Handler for Intake {
             digest: digest(head.method, &body),
             elsewhere: true,
         };
-        let within =
-            Within { session: head.on_behalf, depth: head.depth, chain: head.chain, until: Some(until) };
-        let job = Box::new(Job { from: self.from.clone(), method: head.method, within, body, ask, until });
+        let scope =
+            CallScope { session: head.on_behalf, depth: head.depth, chain: head.chain, until: Some(until) };
+        let job = Box::new(Job { from: self.from.clone(), method: head.method, scope, body, info, until });
         let origin = Origin { connection: self.link.generation, call: frame.meta.call };
         let budget = Budget { now: Some(self.now), until: began + INLINE_BUDGET, batch: true };
-        let speaks = redirects.office.methods().and_then(|methods| methods.get(head.method));
+        let speaks = redirects.executor.methods().and_then(|methods| methods.get(head.method));
         if let Some(entry) = speaks.filter(|entry| !entry.method.speaks(head.version_min, head.version)) {
             let method = entry.method;
             let text = format!(
-                "{} is spoken in versions {} to {} here and {} to {} there",
+                "{} supports versions {} to {} on the callee and {} to {} on the caller",
                 method.name, method.version_min, method.version, head.version_min, head.version
             );
             // A full outbox closes the connection, and the call with it.
             let _ = self.link.refuse(frame.meta.call, &code::VERSION_MISMATCH, text);
             return Ok(());
         }
-        redirects.office.arrived(&redirects, caller, origin, RequestId(head.request), job, budget);
+        redirects.executor.arrived(&redirects, caller, origin, RequestId(head.request), job, budget);
         Ok(())
     }
 
@@ -117,7 +117,7 @@ impl Handler for Intake {
     fn cancelled(&mut self, call: u64) {
         let origin = Origin { connection: self.link.generation, call };
         let redirects = self.redirects.clone();
-        redirects.office.step(
+        redirects.executor.step(
             &redirects,
             Event::Cancelled(origin),
             Budget { now: None, until: Mono::ZERO, batch: true },
@@ -125,8 +125,8 @@ impl Handler for Intake {
     }
 }
 
-impl Intake {
-    /// When the batch began, and the time now, by a clock that is looked at now and then.
+impl CallReader {
+    /// Returns the start of the batch on both clocks, and refreshes `now` every few calls.
     fn clocked(&mut self, redirects: &Redirects) -> (Mono, Instant) {
         self.unclocked += 1;
         if self.began.is_none() || self.unclocked >= CALLS_PER_CLOCK {
@@ -137,14 +137,14 @@ impl Intake {
     }
 }
 
-impl Drop for Intake {
+impl Drop for CallReader {
     fn drop(&mut self) {
-        // What runs here runs on: its caller may come again over another connection.
-        self.redirects.office.left(&self.link);
+        // Running calls continue: the caller may retry over another connection.
+        self.redirects.executor.left(&self.link);
     }
 }
 
-/// How long a caller waits that says so.
+/// Converts a caller's deadline to a timeout.
 fn left(deadline_ms: u32) -> Duration {
     match deadline_ms {
         0 => TIMEOUT,
@@ -158,7 +158,7 @@ mod tests {
 
     /// Holds: BI-071.
     #[test]
-    fn nobody_waits_for_longer_than_anybody_may() {
+    fn deadlines_are_capped_at_the_maximum() {
         let left = [0, 1, 300_000, 300_001, u32::MAX].map(left);
         assert_eq!(left, [TIMEOUT, Duration::from_millis(1), TIMEOUT_MAX, TIMEOUT_MAX, TIMEOUT_MAX]);
     }

@@ -1,16 +1,19 @@
-//! Who offers a module, and who of them owns what. The same on every provider that has heard the same of the directory.
+//! The providers of a module and the groups they own. Providers with the same service list compute the same
+//! owners.
 
 use std::collections::BTreeMap;
 
 use base::ring::Ring;
 use base::{NodeId, ServerId, hash};
 
-use super::owners::Place;
+use super::owners::GroupId;
 
 /// One provider that offers a module.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Offer {
+    /// The provider's node id.
     pub node: NodeId,
+    /// Its server id.
     pub server: ServerId,
 }
 
@@ -22,19 +25,20 @@ pub struct Members {
 }
 
 impl Members {
+    /// Builds the hash ring of these providers.
     pub fn new(offers: Vec<Offer>) -> Self {
         let named = offers.iter().map(|offer| (offer.node.to_string(), offer.node.clone()));
         let servers = offers.iter().map(|offer| (offer.server, offer.node.clone())).collect();
         Self { ring: Ring::new(named), servers }
     }
 
-    /// The owner of a group of a module, of so many; `None`: nobody offers it.
-    pub fn owner(&self, Place { module, groups, group }: Place) -> Option<&NodeId> {
+    /// Returns the owner of a group, or `None` if no provider offers the module.
+    pub fn owner(&self, GroupId { module, groups, group }: GroupId) -> Option<&NodeId> {
         let key = hash::parts([&module.to_le_bytes()[..], &groups.to_le_bytes(), &group.to_le_bytes()]);
         self.ring.owner(key, |_| true)
     }
 
-    /// The provider of this number.
+    /// Returns the provider with this server id.
     pub fn server(&self, server: ServerId) -> Option<&NodeId> {
         self.servers.get(&server)
     }
@@ -49,13 +53,13 @@ mod tests {
         Offer { node, server: ServerId(number) }
     }
 
-    fn place(group: u32) -> Place {
-        Place { module: 7, groups: 1_024, group }
+    fn place(group: u32) -> GroupId {
+        GroupId { module: 7, groups: 1_024, group }
     }
 
     /// Holds: Z-36.
     #[test]
-    fn who_has_heard_the_same_agrees_and_who_goes_takes_only_his_own_along() {
+    fn owners_agree_and_only_a_leavers_groups_move() {
         let four = Members::new((1..=4).map(offer).collect());
         let reversed = Members::new((1..=4).rev().map(offer).collect());
         let three = Members::new((1..=3).map(offer).collect());

@@ -1,4 +1,4 @@
-//! What a module's methods are to other providers: their descriptions, and how each is run. `#[module]` writes the calls.
+//! The table of redirect methods, and their defaults.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -11,39 +11,39 @@ use serde::de::DeserializeOwned;
 
 use wire::redirect::Held;
 
-use super::owners::Place;
-use super::run;
+use super::codec;
+use super::owners::GroupId;
 use crate::api::cx::Cx;
 use crate::shared::descriptor::Descriptor;
 use crate::shared::error::Result;
 use crate::shared::fast_map::FastMap;
-use crate::shared::method::{Method, Way};
+use crate::shared::method::{Method, RedirectMode};
 
-/// How long a call may take, unless its method says otherwise.
+/// Default timeout of a call.
 pub const TIMEOUT: Duration = Duration::from_secs(30);
-/// How long a call may take whatever is said, as the macro has it, too.
+/// Maximum timeout of a call; the macro enforces the same limit.
 #[cfg(feature = "cluster")]
 pub const TIMEOUT_MAX: Duration = Duration::from_secs(300);
-/// Groups of a method that does not say how many.
+/// Default number of groups of a method.
 pub const GROUPS: u32 = 128;
 
-/// What an argument or a result of a method that other providers call may be.
+/// An argument or result of a redirect method.
 #[diagnostic::on_unimplemented(
-    message = "`{Self}` can't travel between providers",
-    label = "not an argument or a result of a method that is called from elsewhere",
-    note = "derive it: `#[derive(serde::Serialize, serde::Deserialize)]`, and own what it holds"
+    message = "`{Self}` cannot be sent between providers",
+    label = "not a valid argument or result of a redirect method",
+    note = "derive it: `#[derive(serde::Serialize, serde::Deserialize)]`, and use owned fields"
 )]
 pub trait Argument: Serialize + DeserializeOwned + Send + 'static {}
 
 #[diagnostic::do_not_recommend]
 impl<T: Serialize + DeserializeOwned + Send + 'static> Argument for T {}
 
-/// What a run of a method comes to: the result as it travels.
+/// A running method, which yields the encoded result.
 pub(crate) type Running = Pin<Box<dyn Future<Output = Result<Bytes>> + Send>>;
-/// Begins one call: reads its arguments and builds what runs it. `Err`: they can't be read.
-pub(crate) type Start = Box<dyn Fn(Cx, &Bytes, run::Ask) -> Result<Running> + Send + Sync>;
+/// Decodes a call's arguments and builds its future. Fails if they cannot be decoded.
+pub(crate) type Start = Box<dyn Fn(Cx, &Bytes, codec::CallInfo) -> Result<Running> + Send + Sync>;
 
-/// A method with what runs it.
+/// A method and its starter.
 pub(crate) struct Entry {
     pub method: &'static Method,
     pub module: &'static Descriptor,
@@ -72,7 +72,7 @@ impl MethodTable {
         self.entries.values().any(|entry| entry.module.id == module.id)
     }
 
-    /// The modules that have some, in the order of their names.
+    /// Returns the modules that have methods, sorted by name.
     pub fn modules(&self) -> Vec<&'static Descriptor> {
         let mut all: Vec<_> = self.entries.values().map(|entry| entry.module).collect();
         all.sort_by_key(|module| module.name);
@@ -81,21 +81,22 @@ impl MethodTable {
     }
 }
 
-/// What a place is to a method by number of server.
+/// Converts the routing argument of a `#[redirect_to_server]` method to a server id.
 pub const fn server(place: u32) -> ServerId {
     ServerId(place)
 }
 
 impl Method {
-    /// The same, as owners know it.
-    pub(crate) fn owned(&self, module: i32, place: u32) -> Option<Place> {
-        Some(Place { module, groups: self.groups()?, group: self.group(place)? })
+    /// Returns the group that a call belongs to; `None` for a method routed by server id.
+    pub(crate) fn owned(&self, module: i32, place: u32) -> Option<GroupId> {
+        Some(GroupId { module, groups: self.groups()?, group: self.group(place)? })
     }
 
-    /// What a call has to itself while it runs: those that it makes may not wait for it. `None`: it may overlap with others.
+    /// Returns the hash that a call holds exclusively, which its nested calls must not wait for. `None` if
+    /// calls may overlap.
     pub(crate) fn held(&self, module: i32, place: u32) -> Option<Held> {
         match self.way {
-            Way::Hash { serial: true, .. } => Some(Held { module, hash: place }),
+            RedirectMode::Hash { serial: true, .. } => Some(Held { module, hash: place }),
             _ => None,
         }
     }

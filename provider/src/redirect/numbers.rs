@@ -1,5 +1,5 @@
-//! What calls are numbered by: every call of this start of the node, and each transaction among those for one group of a
-//! module.
+//! Sequence numbers: one sequence for all calls of this incarnation, and one per module group for
+//! transactions.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -7,10 +7,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 
-/// Results that are kept of what one node asks of one group of a module.
+/// Results stored per calling node and module group.
 pub const CALLS_KEPT: u64 = 256;
 
-/// Both kinds of numbers. A clone counts on.
+/// Both kinds of sequence. Clones share the counters.
 #[derive(Debug, Clone, Default)]
 pub struct Numbers(Arc<Shared>);
 
@@ -23,26 +23,27 @@ struct Shared {
 #[derive(Debug, Default)]
 struct Group {
     last: u64,
-    /// Those without an answer.
+    /// Numbers that await a response.
     flying: BTreeSet<u64>,
 }
 
-/// One transaction's number, until its answer is here: the results of those that are further on are kept in other places
-/// than its own.
+/// A transaction's number, reserved until its response arrives, so that no later result overwrites its stored
+/// one.
 #[derive(Debug)]
 pub struct Number {
+    /// The sequence number.
     pub number: u64,
     group: (i32, u32),
     numbers: Numbers,
 }
 
 impl Numbers {
-    /// Of a call.
+    /// Returns the next call number.
     pub fn call(&self) -> u64 {
         self.0.calls.fetch_add(1, Ordering::Relaxed) + 1
     }
 
-    /// Of a transaction; `None`: too many for this group have no answer yet.
+    /// Reserves the next transaction number; `None` if too many are pending for this group.
     pub fn transaction(&self, module: i32, group: u32) -> Option<Number> {
         let mut groups = self.0.groups.lock();
         let entry = groups.entry((module, group)).or_default();
@@ -71,7 +72,7 @@ mod tests {
 
     /// Holds: D105.
     #[test]
-    fn no_number_takes_the_place_of_one_without_an_answer() {
+    fn pending_number_keeps_its_result_slot() {
         let numbers = Numbers::default();
         let first = numbers.transaction(7, 1).unwrap();
         let second = numbers.transaction(7, 1).unwrap();
@@ -79,7 +80,7 @@ mod tests {
         for _ in 2..CALLS_KEPT {
             drop(numbers.transaction(7, 1).unwrap());
         }
-        assert!(numbers.transaction(7, 1).is_none(), "its result would stand where the first one's does");
+        assert!(numbers.transaction(7, 1).is_none(), "its result would overwrite the first one's");
         assert!(numbers.transaction(7, 2).is_some(), "another group");
         drop(first);
         let next = numbers.transaction(7, 1).unwrap();

@@ -1,4 +1,4 @@
-//! What comes of a call, as it travels.
+//! The encoded outcome of a call.
 
 use base::TypeId;
 use bytes::Bytes;
@@ -10,10 +10,10 @@ use wire::hello::Refusal;
 use crate::shared::common::Common;
 use crate::shared::error::{Error, Result};
 
-/// A result as it travels, or why there is none.
+/// An encoded result, or a refusal.
 pub(super) type Outcome = Result<Bytes, Refusal>;
 
-/// Puts an answer among what is sent with the batch.
+/// Queues a response without flushing.
 pub(super) fn push(link: &Link, call: u64, outcome: &Outcome) -> Result<(), NotQueued> {
     match outcome {
         Ok(bytes) => link.queue_reply(call, bytes),
@@ -21,7 +21,7 @@ pub(super) fn push(link: &Link, call: u64, outcome: &Outcome) -> Result<(), NotQ
     }
 }
 
-/// What is asked for, so that one number is never taken for two requests.
+/// Hashes method and arguments, to detect one request id used for two different requests.
 pub(super) fn digest(method: TypeId, body: &[u8]) -> u64 {
     base::hash::wide(body) as u64 ^ base::hash::mix(method.0 as u64)
 }
@@ -31,10 +31,10 @@ pub(super) fn refusal(code: &Code, text: impl Into<String>) -> Refusal {
     net::link::refusal(code, text)
 }
 
-/// An error as it travels: a game's own code as it is.
-pub(super) fn told(common: &Common, method: &str, error: &Error) -> Refusal {
-    common.meters.errors.add(1);
-    tracing::debug!(method, %error, "a call is refused");
+/// Converts an error to a refusal. A game's code is preserved.
+pub(super) fn to_refusal(common: &Common, method: &str, error: &Error) -> Refusal {
+    common.metrics.errors.add(1);
+    tracing::debug!(method, %error, "redirect call failed");
     match error {
         Error::Game { code, text } => Refusal { game: *code, ..refusal(&code::EXCEPTION, text) },
         Error::Framework { code, text } => refusal(code, text),

@@ -1,31 +1,34 @@
-//! The ring chooses who owns a group; the arbiter excludes everybody else. While a call of a group runs here, the record that
-//! stands for the group is held here, so that views of the ring that differ for a moment never have two providers at one
-//! group.
+//! Mutual exclusion per group. The hash ring chooses a group's owner, and the global cache excludes all
+//! others: while a call runs, this provider holds the group's lock record. Two providers therefore never
+//! serve one group, even while their views of the ring differ.
 
 use std::time::Duration;
 
 use tables::{Hold, Record, Table};
 
-/// What stands for one group of a module. Never written: to hold it is all.
+/// The lock record of one group of a module. It is only held, never written.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(crate = "tables", table = "_owner", id = 0xF000_0007, key = (i64, u32))]
 pub(crate) struct Owner {}
 
-/// A group of a module, of so many.
+/// Identifies a group of a module, together with the group count.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Place {
+pub struct GroupId {
+    /// The module id.
     pub module: i32,
+    /// The number of groups.
     pub groups: u32,
+    /// The group's index.
     pub group: u32,
 }
 
-impl Place {
+impl GroupId {
     fn key(self) -> (i64, u32) {
         ((i64::from(self.module) << 32) | i64::from(self.groups), self.group)
     }
 }
 
-/// The groups that this provider owns, as the arbiter sees it.
+/// The group locks, granted by the global cache.
 #[derive(Debug, Clone)]
 pub(crate) struct Owners(Table<(i64, u32), Owner>);
 
@@ -34,13 +37,13 @@ impl Owners {
         Self(table)
     }
 
-    /// Holds a group at once, if it was this provider's alone before.
-    pub fn try_hold(&self, place: Place) -> Option<Hold> {
+    /// Locks a group without waiting, if this provider already has it exclusively.
+    pub fn try_hold(&self, place: GroupId) -> Option<Hold> {
         self.0.try_hold(&place.key())
     }
 
-    /// Waits until nobody else has a call of the group running.
-    pub async fn hold(&self, place: Place, timeout: Duration) -> Result<Hold, tables::Error> {
+    /// Waits until no other provider runs a call of the group.
+    pub async fn hold(&self, place: GroupId, timeout: Duration) -> Result<Hold, tables::Error> {
         self.0.hold(&place.key(), timeout).await
     }
 }

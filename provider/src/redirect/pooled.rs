@@ -1,4 +1,4 @@
-//! A call that waits or takes long, from its place on the pool to its end; and one that waits for another here.
+//! Calls that continue on the pool, and the caller's side of a local call.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -14,17 +14,17 @@ use tokio_util::sync::CancellationToken;
 use wire::code;
 
 use super::Redirects;
-use super::desk::{Event, Origin, Ticket};
+use super::executor::{Budget, HERE};
 use super::method::Running;
-use super::office::{Budget, HERE};
-use super::outcome::{Outcome, refusal, told};
-use super::owners::Place;
+use super::outcome::{Outcome, refusal, to_refusal};
+use super::owners::GroupId;
+use super::scheduler::{Event, Origin, Ticket};
 use crate::gateway::job;
 use crate::shared::common::Common;
 use crate::shared::error::{Error, Result};
 
-/// How often a call that waits is looked at, whether its group is still this provider's.
-const LOOK: Duration = Duration::from_millis(100);
+/// How often a waiting call checks that this provider still holds its group.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Polls once; a panic is an error.
 pub(super) fn poll(
@@ -35,14 +35,14 @@ pub(super) fn poll(
 ) -> Poll<Result<Bytes>> {
     job::poll(running, cx).map(|polled| {
         polled.unwrap_or_else(|text| {
-            common.meters.panics.add(1);
-            tracing::error!(method, "the method panicked: {text}");
+            common.metrics.panics.add(1);
+            tracing::error!(method, "redirect method panicked: {text}; replying EXCEPTION");
             Err(Error::framework(&code::EXCEPTION, "the method panicked"))
         })
     })
 }
 
-/// A call that this provider waits for, of itself.
+/// A pending call from this provider to itself.
 pub(super) struct Here {
     pub redirects: Arc<Redirects>,
     pub pending: Pending,
@@ -50,7 +50,7 @@ pub(super) struct Here {
 }
 
 impl Here {
-    /// The answer; not after it was ready.
+    /// Polls for the response. Must not be called after completion.
     pub fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Result<Bytes, CallError>> {
         if let Poll::Ready(answer) = self.pending.poll(cx) {
             return Poll::Ready(answer);
@@ -63,7 +63,7 @@ impl Drop for Here {
     fn drop(&mut self) {
         if self.pending.give_up() {
             let origin = Origin { connection: HERE, call: self.pending.call };
-            self.redirects.office.step(&self.redirects, Event::Cancelled(origin), Budget::NOTHING);
+            self.redirects.executor.step(&self.redirects, Event::Cancelled(origin), Budget::NOTHING);
         }
     }
 }
@@ -74,8 +74,8 @@ pub(super) struct Pooled {
     pub method: &'static str,
     pub running: Running,
     pub hold: Option<Hold>,
-    /// The group that is to be held first.
-    pub waits: Option<Place>,
+    /// The group to lock first.
+    pub waits: Option<GroupId>,
     pub until: Instant,
     pub stop: CancellationToken,
 }
@@ -85,7 +85,7 @@ impl Pooled {
         let Self { ticket, method, running, hold, waits, until, stop } = self;
         let mut ending = Ending { redirects: redirects.clone(), ticket, result: None };
         let work = async {
-            let hold = match (waits, redirects.office.owners()) {
+            let hold = match (waits, redirects.executor.owners()) {
                 (Some(place), Some(owners)) => {
                     let left = until.saturating_duration_since(Instant::now());
                     Some(owners.hold(place, left).await?)
@@ -96,15 +96,15 @@ impl Pooled {
         };
         let result = tokio::select! {
             biased;
-            () = stop.cancelled() => Err(refusal(&code::TIMEOUT, "the caller gave it up")),
-            result = work => result.map_err(|error| told(&redirects.common, method, &error)),
-            () = tokio::time::sleep_until(until) => Err(refusal(&code::TIMEOUT, "the caller no longer waits")),
+            () = stop.cancelled() => Err(refusal(&code::TIMEOUT, "the caller cancelled the call")),
+            result = work => result.map_err(|error| to_refusal(&redirects.common, method, &error)),
+            () = tokio::time::sleep_until(until) => Err(refusal(&code::TIMEOUT, "the caller's deadline has passed")),
         };
         ending.result = Some(result);
     }
 }
 
-/// Tells the desk how a call ended, whatever ended it.
+/// Reports the end of a call to the scheduler, however it ended.
 struct Ending {
     redirects: Arc<Redirects>,
     ticket: Ticket,
@@ -113,15 +113,15 @@ struct Ending {
 
 impl Drop for Ending {
     fn drop(&mut self) {
-        let office = &self.redirects.office;
-        office.no_more_stops(self.ticket);
-        let stopped = || Err(refusal(&code::UNAVAILABLE, "the provider stops"));
+        let executor = &self.redirects.executor;
+        executor.remove_stop(self.ticket);
+        let stopped = || Err(refusal(&code::UNAVAILABLE, "the provider is shutting down"));
         let result = self.result.take().unwrap_or_else(stopped);
-        office.step(&self.redirects, Event::Ended { ticket: self.ticket, result }, Budget::NOTHING);
+        executor.step(&self.redirects, Event::Ended { ticket: self.ticket, result }, Budget::NOTHING);
     }
 }
 
-/// Runs only while its group is this provider's: it is looked at before each step.
+/// Runs a call only while this provider holds its group; checked before each poll.
 struct Guarded {
     running: Running,
     hold: Option<Hold>,
@@ -129,12 +129,12 @@ struct Guarded {
 
 impl Guarded {
     async fn run(mut self, redirects: &Redirects, method: &str) -> Result<Bytes> {
-        let mut look = tokio::time::interval(LOOK);
+        let mut look = tokio::time::interval(POLL_INTERVAL);
         std::future::poll_fn(move |cx| {
             if let Some(hold) = &self.hold {
                 while Pin::new(&mut look).poll_tick(cx).is_ready() {}
                 if !hold.stands() {
-                    let text = "the lease on its group ran out while it ran; the outcome is unknown";
+                    let text = "the lease on the call's group expired while it ran; the outcome is unknown";
                     return Poll::Ready(Err(Error::framework(&code::TIMEOUT, text)));
                 }
             }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::office::Office;
+use super::executor::Executor;
 
 use crate::gateway::state::Gateways;
 use crate::shared::common::Common;
@@ -12,11 +12,11 @@ pub(crate) struct Redirects {
     pub common: Arc<Common>,
     /// For the contexts of called methods, which can push to sessions.
     pub gateways: Arc<Gateways>,
-    pub office: Office,
+    pub executor: Executor,
 }
 
 impl Redirects {
     pub fn new(gateways: Arc<Gateways>) -> Arc<Self> {
-        Arc::new(Self { common: gateways.common.clone(), gateways, office: Office::default() })
+        Arc::new(Self { common: gateways.common.clone(), gateways, executor: Executor::default() })
     }
 }

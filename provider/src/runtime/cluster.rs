@@ -1,4 +1,4 @@
-//! The mesh: links to the other providers, over which methods and named services are called. Feature `cluster`.
+//! The mesh: connections to other providers, for redirect calls and named services. Feature `cluster`.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -11,7 +11,7 @@ use mesh::{Interconnect, Mesh, Registration, Service};
 use net::NetIo;
 use net::hello::Role;
 use net::link::Link;
-use node::Home;
+use node::Placement;
 use node::admin::{Call, CallFailure};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -19,18 +19,18 @@ use wire::code;
 
 use super::parts::Parts;
 use super::setup::Setup;
-use crate::redirect::{Desks, Intake, Web};
+use crate::redirect::{CallReader, CallReaderFactory, PeerLinks};
 use crate::shared::error::{Error, Result};
 use crate::shared::start_error::StartError;
 
-/// The other providers, and the services that they and this one offer by name. Cheap to clone; get it from
+/// Access to the other providers and to named services. Cheap to clone; get it from
 /// [`Setup::nodes`](crate::Setup::nodes).
 ///
 /// ```no_run
 /// # async fn example(nodes: linkstead::Nodes) -> linkstead::Result<()> {
 /// use std::time::Duration;
 ///
-/// // Whoever offers it, this provider too.
+/// // Every node that offers it, including this provider.
 /// for node in nodes.query("room") {
 ///     let players: u32 = nodes.call(&format!("{node}:room"), "players", &(), Duration::from_secs(1)).await?;
 ///     println!("{node} has {players}");
@@ -41,7 +41,7 @@ use crate::shared::start_error::StartError;
 #[derive(Clone)]
 pub struct Nodes(Arc<Parts>);
 
-/// Services that are offered from the moment on at which there is a mesh.
+/// Named services, which are registered once the mesh has started.
 #[derive(Default)]
 pub(crate) struct Offered {
     waiting: parking_lot::Mutex<Vec<(String, Service)>>,
@@ -55,22 +55,22 @@ impl Offered {
     }
 }
 
-impl mesh::Inbound for Desks {
-    type Handler = Intake;
+impl mesh::Inbound for CallReaderFactory {
+    type Handler = CallReader;
 
-    fn open(&self, link: &Link) -> Intake {
-        Desks::open(self, link)
+    fn open(&self, link: &Link) -> CallReader {
+        CallReaderFactory::open(self, link)
     }
 }
 
-impl Web for Mesh {
+impl PeerLinks for Mesh {
     fn reach(&self, node: &NodeId) -> Result<Arc<Link>> {
         Mesh::reach(self, node).map_err(|error| Error::framework(error.code(), error.to_string()))
     }
 }
 
-/// Begins the mesh, if the configuration asks for one. Errors: the setting that can't be used, and why.
-pub(crate) async fn join<N: NetIo>(net: N, home: Home, parts: &Arc<Parts>) -> Result<(), StartError> {
+/// Starts the mesh if it is configured. An error names the unusable setting.
+pub(crate) async fn join<N: NetIo>(net: N, home: Placement, parts: &Arc<Parts>) -> Result<(), StartError> {
     let config = &parts.common.config.mesh;
     if config.listen.is_none() {
         return Ok(());
@@ -85,10 +85,10 @@ pub(crate) async fn join<N: NetIo>(net: N, home: Home, parts: &Arc<Parts>) -> Re
         directory: parts.common.directory.clone(),
         extra: BTreeMap::new(),
     };
-    // Methods of services run where handlers do.
+    // Service methods run on the same pool as handlers.
     let begun = {
         let there = parts.common.pool().clone();
-        let (config, inbound) = (config.clone(), Desks(parts.redirects.clone()));
+        let (config, inbound) = (config.clone(), CallReaderFactory(parts.redirects.clone()));
         within(there, Mesh::start(net, home, &config, env, inbound)).await?
     };
     let waiting = std::mem::take(&mut *parts.offered.waiting.lock());
@@ -100,13 +100,13 @@ pub(crate) async fn join<N: NetIo>(net: N, home: Home, parts: &Arc<Parts>) -> Re
         })?;
         parts.offered.registered.lock().push(registered);
     }
-    parts.redirects.office.join(begun.clone());
-    // It is begun once.
+    parts.redirects.executor.join(begun.clone());
+    // The mesh is started only once.
     let _ = parts.offered.mesh.set(begun);
     Ok(())
 }
 
-/// Polls a future in another runtime than the one that waits for it.
+/// Polls a future in the context of another runtime.
 async fn within<F: Future>(runtime: tokio::runtime::Handle, future: F) -> F::Output {
     let mut future = Box::pin(future);
     std::future::poll_fn(move |cx| {
@@ -117,10 +117,12 @@ async fn within<F: Future>(runtime: tokio::runtime::Handle, future: F) -> F::Out
 }
 
 impl Setup {
-    /// Offers a service by name to the other providers, and to operators what is operable of it: from the start of the mesh
-    /// on, as long as the provider runs. A module that can't be built offers nothing.
+    /// Offers a named service to other providers, and its operable methods to operators, from the start of
+    /// the mesh until the provider stops. Nothing is offered if a module fails to build.
     ///
-    /// Errors: this provider has no mesh (`provider.mesh.listen`).
+    /// # Errors
+    ///
+    /// Fails if this provider has no mesh (`provider.mesh.listen`).
     pub fn service(&self, name: &str, service: Service) -> Result<()> {
         if self.parts.common.config.mesh.listen.is_none() {
             return Err(off());
@@ -129,7 +131,7 @@ impl Setup {
         Ok(())
     }
 
-    /// The other providers, to be called from anywhere.
+    /// Returns a handle for calling other providers from anywhere.
     pub fn nodes(&self) -> Nodes {
         Nodes(self.parts.clone())
     }
@@ -148,12 +150,16 @@ impl Nodes {
         self.0.offered.mesh().ok_or_else(off)
     }
 
-    /// Calls a method of a service: `room` here, or `game-2:room` there; a service of this provider whose whole name is
-    /// `target` is meant first. Arguments and result travel by the names of their fields. `timeout`: 1 ms to 5 min.
+    /// Calls a service method: `room` on this provider, or `game-2:room` on another. A local service whose
+    /// full name is `target` takes precedence. Arguments and results are encoded by field name. `timeout` is
+    /// 1 ms to 5 min.
     ///
-    /// Errors: `NODE_NOT_FOUND`, `NODE_SUSPECT`, `NODE_OFFLINE`, `NODE_REMOVED`, `SERVICE_NOT_FOUND`, `METHOD_NOT_FOUND`,
-    /// `BUSY`: nothing was done. `TIMEOUT`, and `NODE_OFFLINE` while it was waited for: the outcome is unknown. What the
-    /// method answered, unchanged.
+    /// # Errors
+    ///
+    /// - `NODE_NOT_FOUND`, `NODE_SUSPECT`, `NODE_OFFLINE`, `NODE_REMOVED`, `SERVICE_NOT_FOUND`,
+    ///   `METHOD_NOT_FOUND`, `BUSY`: the method did not run.
+    /// - `TIMEOUT`, or `NODE_OFFLINE` during the call: the outcome is unknown.
+    /// - The method's own error, unchanged.
     pub async fn call<Q, A>(&self, target: &str, method: &str, args: &Q, timeout: Duration) -> Result<A>
     where
         Q: Serialize + ?Sized,
@@ -162,7 +168,7 @@ impl Nodes {
         Ok(self.mesh()?.call(target, method, args, timeout).await?)
     }
 
-    /// As [`call`](Self::call), for threads outside of any runtime.
+    /// Like [`call`](Self::call), for threads outside any runtime.
     pub fn call_blocking<Q, A>(&self, target: &str, method: &str, args: &Q, timeout: Duration) -> Result<A>
     where
         Q: Serialize + ?Sized,
@@ -171,35 +177,37 @@ impl Nodes {
         Ok(self.mesh()?.call_blocking(target, method, args, timeout)?)
     }
 
-    /// Runs a method and waits for nothing: it happens once or not at all. An error says that nothing was sent.
+    /// Calls a method at most once, without waiting. An error means that nothing was sent.
     pub fn send<Q: Serialize + ?Sized>(&self, target: &str, method: &str, args: &Q) -> Result<()> {
         Ok(self.mesh()?.send(target, method, args)?)
     }
 
-    /// The nodes that offer a service, in the order of their ids; this one among them.
+    /// Returns the nodes that offer a service, including this one, sorted by id.
     pub fn query(&self, name: &str) -> Vec<NodeId> {
         self.0.offered.mesh().map(|mesh| mesh.query(name)).unwrap_or_default()
     }
 
-    /// The nodes that are known, and how each is as seen from here; without this one.
+    /// Returns the other known nodes and their state as seen from this one.
     pub fn list(&self) -> Vec<mesh::Node> {
         self.0.offered.mesh().map(Mesh::nodes).unwrap_or_default()
     }
 
-    /// Where this provider takes the others' connections; `None` without a mesh.
+    /// Returns the address of the mesh listener; `None` without a mesh.
     pub fn addr(&self) -> Option<SocketAddr> {
         self.0.offered.mesh().map(Mesh::addr)
     }
 
-    /// Offers a service until what is given back is dropped.
+    /// Offers a service until the returned registration is dropped.
     ///
-    /// Errors: there is no mesh; the name is taken or is none.
+    /// # Errors
+    ///
+    /// Fails if there is no mesh, or if the name is taken or invalid.
     pub fn register(&self, name: &str, service: Service) -> Result<Registration> {
         let registered = self.mesh()?.services().register(name, service);
         registered.map_err(|error| Error::framework(&code::LIMIT, error.to_string()))
     }
 
-    /// As an operator calls: a service of this provider, arguments and result in JSON, and only what is operable.
+    /// Calls an operable method of a local service for an operator, with JSON arguments and result.
     pub(crate) async fn call_here(&self, call: Call) -> Result<String, CallFailure> {
         let Some(mesh) = self.0.offered.mesh() else {
             let text = "this provider has no mesh: set provider.mesh.listen".to_owned();
@@ -209,13 +217,13 @@ impl Nodes {
     }
 }
 
-/// Hands on what an operator calls at a node.
+/// Forwards an operator's call to a node.
 async fn operate(nodes: &impl Interconnect, node: &NodeId, call: Call) -> Result<String, CallFailure> {
     let called = nodes.forward(node, &call.service, &call.method, &call.json, call.timeout).await;
     called.map_err(|error| CallFailure { code: error.code(), text: text(error) })
 }
 
-/// What the callee said, as it said it; or what happened, in words.
+/// Returns the callee's error text unchanged, or a description of the failure.
 fn text(error: mesh::Error) -> String {
     match error {
         mesh::Error::Failed(failure) => failure.text,
@@ -240,7 +248,7 @@ mod tests {
 
     use super::*;
 
-    /// Nodes that answer as they were told to, and remember what was asked.
+    /// A fake that returns a scripted result and records the call.
     struct Scripted {
         answer: Mutex<Option<Result<String, mesh::Error>>>,
         asked: Mutex<String>,
@@ -273,9 +281,9 @@ mod tests {
         (outcome, nodes.asked.into_inner())
     }
 
-    /// An operator's call is handed on as it is, and its errors come back with the codes of the registry or the game's own.
+    /// Errors come back with registry codes or the game's own.
     #[tokio::test]
-    async fn what_operators_call_is_handed_on_unchanged() {
+    async fn operator_calls_are_forwarded_unchanged() {
         let (outcome, asked) = operated(Ok("7".to_owned())).await;
         assert_eq!((outcome.unwrap().as_str(), asked.as_str()), ("7", "game-1 x:room players {} 3s"));
         let failed = |code, text: &str| mesh::Error::Failed(Failure { code, text: text.to_owned() });

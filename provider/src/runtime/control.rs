@@ -1,5 +1,5 @@
-//! The control thread: follows the list of linkds, measures and reports load, and carries out a stop. It runs no
-//! handler, so it goes on when the workers are swamped.
+//! The control thread: follows the list of linkds, measures and reports load, and performs the shutdown. It
+//! runs no handlers, so it keeps working when the workers are overloaded.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,14 +19,14 @@ use crate::gateway::request_queue::Event;
 use crate::gateway::state::Gateways;
 use crate::gateway::{disable, kick_sender, kick_tracker};
 
-/// Between two looks at the load.
-const LOOK: Duration = Duration::from_millis(200);
-/// Looks between two probes of the pool.
-const LOOKS_PER_PROBE: u32 = 5;
-/// How long a linkd has to answer a Disable.
+/// Interval between load samples.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// Samples between two probes of the pool.
+const SAMPLES_PER_PROBE: u32 = 5;
+/// How long a linkd has to acknowledge a Disable.
 const DISABLE: Duration = Duration::from_millis(500);
 
-/// What the control thread holds.
+/// The state of the control thread.
 pub(crate) struct Control {
     pub parts: Arc<Parts>,
     pub linkds: watch::Receiver<Arc<Vec<Linkd>>>,
@@ -37,13 +37,13 @@ pub(crate) struct Control {
     /// Held while requests are served, so that the drain waits for them.
     pub pass: Pass,
     pub directory: Option<Directory>,
-    /// How long a stop waits for hooks and for what was cut off, and then for what is committed to be written.
+    /// How long a shutdown waits for hooks and overdue handlers, and then again for commits to be written.
     pub settle: Duration,
-    /// Cancelled from outside: stop without waits.
+    /// Cancelled from outside to stop immediately.
     pub cancel: CancellationToken,
 }
 
-/// Until the provider has stopped.
+/// Runs until the provider has stopped.
 pub(crate) async fn control(control: Control) -> Result<(), node::shutdown::StopError> {
     let Control { parts, linkds, workers, ended, wanted, shutdown, pass, directory, settle, cancel } =
         control;
@@ -58,21 +58,23 @@ pub(crate) async fn control(control: Control) -> Result<(), node::shutdown::Stop
     ));
     let measuring = tokio::task::spawn_local(measure(parts.clone(), directory.clone()));
     let hurrying = tokio::task::spawn_local(hurry(shutdown.clone(), cancel));
-    let ending = tokio::task::spawn_local(end_when_outlived(
+    let ending = tokio::task::spawn_local(stop_when_superseded(
         parts.gateways.clone(),
         directory.clone(),
         shutdown.clone(),
     ));
     let disabling = tokio::task::spawn_local(shut(parts.gateways.clone(), shutdown.stopping()));
     let close = || async {
-        // In a short stop nothing else waits for linkds to know; in a long one they have known for a while.
+        // In a short shutdown nothing else waits for the linkds' acknowledgements; in a long one they are
+        // already in.
         let _ = disabling.await;
         if let Some(directory) = &directory {
-            // The ring gives its groups to others, while it still does what it was asked before.
+            // The hash ring moves this provider's groups to others while it finishes the calls it has
+            // accepted.
             directory.register(Vec::new());
         }
         drain(&parts.gateways);
-        // Who has nothing to wait for cuts nobody off, however short the stop is.
+        // An idle provider must not report a drain timeout, however short the budget is.
         if !is_idle(&parts) {
             tokio::task::spawn_local(hold_until_idle(parts.clone(), pass));
         }
@@ -83,10 +85,13 @@ pub(crate) async fn control(control: Control) -> Result<(), node::shutdown::Stop
         parts.gateways.goodbye.cancel();
         // Ends when the last connection has.
         let _ = following.await;
-        // Sessions that ended with their connections still have their hooks to run. What the drain has cut off never
-        // ends by itself, and the directory must hear of us in any case.
+        // Sessions that ended with their connections still have hooks to run. Handlers that outlasted the
+        // drain may never end, and the service manager must be notified in any case.
         if tokio::time::timeout(settle, parts.common.settled()).await.is_err() {
-            tracing::warn!(in_flight = parts.gateways.in_flight(), "handlers are cut off");
+            tracing::warn!(
+                in_flight = parts.gateways.in_flight(),
+                "timed out waiting for handlers at shutdown; aborting them"
+            );
         }
         #[cfg(feature = "cluster")]
         if let Some(mesh) = parts.offered.mesh() {
@@ -95,7 +100,7 @@ pub(crate) async fn control(control: Control) -> Result<(), node::shutdown::Stop
         if let Some(records) = parts.records.get()
             && tokio::time::timeout(settle, records.end()).await.is_err()
         {
-            tracing::error!(records = %records.json(), "committed records could not be written in time and are lost");
+            tracing::error!(records = %records.json(), "timed out writing committed records at shutdown; they are lost");
         }
         if let Some(directory) = &directory {
             directory.leave().await;
@@ -108,9 +113,9 @@ pub(crate) async fn control(control: Control) -> Result<(), node::shutdown::Stop
     stopped
 }
 
-/// Stops the provider when another start of its node was admitted: linkds refuse this one's epoch, so dialling on would
-/// never end and serve nobody.
-async fn end_when_outlived(gateways: Arc<Gateways>, directory: Option<Directory>, shutdown: Shutdown) {
+/// Stops the provider once a newer incarnation of its node is admitted. Linkds reject the old epoch, so
+/// redialling would never succeed.
+async fn stop_when_superseded(gateways: Arc<Gateways>, directory: Option<Directory>, shutdown: Shutdown) {
     let told = async {
         match &directory {
             Some(directory) => directory.outlived().await,
@@ -119,16 +124,16 @@ async fn end_when_outlived(gateways: Arc<Gateways>, directory: Option<Directory>
     };
     tokio::select! {
         biased;
-        () = gateways.outlived.cancelled() => {}
+        () = gateways.superseded.cancelled() => {}
         () = told => {}
     }
-    gateways.outlived.cancel();
+    gateways.superseded.cancel();
     let node = &gateways.common.identity.node;
-    tracing::error!(%node, "another start of this node was admitted since; this one stops, start it again");
+    tracing::error!(%node, "a newer process with this node id was admitted; stopping, restart this provider to rejoin");
     shutdown.stop();
 }
 
-/// Keeps a connection to each worker of each linkd. After `stop` it only waits for the last of them to end.
+/// Maintains a connection to each worker of each linkd. After `stop`, only waits for them to end.
 async fn follow(
     gateways: Arc<Gateways>,
     mut linkds: watch::Receiver<Arc<Vec<Linkd>>>,
@@ -174,7 +179,7 @@ async fn follow(
             changed = linkds.changed(), if listing => match changed {
                 Ok(()) => Some(dial_plan::Event::Listed(linkds.borrow_and_update().to_vec())),
                 Err(_) => {
-                    // Whoever listed them is gone: what is known stays.
+                    // The list's sender is gone: keep the last list.
                     listing = false;
                     None
                 }
@@ -186,29 +191,29 @@ async fn follow(
     while ended.recv().await.is_some() {}
 }
 
-/// Looks at the load a few times a second and tells linkds when it is time, and the directory for whoever observes.
+/// Samples the load a few times a second and reports it, when due, to linkds and to the service manager.
 async fn measure(parts: Arc<Parts>, directory: Option<Directory>) {
     let mut load = Load::new(&parts.common.config);
-    let mut ticks = tokio::time::interval(LOOK);
+    let mut ticks = tokio::time::interval(POLL_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    for look in 0u32.. {
+    for tick in 0u32.. {
         ticks.tick().await;
         let now = parts.common.clock.now();
         kick_sender::step(&parts.gateways, kick_tracker::Event::Tick);
-        if look % LOOKS_PER_PROBE == 0 && parts.common.gauge.probe(now) {
+        if tick % SAMPLES_PER_PROBE == 0 && parts.common.gauge.probe(now) {
             let probed = parts.common.clone();
             parts.common.pool().spawn(async move { probed.gauge.probed(probed.clock.now()) });
         }
         let conns = parts.gateways.conns.all();
         let sessions: usize = conns.iter().map(|conn| conn.session_count()).sum();
-        parts.common.meters.sessions.set(sessions as f64);
+        parts.common.metrics.sessions.set(sessions as f64);
         if let Some(records) = parts.records.get() {
-            records.look();
+            records.update();
         }
         let sample = load::Sample {
             online: u32::try_from(sessions).unwrap_or(u32::MAX),
-            logins: parts.common.meters.logins.get(),
-            overload: parts.common.gauge.look(now, parts.gateways.in_flight()) as u32,
+            logins: parts.common.metrics.logins.get(),
+            overload: parts.common.gauge.evaluate(now, parts.gateways.in_flight()) as u32,
         };
         let mut actions = Vec::new();
         load.step(now, load::Event::Look(sample), &mut actions);
@@ -227,22 +232,22 @@ async fn hurry(shutdown: Shutdown, cancel: CancellationToken) {
     shutdown.hurry();
 }
 
-/// From the first moment of a stop on no linkd chooses this provider for anything new.
+/// Disables this provider on all linkds as soon as a shutdown begins.
 async fn shut(gateways: Arc<Gateways>, stopping: CancellationToken) {
     stopping.cancelled().await;
     gateways.stopping.store(true, Ordering::SeqCst);
     let mut calls = tokio::task::JoinSet::new();
     for conn in gateways.conns.announced() {
         calls.spawn_local(async move {
-            if let Err(error) = disable::tell(&conn, DISABLE).await {
-                tracing::warn!(linkd = %conn.link.peer.node, %error, "the linkd was not told that this provider stops");
+            if let Err(error) = disable::sync_state(&conn, DISABLE).await {
+                tracing::warn!(linkd = %conn.link.peer.node, %error, "failed to notify the linkd of the shutdown; continuing");
             }
         });
     }
     while calls.join_next().await.is_some() {}
 }
 
-/// Nothing new begins from here on.
+/// Stops accepting new requests.
 fn drain(gateways: &Arc<Gateways>) {
     gateways.common.draining.store(true, Ordering::Release);
     for conn in gateways.conns.all() {
@@ -250,9 +255,9 @@ fn drain(gateways: &Arc<Gateways>) {
     }
 }
 
-/// No request runs, and no call of another provider.
+/// Returns whether no request and no redirect call is running.
 fn is_idle(parts: &Parts) -> bool {
-    parts.gateways.in_flight() == 0 && parts.redirects.office.len() == 0
+    parts.gateways.in_flight() == 0 && parts.redirects.executor.len() == 0
 }
 
 async fn hold_until_idle(parts: Arc<Parts>, pass: Pass) {
@@ -266,8 +271,8 @@ async fn hold_until_idle(parts: Arc<Parts>, pass: Pass) {
         tokio::select! {
             biased;
             () = idle => {}
-            // A connection that breaks takes its requests out of the sum without a word, and so do calls that end.
-            () = tokio::time::sleep(LOOK) => {}
+            // Closed connections and finished calls lower the count without a notification.
+            () = tokio::time::sleep(POLL_INTERVAL) => {}
         }
     }
     drop(pass);

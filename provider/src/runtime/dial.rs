@@ -1,4 +1,4 @@
-//! The life of one connection to a linkd: preface, TLS, hello, introduction, requests, goodbye, and then again.
+//! The lifecycle of a connection to a linkd: preface, TLS, hello, registration, requests, goodbye, reconnect.
 
 use std::cell::Cell;
 use std::sync::Arc;
@@ -17,32 +17,32 @@ use wire::Code;
 use wire::link::{self, message};
 use wire::node::Kind;
 
-use crate::dispatch::reader::Intake;
+use crate::dispatch::reader::RequestReader;
 use crate::dispatch::table::Table;
-use crate::gateway::backpressure::Gate;
+use crate::gateway::backpressure::ReadThrottle;
 use crate::gateway::connection::Conn;
 use crate::gateway::dial_plan::Key;
 use crate::gateway::disable;
 use crate::gateway::state::Gateways;
 use crate::shared::common::Common;
 
-/// How long each step of an introduction may take.
+/// Timeout of each registration step.
 const STEP: Duration = Duration::from_secs(5);
-/// The waits after a refused step.
+/// Backoff after a rejected step.
 const REFUSED_FIRST: Duration = Duration::from_millis(250);
 const REFUSED_MAX: Duration = Duration::from_secs(8);
 /// How long a linkd has to close after our goodbye.
-const FAREWELL: Duration = Duration::from_secs(1);
+const GOODBYE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// A linkd's worker and where it listens.
+/// A linkd worker and its address.
 pub(crate) struct Target {
     pub key: Key,
     pub address: String,
-    /// Cancelled: dial no more. A connection that lives is left alone.
+    /// Cancelled to stop redialling. An open connection is left alone.
     pub redial: CancellationToken,
 }
 
-/// Keeps a connection until the target is forgotten and its last connection is over.
+/// Maintains a connection until the target is removed and its last connection has ended.
 pub(crate) async fn keep<N: NetIo>(
     net: N,
     target: Target,
@@ -53,7 +53,7 @@ pub(crate) async fn keep<N: NetIo>(
 ) {
     let (address, redial) = (target.address.clone(), target.redial.clone());
     if let Err(error) = gateways.common.security.may_dial(&address) {
-        tracing::error!(linkd = %target.key.node, %address, %error, "this linkd is never dialled");
+        tracing::error!(linkd = %target.key.node, %address, %error, "linkd address is not allowed; not connecting to it");
         return redial.cancelled().await;
     }
     let target = &target;
@@ -72,16 +72,16 @@ async fn connection<N: NetIo>(
     mut scratch: SharedScratch,
 ) {
     let Key { node, epoch, worker } = &target.key;
-    let offered = introduce_ourselves(stream, target, &gateways.common).await;
+    let offered = handshake(stream, target, &gateways.common).await;
     let (stream, peer) = match offered {
         Ok((stream, peer)) if peer.node == *node && peer.epoch == *epoch => (stream, peer),
         Ok((_, peer)) => {
             let address = &target.address;
-            tracing::warn!(%address, %node, %epoch, is = %peer.node, its_epoch = %peer.epoch, "another node answers");
+            tracing::warn!(%address, %node, %epoch, found = %peer.node, found_epoch = %peer.epoch, "a different node or epoch answered at the linkd's address; retrying");
             return;
         }
         Err(error) => {
-            tracing::warn!(linkd = %node, address = %target.address, %error, "no connection to the linkd");
+            tracing::warn!(linkd = %node, address = %target.address, %error, "failed to connect to the linkd; retrying");
             return;
         }
     };
@@ -90,9 +90,9 @@ async fn connection<N: NetIo>(
     let conn = Conn::new(link.clone(), *worker, gateways.clone(), table.clone());
     let introduction = tokio::task::spawn_local(introduce(conn.clone(), table.clone()));
     gateways.conns.insert(conn.clone());
-    gateways.common.meters.links.increment(1.0);
-    let mut read = Gate::new(read, link.outbox.clone(), gateways.common.clone());
-    let mut intake = Intake::new(conn.clone(), table);
+    gateways.common.metrics.links.increment(1.0);
+    let mut read = ReadThrottle::new(read, link.outbox.clone(), gateways.common.clone());
+    let mut intake = RequestReader::new(conn.clone(), table);
     let closed = tokio::select! {
         biased;
         closed = net::link::run(&link, &mut read, &mut scratch, &mut intake) => closed,
@@ -103,15 +103,15 @@ async fn connection<N: NetIo>(
     gateways.conns.remove(&conn);
     link.calls.close();
     conn.close();
-    gateways.common.meters.links.decrement(1.0);
+    gateways.common.metrics.links.decrement(1.0);
     if matches!(&closed, Closed::Goodbye(refusal) if refusal.code == wire::code::STALE_EPOCH.number) {
-        gateways.outlived.cancel();
+        gateways.superseded.cancel();
     }
-    tracing::info!(linkd = %node, %worker, why = %closed, "the connection to the linkd is over");
+    tracing::info!(linkd = %node, %worker, why = %closed, "connection to the linkd closed");
 }
 
-/// Which worker we want, then who we are: inside TLS from the second word on.
-async fn introduce_ourselves<S>(
+/// Sends the worker index, then the hello. Everything after the preface is inside TLS.
+async fn handshake<S>(
     mut stream: S,
     target: &Target,
     common: &Common,
@@ -130,7 +130,7 @@ where
     Ok((stream, peer))
 }
 
-/// Writes what waits. Ends only when that fails: an orderly close is seen by the reader.
+/// Writes the send buffer. Returns only on a write error; the reader detects an orderly close.
 async fn writing(conn: &Arc<Conn>) -> Closed {
     match net::outbox::drive(conn.link.outbox.clone()).await {
         Err(error) => Closed::Broken(error),
@@ -138,15 +138,16 @@ async fn writing(conn: &Arc<Conn>) -> Closed {
     }
 }
 
-/// Says goodbye when this provider stops, and ends when the linkd had time to close.
+/// Sends a goodbye at shutdown, and returns once the linkd has had time to close.
 async fn until_goodbye(conn: &Arc<Conn>) -> Closed {
     conn.gateways.goodbye.cancelled().await;
-    conn.link.goodbye(&wire::code::SHUTTING_DOWN, "the provider stops");
-    tokio::time::sleep(FAREWELL).await;
+    conn.link.goodbye(&wire::code::SHUTTING_DOWN, "the provider is shutting down");
+    tokio::time::sleep(GOODBYE_TIMEOUT).await;
     Closed::ByPeer
 }
 
-/// Announce, then Bind, then Subscribe, each answered before the next. Until all are done nothing is routed here.
+/// Sends Announce, Bind and Subscribe, each after the previous reply. Nothing is routed here until all
+/// succeed.
 async fn introduce(conn: Arc<Conn>, table: Arc<Table>) {
     let gateways = conn.gateways.clone();
     let described = table.modules.iter().map(|module| gateways.common.describe(module));
@@ -158,34 +159,34 @@ async fn introduce(conn: Arc<Conn>, table: Arc<Table>) {
         announced.set(gateways.is_disabled());
         gateways.announce(announced.get())
     };
-    if !insist(&conn, &mut backoff, "Announce", link::ANNOUNCE, announce).await {
+    if !call_until_accepted(&conn, &mut backoff, "Announce", link::ANNOUNCE, announce).await {
         return;
     }
-    *conn.told_disabled.lock().await = Some(announced.get());
+    *conn.acked_disabled.lock().await = Some(announced.get());
     conn.set_announced();
-    // What has changed meanwhile has passed this connection over.
-    if let Err(error) = disable::tell(&conn, STEP).await {
-        tracing::error!(linkd = %conn.link.peer.node, %error, "not told whether to choose this provider; dialling anew");
+    // A change of the disabled state in the meantime skipped this connection.
+    if let Err(error) = disable::sync_state(&conn, STEP).await {
+        tracing::error!(linkd = %conn.link.peer.node, %error, "failed to send the disabled state to the linkd; reconnecting");
         conn.link.outbox.close();
         return;
     }
-    if !insist(&conn, &mut backoff, "Bind", link::BIND, || bind.clone()).await {
+    if !call_until_accepted(&conn, &mut backoff, "Bind", link::BIND, || bind.clone()).await {
         return;
     }
     let subscribe = message::Subscribe { modules: dynamic };
     if !subscribe.modules.is_empty()
-        && !insist(&conn, &mut backoff, "Subscribe", link::SUBSCRIBE, || subscribe.clone()).await
+        && !call_until_accepted(&conn, &mut backoff, "Subscribe", link::SUBSCRIBE, || subscribe.clone()).await
     {
         return;
     }
     let report = *gateways.report.borrow();
     conn.report(&report);
     conn.set_introduced();
-    tracing::info!(linkd = %conn.link.peer.node, worker = conn.key().worker, "introduced to the linkd");
+    tracing::info!(linkd = %conn.link.peer.node, worker = conn.key().worker, "registered with the linkd");
 }
 
-/// Calls until it is accepted. False: the connection is over, or can't be trusted to be in step.
-async fn insist<M: prost::Message>(
+/// Retries a call until it is accepted. Returns false if the connection is closed or its state is unknown.
+async fn call_until_accepted<M: prost::Message>(
     conn: &Arc<Conn>,
     backoff: &mut Backoff,
     what: &str,
@@ -198,13 +199,14 @@ async fn insist<M: prost::Message>(
             Ok(()) => return true,
             Err(CallError::Refused(refusal)) => {
                 let code = Code::find(refusal.code).map_or("UNKNOWN", |code| code.name);
-                let number = refusal.code;
-                tracing::error!(%linkd, step = what, code, number, "refused by the linkd: {}", refusal.text);
+                tracing::error!(%linkd, step = what, code, "the linkd rejected a registration step: {}; retrying", refusal.text);
             }
-            Err(CallError::Busy) => tracing::warn!(%linkd, step = what, "too much waits for the linkd"),
+            Err(CallError::Busy) => {
+                tracing::warn!(%linkd, step = what, "failed to send a registration step: too many pending calls to the linkd; retrying")
+            }
             Err(CallError::Broken) => return false,
             Err(error) => {
-                tracing::error!(%linkd, step = what, %error, "not answered; dialling anew");
+                tracing::error!(%linkd, step = what, %error, "no response to a registration step; reconnecting");
                 conn.link.outbox.close();
                 return false;
             }

@@ -1,4 +1,4 @@
-//! The directory as a provider sees it: each module is offered under its own name, and linkds are found by theirs.
+//! Service discovery: registers each module with the service manager, and finds linkds and other providers.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,10 +15,10 @@ use crate::shared::subscription::follow;
 
 /// The service that linkds offer.
 const LINKD: &str = "linkd";
-/// How many workers a linkd has.
+/// Metadata key for a linkd's worker count.
 const EXTRA_WORKERS: &str = "workers";
 
-/// A provider's number.
+/// Metadata key for a provider's server id.
 const EXTRA_SERVER: &str = "server_id";
 
 /// One service per module: prefix and module id.
@@ -33,17 +33,18 @@ pub(crate) fn services(config: &Config, modules: &[Descriptor]) -> Vec<Service> 
     modules.iter().map(service).collect()
 }
 
-/// Keeps who offers a module in step with the directory, for as long as the provider lives. `ours`: this provider does.
+/// Keeps a module's provider list in sync with the service manager while the provider runs. `ours`: this
+/// provider offers the module too.
 pub(crate) fn follow_members(redirects: &Arc<Redirects>, module: &'static Descriptor, ours: bool) {
     let identity = &redirects.common.identity;
     let us = Offer { node: identity.node.clone(), server: identity.server_id };
     let us = ours.then_some(us);
     let Some(directory) = &redirects.common.directory else {
-        return redirects.office.set_members(module.id, Members::new(us.into_iter().collect()));
+        return redirects.executor.set_members(module.id, Members::new(us.into_iter().collect()));
     };
     let mut services = directory.subscribe(&format!("{}{}", redirects.common.config.prefix, module.id));
     let first = offers(&services.borrow_and_update(), us.as_ref());
-    redirects.office.set_members(module.id, Members::new(first.clone()));
+    redirects.executor.set_members(module.id, Members::new(first.clone()));
     let (redirects, mut last) = (Arc::downgrade(redirects), first);
     let Some(pool) = redirects.upgrade().map(|redirects| redirects.common.pool().clone()) else { return };
     pool.spawn(async move {
@@ -51,14 +52,14 @@ pub(crate) fn follow_members(redirects: &Arc<Redirects>, module: &'static Descri
             let now = offers(&services.borrow_and_update(), us.as_ref());
             let Some(redirects) = redirects.upgrade() else { return };
             if now != last {
-                redirects.office.set_members(module.id, Members::new(now.clone()));
+                redirects.executor.set_members(module.id, Members::new(now.clone()));
                 last = now;
             }
         }
     });
 }
 
-/// In the order of their nodes, as all providers have them.
+/// Returns the offers sorted by node, so that all providers have the same order.
 fn offers(services: &Services, us: Option<&Offer>) -> Vec<Offer> {
     let offer = |instance: &Instance| {
         let server = instance.service.extra.get(EXTRA_SERVER).and_then(|text| text.parse().ok());
@@ -79,7 +80,7 @@ fn list(services: &Services) -> Vec<Linkd> {
     let linkd = |instance: &Instance| {
         let workers = instance.service.extra.get(EXTRA_WORKERS).and_then(|text| text.parse().ok());
         if workers.is_none() {
-            tracing::warn!(linkd = %instance.node, "the linkd does not say how many workers it has; taken as one");
+            tracing::warn!(linkd = %instance.node, "the linkd advertises no worker count; assuming 1");
         }
         let address = instance.service.address.clone();
         Linkd { node: instance.node.clone(), epoch: instance.epoch, address, workers: workers.unwrap_or(1) }

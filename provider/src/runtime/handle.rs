@@ -1,4 +1,4 @@
-//! A provider that runs.
+//! Handles to a running provider.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use tokio::sync::watch;
 
 use super::parts::Parts;
-use crate::api::call_context::Called;
+use crate::api::call_context::CallContext;
 use crate::api::cx::Cx;
 use crate::api::links::Links;
 use crate::dispatch::table::Table;
@@ -23,7 +23,8 @@ use crate::shared::error::{Error, Result};
 
 type Outcome = Option<Result<(), StopError>>;
 
-/// A provider that was started with [`Builder::start`](crate::Builder::start). Dropping it stops it without waits.
+/// A provider started with [`Builder::start`](crate::Builder::start). Dropping it stops the provider
+/// immediately.
 pub struct Running {
     parts: Arc<Parts>,
     table: Arc<Table>,
@@ -41,7 +42,7 @@ impl Drop for StopOnDrop {
     }
 }
 
-/// Reads a running provider's numbers, for as long as anybody likes. Cheap to clone.
+/// Reads a provider's status; may be held indefinitely. Cheap to clone.
 #[derive(Clone)]
 pub struct Status {
     parts: Arc<Parts>,
@@ -61,11 +62,11 @@ impl Running {
         Self { parts, table, shutdown, wanted, stopped, _stop }
     }
 
-    /// Waits until at least one linkd is known and every worker of each takes requests for this provider.
+    /// Waits until at least one linkd is known and every worker of each routes requests to this provider.
     pub async fn ready(&self) {
         let mut changed = self.parts.gateways.changed.subscribe();
         while !self.is_ready() {
-            // The sender lives in the hub, which lives as long as this.
+            // The sender lives as long as this handle.
             let _ = changed.changed().await;
         }
     }
@@ -75,25 +76,26 @@ impl Running {
         self.waits_for().is_none()
     }
 
-    /// What it still waits for, in words for operators; `None` when it is ready.
+    /// Describes for operators why the provider is not ready; `None` if it is.
     pub(crate) fn waits_for(&self) -> Option<String> {
         let wanted = self.wanted.borrow();
         let (introduced, wanted) = (self.parts.gateways.conns.introduced(&wanted), wanted.len());
         match wanted {
-            0 => Some("no linkd is known to the directory".to_owned()),
+            0 => Some("no linkd is registered with the service manager".to_owned()),
             wanted if introduced < wanted => {
-                Some(format!("{introduced} of {wanted} workers of linkds take requests for this provider"))
+                Some(format!("{introduced} of {wanted} linkd workers route requests to this provider"))
             }
             _ => None,
         }
     }
 
-    /// Changes whenever a connection is introduced or ends, and so whatever [`is_ready`](Self::is_ready) says.
+    /// Changes whenever a connection becomes ready or ends, and so whenever [`is_ready`](Self::is_ready)
+    /// changes.
     pub fn changes(&self) -> watch::Receiver<u64> {
         self.parts.gateways.changed.subscribe()
     }
 
-    /// What `/status` shows.
+    /// Returns the content of `/status`.
     pub fn status(&self) -> Value {
         self.reader().status()
     }
@@ -108,9 +110,9 @@ impl Running {
         Links(self.parts.gateways.clone())
     }
 
-    /// A context for calls that no client begins.
+    /// Returns a context for calls without a client.
     pub fn cx(&self) -> Cx {
-        Called::of_nobody(&self.parts.gateways)
+        CallContext::without_client(&self.parts.gateways)
     }
 
     /// The other providers, and the services that are called by name.
@@ -124,23 +126,27 @@ impl Running {
         &self.shutdown
     }
 
-    /// Stops in order: linkds choose it for nothing new, requests in flight end, connections say goodbye, the hooks of
-    /// ended sessions run, the directory is left. Calling it again waits for the same stop. An error says what was cut
-    /// off; the provider has stopped all the same.
+    /// Stops gracefully: linkds stop choosing the provider, in-flight requests finish, connections close, the
+    /// hooks of ended sessions run, and the provider deregisters from the service manager. Calling it again
+    /// waits for the same shutdown.
+    ///
+    /// # Errors
+    ///
+    /// Reports what timed out; the provider has stopped regardless.
     pub async fn stop(&self) -> Result<()> {
         self.shutdown.stop();
         self.stopped().await
     }
 
-    /// Waits for a stop that somebody else begins.
+    /// Waits for a shutdown that is started elsewhere.
     pub async fn stopped(&self) -> Result<()> {
         let mut stopped = self.stopped.clone();
         let outcome = match stopped.wait_for(Option::is_some).await {
             Ok(outcome) => outcome.clone(),
             Err(_) => return Err(Error::framework(&wire::code::EXCEPTION, "the control thread panicked")),
         };
-        if self.parts.gateways.outlived.is_cancelled() {
-            let text = "another start of this node was admitted since, so this one has stopped";
+        if self.parts.gateways.superseded.is_cancelled() {
+            let text = "stopped because a newer process with this node id was admitted";
             return Err(Error::framework(&wire::code::STALE_EPOCH, text));
         }
         let cut_off = |error: StopError| Error::framework(&wire::code::TIMEOUT, error.to_string());
@@ -149,7 +155,7 @@ impl Running {
 }
 
 impl Status {
-    /// Begins the stop, with `now` without its waits; says whether it had begun already.
+    /// Starts the shutdown, without waiting periods if `now`. Returns whether it had already started.
     pub fn stop(&self, now: bool) -> bool {
         let already = !self.shutdown.statistics().ready;
         if now {
@@ -178,7 +184,7 @@ impl Status {
         Err(CallFailure { code: wire::code::UNAVAILABLE.number, text })
     }
 
-    /// What `/status` shows. Waits for nothing.
+    /// Returns the content of `/status`. Never waits.
     pub fn status(&self) -> Value {
         let parts = &self.parts;
         let module = |module: &Descriptor| {
@@ -208,9 +214,9 @@ impl Status {
             "disabled": parts.gateways.is_disabled(),
             "lifecycle": node::ops::lifecycle_json(statistics),
             "records": parts.records.get().map(|records| records.json()),
-            "calls_here": parts.redirects.office.len(),
+            "calls_here": parts.redirects.executor.len(),
             "mesh": mesh(parts),
-            "counts": parts.common.meters.json(),
+            "counts": parts.common.metrics.json(),
         })
     }
 }

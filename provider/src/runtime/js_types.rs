@@ -5,8 +5,8 @@ use crate::types::shapes::Shapes;
 use crate::types::{TypesError, js};
 
 impl Builder {
-    /// Tells what the messages look like: a compiled `FileDescriptorSet` of the game's `.proto` files. Only the verb
-    /// `types` reads it; a game without clients in other languages needs none.
+    /// Sets the compiled `FileDescriptorSet` of the game's `.proto` files. Only the `types` subcommand reads
+    /// it; a game without clients in other languages needs none.
     ///
     /// ```ignore
     /// const DESCRIPTORS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin"));
@@ -17,10 +17,12 @@ impl Builder {
         self
     }
 
-    /// The JavaScript module of this provider's protocols, for `clients/js`. The verb `types js` prints it.
+    /// Generates the JavaScript module of this provider's protocols, for `clients/js`. The `types js`
+    /// subcommand prints it.
     ///
     /// # Errors
-    /// Every message of a protocol must stand in the descriptors, once, in `proto3`.
+    ///
+    /// Fails unless every protocol message is in the descriptors exactly once, in `proto3`.
     pub fn types_js(&self) -> Result<String, TypesError> {
         let shapes = Shapes::read(self.descriptors.ok_or(TypesError::NoDescriptors)?)?;
         js::module(&self.modules, &shapes)

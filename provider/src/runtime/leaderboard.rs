@@ -1,4 +1,4 @@
-//! What modules divide into groups: leaderboards, and whatever else has one group for each hash.
+//! Setup of leaderboards and other data that is partitioned into groups by hash.
 
 use tables::{Groups, Key, Leaderboard, LeaderboardConfig, OpenError};
 use wire::code;
@@ -7,8 +7,8 @@ use super::setup::Setup;
 use crate::shared::error::{Error, Result};
 
 impl Setup {
-    /// A leaderboard, in the period `total`; see [`Leaderboard::period`]. The provider starts once the storage has agreed to its
-    /// number of groups: another number than that of the scores that are there fails the start, and `linkstead regroup` changes it.
+    /// Opens a leaderboard for the period `total`; see [`Leaderboard::period`]. Startup fails if the storage
+    /// holds scores with a different number of groups; `linkstead regroup` changes that number.
     ///
     /// ```
     /// use linkstead::{Cx, Leaderboard, LeaderboardConfig, Result, Tx, module};
@@ -44,21 +44,25 @@ impl Setup {
     /// # }
     /// ```
     ///
-    /// Errors: the storage can't be opened; a configuration that can't be.
+    /// # Errors
+    ///
+    /// Fails if the storage cannot be opened or the configuration is invalid.
     pub fn leaderboard<K: Key>(&self, name: &str, config: LeaderboardConfig) -> Result<Leaderboard<K>> {
         self.db()?.leaderboard(name, config).map_err(refused)
     }
 
-    /// What has this name is divided into so many groups, for everybody who uses the storage: as with a
-    /// [`leaderboard`](Self::leaderboard), another number than the storage's fails the start.
+    /// Declares the number of groups of `name` for all users of the storage. As with a
+    /// [`leaderboard`](Self::leaderboard), startup fails if the storage has a different number.
     ///
-    /// Errors: the storage can't be opened; a name or a number that can't be.
+    /// # Errors
+    ///
+    /// Fails if the storage cannot be opened, or if the name or count is invalid.
     pub fn groups(&self, name: &str, count: u32) -> Result<Groups> {
         self.db()?.groups(name, count).map_err(refused)
     }
 }
 
-#[expect(clippy::needless_pass_by_value, reason = "it is what `map_err` gives")]
+#[expect(clippy::needless_pass_by_value, reason = "`map_err` passes it by value")]
 fn refused(error: OpenError) -> Error {
     Error::framework(&code::EXCEPTION, error.to_string())
 }

@@ -1,4 +1,4 @@
-//! Outboxes of modules: effects that follow a transaction for certain.
+//! Setup of transactional outboxes: effects that are guaranteed to follow a commit.
 
 use std::fmt::Display;
 use std::future::Future;
@@ -10,10 +10,12 @@ use super::setup::Setup;
 use crate::shared::error::{Error, Result};
 
 impl Setup {
-    /// An outbox whose entries are delivered to `handler` in a transaction together with the end of the entry: what it does to
-    /// records happens exactly once. See [`Db::outbox`](crate::Db::outbox).
+    /// Opens an outbox whose entries are passed to `handler` in the transaction that removes them, so its
+    /// changes to records happen exactly once. See [`Db::outbox`](crate::Db::outbox).
     ///
-    /// Errors: the storage can't be opened; there is another one of this name.
+    /// # Errors
+    ///
+    /// Fails if the storage cannot be opened or the name is taken.
     pub fn outbox<T, E>(
         &self,
         name: &str,
@@ -28,10 +30,12 @@ impl Setup {
         db.outbox(name, handler).map_err(refused)
     }
 
-    /// An outbox whose entries are delivered to `handler` at least once, under the same id each time. See
+    /// Opens an outbox whose entries are passed to `handler` at least once, always with the same id. See
     /// [`Db::outbox_to`](crate::Db::outbox_to).
     ///
-    /// Errors: as of [`outbox`](Self::outbox).
+    /// # Errors
+    ///
+    /// Same as [`outbox`](Self::outbox).
     pub fn outbox_to<T, E, F>(
         &self,
         name: &str,
@@ -48,7 +52,7 @@ impl Setup {
     }
 }
 
-#[expect(clippy::needless_pass_by_value, reason = "it is what `map_err` gives")]
+#[expect(clippy::needless_pass_by_value, reason = "`map_err` passes it by value")]
 fn refused(error: OpenError) -> Error {
     Error::framework(&code::EXCEPTION, error.to_string())
 }

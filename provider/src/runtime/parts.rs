@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, OnceLock};
 
-use crate::gateway::auth::Judge;
+use crate::gateway::auth::AuthHandler;
 use crate::gateway::state::Gateways;
 use crate::records::Records;
 use crate::redirect::Redirects;
@@ -21,8 +21,8 @@ pub(crate) struct Parts {
 }
 
 impl Parts {
-    pub fn new(common: Arc<Common>, judge: Option<Judge>) -> Arc<Self> {
-        let gateways = Gateways::new(common.clone(), judge);
+    pub fn new(common: Arc<Common>, auth_handler: Option<AuthHandler>) -> Arc<Self> {
+        let gateways = Gateways::new(common.clone(), auth_handler);
         Arc::new(Self {
             common,
             redirects: Redirects::new(gateways.clone()),

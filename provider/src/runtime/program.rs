@@ -1,4 +1,5 @@
-//! The program of a game: verbs, configuration, telemetry, the ops port and signals around a provider.
+//! A game's program: subcommands, configuration, telemetry, the ops port and signal handling around a
+//! provider.
 
 use std::io::{self, Write};
 use std::path::PathBuf;
@@ -23,18 +24,18 @@ use crate::shared::config::{Config, PRESETS};
 use crate::shared::error::{Error, Result};
 use crate::shared::start_error::StartError;
 
-/// Where the ops port of a provider is unless configured.
+/// The default ops port of a provider.
 const OPS_PORT: u16 = 7703;
-/// A start that is not ready after this says what it waits for.
+/// If startup takes longer than this, the provider logs what it is waiting for.
 const LINKDS_EXPECTED: Duration = Duration::from_secs(1);
-/// Sections of other roles, which may stand in a shared file.
+/// Sections of other roles, which a shared file may contain.
 const OTHERS: &[&str] = &["service_manager", "linkd", "global_cache", "control", "client", "up", "game"];
 
 /// A provider of the game's modules.
 #[derive(Debug, Parser)]
 struct Cli {
     #[command(subcommand)]
-    verb: Option<Verb>,
+    command: Option<Command>,
     #[command(flatten)]
     sources: SourceArgs,
 }
@@ -44,21 +45,21 @@ struct SourceArgs {
     /// A TOML file; may be repeated, later ones win.
     #[arg(long, global = true, value_name = "FILE")]
     config: Vec<PathBuf>,
-    /// One value, such as provider.server_id=2; may be repeated.
+    /// Override one setting, such as provider.server_id=2; may be repeated.
     #[arg(long, global = true, value_name = "KEY=VALUE")]
     set: Vec<String>,
-    /// Which profile is laid over the files.
+    /// The profile to apply on top of the files.
     #[arg(long, global = true, value_name = "NAME")]
     profile: Option<String>,
 }
 
 #[derive(Debug, Subcommand)]
-enum Verb {
+enum Command {
     /// Serve (the default).
     Run,
-    /// Read the configuration, say what is wrong with it, and end.
+    /// Validate the configuration, report any problems and exit.
     CheckConfig,
-    /// Print the configuration as it is in force.
+    /// Print the effective configuration.
     PrintConfig,
     /// Print the lines of protocols.lock.
     Protocols,
@@ -82,46 +83,50 @@ enum Language {
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Root {
-    /// Who this process is and how it lives.
+    /// Process identity and lifecycle.
     pub node: NodeConfig,
-    /// How it serves its modules.
+    /// How the provider serves its modules.
     pub provider: Config,
 }
 
 impl Builder {
-    /// The whole program: parses the command line, reads the configuration, joins the cluster and serves until SIGTERM
-    /// or SIGINT; a second signal skips the waits. Verbs beside the default: `check-config`, `print-config`,
-    /// `protocols`, `types js`, `version`. Returns an error when it could not start or its stop was cut off.
+    /// Runs the whole program: parses the command line, loads the configuration, joins the cluster and serves
+    /// until SIGTERM or SIGINT; a second signal stops immediately. Other subcommands: `check-config`,
+    /// `print-config`, `protocols`, `types js`, `version`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the provider cannot start or its shutdown times out.
     pub async fn run(self) -> Result<()> {
         let cli = Cli::parse();
-        match cli.verb.unwrap_or(Verb::Run) {
-            Verb::Version => say(&format!("{} {}", self.name, telemetry::BUILD.version)),
-            Verb::Protocols => say(&Table::lock(&self.modules).join("\n")),
-            Verb::Types { language: Language::Js } => {
-                // As with a configuration: nothing was started, and it says what to mend.
+        match cli.command.unwrap_or(Command::Run) {
+            Command::Version => print_line(&format!("{} {}", self.name, telemetry::BUILD.version)),
+            Command::Protocols => print_line(&Table::lock(&self.modules).join("\n")),
+            Command::Types { language: Language::Js } => {
+                // Exit code 2, as for a configuration error: nothing was started.
                 let text = self.types_js().unwrap_or_else(|error| {
                     eprintln!("{error}");
                     std::process::exit(2)
                 });
-                say(text.trim_end())
+                print_line(text.trim_end())
             }
-            Verb::CheckConfig => {
+            Command::CheckConfig => {
                 let mut root = load(&cli.sources);
                 self.name(&mut root);
                 if root.node.tls.is_set() {
                     let node = NodeId::new(&root.node.id).map_err(StartError::from)?;
                     node::tls::secure(&root.node, Role::Provider, &node).map_err(StartError::from)?;
                 }
-                say("the configuration is right")
+                print_line("the configuration is valid")
             }
-            Verb::PrintConfig => {
+            Command::PrintConfig => {
                 let printed = config::print_config(&load(&cli.sources));
-                say(printed.unwrap_or_else(|error| error.to_string()).trim_end())
+                print_line(printed.unwrap_or_else(|error| error.to_string()).trim_end())
             }
-            Verb::Run => {
+            Command::Run => {
                 let root = load(&cli.sources);
                 match self.serve(root).await {
-                    // As with a configuration: nobody has heard of it, and it says what to mend.
+                    // Exit code 2, as for a configuration error: the provider was never advertised.
                     Err(error @ Error::Start(StartError::Schema(_))) => {
                         eprintln!("{error}");
                         std::process::exit(2)
@@ -132,7 +137,7 @@ impl Builder {
         }
     }
 
-    /// Without an id a provider is called as its program, with its number.
+    /// Defaults the node id to the program name and server id.
     fn name(&self, root: &mut Root) {
         if root.node.id.is_empty() {
             root.node.id = format!("{}-{}", self.name, root.provider.server_id);
@@ -154,7 +159,8 @@ impl Builder {
         let listener = net::Tcp::listen(settings.ops_or(OPS_PORT)).map_err(taken)?;
         let ops_address = listener.local_addr().map_err(StartError::from)?.to_string();
         let shutdown = Shutdown::new(settings.budgets(), Clock::start()).map_err(StartError::from)?;
-        // From here on the first signal stops in order: before anything is begun that says so to whoever may send one.
+        // Installed before anything advertises the process, so that the first signal always stops it
+        // gracefully.
         signal::take_over(shutdown.clone()).map_err(StartError::from)?;
         let cancel = CancellationToken::new();
         let directory = node::directory::join(
@@ -175,16 +181,16 @@ impl Builder {
         env.reconnect = settings.backoff(&node);
         env.security = security;
         let readiness = ops::Readiness::new(&["linkds"]);
-        readiness.unmet("linkds", "the directory has not let this node in yet");
+        readiness.unmet("linkds", "the service manager has not admitted this node yet");
         let keeping = proven.keep(readiness.clone());
         let shown =
             ops::Ops { shutdown: shutdown.clone(), readiness: readiness.clone(), metrics: Some(metrics) };
-        let late = Arc::new(ops::Late::new(node.clone(), Role::Provider, shutdown.clone()));
+        let late = Arc::new(ops::RoleSlot::new(node.clone(), Role::Provider, shutdown.clone()));
         let serving = tokio::spawn(ops::serve_late(listener, shown, late.clone(), cancel.clone()));
         let running = tokio::select! {
             biased;
             () = shutdown.stopping().cancelled_owned() => {
-                // Nothing was begun that would have to end.
+                // Nothing has started that needs stopping.
                 directory.leave().await;
                 cancel.cancel();
                 return Ok(());
@@ -208,19 +214,19 @@ impl Builder {
     }
 }
 
-/// Keeps the readiness condition in step and says once that it is met; never ends.
+/// Updates the readiness condition and prints the ready line once. Never returns.
 async fn follow(node: &NodeId, running: &Running, readiness: &ops::Readiness) {
     let mut changes = running.changes();
-    let (mut said, mut warned) = (false, false);
+    let (mut printed, mut warned) = (false, false);
     let patience = tokio::time::sleep(LINKDS_EXPECTED);
     tokio::pin!(patience);
     loop {
         match running.waits_for() {
             None => {
                 readiness.met("linkds");
-                if !std::mem::replace(&mut said, true) {
+                if !std::mem::replace(&mut printed, true) {
                     // A closed standard output is no reason not to serve.
-                    let _ = say(&format!("{node} ready"));
+                    let _ = print_line(&format!("{node} ready"));
                 }
             }
             Some(why) => readiness.unmet("linkds", why),
@@ -228,21 +234,23 @@ async fn follow(node: &NodeId, running: &Running, readiness: &ops::Readiness) {
         tokio::select! {
             biased;
             changed = changes.changed() => if changed.is_err() { return std::future::pending().await },
-            () = &mut patience, if !said && !warned => {
+            () = &mut patience, if !printed && !warned => {
                 warned = true;
                 let why = running.waits_for().unwrap_or_default();
-                tracing::warn!(%node, %why, "waiting for linkds, without which no player reaches this provider");
+                tracing::warn!(%node, %why, "waiting for linkds; no player can reach this provider until one is connected");
             }
         }
     }
 }
 
-/// How long linkds have to say that they know; less than the operator waits.
+/// How long linkds have to acknowledge a drain; shorter than the operator's timeout.
 const ACKNOWLEDGED: Duration = Duration::from_secs(3);
 
-/// What operators may ask of a provider, for its ops port.
+/// Implements a provider's operations for its ops port.
 pub struct Operator {
+    /// The provider to operate.
     pub status: Status,
+    /// The service-manager client, for the topology.
     pub directory: Directory,
 }
 
@@ -273,7 +281,7 @@ impl Operate for Operator {
     }
 }
 
-/// The configuration, or the end of the program: exit code 2 says that nothing was started and what to mend.
+/// Loads the configuration, or prints the problems and exits with code 2 (nothing was started).
 fn load(args: &SourceArgs) -> Root {
     read(args).unwrap_or_else(|error| {
         eprintln!("{error}");
@@ -300,8 +308,24 @@ fn read(args: &SourceArgs) -> Result<Root, StartError> {
     Ok(loaded.config)
 }
 
-/// Prints for whoever called the verb; a pipe that is closed early is their business.
-fn say(text: &str) -> Result<()> {
+/// Prints a subcommand's output. Does not panic if the pipe is closed early.
+fn print_line(text: &str) -> Result<()> {
     let written = writeln!(std::io::stdout().lock(), "{text}");
     written.map_err(|error| Error::from(StartError::from(error)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::shared::records_config::Arbiter;
+
+    /// The loader takes its keys from the schema, so the alias must be known there too.
+    #[test]
+    fn loader_accepts_the_global_cache_aliases() {
+        for value in ["directory", "service_manager", "service-manager"] {
+            let set = vec![format!("provider.records.global_cache={value}")];
+            let root = read(&SourceArgs { config: Vec::new(), set, profile: None }).unwrap();
+            assert_eq!(root.provider.records.arbiter, Arbiter::Directory);
+        }
+    }
 }

@@ -1,4 +1,4 @@
-//! What modules are given while they are built.
+//! The resources that modules get while they are built.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use tables::{Backend, Db, Key, Record};
 use wire::code;
 
 use super::parts::Parts;
-use crate::api::call_context::Called;
+use crate::api::call_context::CallContext;
 use crate::api::cx::Cx;
 use crate::api::links::Links;
 use crate::dispatch::methods::Redirected;
@@ -20,7 +20,7 @@ use crate::redirect::Calls;
 use crate::shared::descriptor::Descriptor;
 use crate::shared::error::{Error, Result};
 
-/// What a module can ask for while it is built.
+/// Provides tables, handles and identity to a module while it is built.
 ///
 /// ```no_run
 /// # struct Clock { links: linkstead::Links }
@@ -31,7 +31,7 @@ pub struct Setup {
     pub(crate) parts: Arc<Parts>,
     storage: Option<Arc<dyn Backend>>,
     records: Mutex<Option<Arc<Records>>>,
-    /// Modules whose methods somebody here calls.
+    /// Modules whose redirect methods this provider calls.
     pub(crate) called: Mutex<BTreeMap<i32, &'static Descriptor>>,
 }
 
@@ -40,7 +40,7 @@ impl Setup {
         Self { parts, storage, records: Mutex::new(None), called: Mutex::default() }
     }
 
-    /// This provider's configured number.
+    /// Returns this provider's server id.
     pub fn server_id(&self) -> ServerId {
         self.parts.common.identity.server_id
     }
@@ -50,7 +50,7 @@ impl Setup {
         &self.parts.common.identity.node
     }
 
-    /// Which start of this node this is; larger each time.
+    /// Returns this node's incarnation, which grows with each restart.
     pub fn epoch(&self) -> Epoch {
         self.parts.common.identity.epoch
     }
@@ -60,24 +60,30 @@ impl Setup {
         Links(self.parts.gateways.clone())
     }
 
-    /// The table of a record, for this module. Other modules are given it, if they use it too.
+    /// Opens the table of a record type. Modules that use the same record type share it.
     ///
-    /// Errors: the storage can't be opened; another record has the same id.
+    /// # Errors
+    ///
+    /// Fails if the storage cannot be opened or another record type has the same id.
     pub fn table<K: Key, V: Record<Key = K>>(&self) -> Result<tables::Table<K, V>> {
         let db = self.db()?;
         db.table().map_err(|error| Error::framework(&code::EXCEPTION, error.to_string()))
     }
 
-    /// Numbers for the keys of new records: each once in the whole cluster, for ever.
+    /// Returns a generator of record keys that are unique across the cluster and never reused.
     ///
-    /// Errors: the storage can't be opened.
+    /// # Errors
+    ///
+    /// Fails if the storage cannot be opened.
     pub fn auto_key(&self, name: &str) -> Result<tables::AutoKey> {
         Ok(self.db()?.auto_key(name))
     }
 
-    /// The records of this provider, for transactions outside of handlers.
+    /// Returns the database, for transactions outside handlers.
     ///
-    /// Errors: the storage can't be opened.
+    /// # Errors
+    ///
+    /// Fails if the storage cannot be opened.
     pub fn db(&self) -> Result<Db> {
         let mut records = self.records.lock();
         if let Some(records) = &*records {
@@ -86,7 +92,7 @@ impl Setup {
         let begun = Arc::new(Records::begin(&self.parts.common, self.storage.clone())?);
         let db = begun.db().clone();
         let once = db.table().map_err(|error| Error::framework(&code::EXCEPTION, error.to_string()))?;
-        // Nobody else has put one there: it is put there under the lock.
+        // These are only set here, under the lock.
         let _ = (
             self.parts.common.db.set(db.clone()),
             self.parts.common.once.set(once),
@@ -96,7 +102,7 @@ impl Setup {
         Ok(db)
     }
 
-    /// Calls the methods of a module, wherever they run: this one's own, or another's.
+    /// Returns the caller type for the redirect methods of this or another module.
     ///
     /// ```
     /// use linkstead::{Result, Tx, module};
@@ -110,7 +116,7 @@ impl Setup {
     /// impl Rank {
     ///     #[handler]
     ///     async fn submit(&self, tx: &mut Tx, request: Submit) -> Result<()> {
-    ///         // Leaves for the owner of 5 when this transaction is committed.
+    ///         // Sent to the owner of hash 5 when this transaction commits.
     ///         self.calls.update(tx, 5, request.score)
     ///     }
     ///
@@ -127,18 +133,18 @@ impl Setup {
         M::calls(Calls::new(self.parts.redirects.clone(), module))
     }
 
-    /// A context for calls that no client begins: timers, tasks.
+    /// Returns a context for calls without a client, such as from timers and tasks.
     pub fn cx(&self) -> Cx {
-        Called::of_nobody(&self.parts.gateways)
+        CallContext::without_client(&self.parts.gateways)
     }
 
-    /// Who is here, now and later.
+    /// Returns a live view of the sessions on this provider.
     pub fn online(&self) -> OnlineHandle {
         OnlineHandle(self.parts.gateways.clone())
     }
 }
 
-/// [`Online`], to be kept by a module.
+/// An owned handle to [`Online`].
 #[derive(Clone)]
 pub struct OnlineHandle(Arc<Gateways>);
 

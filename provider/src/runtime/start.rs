@@ -1,4 +1,4 @@
-//! From modules, configuration and surroundings to a running provider.
+//! Starts a provider from its modules, configuration and environment.
 
 use std::collections::BTreeSet;
 use std::pin::Pin;
@@ -9,7 +9,7 @@ use net::dial::Backoff;
 use net::{NetIo, Security};
 use node::directory::JoinError;
 use node::lifecycle::Budgets;
-use node::{Clock, Directory, Home, Shutdown};
+use node::{Clock, Directory, Placement, Shutdown};
 use tables::Backend;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
@@ -22,7 +22,7 @@ use super::setup::Setup;
 use super::threads::{self, Io, Pool};
 use crate::dispatch::module::Module;
 use crate::dispatch::table::Table;
-use crate::gateway::auth::{Authenticator, Judge};
+use crate::gateway::auth::{AuthHandler, Authenticator};
 use crate::gateway::dial_plan::Linkd;
 use crate::records;
 use crate::redirect::{Owner, Owners};
@@ -33,20 +33,26 @@ use crate::shared::error::{Error, Result};
 use crate::shared::records_config::Arbiter;
 use crate::shared::start_error::StartError;
 
-/// Ends of connections on their way to the control thread. When it is full, diallers wait: nothing depends on them.
+/// Capacity for connection-end notices to the control thread. When it is full, diallers wait, which is
+/// harmless.
 const ENDED_MAX: usize = 256;
 
 /// Where linkds are found.
 #[derive(Debug, Clone)]
 pub enum Linkds {
-    /// By a directory, which also gives this provider its epoch.
+    /// Through the service manager, which also assigns this provider's epoch.
     Directory(Directory),
-    /// As listed, under an epoch of the caller's.
-    Fixed { epoch: Epoch, linkds: watch::Receiver<Arc<Vec<Linkd>>> },
+    /// From a given list, with an epoch chosen by the caller.
+    Fixed {
+        /// This provider's epoch.
+        epoch: Epoch,
+        /// The linkds to dial.
+        linkds: watch::Receiver<Arc<Vec<Linkd>>>,
+    },
 }
 
 impl Linkds {
-    /// The directory, if there is one; the epoch, once it is given; the list, if it needs no directory.
+    /// Waits for the epoch. Also returns the service-manager client or the fixed list.
     async fn found(self) -> Result<(Option<Directory>, Epoch, Option<LinkdList>), JoinError> {
         Ok(match self {
             Linkds::Directory(directory) => {
@@ -60,27 +66,28 @@ impl Linkds {
 
 type LinkdList = watch::Receiver<Arc<Vec<Linkd>>>;
 
-/// The surroundings of a provider that is started in another program's process.
+/// The environment of a provider that is embedded in another program.
 #[derive(Debug, Clone)]
 pub struct Env {
-    /// Must be the linkds' too.
+    /// The cluster name, which must match the linkds'.
     pub cluster: String,
     /// This node's name, unique in the cluster.
     pub node: NodeId,
+    /// Where linkds are found.
     pub linkds: Linkds,
-    /// How long each stage of a stop may take.
+    /// Time limits of the shutdown stages.
     pub budgets: Budgets,
-    /// The waits between tries to reach a linkd.
+    /// Backoff between attempts to connect to a linkd.
     pub reconnect: Backoff,
-    /// How this provider and the linkds prove to each other who they are.
+    /// How this provider and the linkds authenticate each other.
     pub security: Security,
-    /// An open storage that this provider shares with others of its process, instead of the one of its configuration.
+    /// An open storage shared with other providers of the process; overrides the configured one.
     pub storage: Option<Arc<dyn Backend>>,
 }
 
 impl Env {
-    /// With budgets for a process that nobody waits for, waits of 50 ms to 1 s between dials, and without certificates:
-    /// for one machine.
+    /// Creates an environment for a single machine: no shutdown waiting periods, a backoff of 50 ms to 1 s,
+    /// no TLS.
     pub fn new(cluster: &str, node: NodeId, linkds: Linkds) -> Self {
         let seed = base::hash::bytes(node.as_str().as_bytes());
         let millis = std::time::Duration::from_millis;
@@ -92,19 +99,25 @@ impl Env {
 
 type Make = Box<dyn FnOnce(&Setup, &mut Table) -> Result<(), StartError> + Send>;
 
-/// A provider that has not started yet. Begin with [`provider`](crate::provider).
+/// Builds a provider. Create it with [`provider`](crate::provider).
 pub struct Builder {
     pub(crate) name: String,
     makes: Vec<Make>,
     pub(crate) modules: Vec<Descriptor>,
-    /// What the messages look like, for the verb `types`.
+    /// The message descriptors, for the `types` subcommand.
     pub(crate) descriptors: Option<&'static [u8]>,
-    judge: Option<Judge>,
+    auth_handler: Option<AuthHandler>,
 }
 
 impl Builder {
     pub(crate) fn new(name: &str) -> Self {
-        Self { name: name.to_owned(), makes: Vec::new(), modules: Vec::new(), descriptors: None, judge: None }
+        Self {
+            name: name.to_owned(),
+            makes: Vec::new(),
+            modules: Vec::new(),
+            descriptors: None,
+            auth_handler: None,
+        }
     }
 
     /// Adds a module, built once at the start. An error of `make` fails the start.
@@ -118,14 +131,14 @@ impl Builder {
         self
     }
 
-    /// Judges logins, for gateways with `linkd.auth = "module"`. The last one given counts.
+    /// Sets the authenticator for gateways with `linkd.auth = "module"`, replacing any earlier one.
     pub fn authenticator(mut self, authenticator: impl Authenticator) -> Self {
-        self.judge = Some(Judge::new(authenticator));
+        self.auth_handler = Some(AuthHandler::new(authenticator));
         self
     }
 
-    /// Starts inside the caller's process. Waits for an epoch from the directory, not for linkds. `cancel` stops it
-    /// without waits; [`Running::stop`] in order.
+    /// Starts the provider in the caller's process. Waits for an epoch from the service manager, but not for
+    /// linkds. `cancel` stops it immediately; [`Running::stop`] stops it gracefully.
     ///
     /// ```no_run
     /// # async fn example(directory: linkstead::Directory) -> linkstead::Result<()> {
@@ -149,8 +162,8 @@ impl Builder {
         self.begin_over_tcp(config, env, shutdown, cancel).await.map_err(Error::from)
     }
 
-    /// Starts on the caller's current-thread runtime, inside its `LocalSet`, and over a network of the caller's: a
-    /// simulated one, in which a whole game runs the same way each time. Starts no thread.
+    /// Starts the provider on the caller's current-thread runtime, inside its `LocalSet`, over the given
+    /// network. Spawns no thread, so a game runs deterministically on a simulated network.
     pub async fn start_over<N: NetIo>(
         self,
         net: N,
@@ -159,7 +172,7 @@ impl Builder {
         cancel: CancellationToken,
     ) -> Result<Running> {
         let shutdown = Shutdown::new(env.budgets, Clock::start()).map_err(StartError::from)?;
-        self.begin(net, Home::Here, config, env, shutdown, cancel).await.map_err(Error::from)
+        self.begin(net, Placement::Here, config, env, shutdown, cancel).await.map_err(Error::from)
     }
 
     /// Boxed and never inlined, so that the provider is compiled once, in this crate, and not in every game.
@@ -171,14 +184,14 @@ impl Builder {
         shutdown: Shutdown,
         cancel: CancellationToken,
     ) -> Pin<Box<dyn Future<Output = Result<Running, StartError>> + Send>> {
-        Box::pin(self.begin(net::Tcp, Home::Threads, config, env, shutdown, cancel))
+        Box::pin(self.begin(net::Tcp, Placement::Threads, config, env, shutdown, cancel))
     }
 
     /// `shutdown` was made with the budgets of `env`.
     pub(crate) async fn begin<N: NetIo>(
         self,
         net: N,
-        home: Home,
+        home: Placement,
         config: Config,
         env: Env,
         shutdown: Shutdown,
@@ -194,8 +207,8 @@ impl Builder {
         let identity = Identity { cluster, node, epoch, server_id: config.server_id() };
         let pool = Pool::new(home, config.worker_count())?;
         let common = Common::new(identity, security, directory.clone(), config, pool.handle.clone());
-        let parts = Parts::new(common, self.judge);
-        let table = match raise(net.clone(), home, self.makes, &parts, storage, &cancel).await {
+        let parts = Parts::new(common, self.auth_handler);
+        let table = match prepare(net.clone(), home, self.makes, &parts, storage, &cancel).await {
             Ok(table) => Arc::new(table),
             Err(error) => {
                 pool.end();
@@ -209,7 +222,7 @@ impl Builder {
         let worker = |index| threads::io_worker(home, index, io.clone());
         let workers = (0..parts.common.config.io_workers).map(worker).collect::<std::io::Result<Vec<_>>>()?;
         drop(io);
-        // Nobody has stopped it yet, so it is let in.
+        // No shutdown has started yet, so this succeeds.
         let pass = shutdown.enter().map_err(|refused| StartError::Threads(refused.to_string()))?;
         let (wanted, wanted_receiver) = watch::channel(BTreeSet::new());
         let (stopped, stopped_receiver) = watch::channel(None);
@@ -222,7 +235,7 @@ impl Builder {
             shutdown: shutdown.clone(),
             pass,
             directory,
-            // Half of what the save may take; the rest is for the directory.
+            // Half of the save budget; the rest is for leaving the service manager.
             settle: std::time::Duration::from(budgets.save) / 2,
             cancel,
         };
@@ -238,10 +251,10 @@ impl Builder {
     }
 }
 
-/// All that stands before anybody is told of this provider: its modules, their records, the way to other providers.
-async fn raise<N: NetIo>(
+/// Prepares everything that must exist before the provider is advertised: modules, records and the mesh.
+async fn prepare<N: NetIo>(
     net: N,
-    home: Home,
+    home: Placement,
     makes: Vec<Make>,
     parts: &Arc<Parts>,
     storage: Option<Arc<dyn Backend>>,
@@ -263,7 +276,7 @@ async fn raise<N: NetIo>(
     Ok(table)
 }
 
-/// The linkds to dial; a directory hears what this provider offers.
+/// Registers with the service manager, if there is one, and returns the linkds to dial.
 fn list(parts: &Parts, table: &Table, directory: Option<&Directory>, fixed: Option<LinkdList>) -> LinkdList {
     if let Some(directory) = directory {
         directory.register(discovery::services(&parts.common.config, &table.modules));
@@ -287,12 +300,12 @@ fn build(
         setup.db().map_err(|error| StartError::Module { name, why: error.to_string() })?;
     }
     warn_about_choices(&table, parts);
-    open_office(&setup, &mut table)?;
+    open_executor(&setup, &mut table)?;
     Ok(table)
 }
 
-/// Others can call the modules' methods from now on, once they find this provider; and it knows whom it may call.
-fn open_office(setup: &Setup, table: &mut Table) -> Result<(), StartError> {
+/// Starts serving redirect methods, and subscribes to the providers of the modules involved.
+fn open_executor(setup: &Setup, table: &mut Table) -> Result<(), StartError> {
     let parts = &setup.parts;
     let called = std::mem::take(&mut *setup.called.lock());
     for module in called.into_values().filter(|module| !table.methods.has(module)) {
@@ -320,11 +333,12 @@ fn open_office(setup: &Setup, table: &mut Table) -> Result<(), StartError> {
             setup.groups(name, groups).map_err(failed(name))?;
         }
     }
-    parts.redirects.office.open(std::mem::take(&mut table.methods), owners);
+    parts.redirects.executor.open(std::mem::take(&mut table.methods), owners);
     Ok(())
 }
 
-/// The first request binds every static module of the chosen provider, so modules that are chosen differently surprise.
+/// The first request binds all static modules of the chosen provider, so differing choices have surprising
+/// effects.
 fn warn_about_choices(table: &Table, parts: &Parts) {
     let fixed =
         table.modules.iter().filter(|module| !module.dynamic).map(|module| parts.common.describe(module));
@@ -333,7 +347,7 @@ fn warn_about_choices(table: &Table, parts: &Parts) {
         let list: Vec<_> = choices.iter().map(|(name, choice)| format!("{name} by {choice}")).collect();
         tracing::warn!(
             modules = list.join(", "),
-            "static modules are chosen differently; whichever is asked first decides for all"
+            "static modules use different choice types; the first one requested decides for all"
         );
     }
     for name in parts
@@ -343,6 +357,9 @@ fn warn_about_choices(table: &Table, parts: &Parts) {
         .keys()
         .filter(|name| !table.modules.iter().any(|module| module.name == *name))
     {
-        tracing::warn!(key = format!("provider.modules.{name}"), "no module here has this name");
+        tracing::warn!(
+            key = format!("provider.modules.{name}"),
+            "no module has this name; ignoring its settings"
+        );
     }
 }

@@ -1,4 +1,5 @@
-//! The threads of a provider: those that read from linkds and run what ends at once, and the one that looks after them.
+//! A provider's threads: the I/O workers, which read from linkds and run handlers inline, and the worker
+//! pool.
 
 use std::io;
 use std::sync::Arc;
@@ -6,7 +7,7 @@ use std::sync::Arc;
 use net::NetIo;
 use net::dial::Backoff;
 use net::inbox::SharedScratch;
-use node::Home;
+use node::Placement;
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -16,10 +17,11 @@ use crate::dispatch::table::Table;
 use crate::gateway::dial_plan::Key;
 use crate::gateway::state::Gateways;
 
-/// Targets on their way to a worker. When it is full, the control thread waits: dialling is nobody's hot path.
-const ADOPTIONS_MAX: usize = 256;
+/// Capacity for targets sent to a worker. When it is full the control thread waits; dialling is not a hot
+/// path.
+const TARGETS_MAX: usize = 256;
 
-/// Where handlers go that don't end at once, and how it ends.
+/// The pool for handlers that do not finish immediately.
 pub(crate) struct Pool {
     pub handle: Handle,
     own: Option<Runtime>,
@@ -27,8 +29,8 @@ pub(crate) struct Pool {
 
 impl Pool {
     /// `workers` threads, or the caller's runtime.
-    pub fn new(home: Home, workers: usize) -> io::Result<Self> {
-        if home == Home::Here {
+    pub fn new(home: Placement, workers: usize) -> io::Result<Self> {
+        if home == Placement::Here {
             return Ok(Self { handle: Handle::current(), own: None });
         }
         let runtime = Builder::new_multi_thread()
@@ -39,7 +41,7 @@ impl Pool {
         Ok(Self { handle: runtime.handle().clone(), own: Some(runtime) })
     }
 
-    /// A runtime can't be dropped where others run, so it is let go.
+    /// Shuts down in the background, because a runtime cannot be dropped inside another.
     pub fn end(self) {
         if let Some(runtime) = self.own {
             runtime.shutdown_background();
@@ -47,20 +49,25 @@ impl Pool {
     }
 }
 
-/// What an I/O worker works with.
+/// The dependencies of an I/O worker.
 #[derive(Clone)]
 pub(crate) struct Io<N> {
     pub net: N,
     pub gateways: Arc<Gateways>,
     pub table: Arc<Table>,
     pub backoff: Backoff,
-    /// Told of each target whose last connection is over.
+    /// Receives each target whose last connection has ended.
     pub ended: mpsc::Sender<Key>,
 }
 
-/// An I/O worker: give it targets; it ends when the sender is gone and all its connections are over.
-pub(crate) fn io_worker<N: NetIo>(home: Home, index: usize, io: Io<N>) -> io::Result<mpsc::Sender<Target>> {
-    let (sender, targets) = mpsc::channel(ADOPTIONS_MAX);
+/// Starts an I/O worker that dials the targets sent to it. It ends when the sender is dropped and all its
+/// connections have closed.
+pub(crate) fn io_worker<N: NetIo>(
+    home: Placement,
+    index: usize,
+    io: Io<N>,
+) -> io::Result<mpsc::Sender<Target>> {
+    let (sender, targets) = mpsc::channel(TARGETS_MAX);
     home.run(&format!("linkstead-io-{index}"), move || work(targets, io), |()| {})?;
     Ok(sender)
 }
@@ -86,7 +93,7 @@ async fn work<N: NetIo>(
             }
             Some(joined) = tasks.join_next() => {
                 if let Err(error) = joined {
-                    tracing::error!(%error, "a connection's task panicked");
+                    tracing::error!(%error, "a linkd connection task panicked");
                 }
             }
             else => return,

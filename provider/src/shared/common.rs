@@ -1,4 +1,4 @@
-//! What everything in one provider shares.
+//! State that all parts of a provider share.
 
 use std::future::Future;
 use std::sync::atomic::AtomicBool;
@@ -16,11 +16,11 @@ use wire::link::message;
 
 use super::config::Config;
 use super::descriptor::Descriptor;
-use super::metrics::Meters;
+use super::metrics::Metrics;
 use super::overload::Gauge;
 use super::stored_result::Done;
 
-/// Who this provider is.
+/// The identity of this provider.
 #[derive(Debug, Clone)]
 pub(crate) struct Identity {
     pub cluster: String,
@@ -32,21 +32,21 @@ pub(crate) struct Identity {
 /// Identity, configuration, metrics and the worker pool.
 pub(crate) struct Common {
     pub identity: Identity,
-    /// How this provider proves who it is, and asks linkds to.
+    /// How this provider and linkds authenticate each other.
     pub security: Security,
-    /// Hears of the epochs of linkds that are met.
+    /// The service-manager client, which is notified of the epochs of connected linkds.
     pub directory: Option<Directory>,
     pub config: Config,
     pub clock: Clock,
-    pub meters: Meters,
+    pub metrics: Metrics,
     pub gauge: Gauge,
-    /// Its records, once a module has asked for a table.
+    /// The database, set when a module first requests a table.
     pub db: OnceLock<Db>,
     pub once: OnceLock<Table<(String, u64), Done>>,
-    /// Nothing new is begun.
+    /// No new work is accepted.
     pub draining: AtomicBool,
     generations: Mutex<Generations>,
-    /// Where handlers go that don't end at once. Bounded by the requests in flight.
+    /// Runs handlers that do not finish immediately. Bounded by the in-flight requests.
     pool: Handle,
     tasks: TaskTracker,
 }
@@ -66,7 +66,7 @@ impl Common {
             gauge: Gauge::new(&config.overload),
             config,
             clock: Clock::start(),
-            meters: Meters::new(),
+            metrics: Metrics::new(),
             db: OnceLock::new(),
             once: OnceLock::new(),
             draining: AtomicBool::new(false),
@@ -80,7 +80,7 @@ impl Common {
         &self.pool
     }
 
-    /// Runs on the pool; a stop waits for it as long as its budget allows.
+    /// Spawns a task on the pool. A shutdown waits for it within its budget.
     pub fn spawn<F>(&self, future: F) -> JoinHandle<F::Output>
     where
         F: Future + Send + 'static,
@@ -99,9 +99,9 @@ impl Common {
         self.generations.lock().begin()
     }
 
-    /// How we introduce ourselves to worker `worker` of a linkd.
-    pub fn ours(&self, worker: u8) -> hello::Ours {
-        hello::Ours {
+    /// Returns the hello for worker `worker` of a linkd.
+    pub fn ours(&self, worker: u8) -> hello::LocalIdentity {
+        hello::LocalIdentity {
             cluster: self.identity.cluster.clone(),
             node: self.identity.node.clone(),
             role: hello::Role::Provider,
@@ -110,7 +110,7 @@ impl Common {
         }
     }
 
-    /// A module with what the configuration changes about it.
+    /// Returns a module's description with its configuration overrides applied.
     pub fn describe(&self, module: &Descriptor) -> message::Module {
         module.message(self.config.modules.get(module.name), self.config.in_flight_max)
     }

@@ -9,57 +9,59 @@ use serde::{Deserialize, Serialize};
 
 use super::records_config::RecordsConfig;
 
-/// What the built-in profiles change in `[provider]`: nothing yet.
+/// Overrides of `[provider]` in the built-in profiles: none yet.
 pub const PRESETS: &[Preset] = &[];
 
 /// How a provider serves its modules.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Config {
-    /// This provider's number, unique among the cluster's providers.
+    /// This provider's server id, unique among the cluster's providers.
     pub server_id: u32,
-    /// The group it belongs to: what the names of its modules begin with at the directory. Ends in `/`.
+    /// Prefix of this provider's module names in the service manager; selects its set of providers. Ends in
+    /// `/`.
     pub prefix: String,
-    /// Where this provider stands; linkds of the same region prefer it. Empty prefers nobody.
+    /// This provider's region; linkds in the same region prefer it. Empty means no preference.
     pub region: String,
-    /// The game's version, up to four numbers: clients whose first number differs are served by other providers.
+    /// The game's version, up to four numbers. Clients with another major version are routed to other
+    /// providers.
     pub app_version: String,
-    /// Threads that read from linkds and run handlers that don't wait; at most 64.
+    /// Threads that read from linkds and run handlers that finish without waiting; at most 64.
     pub io_workers: usize,
-    /// Threads for handlers that wait or take long; 0 is as many as cores.
+    /// Threads for handlers that wait or run long; 0 means one per core.
     pub workers: usize,
-    /// Requests of one session that may run and wait here together; the next one is answered Busy.
+    /// Limit on running and queued requests per session; further requests get BUSY.
     pub in_flight_max: usize,
-    /// Players this provider is meant for. Linkds stop preferring it there; they don't refuse.
+    /// Intended number of players. Above it linkds prefer other providers, but reject no one.
     pub propose_max_online: u32,
-    /// Logins a second that linkds send here at most.
+    /// Limit on the logins per second that linkds send to this provider.
     pub max_online_new: u32,
-    /// The shortest time between two load reports, unless something matters at once.
+    /// Minimum interval between load reports, except for urgent changes.
     pub load_report_min: Time,
-    /// The longest time between two load reports.
+    /// Maximum interval between load reports.
     pub load_report_max: Time,
-    /// What counts as too much work.
+    /// Thresholds for load shedding.
     pub overload: Overload,
-    /// Where records are kept.
+    /// Record storage.
     pub records: RecordsConfig,
-    /// Links to other providers.
+    /// Connections to other providers.
     #[cfg(feature = "cluster")]
     pub mesh: mesh::Config,
-    /// Starts closed: linkds send nobody new here until it is opened, by `undrain` or by the game.
+    /// Start disabled: linkds route no new players here until `undrain` or the game enables the provider.
     pub initially_disabled: bool,
-    /// Settings of single modules, by the module's name: `[provider.modules.Rank]`.
+    /// Per-module settings, by module name: `[provider.modules.Rank]`.
     pub modules: BTreeMap<String, ModuleConfig>,
 }
 
-/// When requests are shed.
+/// Thresholds for load shedding.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Overload {
-    /// From this wait in front of the worker threads on, requests of level `sheddable` are answered Busy.
+    /// Worker queue delay from which requests of level `sheddable` get BUSY.
     pub threshold: Time,
-    /// From this wait on only requests of level `critical_plus` run, and linkds bind nobody new.
+    /// Worker queue delay from which only `critical_plus` requests run and linkds bind no new sessions.
     pub overload: Time,
-    /// So many requests in flight in the whole provider count as overload, half of them as threshold.
+    /// Number of in-flight requests in the provider that counts as overload; half of it counts as threshold.
     pub in_flight_max: usize,
 }
 
@@ -67,7 +69,7 @@ pub struct Overload {
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct ModuleConfig {
-    /// How linkds pick a provider, instead of what the code says. All providers of a module must agree.
+    /// How linkds choose a provider, overriding the module's code. All providers of a module must agree.
     pub choice: Option<Choice>,
 }
 
@@ -75,15 +77,22 @@ pub struct ModuleConfig {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Choice {
+    /// Weighted random, favouring providers with fewer recent requests; the default.
     Request,
+    /// By consistent hash of the account.
     HashAccount,
+    /// By consistent hash of the role.
     HashRole,
+    /// By consistent hash of the client's address.
     HashSource,
+    /// Fill one provider before using the next.
     FeedFull,
+    /// Weighted random by free capacity.
     Load,
 }
 
 impl Choice {
+    /// Returns the name used in configuration and on the wire.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Request => "request",
@@ -127,7 +136,7 @@ impl Default for Overload {
 }
 
 impl Config {
-    /// Refuses what can't work, naming the key.
+    /// Validates the settings. An error names the key.
     pub fn check(&self) -> Result<(), BadSetting> {
         let bad = |key: &str, why: String| Err(BadSetting::new("provider", key, why));
         if let Err(error) = self.app_version.parse::<AppVersion>() {
@@ -157,11 +166,12 @@ impl Config {
         Ok(())
     }
 
+    /// Returns `server_id` as a typed id.
     pub fn server_id(&self) -> ServerId {
         ServerId(self.server_id)
     }
 
-    /// 0.0.0.0 when it can't be read, which [`check`](Self::check) refuses.
+    /// Returns the parsed `app_version`, or 0.0.0.0 if it is invalid, which [`check`](Self::check) rejects.
     pub fn version(&self) -> AppVersion {
         self.app_version.parse().unwrap_or_default()
     }
@@ -179,7 +189,7 @@ mod tests {
 
     /// Holds: Q9.
     #[test]
-    fn all_six_choices_can_be_configured_and_no_other() {
+    fn only_the_six_choices_are_accepted() {
         let choice = |name: &str| serde_json::from_value::<Choice>(name.into());
         let names = ["request", "load", "feed_full", "hash_account", "hash_role", "hash_source"];
         assert_eq!(names.map(|name| choice(name).unwrap().as_str()), names);
@@ -189,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn settings_that_cannot_work_are_refused_by_name() {
+    fn invalid_settings_are_rejected_by_key() {
         let refused = |change: fn(&mut Config)| {
             let mut config = Config::default();
             change(&mut config);

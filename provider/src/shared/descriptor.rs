@@ -6,14 +6,14 @@ use wire::link::message;
 use super::config::ModuleConfig;
 use super::method::Method;
 
-/// What a module says of itself.
+/// The static description of a module.
 #[derive(Debug, Clone, Copy)]
 pub struct Descriptor {
     /// Unique in the cluster.
     pub id: i32,
-    /// What its protocols are called, and what `[provider.modules.NAME]` names.
+    /// The prefix of its protocol names, and its key in `[provider.modules.NAME]`.
     pub name: &'static str,
-    /// How a gateway picks a provider, unless the configuration says otherwise.
+    /// How a gateway chooses a provider, unless the configuration overrides it.
     pub choice: &'static str,
     /// Bound only by [`Cx::bind`](crate::Cx::bind).
     pub dynamic: bool,
@@ -23,19 +23,20 @@ pub struct Descriptor {
     pub protocols: &'static [Protocol],
     /// Name and protocol id of each message it pushes.
     pub pushes: &'static [(&'static str, i32)],
-    /// What other providers call.
+    /// Its redirect methods.
     pub methods: &'static [Method],
 }
 
 /// One handler as gateways and the dispatch table see it.
 #[derive(Debug, Clone, Copy)]
 pub struct Protocol {
+    /// The protocol id, unique in its module.
     pub id: i32,
     /// `Module.handler`.
     pub name: &'static str,
-    /// The number of the request's field by whose value it is routed; 0 is none.
+    /// The tag of the request field to route by; 0 for none.
     pub route_by: u32,
-    /// What is given up first when there is too much.
+    /// The priority for load shedding.
     pub level: Level,
     /// May overlap with the session's other requests.
     pub parallel: bool,
@@ -48,7 +49,8 @@ pub struct Protocol {
 }
 
 impl Descriptor {
-    /// Two projects that implement one module differ in it; two versions of one do not.
+    /// Returns a hash that differs between two projects implementing one module, but not between two versions
+    /// of one.
     pub fn contract(&self) -> u64 {
         base::hash::parts([&self.id.to_le_bytes()[..], self.name.as_bytes(), self.package.as_bytes()])
     }
@@ -63,7 +65,7 @@ impl Descriptor {
             .map(|(name, id)| format!("{name} {}:{id}", self.id))
     }
 
-    /// As it is announced.
+    /// Returns the description that is announced to gateways.
     pub(crate) fn message(&self, config: Option<&ModuleConfig>, queue_max: usize) -> message::Module {
         let protocol = |protocol: &Protocol| message::Protocol {
             id: protocol.id,

@@ -1,4 +1,4 @@
-//! What a handler or a call failed with: a game's own code, or one of the framework's.
+//! The error of a handler or call: a game-defined code or a framework code.
 
 use std::fmt;
 
@@ -12,7 +12,8 @@ use super::start_error::StartError;
 /// `std::result::Result` with [`Error`].
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
-/// Why something failed. A handler's error becomes the result code of its reply; the text stays in the log.
+/// The error of a handler or call. A handler's error becomes the result code of its reply; the text is only
+/// logged.
 ///
 /// ```
 /// use linkstead::{Error, code};
@@ -24,18 +25,28 @@ pub type Result<T, E = Error> = std::result::Result<T, E>;
 /// ```
 #[derive(Clone, thiserror::Error)]
 pub enum Error {
-    /// The game refuses, with a number of its own. What it means and whether to retry is the game's to say.
+    /// An error with a game-defined code. The game defines its meaning and whether to retry.
     #[error("code {code}: {text}")]
-    Game { code: i32, text: String },
-    /// The framework refuses; the code says whose fault it is, whether to retry and what to do.
+    Game {
+        /// The game's code.
+        code: i32,
+        /// Details for the log.
+        text: String,
+    },
+    /// A framework error. The code specifies the party at fault, whether to retry and the remedy.
     #[error("{}: {text}; {}", code.name, code.remedy)]
-    Framework { code: &'static Code, text: String },
-    /// The provider could not start. The operator's to mend.
+    Framework {
+        /// The registry code.
+        code: &'static Code,
+        /// Details for the log.
+        text: String,
+    },
+    /// The provider failed to start. The operator must fix it.
     #[error(transparent)]
     Start(#[from] StartError),
 }
 
-/// As the text for people: `main` prints an error this way.
+/// Same as `Display`, because `main` prints its error with `Debug`.
 impl fmt::Debug for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, f)
@@ -43,18 +54,18 @@ impl fmt::Debug for Error {
 }
 
 impl Error {
-    /// A game's own code, any number but 0. The client receives `(module << 32) | code` as the result of its request
-    /// and never the text, which is for the log.
+    /// Creates a game error; `code` is any number but 0. The client receives `(module << 32) | code` as the
+    /// result of its request. The text is only logged.
     pub fn code(code: i32, text: impl Into<String>) -> Self {
         Self::Game { code, text: text.into() }
     }
 
-    /// One of the framework's codes, with what happened in this case.
+    /// Creates a framework error with details of this occurrence.
     pub fn framework(code: &'static Code, text: impl Into<String>) -> Self {
         Self::Framework { code, text: text.into() }
     }
 
-    /// The RPC result that tells a client of `module` about it.
+    /// Returns the RPC result that a client of `module` receives.
     pub fn result(&self, module: i32) -> i64 {
         match self {
             Self::Game { code, .. } => ((module as i64) << 32) | (*code as u32 as i64),
@@ -63,7 +74,7 @@ impl Error {
         }
     }
 
-    /// Whose fault it is. A game's own code blames the client: the request was understood and refused.
+    /// Returns the party at fault. A game error blames the client: the request was understood and rejected.
     pub fn blame(&self) -> Blame {
         match self {
             Self::Game { .. } => Blame::Client,

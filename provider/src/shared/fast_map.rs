@@ -1,13 +1,13 @@
-//! A hash map for our own numeric keys: one multiplication instead of a keyed hash. Peers of ours choose the keys, so
-//! there is nobody to flood it.
+//! A hash map for numeric keys that uses one multiplication instead of a keyed hash. Only trusted peers
+//! choose the keys, so hash flooding is not a concern.
 
 use std::collections::HashMap;
 use std::hash::{BuildHasherDefault, Hasher};
 
-/// Never iterated where order could reach an action.
+/// Must not be iterated where the order could affect an action.
 pub type FastMap<K, V> = HashMap<K, V, BuildHasherDefault<Mixed>>;
 
-/// Spreads one number. Other input is folded in eight bytes at a time.
+/// Mixes one number. Other input is folded in eight bytes at a time.
 #[derive(Debug, Default, Clone, Copy)]
 pub struct Mixed(u64);
 

@@ -2,61 +2,68 @@
 
 use std::time::Duration;
 
-/// To whom a call goes.
+/// How a redirect call is routed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Way {
+pub enum RedirectMode {
     /// To the owner of `hash % groups`.
     Hash {
+        /// The number of groups.
         groups: u32,
-        /// Calls of one hash run one after another.
+        /// Calls with the same hash run sequentially.
         serial: bool,
     },
     /// To the owner of each group.
-    All { groups: u32 },
-    /// To one provider by its number.
+    All {
+        /// The number of groups.
+        groups: u32,
+    },
+    /// To one provider, by server id.
     Server {
-        /// If it is away, to another one, always the same for one number while the providers are the same.
+        /// If that provider is unavailable, use another: always the same one for a given id and set of
+        /// providers.
         or_other: bool,
     },
 }
 
-/// One method as callers and callees see it.
+/// The description of a redirect method.
 #[derive(Debug, Clone, Copy)]
 pub struct Method {
-    /// `hash32` of its name, unless it was given another.
+    /// `hash32` of its name, unless set explicitly.
     pub id: i32,
     /// `Module.method`.
     pub name: &'static str,
-    pub way: Way,
-    /// Of its arguments and its result; larger each time they change so that others can't read them.
+    /// How calls are routed.
+    pub way: RedirectMode,
+    /// Version of its arguments and result; increased on each incompatible change.
     pub version: u16,
     /// The oldest version that it still reads and writes.
     pub version_min: u16,
+    /// The timeout of a call.
     pub timeout: Duration,
-    /// It is a transaction.
+    /// Whether the method is a transaction.
     pub transaction: bool,
-    /// Doing it twice is doing it once: no result is kept in the storage for a call that is sent again.
+    /// Whether running it twice is harmless, so that no result is stored to deduplicate retries.
     pub idempotent: bool,
 }
 
 impl Method {
-    /// The group in which a hash, a group or nothing of it lies; `None`: it is not owned.
+    /// Returns the group of a hash or group number; `None` for a method routed by server id.
     pub fn group(&self, place: u32) -> Option<u32> {
         match self.way {
-            Way::Hash { groups, .. } | Way::All { groups } => Some(place % groups.max(1)),
-            Way::Server { .. } => None,
+            RedirectMode::Hash { groups, .. } | RedirectMode::All { groups } => Some(place % groups.max(1)),
+            RedirectMode::Server { .. } => None,
         }
     }
 
-    /// How many groups the data of the method is in.
+    /// Returns the number of groups; `None` for a method routed by server id.
     pub fn groups(&self) -> Option<u32> {
         match self.way {
-            Way::Hash { groups, .. } | Way::All { groups } => Some(groups),
-            Way::Server { .. } => None,
+            RedirectMode::Hash { groups, .. } | RedirectMode::All { groups } => Some(groups),
+            RedirectMode::Server { .. } => None,
         }
     }
 
-    /// Whether a caller that speaks versions `min..=max` can be understood.
+    /// Returns whether the method is compatible with a caller that supports versions `min..=max`.
     pub fn speaks(&self, min: u16, max: u16) -> bool {
         self.version_min <= max && min <= self.version
     }

@@ -1,5 +1,5 @@
-//! What the provider counts. Each number goes to the metrics recorder and can be read back for `/status`; none is
-//! labelled by account, role or node.
+//! Provider metrics. Each goes to the metrics recorder and can be read back for `/status`. None is labelled
+//! by account, role or node.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -30,34 +30,34 @@ impl Count {
     }
 }
 
-/// Why something was lost. Each has its own series of `linkstead_provider_dropped_total`.
+/// Why a message was dropped. Each cause is a series of `linkstead_provider_dropped_total`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Drop {
     /// A request of a session that never opened, or is gone.
     NotOpen,
-    /// A request behind its session's end.
+    /// A request that arrived after its session ended.
     Late,
     /// A request of a session that is being kicked.
     Kicked,
-    /// A request that waited when the connection broke.
+    /// A request that was queued when the connection closed.
     LinkClosed,
     /// A reply for which the connection was gone.
     ReplyLinkClosed,
     /// A notify of a protocol that no module has.
     UnknownNotify,
-    /// A notify whose body could not be read.
+    /// A notify whose body failed to decode.
     BadNotify,
-    /// A response: nobody here asked a client.
+    /// A response frame; providers send no requests to clients.
     Response,
     /// A payload without a readable head.
     BadPayload,
-    /// A push to a linkd that is not connected, or has started anew since.
+    /// A push to a linkd that is not connected or has restarted.
     PushNoLink,
     /// A push to a linkd that reads too slowly.
     PushFull,
     /// A second Opened, or the end of an unknown session.
     Ignored,
-    /// A role that a transaction has set on a session that is over or can't be told.
+    /// A role that a transaction set on an ended or unreachable session.
     RoleNotSet,
 }
 
@@ -77,14 +77,14 @@ const DROPS: [(Drop, &str); 13] = [
     (Drop::RoleNotSet, "role_not_set"),
 ];
 
-/// Codes with which requests are refused before a handler saw them.
+/// Codes for requests that are rejected before they reach a handler.
 const REFUSALS: [&Code; 4] =
     [&code::BUSY, &code::SHUTTING_DOWN, &code::UNKNOWN_PROTOCOL, &code::DECODE_ERROR];
 
-/// All of them.
-pub(crate) struct Meters {
+/// The metrics of one provider.
+pub(crate) struct Metrics {
     pub requests: Count,
-    /// Ended in their first poll, on the I/O worker.
+    /// Requests that finished in their first poll, on the I/O worker.
     pub inline: Count,
     pub pooled: Count,
     /// Handlers that returned an error, panics included.
@@ -94,23 +94,23 @@ pub(crate) struct Meters {
     /// Times reading stopped because a linkd read too slowly.
     pub pauses: Count,
     pub logins: Count,
-    /// Requests whose handler is a transaction, and was committed.
+    /// Committed transactional requests.
     pub commits: Count,
-    /// Their runs that had to be made again.
-    pub runs_again: Count,
-    /// Those that were given up since others changed the same records each time.
+    /// Transaction retries.
+    pub tx_retries: Count,
+    /// Transactions aborted after repeated conflicts.
     pub conflicts: Count,
-    /// Those that were given up since their records did not come in time.
+    /// Transactions that timed out waiting for records.
     pub timeouts: Count,
-    /// Calls of methods that were made here, and those that were sent anew.
+    /// Redirect calls made by this provider, and their retries.
     pub calls: Count,
-    pub calls_again: Count,
-    /// Calls after a commit that came to nothing.
+    pub call_retries: Count,
+    /// Post-commit calls that failed.
     pub calls_lost: Count,
-    /// Calls of others, and of this provider's own, that were run here.
+    /// Redirect calls run here, including this provider's own.
     pub calls_served: Count,
-    /// Results for which the connection was gone.
-    pub calls_unheard: Count,
+    /// Results that were undeliverable because the connection was gone.
+    pub results_undelivered: Count,
     pub wait: Histogram,
     pub sessions: Gauge,
     pub links: Gauge,
@@ -118,8 +118,8 @@ pub(crate) struct Meters {
     refused: [Count; REFUSALS.len()],
 }
 
-impl Meters {
-    /// Takes the handles from the recorder that is installed now.
+impl Metrics {
+    /// Registers the metrics with the currently installed recorder.
     pub fn new() -> Self {
         let dropped = |(_, cause): (Drop, &'static str)| {
             Count::new(counter!("linkstead_provider_dropped_total", "cause" => cause))
@@ -137,14 +137,14 @@ impl Meters {
             pauses: Count::new(counter!("linkstead_provider_read_pauses_total")),
             logins: Count::new(counter!("linkstead_provider_logins_total")),
             commits: Count::new(counter!("linkstead_records_commits_total")),
-            runs_again: Count::new(counter!("linkstead_records_runs_again_total")),
+            tx_retries: Count::new(counter!("linkstead_records_runs_again_total")),
             conflicts: Count::new(counter!("linkstead_records_conflicts_total")),
             timeouts: Count::new(counter!("linkstead_records_timeouts_total")),
             calls: Count::new(counter!("linkstead_redirect_calls_total")),
-            calls_again: Count::new(counter!("linkstead_redirect_calls_again_total")),
+            call_retries: Count::new(counter!("linkstead_redirect_calls_again_total")),
             calls_lost: Count::new(counter!("linkstead_redirect_calls_lost_total")),
             calls_served: Count::new(counter!("linkstead_redirect_calls_served_total")),
-            calls_unheard: Count::new(counter!("linkstead_redirect_results_unheard_total")),
+            results_undelivered: Count::new(counter!("linkstead_redirect_results_unheard_total")),
             wait: histogram!("linkstead_provider_queue_wait_seconds"),
             sessions: gauge!("linkstead_provider_sessions"),
             links: gauge!("linkstead_provider_links"),
@@ -169,7 +169,7 @@ impl Meters {
         }
     }
 
-    /// Everything, for `/status`.
+    /// Returns all counters, for `/status`.
     pub fn json(&self) -> Value {
         let named = |names: &[&str], counts: &[Count]| {
             let pairs =
@@ -186,14 +186,14 @@ impl Meters {
             "read_pauses": self.pauses.get(),
             "logins": self.logins.get(),
             "commits": self.commits.get(),
-            "runs_again": self.runs_again.get(),
+            "runs_again": self.tx_retries.get(),
             "conflicts": self.conflicts.get(),
             "timeouts": self.timeouts.get(),
             "calls": self.calls.get(),
-            "calls_again": self.calls_again.get(),
+            "calls_again": self.call_retries.get(),
             "calls_lost": self.calls_lost.get(),
             "calls_served": self.calls_served.get(),
-            "results_unheard": self.calls_unheard.get(),
+            "results_unheard": self.results_undelivered.get(),
             "dropped": named(&DROPS.map(|(_, cause)| cause), &self.dropped),
             "refused": named(&REFUSALS.map(|code| code.name), &self.refused),
         })

@@ -1,4 +1,4 @@
-//! How hard it is to be served: the wait in front of the worker threads, and how much is in flight.
+//! Overload detection from worker queue delay and the number of in-flight requests.
 
 use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 
@@ -7,15 +7,15 @@ use wire::Level;
 
 use super::config;
 
-/// What may run.
+/// The overload level, which decides which requests run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(u8)]
 pub enum Pressure {
-    /// Everything.
+    /// All requests run.
     Fine = 0,
-    /// All but what is sheddable.
+    /// `sheddable` requests are rejected.
     Threshold = 1,
-    /// Only what is critical_plus.
+    /// Only `critical_plus` requests run.
     Overload = 2,
 }
 
@@ -38,23 +38,24 @@ impl Pressure {
     }
 }
 
-/// The measure. Workers note waits as they meet them; the control thread draws the conclusion a few times a second.
+/// The overload detector. Workers record delays; the control thread evaluates them a few times a second.
 #[derive(Debug)]
 pub(crate) struct Gauge {
     threshold: Span,
     overload: Span,
     in_flight_max: usize,
-    /// The longest wait since the last look, in microseconds.
+    /// The longest delay since the last evaluation, in microseconds.
     worst: AtomicU64,
-    /// When the probe was put in front of the workers, in microseconds; 0 when none waits there.
+    /// When the probe task was queued, in microseconds; 0 if none is queued.
     probe: AtomicU64,
     pressure: AtomicU8,
-    /// Since when a lower level would do, in microseconds; 0 while it would not.
+    /// Since when a lower level has been measured, in microseconds; 0 otherwise.
     calm: AtomicU64,
 }
 
-/// A level is left once a lower one would have done for this long, so that linkds are not told back and forth.
-const CALM: Span = Span::secs(1);
+/// Hysteresis: the level drops only after a lower one was measured for this long, so that reports do not
+/// flap.
+const HYSTERESIS: Span = Span::secs(1);
 
 impl Gauge {
     pub fn new(config: &config::Overload) -> Self {
@@ -73,12 +74,12 @@ impl Gauge {
         Pressure::of(self.pressure.load(Ordering::Relaxed))
     }
 
-    /// Something waited this long before it ran, or kept others waiting this long.
+    /// Records a delay that a task suffered or caused.
     pub fn note(&self, waited: Span) {
         self.worst.fetch_max(waited.0, Ordering::Relaxed);
     }
 
-    /// A probe was put in front of the workers. False: one waits there already.
+    /// Records that a probe is being queued. Returns false if one is already queued.
     pub fn probe(&self, now: Mono) -> bool {
         self.probe.compare_exchange(0, now.0.max(1), Ordering::Relaxed, Ordering::Relaxed).is_ok()
     }
@@ -89,9 +90,9 @@ impl Gauge {
         self.note(now.since(Mono(since)));
     }
 
-    /// Judges what was noted since the last look. A probe that still waits counts by its age, so that a stuck pool is
-    /// seen before anything comes out of it.
-    pub fn look(&self, now: Mono, in_flight: usize) -> Pressure {
+    /// Evaluates the delays since the last call. A queued probe counts with its age, so a stuck pool is
+    /// detected before any task completes.
+    pub fn evaluate(&self, now: Mono, in_flight: usize) -> Pressure {
         let probe = self.probe.load(Ordering::Relaxed);
         let age = if probe == 0 { Span::ZERO } else { now.since(Mono(probe)) };
         let worst = Span(self.worst.swap(0, Ordering::Relaxed)).max(age);
@@ -107,7 +108,7 @@ impl Gauge {
         pressure
     }
 
-    /// Up at once, down after a while.
+    /// Raises the level immediately and lowers it after a delay.
     fn settle(&self, now: Mono, measured: Pressure) -> Pressure {
         let present = self.pressure();
         if measured >= present {
@@ -118,7 +119,7 @@ impl Gauge {
             0 => now.0.max(1),
             since => since,
         };
-        let settled = now.since(Mono(since)) >= CALM;
+        let settled = now.since(Mono(since)) >= HYSTERESIS;
         self.calm.store(if settled { 0 } else { since }, Ordering::Relaxed);
         if settled { measured } else { present }
     }
@@ -128,15 +129,15 @@ impl Gauge {
 mod tests {
     use super::*;
 
-    /// The boundaries, to the millisecond. Each is measured by a gauge of its own, since levels are left slowly.
+    /// Checks the boundaries to the millisecond. Each case has its own gauge, because levels drop slowly.
     ///
     /// Holds: Z-27, A71.
     #[test]
-    fn waits_and_crowds_raise_the_level() {
+    fn delay_and_in_flight_count_raise_the_level() {
         let after = |wait: u64, in_flight| {
             let gauge = Gauge::new(&config::Overload::default());
             gauge.note(Span::millis(wait));
-            gauge.look(Mono(1), in_flight)
+            gauge.evaluate(Mono(1), in_flight)
         };
         let levels = [0, 1_999, 2_000, 3_999, 4_000].map(|wait| after(wait, 0));
         use Pressure::{Fine, Overload, Threshold};
@@ -145,40 +146,40 @@ mod tests {
         assert_eq!(crowds, [Fine, Threshold, Threshold, Overload]);
     }
 
-    /// A probe that still waits counts by its age: a pool that stands still is seen before anything comes out of it.
+    /// A stuck pool is detected before any task completes.
     ///
     /// Holds: Z-29.
     #[test]
-    fn a_probe_is_not_starved_by_what_it_measures() {
+    fn queued_probe_counts_with_its_age() {
         let gauge = Gauge::new(&config::Overload::default());
         assert!(gauge.probe(Mono(4)) && !gauge.probe(Mono(5)));
-        assert_eq!(gauge.look(Mono(4) + Span::millis(3_999), 0), Pressure::Threshold);
+        assert_eq!(gauge.evaluate(Mono(4) + Span::millis(3_999), 0), Pressure::Threshold);
         let late = Mono(4) + Span::millis(4_000);
-        assert_eq!(gauge.look(late, 0), Pressure::Overload);
+        assert_eq!(gauge.evaluate(late, 0), Pressure::Overload);
         gauge.probed(late);
         assert!(gauge.probe(late));
     }
 
-    /// Up at once, down after a second of calm: at most one change down in a second.
+    /// The level rises immediately and drops at most once a second.
     ///
     /// Holds: Z-30.
     #[test]
-    fn a_level_is_left_after_a_second_of_calm() {
+    fn level_drops_after_one_second() {
         let gauge = Gauge::new(&config::Overload::default());
-        let look = |millis: u64, wait: u64| {
+        let evaluate = |millis: u64, wait: u64| {
             gauge.note(Span::millis(wait));
-            gauge.look(Mono(millis * 1_000), 0) as u8
+            gauge.evaluate(Mono(millis * 1_000), 0) as u8
         };
-        let looks = [(1, 4_000), (200, 0), (400, 2_500), (900, 0), (1_199, 0), (1_200, 2_500), (1_400, 0)];
-        assert_eq!(looks.map(|(at, wait)| look(at, wait)), [2, 2, 2, 2, 2, 1, 1]);
+        let samples = [(1, 4_000), (200, 0), (400, 2_500), (900, 0), (1_199, 0), (1_200, 2_500), (1_400, 0)];
+        assert_eq!(samples.map(|(at, wait)| evaluate(at, wait)), [2, 2, 2, 2, 2, 1, 1]);
         assert_eq!(
-            [(1_600, 2_000), (1_800, 0), (2_799, 0), (2_800, 0)].map(|(at, wait)| look(at, wait)),
+            [(1_600, 2_000), (1_800, 0), (2_799, 0), (2_800, 0)].map(|(at, wait)| evaluate(at, wait)),
             [1, 1, 1, 0]
         );
     }
 
     #[test]
-    fn the_most_critical_runs_longest() {
+    fn higher_pressure_admits_fewer_levels() {
         let runs =
             |pressure: Pressure| Level::ALL.into_iter().filter(|&level| pressure.admits(level)).count();
         assert_eq!([Pressure::Fine, Pressure::Threshold, Pressure::Overload].map(runs), [4, 3, 1]);

@@ -5,39 +5,65 @@ use node::directory::JoinError;
 use node::lifecycle::BadBudgets;
 use node::telemetry::TelemetryError;
 
-/// Why a provider did not start. The operator's or the programmer's to mend; starting again without a change helps only
-/// with [`StartError::Threads`].
+/// Why a provider failed to start. The operator or programmer must fix it; only [`StartError::Threads`] may
+/// succeed on an unchanged retry.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum StartError {
+    /// The configuration could not be loaded.
     #[error("{}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n"))]
     Config(Vec<Problem>),
+    /// A setting is invalid.
     #[error(transparent)]
     Setting(#[from] BadSetting),
+    /// The shutdown time limits are inconsistent.
     #[error(transparent)]
     Budgets(#[from] BadBudgets),
+    /// No module was added.
     #[error("the provider has no modules; add one with `.module(…)`")]
     NoModules,
+    /// Two modules have the same id or name.
     #[error(
-        "module {name} ({id}) and module {other} ({other_id}) can't both be here: ids and names are unique; give one of \
-         them another"
+        "module {name} ({id}) conflicts with module {other} ({other_id}): ids and names must be \
+             unique; change one of them"
     )]
-    DuplicateModule { name: &'static str, id: i32, other: &'static str, other_id: i32 },
-    #[error("module {name} can't be built: {why}")]
-    Module { name: &'static str, why: String },
-    /// The programmer's: a table does not fit beside what other versions of the game have registered at the storage. Which,
-    /// where, and the way out.
+    DuplicateModule {
+        /// The module's name.
+        name: &'static str,
+        /// Its id.
+        id: i32,
+        /// The name of the module added before.
+        other: &'static str,
+        /// That module's id.
+        other_id: i32,
+    },
+    /// A module failed to build.
+    #[error("failed to build module {name}: {why}")]
+    Module {
+        /// The module's name.
+        name: &'static str,
+        /// The cause.
+        why: String,
+    },
+    /// A table is incompatible with the schema that other versions of the game registered in the storage. The
+    /// text names the table, the location and the fix for the programmer.
     #[error("{0}")]
     Schema(String),
-    #[error("the provider was stopped before it had started")]
+    /// Startup was cancelled.
+    #[error("the provider was stopped during startup")]
     Stopped,
+    /// Joining the cluster through the service manager failed.
     #[error(transparent)]
     Join(#[from] JoinError),
+    /// The node id is invalid.
     #[error("node.id: {0}")]
     NodeId(#[from] base::id::IdError),
+    /// Logging or metrics could not be set up.
     #[error(transparent)]
     Telemetry(#[from] TelemetryError),
-    #[error("the system gives no threads or ports: {0}")]
+    /// The operating system refused a thread or port.
+    #[error("failed to spawn a thread or bind a port: {0}")]
     Threads(String),
+    /// The mesh failed to start.
     #[cfg(feature = "cluster")]
     #[error("provider.{0}")]
     Mesh(#[from] mesh::StartError),

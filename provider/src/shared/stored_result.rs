@@ -2,20 +2,20 @@
 
 use tables::Record;
 
-/// The last result in one place of an account.
+/// The last result in one deduplication slot.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(crate = "tables", table = "_once", id = 0xF000_0002, key = (String, u64), durability = "sync")]
 pub(crate) struct Done {
-    /// Which request.
+    /// The request id.
     #[prost(fixed64, tag = "1")]
     pub request: u64,
-    /// What it said.
+    /// Digest of the request.
     #[prost(fixed64, tag = "2")]
     pub digest: u64,
-    /// What it was answered.
+    /// The encoded reply.
     #[prost(bytes = "vec", tag = "3")]
     pub reply: Vec<u8>,
-    /// Which start of the node it is a request of; 0: a client's.
+    /// The calling node's epoch; 0 for a client.
     #[prost(fixed64, tag = "4")]
     pub epoch: u64,
 }

@@ -3,7 +3,7 @@
 use node::{Directory, Services};
 use tokio::sync::watch;
 
-/// What a service's list comes to, kept up to date by a task that ends with its last reader.
+/// Watches a value derived from a service list. The updating task ends with the last receiver.
 pub(crate) fn follow<T: PartialEq + Send + Sync + 'static>(
     directory: &Directory,
     service: &str,

@@ -1,5 +1,5 @@
-//! Runs a handler that is a transaction until it is done: what it says leaves after the commit, and after it is durable if
-//! that was asked for; the reply is last.
+//! Runs a transactional handler, with retries. Its effects are sent after the commit, and after it is durable
+//! if that was requested. The reply is sent last.
 
 use std::future::Future;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -19,47 +19,51 @@ use crate::api::cx::Cx;
 use crate::shared::error::{Error, Result};
 
 /// How a handler is run.
-pub(crate) struct Way<A> {
+pub(crate) struct RunOptions<A> {
     pub protocol: &'static str,
-    /// Set if it is done once: which request it is.
+    /// The request's identity, if it is deduplicated.
     pub once: Option<Once>,
-    /// Its answer waits at least for this.
+    /// The minimum durability before the reply.
     pub durability: Durability,
-    /// Its result, as it is kept for a request that comes again.
+    /// Encodes the result that is stored for duplicate requests.
     pub encode: fn(&A) -> Result<Vec<u8>>,
 }
 
-/// The end of a handler that is a transaction.
+/// The outcome of a transactional handler.
 pub(crate) enum Ended<A> {
-    /// It has run, here and now.
+    /// The handler ran.
     Ran(Result<A>),
-    /// It had run before, and this was its reply, as bytes.
+    /// The request is a duplicate; this is its stored reply.
     Before(Vec<u8>),
 }
 
-/// Runs `handler` until it is done: each time on the request as it came.
-pub(crate) async fn drive<A, F>(cx: &Cx, way: &Way<A>, mut handler: impl FnMut(Tx) -> Result<F>) -> Ended<A>
+/// Runs `handler` until it commits or fails, each time on the original request.
+pub(crate) async fn drive<A, F>(
+    cx: &Cx,
+    options: &RunOptions<A>,
+    mut handler: impl FnMut(Tx) -> Result<F>,
+) -> Ended<A>
 where
     F: Future<Output = Result<A>>,
 {
     let common = cx.common();
-    let meters = &common.meters;
+    let metrics = &common.metrics;
     let Some(db) = common.db.get() else {
         return Ended::Ran(Err(Error::from(tables::Error::Stopping)));
     };
-    let mut attempt = db.attempt(Options { durability: way.durability, ..Options::default() });
+    let mut attempt = db.attempt(Options { durability: options.durability, ..Options::default() });
     loop {
-        match run(cx, way, &mut attempt, &mut handler).await {
-            Run::Again => meters.runs_again.add(1),
+        match run(cx, options, &mut attempt, &mut handler).await {
+            Run::Again => metrics.tx_retries.add(1),
             Run::Over(ended) => {
-                meters.commits.add(u64::from(matches!(ended, Ended::Ran(Ok(_)))));
+                metrics.commits.add(u64::from(matches!(ended, Ended::Ran(Ok(_)))));
                 return ended;
             }
         }
     }
 }
 
-/// What a run came to.
+/// The outcome of one attempt.
 enum Run<A> {
     Again,
     Over(Ended<A>),
@@ -67,21 +71,21 @@ enum Run<A> {
 
 async fn run<A, F>(
     cx: &Cx,
-    way: &Way<A>,
+    options: &RunOptions<A>,
     attempt: &mut Attempt,
     handler: &mut impl FnMut(Tx) -> Result<F>,
 ) -> Run<A>
 where
     F: Future<Output = Result<A>>,
 {
-    let once = way.once.as_ref();
+    let once = options.once.as_ref();
     let failed = |error: tables::Error| given_up(cx, error);
     let turn = match attempt.turn().await {
         Ok(turn) => turn,
         Err(error) => return failed(error),
     };
     let mut tx = attempt.begin();
-    let before = match once.map(|once| once.look(&mut tx)) {
+    let before = match once.map(|once| once.lookup(&mut tx)) {
         Some(Ok(once::Seen::Before(reply))) => Some(Ok(reply)),
         Some(Err(error)) => Some(Err(error)),
         Some(Ok(once::Seen::New)) | None => None,
@@ -92,39 +96,44 @@ where
     let slot = Slot::default();
     let mut ran = match handler(Tx::new(tx, cx.clone(), slot.clone())) {
         Ok(running) => caught(running).await,
-        // It was read before, from the same bytes.
+        // Unexpected: the same bytes were decoded before.
         Err(error) => Ok(Err(error)),
     };
     let Some(Inner { tx: Some(mut tx), effects }) = take(&slot) else {
-        return Run::Over(Ended::Ran(Err(Error::from(tables::Error::Panicked("it has kept its Tx".into())))));
+        return Run::Over(Ended::Ran(Err(Error::from(tables::Error::Panicked(
+            "the handler retained its Tx".into(),
+        )))));
     };
     if let (Some(once), Ok(Ok(reply))) = (once, &ran)
-        && let Err(error) = (way.encode)(reply).and_then(|reply| once.record(&mut tx, reply))
+        && let Err(error) = (options.encode)(reply).and_then(|reply| once.record(&mut tx, reply))
     {
-        // What can't be kept is not done.
+        // A result that cannot be stored is not committed.
         ran = Ok(Err(error));
     }
     if effects.is_elsewhere() {
         tx.require(Durability::Sync);
     }
-    tx.on_behalf_of(|| By { account: cx.account().as_str().to_owned(), handler: way.protocol.to_owned() });
+    tx.on_behalf_of(|| By {
+        account: cx.account().as_str().to_owned(),
+        handler: options.protocol.to_owned(),
+    });
     let ended = attempt.end(tx, matches!(ran, Ok(Ok(_)))).await;
     drop(turn);
     match (ended, ran) {
         (None, _) => Run::Again,
         (Some(End::Failed(error)), _) => failed(error),
-        // What it had read was true: the panic is its own.
+        // The handler's reads were consistent, so the panic is a real bug.
         (Some(End::Over(_)), Err(panic)) => resume_unwind(panic),
         (Some(End::Over(_)), Ok(Err(error))) => Run::Over(Ended::Ran(Err(error))),
         (Some(End::Over(committed)), Ok(Ok(reply))) => {
-            let leaving = Leaving { cx, committed, effects: Some(effects) };
+            let pending = PendingEffects { cx, committed, effects: Some(effects) };
             match attempt.durable(committed).await {
                 Ok(()) => {
-                    leaving.leave();
+                    pending.dispatch();
                     Run::Over(Ended::Ran(Ok(reply)))
                 }
                 Err(error) => {
-                    leaving.forget();
+                    pending.forget();
                     failed(error)
                 }
             }
@@ -132,7 +141,7 @@ where
     }
 }
 
-/// It was done before, or can't be judged. Reading was all, and whether it is true is for the end to say.
+/// Ends a duplicate or unverifiable request. It only read, and ending the attempt validates that read.
 async fn end_before<A>(cx: &Cx, attempt: &mut Attempt, tx: tables::Tx, before: Result<Vec<u8>>) -> Run<A> {
     match (attempt.end(tx, before.is_ok()).await, before) {
         (None, _) => Run::Again,
@@ -145,17 +154,18 @@ async fn end_before<A>(cx: &Cx, attempt: &mut Attempt, tx: tables::Tx, before: R
     }
 }
 
-/// What a commit says, until it may leave. It leaves also when nobody waits for the answer any more: the commit stands.
-struct Leaving<'a> {
+/// The effects of a commit that awaits durability. They are sent even if the request is cancelled, because
+/// the commit remains.
+struct PendingEffects<'a> {
     cx: &'a Cx,
     committed: Committed,
     effects: Option<Effects>,
 }
 
-impl Leaving<'_> {
-    fn leave(mut self) {
+impl PendingEffects<'_> {
+    fn dispatch(mut self) {
         if let Some(effects) = self.effects.take() {
-            effects.leave(self.cx);
+            effects.dispatch(self.cx);
         }
     }
 
@@ -164,7 +174,7 @@ impl Leaving<'_> {
     }
 }
 
-impl Drop for Leaving<'_> {
+impl Drop for PendingEffects<'_> {
     fn drop(&mut self) {
         let Some(effects) = self.effects.take().filter(|effects| !effects.is_empty()) else { return };
         let (cx, committed) = (self.cx.clone(), self.committed);
@@ -172,21 +182,21 @@ impl Drop for Leaving<'_> {
         let Some(db) = common.db.get().cloned() else { return };
         common.spawn(async move {
             match db.durable(committed).await {
-                Ok(()) => effects.leave(&cx),
+                Ok(()) => effects.dispatch(&cx),
                 Err(error) => {
-                    tracing::warn!(%error, "a commit was lost, and what it would have said with it")
+                    tracing::warn!(%error, "a commit was lost before it became durable; dropping its effects")
                 }
             }
         });
     }
 }
 
-/// It can't be committed, and who watches the metrics sees for which reasons that is.
+/// Fails the transaction and counts the cause.
 fn given_up<A>(cx: &Cx, error: tables::Error) -> Run<A> {
-    let meters = &cx.common().meters;
+    let metrics = &cx.common().metrics;
     match error {
-        tables::Error::Conflict { .. } => meters.conflicts.add(1),
-        tables::Error::Timeout(_) => meters.timeouts.add(1),
+        tables::Error::Conflict { .. } => metrics.conflicts.add(1),
+        tables::Error::Timeout(_) => metrics.timeouts.add(1),
         _ => {}
     }
     Run::Over(Ended::Ran(Err(error.into())))
@@ -198,7 +208,7 @@ fn take(slot: &Arc<Mutex<Option<Inner>>>) -> Option<Inner> {
 
 type Panic = Box<dyn std::any::Any + Send>;
 
-/// A panic as a value. Everything of the run is dropped by then.
+/// Catches a panic. The attempt's future is dropped before this returns.
 async fn caught<F: Future>(future: F) -> Result<F::Output, Panic> {
     let mut future = Some(Box::pin(future));
     std::future::poll_fn(move |cx| {

@@ -1,4 +1,4 @@
-//! What a transaction says: kept until it is committed, and then sent in order.
+//! The effects of a transaction: buffered until it commits, then sent in order.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -25,17 +25,17 @@ pub(super) enum Effect {
     Task(Task),
 }
 
-/// What one run has said so far.
+/// The effects of one attempt.
 #[derive(Default)]
 pub(super) struct Effects {
-    /// The last word on who plays; `Some(None)`: nobody.
+    /// The last role set; `Some(None)` is a logout.
     role: Option<Option<Role>>,
     list: Vec<Effect>,
     /// Calls of other modules' methods.
     calls: Mutex<Vec<redirect::Queued>>,
 }
 
-/// What a run had said at some moment.
+/// A savepoint in the effects.
 pub(super) type Mark = (Option<Option<Role>>, usize, usize);
 
 impl Effect {
@@ -80,28 +80,26 @@ impl Effects {
         self.calls.lock().push(call);
     }
 
-    /// Whether something leaves for another node, before which everything must be durable.
+    /// Returns whether a call goes to another node, which requires a durable commit first.
     pub fn is_elsewhere(&self) -> bool {
         self.calls.lock().iter().any(redirect::Queued::is_elsewhere)
     }
 
-    /// Whether nothing was said.
     pub fn is_empty(&self) -> bool {
         self.role.is_none() && self.list.is_empty() && self.calls.lock().is_empty()
     }
 
-    /// Sends everything: who plays first, then calls of other providers, then the rest, each in the order in which it was
-    /// said.
-    pub fn leave(self, cx: &Cx) {
+    /// Sends the role, then redirect calls, then the other effects, each in the order queued.
+    pub fn dispatch(self, cx: &Cx) {
         let gateways = cx.gateways();
         if let Some(role) = self.role
             && let Err(error) = cx.set_role(role)
         {
-            gateways.common.meters.dropped(Drop::RoleNotSet);
-            tracing::debug!(%error, "a role could not be set after a commit");
+            gateways.common.metrics.dropped(Drop::RoleNotSet);
+            tracing::debug!(%error, "failed to set a role after a commit");
         }
         for call in self.calls.into_inner() {
-            call.leave(cx);
+            call.dispatch(cx);
         }
         for effect in self.list {
             match effect {
@@ -113,7 +111,7 @@ impl Effects {
                     let there = gateways.clone();
                     gateways.common.spawn(async move {
                         if let Err(error) = kick_sender::kick(&there, &link, code, &text).await {
-                            tracing::debug!(%link, %error, "a kick after a commit is not confirmed");
+                            tracing::debug!(%link, %error, "a kick after a commit was not confirmed");
                         }
                     });
                 }

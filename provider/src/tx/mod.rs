@@ -1,10 +1,11 @@
-//! Handlers that are transactions: their changes and what they send happen together, or nothing of it does.
+//! Transactional handlers: their changes and their effects happen together or not at all.
 //!
-//! | module | is |
+//! | module | purpose |
 //! |---|---|
-//! | [`effects`] | what is sent when it is committed |
-//! | [`drive`] | runs a handler until it is done |
-//! | [`once`] | a request that is sent again is answered again, and not done again |
+//! | [`effects`] | messages and tasks that follow the commit |
+//! | [`calls`] | redirect calls that follow the commit |
+//! | [`drive`] | runs a handler, with retries |
+//! | [`once`] | request deduplication |
 
 mod calls;
 pub(crate) mod drive;
@@ -24,9 +25,9 @@ use crate::gateway::broadcast::Audience;
 use crate::gateway::link_ref::LinkRef;
 use effects::{Effect, Effects};
 
-/// One run of a handler that is a transaction. It may run again, so its code has no effects but those of this type: they
-/// happen once, after the commit, in the order in which they were said, and before the reply. See [`tables::Tx`] for what a
-/// transaction can do beside it, and [`Table`](crate::Table) for reading and writing.
+/// One attempt of a transactional handler. The handler may be retried, so it must cause effects only through
+/// this type: they happen once, after the commit, in order, and before the reply. See [`tables::Tx`] for the
+/// other operations of a transaction, and [`Table`](crate::Table) for reading and writing.
 ///
 /// ```
 /// use linkstead::{Error, Record, Result, Table, Tx, module};
@@ -62,14 +63,14 @@ pub struct Tx {
     slot: Slot,
 }
 
-/// The run of a transaction and what it has said.
+/// An attempt's transaction and effects.
 pub(crate) struct Inner {
-    /// Taken out only while it is given back.
+    /// `None` only during `drop`.
     tx: Option<tables::Tx>,
     effects: Effects,
 }
 
-/// Where a run is left when its handler has ended, whichever way.
+/// Receives the attempt when its handler ends, however it ends.
 pub(crate) type Slot = Arc<Mutex<Option<Inner>>>;
 
 impl Tx {
@@ -77,17 +78,17 @@ impl Tx {
         Self { inner: Inner { tx: Some(tx), effects: Effects::default() }, cx, slot }
     }
 
-    /// Who logged in on this session; never changes.
+    /// Returns the account logged in on this session, which never changes.
     pub fn account(&self) -> &Account {
         self.cx.account()
     }
 
-    /// The role played now, or as [`set_role`](Self::set_role) will have it.
+    /// Returns the current role, including a pending [`set_role`](Self::set_role).
     pub fn role(&self) -> Option<Role> {
         self.inner.effects.role().unwrap_or_else(|| self.cx.role())
     }
 
-    /// Where this session is, to be kept and sent to later.
+    /// Returns this session's address, for sending to it later.
     pub fn link(&self) -> LinkRef {
         self.cx.link()
     }
@@ -97,22 +98,22 @@ impl Tx {
         self.cx.client_addr()
     }
 
-    /// The client's version; 0.0.0.0 when it did not say.
+    /// The client's version; 0.0.0.0 if it sent none.
     pub fn app_version(&self) -> AppVersion {
         self.cx.app_version()
     }
 
-    /// This provider's number.
+    /// Returns this provider's server id.
     pub fn server_id(&self) -> ServerId {
         self.cx.server_id()
     }
 
-    /// Logs a role in on this session, or out with `None`: before everything else that this transaction says.
+    /// Logs a role in on this session, or out with `None`, before all other effects of this transaction.
     pub fn set_role(&mut self, role: Option<Role>) {
         self.inner.effects.set_role(role);
     }
 
-    /// Sends to this session. What can't be sent then is counted, as with [`Cx::push`].
+    /// Pushes to this session after the commit. A failed push is counted, as with [`Cx::push`].
     pub fn push<P: Push>(&mut self, push: &P) {
         let links = vec![self.cx.link()];
         self.inner.effects.add(Effect::push(links, push));
@@ -138,7 +139,7 @@ impl Tx {
         self.inner.effects.add(Effect::Kick { link: link.clone(), code, text: text.to_owned() });
     }
 
-    /// Begins a task after the commit, with everything that a handler outside of transactions can do. Nobody waits for it.
+    /// Spawns a detached task after the commit, with the context of a non-transactional handler.
     pub fn after<F>(&mut self, task: impl FnOnce(Cx) -> F + Send + 'static)
     where
         F: Future<Output = ()> + Send + 'static,
@@ -151,7 +152,7 @@ impl Tx {
         self.inner.effects.call(call);
     }
 
-    /// Runs `part`, whose changes, and what it says, are kept if it succeeds and undone if it fails.
+    /// Runs `part` in a savepoint: its changes and effects are kept if it succeeds and undone if it fails.
     pub fn nested<T, E>(&mut self, part: impl FnOnce(&mut Self) -> Result<T, E>) -> Result<T, E> {
         let (savepoint, said) = (self.savepoint(), self.inner.effects.mark());
         let result = part(self);
@@ -170,19 +171,19 @@ impl Deref for Tx {
 
     #[expect(clippy::expect_used, reason = "it is taken out in `drop` only")]
     fn deref(&self) -> &tables::Tx {
-        self.inner.tx.as_ref().expect("a run has a transaction until it is dropped")
+        self.inner.tx.as_ref().expect("an attempt has a transaction until it is dropped")
     }
 }
 
 impl DerefMut for Tx {
     #[expect(clippy::expect_used, reason = "it is taken out in `drop` only")]
     fn deref_mut(&mut self) -> &mut tables::Tx {
-        self.inner.tx.as_mut().expect("a run has a transaction until it is dropped")
+        self.inner.tx.as_mut().expect("an attempt has a transaction until it is dropped")
     }
 }
 
 impl Drop for Tx {
-    /// Also when the handler has panicked: whether that was its own doing is to be seen from what it has read.
+    /// Also runs after a panic, so that the reads can be validated to see whether a conflict caused it.
     fn drop(&mut self) {
         let (tx, effects) = (self.inner.tx.take(), std::mem::take(&mut self.inner.effects));
         *self.slot.lock() = Some(Inner { tx, effects });

@@ -1,9 +1,9 @@
-//! A request that is sent again is answered again, and not done again: its result stands in a table, written in the
-//! transaction that did it.
+//! Request deduplication: a repeated request gets the stored reply and does not run again. The reply is
+//! written in the same transaction as the request's changes.
 //!
-//! The request says which of its account's requests it is, by a number that grows. Each account has as many places as a
-//! window has results, and a request's place is its number modulo that: so looking and writing touch one record, and an
-//! account never has more.
+//! Each request carries an increasing per-account id. An account has a fixed number of slots, and a request
+//! uses its id modulo that number. A lookup or write therefore touches one record, and storage per account is
+//! bounded.
 
 use std::cmp::Ordering;
 
@@ -16,10 +16,10 @@ use crate::redirect::CALLS_KEPT;
 use crate::shared::error::{Error, Result};
 use crate::shared::stored_result::Done;
 
-/// Results that are kept of each account.
+/// Results stored per account.
 const RESULTS_MAX: u64 = base::request::RESULTS_MAX as u64;
 
-/// One request that is done once.
+/// A deduplicated request.
 pub(crate) struct Once {
     table: Table<(String, u64), Done>,
     place: (String, u64),
@@ -28,13 +28,14 @@ pub(crate) struct Once {
     digest: u64,
 }
 
-/// What is known of it.
+/// Whether a request has run before.
 pub(crate) enum Seen {
     New,
     Before(Vec<u8>),
 }
 
-/// A client's request that says which it is in this field; `None`: the handler may be done again. Errors: it does not say.
+/// Reads a client request's id from `field`. Returns `None` if the handler is not deduplicated, and an error
+/// if the id is missing.
 pub(crate) fn of(protocol: &str, field: u32, cx: &Cx, body: &[u8]) -> Result<Option<Once>> {
     if field == 0 {
         return Ok(None);
@@ -42,7 +43,7 @@ pub(crate) fn of(protocol: &str, field: u32, cx: &Cx, body: &[u8]) -> Result<Opt
     let (Ok(Some(skim::Key::Number(request @ 1..))), Some(table)) =
         (skim::field(body, field), cx.common().once.get())
     else {
-        let text = format!("field {field} of {protocol} says which request it is: 1 or more");
+        let text = format!("field {field} of {protocol} must hold a request id of 1 or more");
         return Err(Error::framework(&code::DECODE_ERROR, text));
     };
     let account = format!("{}\u{0}{protocol}", cx.account().as_str());
@@ -51,7 +52,7 @@ pub(crate) fn of(protocol: &str, field: u32, cx: &Cx, body: &[u8]) -> Result<Opt
     Ok(Some(Once { table: table.clone(), place, epoch: 0, request, digest }))
 }
 
-/// Another provider's call: `request` is its number among those for one group, in this start of the node.
+/// Identifies a redirect call. `request` is its number for this group in the caller's incarnation.
 pub(crate) fn of_call(
     table: &Table<(String, u64), Done>,
     (node, epoch): (&NodeId, Epoch),
@@ -59,51 +60,51 @@ pub(crate) fn of_call(
     request: u64,
     digest: u64,
 ) -> Once {
-    // A control character stands in no account and no node, so no client's request has this place.
+    // Accounts and node ids contain no control characters, so this key cannot collide with a client's.
     let place = (format!("\u{1}{node}\u{0}{module}\u{0}{group}"), request % CALLS_KEPT);
     Once { table: table.clone(), place, epoch: epoch.0, request, digest }
 }
 
-/// One request as its place remembers it: which start of whose node, its number there, and what it said.
-pub type Asked = (u64, u64, u64);
+/// A request's identity in its slot: caller epoch, request id and digest.
+pub type RequestKey = (u64, u64, u64);
 
-/// What the result that stands in a request's place says of the request.
+/// How the result stored in a slot relates to a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Standing {
-    /// It is of an earlier one: this one is new.
+pub enum StoredMatch {
+    /// It belongs to an earlier request, so this one is new.
     Earlier,
-    /// It is this one's.
+    /// It belongs to this request.
     Its,
-    /// It is of one with the same number that said something else.
+    /// It has the same id but different content.
     Another,
-    /// It is of a later one: whether this one was done is not remembered.
+    /// It belongs to a later request, so it is unknown whether this one ran.
     Later,
 }
 
-/// Judges the result in its place.
-pub fn judge(there: Asked, here: Asked) -> Standing {
+/// Compares the stored request with an incoming one.
+pub fn compare_stored(there: RequestKey, here: RequestKey) -> StoredMatch {
     let order = (there.0, there.1).cmp(&(here.0, here.1));
     match order {
-        Ordering::Less => Standing::Earlier,
-        Ordering::Greater => Standing::Later,
-        Ordering::Equal if there.2 == here.2 => Standing::Its,
-        Ordering::Equal => Standing::Another,
+        Ordering::Less => StoredMatch::Earlier,
+        Ordering::Greater => StoredMatch::Later,
+        Ordering::Equal if there.2 == here.2 => StoredMatch::Its,
+        Ordering::Equal => StoredMatch::Another,
     }
 }
 
 impl Once {
-    pub(super) fn look(&self, tx: &mut tables::Tx) -> Result<Seen> {
+    pub(super) fn lookup(&self, tx: &mut tables::Tx) -> Result<Seen> {
         let Some(done) = self.table.get(tx, &self.place)? else { return Ok(Seen::New) };
         let there = (done.epoch, done.request, done.digest);
-        match judge(there, (self.epoch, self.request, self.digest)) {
-            Standing::Earlier => Ok(Seen::New),
-            Standing::Its => Ok(Seen::Before(done.reply.clone())),
-            Standing::Later => {
-                let text = format!("request {} is older than what is remembered", self.request);
+        match compare_stored(there, (self.epoch, self.request, self.digest)) {
+            StoredMatch::Earlier => Ok(Seen::New),
+            StoredMatch::Its => Ok(Seen::Before(done.reply.clone())),
+            StoredMatch::Later => {
+                let text = format!("request {} is older than the deduplication window", self.request);
                 Err(Error::framework(&code::RESYNC_REQUIRED, text))
             }
-            Standing::Another => {
-                let text = format!("request {} said something else before", self.request);
+            StoredMatch::Another => {
+                let text = format!("request id {} was already used with different content", self.request);
                 Err(Error::framework(&code::ID_CONFLICT, text))
             }
         }

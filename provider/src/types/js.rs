@@ -1,4 +1,4 @@
-//! Prints the JavaScript module: comments that editors understand, the shapes of messages, the protocols by module.
+//! Generates the JavaScript module: JSDoc types, message shapes, and protocols by module.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{Display, Write};
@@ -17,7 +17,7 @@ const HEAD: &str = "\
 /** @template T @typedef {import(\"./linkstead.js\").Push<T>} Push */
 ";
 
-/// What the module itself exports beside the game's modules, and words that JavaScript keeps.
+/// The generated module's own exports, and JavaScript's reserved words.
 const TAKEN: &[&str] = &[
     "messages",
     "enums",
@@ -74,7 +74,7 @@ const TAKEN: &[&str] = &[
     "yield",
 ];
 
-/// The whole module. The same modules and descriptors give the same text.
+/// Generates the module. The output is deterministic.
 pub fn module(modules: &[Descriptor], shapes: &Shapes) -> Result<String, TypesError> {
     let mut roots = Vec::new();
     for (message, protocol) in named(modules) {
@@ -84,7 +84,7 @@ pub fn module(modules: &[Descriptor], shapes: &Shapes) -> Result<String, TypesEr
     distinct(shapes, &reachable)?;
     let mut out = HEAD.to_owned();
     let mut write = |text: &dyn Display| {
-        // A string takes whatever is written to it.
+        // Writing to a string cannot fail.
         let _ = write!(out, "{text}");
     };
     for name in &reachable {
@@ -105,7 +105,7 @@ pub fn module(modules: &[Descriptor], shapes: &Shapes) -> Result<String, TypesEr
     Ok(out)
 }
 
-/// Two packages may have a message of one name; one file can't.
+/// Rejects messages of different packages that have the same JavaScript name.
 fn distinct(shapes: &Shapes, reachable: &BTreeSet<&str>) -> Result<(), TypesError> {
     let mut seen = BTreeMap::new();
     for full in reachable {
@@ -118,7 +118,7 @@ fn distinct(shapes: &Shapes, reachable: &BTreeSet<&str>) -> Result<(), TypesErro
     Ok(())
 }
 
-/// What an editor knows of a message.
+/// Returns the JSDoc type of a message.
 fn typedef(shapes: &Shapes, full: &str) -> String {
     let Some(shape) = shapes.messages.get(full).filter(|_| shapes.entry(full).is_none()) else {
         return String::new();
@@ -138,7 +138,7 @@ fn typedef(shapes: &Shapes, full: &str) -> String {
     out
 }
 
-/// A comment can't end the comment it stands in.
+/// Escapes text for use inside a block comment.
 fn comment(text: &str) -> String {
     text.replace("*/", "*\\/")
 }
@@ -188,7 +188,7 @@ fn messages(shapes: &Shapes, reachable: &BTreeSet<&str>) -> String {
         .filter_map(|full| Some((*full, shapes.messages.get(*full)?)))
         .filter(|(full, _)| shapes.entry(full).is_none())
         .collect();
-    // The type is written out, because shapes may refer to each other in circles.
+    // The type is explicit, because shapes may be mutually recursive.
     let mut out = String::from("\n/**\n * The shapes of the messages.\n * @type {Readonly<{\n");
     for (_, shape) in &shown {
         let _ = writeln!(out, " *   {0}: MessageType<{0}>,", shape.name);

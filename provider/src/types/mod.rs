@@ -1,39 +1,57 @@
-//! What a game's protocols look like, written down for clients in other languages: the verb `types`.
+//! Generates a game's protocol types for clients in other languages: the `types` subcommand.
 //!
-//! The modules know the protocols and the names of their messages; the fields come from the game's `.proto` files, as
-//! compiled descriptors.
+//! Modules supply the protocols and message names; the fields come from the compiled descriptors of the
+//! game's `.proto` files.
 
 pub(crate) mod js;
 pub(crate) mod shapes;
 
 use crate::shared::descriptor::Descriptor;
 
-/// Why types can't be written. The game programmer's to mend.
+/// Why types could not be generated. The game programmer must fix it.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TypesError {
+    /// The builder was given no descriptors.
     #[error(
-        "the provider knows no fields of its messages; give it the compiled `.proto` files with `.descriptors(…)`, see \
-         docs/guides/browser.md"
+        "the provider has no message descriptors; pass the compiled `.proto` files to \
+             `.descriptors(…)`, see docs/guides/browser.md"
     )]
     NoDescriptors,
-    #[error("the descriptors can't be read: {0}; compile them with protox or protoc")]
+    /// The descriptors could not be decoded.
+    #[error("failed to decode the descriptors: {0}; compile them with protox or protoc")]
     Unreadable(String),
+    /// A protocol uses a message that the descriptors lack.
     #[error(
         "no `.proto` file has a message `{name}`, which {protocol} uses; messages of protocols are described in \
          `.proto` files, in CamelCase"
     )]
-    UnknownMessage { name: String, protocol: String },
+    UnknownMessage {
+        /// The message's name.
+        name: String,
+        /// The protocol that uses it.
+        protocol: String,
+    },
+    /// Several messages have the name that a protocol uses.
     #[error(
         "{protocol} uses `{name}`, and the `.proto` files have several of that name: {found}; rename one"
     )]
-    Ambiguous { name: String, protocol: String, found: String },
+    Ambiguous {
+        /// The message's name.
+        name: String,
+        /// The protocol that uses it.
+        protocol: String,
+        /// The full names of the candidates.
+        found: String,
+    },
+    /// An item is not supported: its name, and why.
     #[error("`{0}` can't be described: {1}")]
     Unsupported(String, String),
+    /// A module's name is not a valid JavaScript identifier.
     #[error("`{0}` can't be a name in JavaScript; give the module another with `name = \"…\"`")]
     Name(String),
 }
 
-/// A message that a protocol names, and the protocol, for errors.
+/// Returns each message that a protocol uses, with the protocol's name for errors.
 fn named(modules: &[Descriptor]) -> impl Iterator<Item = (&str, &str)> {
     modules.iter().flat_map(|module| {
         let handlers = module

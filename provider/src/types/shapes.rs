@@ -69,7 +69,7 @@ impl Shapes {
         Ok(shapes)
     }
 
-    /// The one message called `name`, whatever package it is in.
+    /// Finds the only message called `name`, in any package.
     pub fn find(&self, name: &str, protocol: &str) -> Result<&str, TypesError> {
         let found: Vec<&String> = self.messages.keys().filter(|full| last(full) == name).collect();
         let (name, protocol) = (name.to_owned(), protocol.to_owned());
@@ -100,14 +100,14 @@ impl Shapes {
         seen
     }
 
-    /// The two fields of a map's entry, if that is what a message is.
+    /// Returns the key and value fields if the message is a map entry.
     pub fn entry(&self, name: &str) -> Option<&[Field]> {
         self.messages.get(name).filter(|shape| shape.is_map_entry).map(|shape| &shape.fields[..])
     }
 
     fn file(&mut self, file: &FileDescriptorProto) -> Result<(), TypesError> {
         if file.syntax() != "proto3" {
-            let why = "only `syntax = \"proto3\"` is understood".to_owned();
+            let why = "only `syntax = \"proto3\"` is supported".to_owned();
             return Err(TypesError::Unsupported(file.name().to_owned(), why));
         }
         let comments = Comments::of(file);
@@ -173,7 +173,7 @@ fn field(
         .map_err(|why| TypesError::Unsupported(format!("{full}.{}", field.name()), why.to_owned()))?;
     let name = if field.json_name().is_empty() { field.name() } else { field.json_name() };
     if name == "__proto__" {
-        let why = "JavaScript keeps that name for itself".to_owned();
+        let why = "the name is reserved in JavaScript".to_owned();
         return Err(TypesError::Unsupported(format!("{full}.{}", field.name()), why));
     }
     let repeated = field.label() == Label::Repeated;
@@ -217,11 +217,11 @@ fn kind(field: &FieldDescriptorProto) -> Result<Kind, &'static str> {
         Type::Sint64 => Kind::Scalar("sint64"),
         Type::Enum => Kind::Enum(other()),
         Type::Message => Kind::Message(other()),
-        Type::Group => return Err("groups are of another age of protobuf"),
+        Type::Group => return Err("protobuf groups are obsolete and not supported"),
     })
 }
 
-/// The comments in front of things, by their path in the descriptor.
+/// Leading comments, by their path in the descriptor.
 struct Comments(BTreeMap<Vec<i32>, String>);
 
 impl Comments {

@@ -1,4 +1,4 @@
-//! What the printed module says, and what is refused with whose name.
+//! Tests of the generated module and of the errors for unsupported input.
 
 use expect_test::expect;
 use prost::Message;
@@ -121,7 +121,7 @@ fn protocols_and_the_messages_they_use_are_written() {
 }
 
 #[test]
-fn what_cannot_be_described_is_named() {
+fn errors_name_the_unsupported_item() {
     let refused = |files: Vec<FileDescriptorProto>, modules: &[Descriptor]| {
         read(files).and_then(|shapes| module(modules, &shapes)).unwrap_err().to_string()
     };

@@ -1,4 +1,5 @@
-//! A provider that is alone, called by itself: with and without the feature `cluster`. A method means the same wherever it runs.
+//! A single provider that calls itself, with and without the feature `cluster`. A method behaves the same
+//! wherever it runs.
 #![allow(clippy::unwrap_used, reason = "a test that can't go on fails")]
 
 use std::sync::Arc;
@@ -29,7 +30,7 @@ struct Shop {
 
 #[module(id = 41)]
 impl Shop {
-    /// Counts, and has the next hash counted at the commit.
+    /// Increments a counter, and optionally the next hash's counter after the commit.
     #[redirect_hash(groups = 4)]
     async fn count(&self, tx: &mut Tx, hash: u32, more: u64, next: bool) -> Result<u64> {
         let count = self.counts.get_or_default(tx, &hash)?;
@@ -60,7 +61,7 @@ impl Shop {
         Err(Error::code(9, "as it was asked to"))
     }
 
-    /// Calls itself for the hash that it has.
+    /// Calls itself with the hash that it holds.
     #[redirect_hash(groups = 4)]
     async fn circle(&self, cx: &Cx, hash: u32, again: bool) -> Result<()> {
         if again { self.calls.circle(cx, hash, false).await } else { Ok(()) }
@@ -78,7 +79,7 @@ async fn shop() -> (Running, ShopCalls, Cx) {
     let (_none, linkds) = watch::channel(Arc::default());
     let mut env =
         Env::new("alone", NodeId::new("shop-1").unwrap(), Linkds::Fixed { epoch: Epoch(1), linkds });
-    // What a commit has called may still be ending when its outcome can be read.
+    // A post-commit call may still be finishing when its result is visible.
     env.budgets = Budgets { drain: Span::secs(10), grace: Span::secs(20), ..Budgets::NONE };
     let config = Config { server_id: 1, ..Config::default() };
     let running = game.start(config, env, CancellationToken::new()).await.unwrap();
@@ -98,11 +99,11 @@ async fn sums(calls: &ShopCalls, cx: &Cx) -> Vec<(u32, u64)> {
 
 /// Holds: C-01, C-42, Z-40.
 #[tokio::test]
-async fn who_is_alone_calls_himself() {
+async fn single_provider_calls_itself() {
     let (running, calls, cx) = shop().await;
     assert_eq!(calls.count(&cx, 3, 2, false).await.unwrap(), 2);
     assert_eq!(calls.count(&cx, 3, 2, true).await.unwrap(), 4);
-    // 4 is in group 0, and is counted by a call that a commit makes: after its own answer.
+    // Hash 4 is in group 0 and is incremented by a post-commit call, after the reply.
     let counted = async { while sums(&calls, &cx).await != [(0, 2), (1, 0), (2, 0), (3, 4)] {} };
     tokio::time::timeout(Duration::from_secs(10), counted).await.expect("it is never counted");
     assert_eq!(calls.name(&cx, ServerId(1)).await.unwrap(), "1 for @shop-1");
@@ -113,7 +114,7 @@ async fn who_is_alone_calls_himself() {
 
 /// Holds: Z-38, C-42.
 #[tokio::test]
-async fn nobody_else_is_there_and_a_circle_is_refused() {
+async fn unknown_server_and_reentrant_call_are_rejected() {
     let (running, calls, cx) = shop().await;
     let nobody = calls.name(&cx, ServerId(2)).await.unwrap_err().to_string();
     assert!(nobody.contains("no provider of Shop has server id 2"), "{nobody}");

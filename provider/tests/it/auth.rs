@@ -1,4 +1,4 @@
-//! The game's own judgement of logins, as a gateway asks for it.
+//! Authentication by the game, as a gateway requests it.
 
 use std::time::Duration;
 
@@ -9,10 +9,10 @@ use wire::link::{AUTHENTICATE, message};
 use crate::game::game;
 use crate::linkd::{Provider, SOON, pair};
 
-/// Lets in who says the word, and does as the others say.
-struct Door;
+/// Accepts the token `open`; other tokens select a failure.
+struct TestAuthenticator;
 
-impl Authenticator for Door {
+impl Authenticator for TestAuthenticator {
     async fn authenticate(&self, request: AuthRequest) -> Result<Account> {
         assert!(!format!("{request:?}").contains("open"), "a token is never shown");
         match request.token.expose() {
@@ -40,7 +40,7 @@ async fn ask(
     match linkd.link.call::<message::Authenticated>(AUTHENTICATE, &ask, timeout).await {
         Ok(answer) => Ok(answer.account),
         Err(CallError::Refused(refusal)) => {
-            assert!(refusal.text.is_empty(), "what the game says of a proof stays there: {}", refusal.text);
+            assert!(refusal.text.is_empty(), "the game's error text must not be sent: {}", refusal.text);
             Err(refusal.code)
         }
         Err(error) => Err(error.code().number),
@@ -48,9 +48,9 @@ async fn ask(
 }
 
 #[tokio::test]
-async fn an_authenticator_is_announced_and_answers_each_call_once() {
+async fn authenticator_replies_once_per_call() {
     let (builder, _stage) = game();
-    let (_running, _gateway, linkd) = pair(builder.authenticator(Door), Config::default()).await;
+    let (_running, _gateway, linkd) = pair(builder.authenticator(TestAuthenticator), Config::default()).await;
     assert_eq!(ask(&linkd, "ann", b"open", SOON).await, Ok("ann".to_owned()));
     assert_eq!(ask(&linkd, "", b"open", SOON).await, Ok("stranger".to_owned()));
     assert_eq!(ask(&linkd, "ann", b"shut", SOON).await, Err(code::AUTH_REFUSED.number));
@@ -61,7 +61,7 @@ async fn an_authenticator_is_announced_and_answers_each_call_once() {
 }
 
 #[tokio::test]
-async fn a_provider_without_one_says_so() {
+async fn missing_authenticator_is_a_role_violation() {
     let (builder, _stage) = game();
     let (_running, _gateway, linkd) = pair(builder, Config::default()).await;
     let ask = message::Authenticate { token: b"open"[..].into(), ..Default::default() };

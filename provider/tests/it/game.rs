@@ -25,11 +25,11 @@ pub fn word(text: &str) -> Word {
     Word { text: text.to_owned(), number: 0 }
 }
 
-/// What a test sees and steers.
+/// State through which a test observes and controls the handlers.
 #[derive(Default)]
 pub struct Stage {
     pub log: Mutex<Vec<String>>,
-    /// Handlers of `hold` go on one by one.
+    /// Each permit releases one `hold` handler.
     pub gate: Gate,
     pub made: AtomicU32,
 }
@@ -83,7 +83,7 @@ impl Hall {
     #[handler(notify)]
     async fn hint(&self, _cx: &Cx, word: Word) -> Result<()> {
         self.stage.note(format!("hint {}", word.text));
-        Err(Error::code(1, "nobody is told"))
+        Err(Error::code(1, "this error is not sent"))
     }
 
     #[handler]
@@ -97,7 +97,7 @@ impl Hall {
         Ok(())
     }
 
-    /// Everything that leaves, in the order it is said.
+    /// Produces every kind of effect, in order.
     #[handler]
     async fn effects(&self, cx: &Cx, word: Word) -> Result<Word> {
         cx.push(&Heard { text: "one".into() })?;

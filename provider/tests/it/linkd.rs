@@ -1,4 +1,4 @@
-//! A linkd that does what a test says: it accepts providers, answers their calls, and shows every frame.
+//! A scripted linkd: accepts providers, replies to their calls and exposes every frame.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use base::{Epoch, Generation, LinkSid, NodeId, Role, TypeId};
 use linkstead::{Builder, Config, Env, Linkd, Linkds, Push, Rpc, Running};
-use net::hello::{self, Ours, Peer};
+use net::hello::{self, LocalIdentity, Peer};
 use net::link::{Closed, Handler, Link};
 use net::{NetIo, Tcp};
 use prost::Message;
@@ -20,7 +20,7 @@ use wire::link::{self, Dispatch, LinkBroken, UserState, message};
 use wire::node::{Frame, Kind, Meta, Owned};
 use wire::payload::{self, Family, Head};
 
-/// Whatever must happen happens within this, or the test fails.
+/// The timeout for anything that must happen.
 pub const SOON: Duration = Duration::from_secs(10);
 
 /// One provider's connection as the linkd holds it.
@@ -54,7 +54,7 @@ impl Sent {
         M::decode(&self.body[..]).expect("the message that was sent")
     }
 
-    /// A reply's result code, after making sure that it answers `request`.
+    /// Returns a reply's result code, after checking that it belongs to `request`.
     pub fn result(&self, request: i64) -> i64 {
         assert_eq!((self.head.family, self.head.session), (Family::Response, request), "{self:?}");
         self.head.code
@@ -94,10 +94,10 @@ impl Provider {
     pub async fn refuse(&mut self, kind: Kind, code: &Code) {
         let frame = self.next().await;
         assert_eq!(frame.meta.kind, kind, "{frame:?}");
-        self.link.refuse(frame.meta.call, code, "the test says so").expect("it is connected");
+        self.link.refuse(frame.meta.call, code, "scripted rejection").expect("it is connected");
     }
 
-    /// Waits for the next Send, whatever else comes before it.
+    /// Waits for the next Send, skipping other frames.
     pub async fn next_send(&mut self) -> Owned {
         loop {
             let frame = self.frame().await;
@@ -158,13 +158,13 @@ impl Provider {
         tokio::time::timeout(SOON, self.running).await.expect("it ends soon").expect("no panic").0
     }
 
-    /// Stops reading. Nothing may be on its way.
+    /// Stops reading. No frame may be in flight.
     pub async fn stop_reading(self) -> (Link, OwnedReadHalf) {
         self.pause.cancel();
         (self.link, self.running.await.expect("no panic").1)
     }
 
-    /// Answers the introduction of a provider.
+    /// Accepts a provider's registration.
     pub async fn introduce(&mut self) -> (message::Announce, message::Bind, Option<message::Subscribe>) {
         let announce = self.call(link::ANNOUNCE).await;
         let bind = self.call(link::BIND).await;
@@ -193,7 +193,7 @@ pub fn sent(frame: &Owned) -> Sent {
 pub struct Gateway {
     listener: tokio::net::TcpListener,
     pub addr: SocketAddr,
-    ours: Ours,
+    ours: LocalIdentity,
 }
 
 impl Gateway {
@@ -202,7 +202,7 @@ impl Gateway {
         let addr = listener.local_addr().expect("an address");
         let node = NodeId::new(name).expect("a plain name");
         let (cluster, role) = ("test".to_owned(), hello::Role::Linkd);
-        Self { listener, addr, ours: Ours { cluster, node, role, epoch: Epoch(epoch), worker: 0 } }
+        Self { listener, addr, ours: LocalIdentity { cluster, node, role, epoch: Epoch(epoch), worker: 0 } }
     }
 
     pub fn listed(&self, workers: u16) -> Linkd {
@@ -256,7 +256,7 @@ pub async fn start(
     (running, sender)
 }
 
-/// One linkd with one provider, introduced.
+/// Starts one linkd and one registered provider.
 pub async fn pair(builder: Builder, config: Config) -> (Running, Gateway, Provider) {
     let gateway = Gateway::new("linkd-1", 3).await;
     let (running, _) = start(builder, config, vec![gateway.listed(1)]).await;
@@ -280,7 +280,7 @@ pub fn type_of<P: Push>() -> TypeId {
     P::TYPE_ID
 }
 
-/// Waits until the status says so.
+/// Waits until the status satisfies `is`.
 pub async fn until(running: &Running, what: &str, is: impl Fn(&serde_json::Value) -> bool) {
     let waiting = async {
         while !is(&running.status()) {

@@ -1,4 +1,4 @@
-//! Reaching sessions, and what happens when their gateway changes.
+//! Sending to sessions, and the effects of gateway changes.
 
 use std::sync::Arc;
 
@@ -23,7 +23,7 @@ fn code_of(error: Error) -> i32 {
 
 /// Holds: Q20.
 #[tokio::test]
-async fn a_session_of_an_earlier_start_is_never_reached() {
+async fn session_of_an_old_epoch_is_unreachable() {
     let (builder, _stage) = game();
     let (running, gateway, mut linkd) = pair(builder, Config::default()).await;
     let links = running.links();
@@ -36,7 +36,7 @@ async fn a_session_of_an_earlier_start_is_never_reached() {
     assert_eq!(code_of(links.push_to(&elsewhere, &heard("nobody")).unwrap_err()), code::UNAVAILABLE.number);
     assert_eq!(links.push_all(&[old.clone(), live, elsewhere], &heard("all")), 1);
     assert_eq!(linkd.sent().await.message::<Heard>(), heard("all"));
-    // A kick of a session that can't exist any more is done at once.
+    // A kick of a session that can no longer exist completes immediately.
     links.kick(&old, 1, "gone").await.unwrap();
     assert_eq!(running.status()["counts"]["dropped"]["push_no_link"], 4);
 }
@@ -80,7 +80,7 @@ async fn a_kick_stops_the_session_and_waits_for_its_gateway() {
     linkd.open(1, "alice", None);
     linkd.request(1, Hall::LEAVE, 1, &Word { text: "bye".into(), number: 5 });
     linkd.request(1, Hall::ECHO, 2, &word("never"));
-    // Gone already: that is what was asked for.
+    // The session is already gone, which counts as success.
     linkd.refuse(link::KICK, &code::UNKNOWN_SESSION).await;
     assert_eq!(linkd.sent().await.result(1), 0);
     until(&running, "dropped", |status| status["counts"]["dropped"]["kicked"] == 1).await;
@@ -89,7 +89,7 @@ async fn a_kick_stops_the_session_and_waits_for_its_gateway() {
 }
 
 #[tokio::test]
-async fn a_kick_says_what_the_game_said() {
+async fn kick_carries_the_games_code_and_text() {
     let (builder, _stage) = game();
     let (_running, _gateway, mut linkd) = pair(builder, Config::default()).await;
     linkd.open(1, "alice", None);
@@ -115,18 +115,19 @@ async fn a_dynamic_module_is_bound_for_its_sessions() {
     assert_eq!(linkd.sent().await.result(2), code::UNKNOWN_SESSION.result());
 }
 
-/// The directory forgets a linkd whose connection is healthy: nobody is cut off. Once it breaks it is not dialled again.
+/// The service manager drops a linkd whose connection is healthy: no session is disconnected. Once the
+/// connection breaks, it is not redialled.
 ///
 /// Holds: Q30.
 #[tokio::test]
-async fn a_linkd_that_is_listed_no_longer_keeps_its_healthy_connection() {
+async fn unlisted_linkd_keeps_its_healthy_connection() {
     let gateway = Gateway::new("linkd-1", 3).await;
     let (builder, stage) = game();
     let (running, list) = start(builder, Config::default(), vec![gateway.listed(1)]).await;
     let mut linkd = gateway.accept().await;
     linkd.introduce().await;
     linkd.open(1, "alice", None);
-    // That another one is dialled shows that the provider has heeded the list.
+    // A dial to the other linkd shows that the provider has seen the new list.
     let other = Gateway::new("linkd-2", 4).await;
     list.send_replace(Arc::new(vec![other.listed(1)]));
     let mut listed = other.accept().await;
@@ -139,13 +140,13 @@ async fn a_linkd_that_is_listed_no_longer_keeps_its_healthy_connection() {
     until(&running, "ended", |status| status["links"].as_array().is_some_and(|links| links.len() == 1)).await;
     let expected = format!("gone alice Some({})", code::UNAVAILABLE.number);
     until(&running, "gone", |_| stage.lines().last() == Some(&expected)).await;
-    // Listed anew it is dialled anew.
+    // Once listed again, it is dialled again.
     list.send_replace(Arc::new(vec![gateway.listed(1)]));
     gateway.accept().await.introduce().await;
 }
 
 #[tokio::test]
-async fn a_gateway_that_sends_nonsense_is_told_and_dialled_again() {
+async fn malformed_frame_gets_goodbye_and_redial() {
     let (builder, _stage) = game();
     let (_running, gateway, linkd) = pair(builder, Config::default()).await;
     linkd.link.push(&Meta::notice(link::DISPATCH), &[1, 2, 3], &[]).unwrap();
@@ -157,7 +158,7 @@ async fn a_gateway_that_sends_nonsense_is_told_and_dialled_again() {
     gateway.accept().await.introduce().await;
 }
 
-/// A kick whose gateway goes away is repeated when it is back, and nobody waits in vain.
+/// A kick whose gateway disconnects is resent when it reconnects.
 #[tokio::test]
 async fn a_kick_is_repeated_until_it_is_confirmed() {
     let (builder, _stage) = game();
@@ -168,7 +169,7 @@ async fn a_kick_is_repeated_until_it_is_confirmed() {
     assert_eq!(linkd.next().await.meta.kind, link::KICK);
     linkd.link.outbox.close();
     let mut linkd = gateway.accept().await;
-    // It comes as soon as the provider has announced itself, maybe amid the rest of its introduction.
+    // The kick follows the Announce, possibly in the middle of the registration.
     let kick = loop {
         let frame = linkd.next().await;
         linkd.link.reply(frame.meta.call, &()).unwrap();
@@ -180,9 +181,9 @@ async fn a_kick_is_repeated_until_it_is_confirmed() {
     kicking.await.unwrap().unwrap();
 }
 
-/// Another node answers where the linkd was listed: no session of it is believed.
+/// A different incarnation answers at the listed address, so its sessions are not trusted.
 #[tokio::test]
-async fn a_connection_to_another_start_than_the_listed_one_is_not_used() {
+async fn connection_with_wrong_epoch_is_not_used() {
     let gateway = Gateway::new("linkd-1", 3).await;
     let (builder, _stage) = game();
     let listed = linkstead::Linkd { epoch: Epoch(2), ..gateway.listed(1) };
@@ -191,7 +192,7 @@ async fn a_connection_to_another_start_than_the_listed_one_is_not_used() {
     assert!(!running.is_ready());
     list.send_replace(Arc::new(vec![gateway.listed(1)]));
     loop {
-        // Dials to the old listing may still be on their way.
+        // Dials for the old entry may still be in flight.
         let mut linkd = gateway.accept().await;
         let frame = tokio::select! {
             frame = linkd.frame_or_end() => frame,
@@ -207,11 +208,11 @@ async fn a_connection_to_another_start_than_the_listed_one_is_not_used() {
     }
 }
 
-/// A session that was kicked while its linkd was away begins nothing when that is back, however soon it asks.
+/// A session kicked while its linkd was disconnected runs no request after the reconnect, however early.
 ///
 /// Holds: Q63.
 #[tokio::test]
-async fn a_session_that_is_being_kicked_begins_nothing_over_the_next_connection() {
+async fn kicked_session_runs_nothing_after_reconnect() {
     let (builder, _stage) = game();
     let (running, gateway, mut linkd) = pair(builder, Config::default()).await;
     let link = LinkRef { linkd: gateway.listed(1).node, epoch: Epoch(3), sid: LinkSid(1) };
@@ -220,7 +221,7 @@ async fn a_session_that_is_being_kicked_begins_nothing_over_the_next_connection(
     assert_eq!(linkd.next().await.meta.kind, link::KICK);
     linkd.link.outbox.close();
     let mut linkd = gateway.accept().await;
-    // Kicks are left unanswered while the rest of the introduction goes on.
+    // Kicks get no reply while the registration continues.
     let mut kicks = Vec::new();
     while !running.is_ready() {
         let frame = linkd.next().await;
@@ -246,7 +247,7 @@ async fn a_session_that_is_being_kicked_begins_nothing_over_the_next_connection(
     };
     assert_eq!((answered.sids.as_slice(), answered.result(2)), (&[LinkSid(2)][..], 0));
     until(&running, "dropped", |status| status["counts"]["dropped"]["kicked"] == 1).await;
-    // One that was left for too long is repeated, so each is answered until the kick is done.
+    // A kick that timed out is resent, so reply to each until the kick completes.
     loop {
         for call in kicks.drain(..) {
             linkd.link.reply(call, &()).unwrap();
@@ -260,11 +261,11 @@ async fn a_session_that_is_being_kicked_begins_nothing_over_the_next_connection(
     }
 }
 
-/// The start before has lost its name and may not have heard of it.
+/// The old incarnation is superseded but may not know it.
 ///
 /// Holds: Q20, Q63.
 #[tokio::test]
-async fn two_starts_of_a_linkd_are_reached_each_by_itself() {
+async fn two_linkd_incarnations_are_addressed_separately() {
     let (builder, _stage) = game();
     let (before, after) = (Gateway::new("linkd-1", 3).await, Gateway::new("linkd-1", 4).await);
     let (running, listed) = start(builder, Config::default(), vec![before.listed(1)]).await;
@@ -272,7 +273,7 @@ async fn two_starts_of_a_linkd_are_reached_each_by_itself() {
     linkd.introduce().await;
     listed.send_replace(Arc::new(vec![after.listed(1)]));
     let mut successor = after.accept().await;
-    assert!(!running.is_ready(), "the connection to the start before counts no longer");
+    assert!(!running.is_ready(), "the old incarnation's connection no longer counts");
     successor.introduce().await;
     running.ready().await;
 
@@ -295,7 +296,7 @@ async fn two_starts_of_a_linkd_are_reached_each_by_itself() {
 }
 
 #[tokio::test]
-async fn a_counted_push_and_a_check_say_who_is_not_there() {
+async fn counted_push_and_check_report_missing_sessions() {
     let (builder, _stage) = game();
     let (running, gateway, mut linkd) = pair(builder, Config::default()).await;
     let node = gateway.listed(1).node;
@@ -322,12 +323,12 @@ async fn a_counted_push_and_a_check_say_who_is_not_there() {
     assert_eq!((checked.gone, checked.unknown), (vec![at(2, 3), at(3, 1)], vec![away]));
 }
 
-/// It begins closed where that is configured, and each change is known once a linkd has acknowledged it; one that does
-/// not is named.
+/// The provider starts disabled if configured. Each change takes effect when a linkd acknowledges it; one
+/// that does not is reported.
 ///
 /// Holds: Z-33, Q62.
 #[tokio::test]
-async fn a_change_of_mind_about_new_players_is_acknowledged() {
+async fn disabled_state_changes_are_acknowledged() {
     let (builder, _stage) = game();
     let config = Config { initially_disabled: true, ..Config::default() };
     let gateway = Gateway::new("linkd-1", 3).await;
@@ -351,12 +352,11 @@ async fn a_change_of_mind_about_new_players_is_acknowledged() {
     assert_eq!(running.status()["disabled"], true);
 }
 
-/// Every worker of every linkd is asked at once, and what each says is added up: how many it reached, how many it gave up,
-/// and who refused.
+/// All linkd workers are called concurrently, and their sent, shed and failed results are summed.
 ///
 /// Holds: Q31.
 #[tokio::test]
-async fn a_counted_broadcast_says_whom_it_reached_and_who_refused() {
+async fn counted_broadcast_reports_sent_and_failed() {
     let (builder, _stage) = game();
     let gateways = [Gateway::new("linkd-1", 3).await, Gateway::new("linkd-2", 4).await];
     let listed = gateways.iter().map(|gateway| gateway.listed(1)).collect();
@@ -370,7 +370,7 @@ async fn a_counted_broadcast_says_whom_it_reached_and_who_refused() {
     let answers = async {
         let asked = one.next().await;
         assert_eq!((asked.meta.kind, link::broadcast_version(&asked.head)), (link::BROADCAST, Ok(0)));
-        // The second is asked although the first has not answered.
+        // The second is called although the first has not responded.
         let other = two.next().await;
         assert_eq!((other.meta.kind, &other.body), (link::BROADCAST, &asked.body));
         two.link.refuse(other.meta.call, &code::BUSY, "too many at once").unwrap();

@@ -1,4 +1,4 @@
-//! Handlers that are transactions, and what follows them for certain.
+//! Transactional outboxes in handlers.
 
 use linkstead::{Config, EntryId, Error, Outbox, Result, Tx, module};
 use tokio::sync::mpsc;
@@ -24,15 +24,15 @@ impl Post {
     }
 }
 
-/// What a handler sends leaves if it succeeds, in order, and with an id of its own.
+/// Entries are delivered in order, each with its own id.
 /// Holds: M-23.
 #[tokio::test]
-async fn what_a_handler_sends_is_delivered_if_it_succeeds() {
+async fn outbox_delivers_only_committed_entries() {
     let (delivered, mut letters) = mpsc::unbounded_channel::<(EntryId, String)>();
     let builder = linkstead::provider("post").module(move |setup| {
         let letters = setup.outbox_to("letters", move |id, letter: Letter| {
             let sent = delivered.send((id, letter.text));
-            async move { sent.map_err(|_| "nobody listens") }
+            async move { sent.map_err(|_| "the receiver is gone") }
         })?;
         let twice = setup.outbox("letters", |_, _, _: &Letter| Ok::<_, tables::Error>(()));
         assert!(twice.is_err());

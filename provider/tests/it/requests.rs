@@ -1,4 +1,4 @@
-//! What a client may rely on: one answer to each request, in order, whatever handlers do.
+//! Guarantees to clients: one reply per request, in order, even if handlers fail.
 
 use linkstead::{Config, code};
 use tokio::io::AsyncReadExt;
@@ -25,7 +25,7 @@ async fn a_request_is_answered_and_a_notify_is_not() {
     assert_eq!(status["counts"]["handler_errors"], 1);
 }
 
-/// Requests behind one that waits wait too; of another session they don't; the end of the session comes last.
+/// A waiting request blocks later ones of its session, but not of others. The session's end comes last.
 ///
 /// Holds: Q13, Z-11.
 #[tokio::test]
@@ -84,7 +84,7 @@ async fn errors_and_panics_become_results_and_the_session_lives_on() {
 }
 
 #[tokio::test]
-async fn what_nobody_can_be_told_about_is_counted() {
+async fn unanswerable_messages_are_counted() {
     let (builder, _stage) = game();
     let (running, _gateway, mut linkd) = pair(builder, Config::default()).await;
     linkd.request(9, Hall::ECHO, 1, &word("never opened"));
@@ -102,7 +102,7 @@ async fn what_nobody_can_be_told_about_is_counted() {
 }
 
 #[tokio::test]
-async fn a_session_past_its_bound_is_told_to_wait() {
+async fn session_over_its_limit_gets_busy() {
     let (builder, stage) = game();
     let config = Config { in_flight_max: 2, ..Config::default() };
     let (_running, _gateway, mut linkd) = pair(builder, config).await;
@@ -115,7 +115,7 @@ async fn a_session_past_its_bound_is_told_to_wait() {
     assert_eq!((linkd.sent().await.result(1), linkd.sent().await.result(2)), (0, 0));
 }
 
-/// What is said in a handler leaves in that order, the reply last, on one connection.
+/// A handler's effects are sent in order on one connection, with the reply last.
 #[tokio::test]
 async fn effects_leave_in_order_and_the_reply_is_last() {
     let (builder, _stage) = game();
@@ -143,7 +143,7 @@ async fn effects_leave_in_order_and_the_reply_is_last() {
     assert_eq!(running.status()["counts"]["pushes"], 2);
 }
 
-/// A batch that has used up its time hands the rest to the pool, and nothing is lost or out of order.
+/// A batch that exceeds its time budget moves the rest to the pool, without loss or reordering.
 #[tokio::test]
 async fn a_long_batch_is_answered_whole_and_in_order() {
     let (builder, _stage) = game();
@@ -158,9 +158,9 @@ async fn a_long_batch_is_answered_whole_and_in_order() {
     }
 }
 
-/// A linkd that stops reading costs no reply: what can't be sent waits, within the bound, and nothing more is read.
+/// If a linkd stops reading, replies wait within the buffer limit and the provider pauses reading.
 #[tokio::test]
-async fn a_linkd_that_reads_slowly_loses_nothing_and_fills_nothing() {
+async fn slow_linkd_gets_backpressure_without_loss() {
     const REPLIES: i64 = 60;
     let (builder, _stage) = game();
     let (running, _gateway, linkd) = pair(builder, Config::default()).await;
@@ -191,7 +191,7 @@ async fn a_linkd_that_reads_slowly_loses_nothing_and_fills_nothing() {
     assert!(results.iter().zip(0..).all(|(&(sid, result), expected)| sid == expected && result == 0));
 }
 
-/// Under load what is sheddable goes first, and what is most critical runs on.
+/// Sheddable requests are rejected first, and the most critical keep running.
 #[tokio::test]
 async fn an_overloaded_provider_sheds_by_level() {
     let (builder, stage) = game();

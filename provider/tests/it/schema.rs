@@ -1,4 +1,5 @@
-//! A provider begins when its tables are registered at the storage, and nobody hears of one whose tables do not fit.
+//! A provider starts only after its tables are registered in the storage, and never with an incompatible
+//! schema.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -23,7 +24,7 @@ struct Purse {
     coins: i64,
 }
 
-/// In a version that does not fit.
+/// An incompatible version of the table.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(table = "purse", id = 1, key = String)]
 struct Wallet {
@@ -82,13 +83,13 @@ fn memory() -> Arc<dyn Backend> {
 
 /// Holds: A58.
 #[tokio::test]
-async fn a_provider_whose_tables_do_not_fit_does_not_start_and_nobody_hears_of_it() {
+async fn incompatible_schema_fails_startup_before_dialling() {
     let (gateway, storage) = (Gateway::new("linkd-1", 3).await, memory());
     let empty = Gateway::new("linkd-2", 3).await;
     let first = old().start(Config::default(), env("game-1", &empty, &storage), CancellationToken::new());
     let first = first.await.unwrap();
     let schema = &first.status()["records"]["schema"];
-    // Beside those of the framework.
+    // In addition to the framework's tables.
     assert!(schema["tables"].as_u64() > Some(2), "{schema}");
     assert!(schema["revision"].as_u64() > Some(0), "{schema}");
     let refused = new().start(Config::default(), env("game-2", &gateway, &storage), CancellationToken::new());
@@ -98,14 +99,14 @@ async fn a_provider_whose_tables_do_not_fit_does_not_start_and_nobody_hears_of_i
         "table `purse`, field `coins`: tag 1 cannot change from int64 to string; leave tag 1 to `coins` and \
          use a new tag"
     );
-    // The first that comes is another one.
+    // The first provider to connect is a different one.
     let third = old().start(Config::default(), env("game-3", &gateway, &storage), CancellationToken::new());
     let _third = third.await.unwrap();
     let linkd = gateway.accept().await;
     assert_eq!(linkd.link.peer.node.as_str(), "game-3");
 }
 
-/// A storage that says nothing of its schema until the test says so.
+/// A storage whose schema reads fail until the test allows them.
 #[derive(Debug)]
 struct Away {
     over: Arc<dyn Backend>,
@@ -136,7 +137,7 @@ fn away() -> Arc<Away> {
 }
 
 #[tokio::test]
-async fn a_provider_waits_for_its_storage_before_it_says_anything() {
+async fn provider_waits_for_storage_before_dialling() {
     let (gateway, away) = (Gateway::new("linkd-1", 3).await, away());
     let storage: Arc<dyn Backend> = away.clone();
     let starting =
@@ -158,7 +159,7 @@ async fn a_provider_waits_for_its_storage_before_it_says_anything() {
 }
 
 #[tokio::test]
-async fn who_waits_for_a_storage_can_be_stopped() {
+async fn waiting_for_storage_can_be_cancelled() {
     let (gateway, away, cancel) = (Gateway::new("linkd-1", 3).await, away(), CancellationToken::new());
     let storage: Arc<dyn Backend> = away.clone();
     let starting =
@@ -184,7 +185,7 @@ fn guild(groups: u32) -> Builder {
 
 /// Holds: Z-45, BI-112.
 #[tokio::test]
-async fn a_provider_with_another_number_of_groups_does_not_start_and_nobody_hears_of_it() {
+async fn group_count_mismatch_fails_startup() {
     let (gateway, storage) = (Gateway::new("linkd-1", 3).await, memory());
     let empty = Gateway::new("linkd-2", 3).await;
     let first = guild(16).start(Config::default(), env("game-1", &empty, &storage), CancellationToken::new());

@@ -1,4 +1,4 @@
-//! How a provider introduces itself, and what keeps it from starting.
+//! A provider's registration with linkds, and startup failures.
 
 use linkstead::{Builder, Choice, Config, Cx, Linkds, ModuleConfig, NodeId, code, module};
 use wire::link::{self, message};
@@ -8,7 +8,7 @@ use crate::linkd::{Gateway, start};
 
 /// Holds: Z-19, Z-20, Z-21.
 #[tokio::test]
-async fn each_worker_is_told_who_what_and_what_else_in_that_order() {
+async fn each_worker_gets_announce_bind_subscribe() {
     let gateway = Gateway::new("linkd-1", 3).await;
     let (builder, _stage) = game();
     let mut config = Config { server_id: 4, region: "eu".into(), ..Config::default() };
@@ -45,11 +45,11 @@ async fn each_worker_is_told_who_what_and_what_else_in_that_order() {
     assert_eq!(running.status()["links"].as_array().map(Vec::len), Some(2));
 }
 
-/// A refused step is tried again, and nothing after it is said before it is accepted.
+/// A rejected step is retried, and later steps wait until it is accepted.
 ///
 /// Holds: Z-21.
 #[tokio::test]
-async fn a_refused_announcement_is_repeated_and_the_rest_waits_for_it() {
+async fn rejected_registration_step_is_retried() {
     let gateway = Gateway::new("linkd-1", 3).await;
     let (builder, _stage) = game();
     let (running, _list) = start(builder, Config::default(), vec![gateway.listed(1)]).await;
@@ -72,7 +72,7 @@ async fn load_reports_are_numbered_and_carry_the_proposals() {
     let (_running, _list) = start(builder, config, vec![gateway.listed(1)]).await;
     let mut linkd = gateway.accept().await;
     linkd.introduce().await;
-    // More logins in a second than wanted: told at once.
+    // Exceeding the login rate is reported immediately.
     (1..=6).for_each(|sid| linkd.open(sid, &format!("player-{sid}"), None));
     let mut last = 1;
     loop {
@@ -90,7 +90,7 @@ async fn load_reports_are_numbered_and_carry_the_proposals() {
 }
 
 #[tokio::test]
-async fn a_provider_that_can_not_work_does_not_start() {
+async fn invalid_provider_does_not_start() {
     let refused = async |builder: linkstead::Builder, config: Config| {
         let linkds = Linkds::Fixed {
             epoch: base::Epoch(1),
@@ -106,19 +106,19 @@ async fn a_provider_that_can_not_work_does_not_start() {
     assert!(text.contains("no modules"), "{text}");
     let (builder, _stage) = game();
     let text = refused(builder.module(|_| Ok(Room)), Config::default()).await;
-    assert!(text.contains("module Room (8) and module Room (8)"), "{text}");
+    assert!(text.contains("module Room (8) conflicts with module Room (8)"), "{text}");
     let failing =
         linkstead::provider("game").module::<Room>(|_| Err(linkstead::Error::code(1, "no map file")));
     let text = refused(failing, Config::default()).await;
-    assert!(text.contains("module Room can't be built: code 1: no map file"), "{text}");
+    assert!(text.contains("failed to build module Room: code 1: no map file"), "{text}");
 }
 
-/// What two linkds are asked at the same time they answer each for itself, the later one first: who refuses is asked again,
-/// and nobody else.
+/// Two linkds respond to concurrent calls independently, in reverse order. Only the one that rejects is
+/// retried.
 ///
 /// Holds: Q45.
 #[tokio::test]
-async fn each_linkd_answers_for_itself() {
+async fn registration_is_independent_per_linkd() {
     let gateways = [Gateway::new("linkd-1", 3).await, Gateway::new("linkd-2", 4).await];
     let listed = gateways.iter().map(|gateway| gateway.listed(1)).collect();
     let (builder, _stage) = game();
@@ -129,7 +129,7 @@ async fn each_linkd_answers_for_itself() {
     let (first, second) = (one.next().await, two.next().await);
     assert_eq!((first.meta.kind, second.meta.kind), (link::BIND, link::BIND));
     assert_eq!(first.body, second.body);
-    two.link.refuse(second.meta.call, &code::CHOICE_CLASH, "the test says so").unwrap();
+    two.link.refuse(second.meta.call, &code::CHOICE_CLASH, "scripted rejection").unwrap();
     one.link.reply(first.meta.call, &()).unwrap();
     one.call::<message::Subscribe>(link::SUBSCRIBE).await;
     two.call::<message::Bind>(link::BIND).await;
@@ -157,11 +157,11 @@ macro_rules! many_modules {
 }
 many_modules!(M1 21, M2 22, M3 23, M4 24, M5 25, M6 26, M7 27, M8 28, M9 29, M10 30, M11 31, M12 32);
 
-/// However many modules there are, a linkd is asked twice: who it is, and for all modules at once.
+/// However many modules there are, registration is one Announce and one Bind.
 ///
 /// Holds: Q61.
 #[tokio::test]
-async fn a_provider_of_many_modules_is_introduced_with_two_calls() {
+async fn many_modules_register_with_two_calls() {
     let gateway = Gateway::new("linkd-1", 3).await;
     let (running, _list) = start(many(), Config::default(), vec![gateway.listed(1)]).await;
     let mut linkd = gateway.accept().await;

@@ -1,4 +1,4 @@
-//! A stop: nothing new, what runs ends, then goodbye.
+//! Graceful shutdown: reject new requests, finish running ones, then send a goodbye.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,7 +23,7 @@ pub const PATIENT: Budgets = Budgets {
 
 /// Holds: G-13, G-14.
 #[tokio::test]
-async fn what_runs_ends_what_is_new_is_refused_and_then_it_says_goodbye() {
+async fn shutdown_drains_requests_then_says_goodbye() {
     let gateway = Gateway::new("linkd-1", 3).await;
     let (builder, stage) = game();
     let linkds = watch::channel(Arc::new(vec![gateway.listed(1)])).1;
@@ -53,14 +53,14 @@ async fn what_runs_ends_what_is_new_is_refused_and_then_it_says_goodbye() {
         "{closed}"
     );
     stopping.await.unwrap().unwrap();
-    // The session's end was the last thing, and it was waited for.
+    // The shutdown waited for the session-end hook, which ran last.
     let gone = format!("gone alice Some({})", code::UNAVAILABLE.number);
     assert_eq!(stage.lines(), ["begin long".to_owned(), "end long".to_owned(), gone]);
 }
 
 /// Holds: G-15, G-16.
 #[tokio::test]
-async fn a_drain_that_never_ends_is_cut_off_and_said_so() {
+async fn drain_timeout_is_reported() {
     let (builder, stage) = game();
     let (running, _gateway, mut linkd) = pair(builder, Config::default()).await;
     linkd.open(1, "alice", None);
@@ -74,7 +74,7 @@ async fn a_drain_that_never_ends_is_cut_off_and_said_so() {
     let text = stopped.unwrap_err().to_string();
     assert!(text.contains("cut off"), "{text}");
     answering.await.unwrap();
-    // Again: the same outcome, at once.
+    // A second stop returns the same outcome immediately.
     assert!(running.stop().await.is_err());
 }
 
@@ -87,16 +87,15 @@ async fn a_dropped_provider_is_gone() {
     linkd.ended().await;
 }
 
-/// Found by simulation: a linkd has seen a newer start of this node, so this one can serve nobody and dialling on would
-/// never end.
+/// Found by simulation: once a linkd has seen a newer incarnation of this node, redialling can never succeed.
 ///
 /// Holds: H-16, Z-24.
 #[tokio::test]
-async fn a_start_that_was_outlived_stops() {
+async fn superseded_provider_stops() {
     let (builder, _stage) = game();
     let (running, _gateway, linkd) = pair(builder, Config::default()).await;
-    linkd.link.goodbye(&code::STALE_EPOCH, "game-1 was already here with epoch 9, you say 7");
+    linkd.link.goodbye(&code::STALE_EPOCH, "game-1 is known with epoch 9, not 7");
     let stopped =
-        tokio::time::timeout(Duration::from_secs(20), running.stopped()).await.expect("it dials on");
+        tokio::time::timeout(Duration::from_secs(20), running.stopped()).await.expect("it keeps redialling");
     assert!(stopped.unwrap_err().to_string().contains("STALE_EPOCH"));
 }

@@ -1,4 +1,4 @@
-//! Handlers that are transactions: what they change and what they say happens together, once.
+//! Transactional handlers: their changes and effects happen together, once.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -21,7 +21,7 @@ pub struct Purse {
 
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct Pay {
-    /// Which request of the account this is.
+    /// The per-account request id.
     #[prost(uint64, tag = "1")]
     pub request: u64,
     #[prost(string, tag = "2")]
@@ -102,9 +102,9 @@ fn bank() -> (Builder, Arc<AtomicU32>) {
     (builder, shown)
 }
 
-/// What a handler says leaves after its commit, who plays first and the reply last, however often it ran.
+/// Effects are sent after the commit, the role first and the reply last, however often the handler ran.
 #[tokio::test]
-async fn what_is_said_leaves_once_and_in_order() {
+async fn effects_are_sent_once_and_in_order() {
     let (builder, runs) = bank();
     let (_running, _gateway, mut linkd) = pair(builder, Config::default()).await;
     linkd.open(1, "alice", None);
@@ -113,9 +113,9 @@ async fn what_is_said_leaves_once_and_in_order() {
     assert_eq!(sent(&linkd.next().await).message::<Paid>(), Paid { coins: 30 });
     let reply = sent(&linkd.next().await);
     assert_eq!((reply.result(41), reply.message::<Balance>().coins), (0, -30));
-    // Its records were not at hand at first.
+    // The first attempt had cache misses.
     assert!(runs.load(Ordering::SeqCst) > 1);
-    // Refused: nothing of it happens.
+    // A failed request has no effects.
     linkd.request(1, Bank::PAY, 42, &pay(2, "bob", 300));
     assert_eq!(sent(&linkd.next().await).result(42), (7 << 32) | 3);
     linkd.request(1, Bank::BALANCE, 43, &pay(0, "bob", 0));
@@ -125,7 +125,7 @@ async fn what_is_said_leaves_once_and_in_order() {
 
 /// Holds: BI-036, BI-037, BI-038.
 #[tokio::test]
-async fn what_is_said_again_is_answered_again_and_not_done_again() {
+async fn duplicate_request_gets_the_stored_reply() {
     let (builder, _) = bank();
     let (_running, _gateway, mut linkd) = pair(builder, Config::default()).await;
     linkd.open(1, "alice", None);
@@ -134,7 +134,7 @@ async fn what_is_said_again_is_answered_again_and_not_done_again() {
         loop {
             let frame = linkd.next().await;
             if frame.meta.kind != link::SEND || sent(&frame).type_id != Bank::PAY.type_id {
-                // What the first one has said.
+                // The effects of the first request.
                 assert_eq!(session, 1, "{frame:?}");
                 continue;
             }
@@ -145,11 +145,11 @@ async fn what_is_said_again_is_answered_again_and_not_done_again() {
     }
     linkd.request(1, Bank::PAY, 4, &pay(7, "bob", 11));
     assert_eq!(linkd.sent().await.result(4), code::ID_CONFLICT.result());
-    // Another account has requests of its own.
+    // Request ids are per account.
     linkd.open(2, "carol", None);
     linkd.request(2, Bank::PAY, 5, &pay(7, "bob", 1));
     while sent(&linkd.next_send().await).type_id != Bank::PAY.type_id {}
-    // A window later the place is another's; what is older is not done.
+    // One window later the slot is reused, and the older request is rejected.
     linkd.request(1, Bank::PAY, 6, &pay(7 + 1_024, "bob", 10));
     while sent(&linkd.next_send().await).type_id != Bank::PAY.type_id {}
     linkd.request(1, Bank::PAY, 7, &pay(7, "bob", 10));

@@ -1,4 +1,4 @@
-//! What the compiler says about a wrong module and a wrong record: `tests/ui/wrong_*.rs`, beside each what it says.
+//! Compiler errors for invalid modules and records: `tests/ui/wrong_*.rs`, each with its expected output.
 #![allow(clippy::unwrap_used, reason = "a test that can't go on fails")]
 
 use std::path::Path;
@@ -6,7 +6,7 @@ use std::process::{Command, Output};
 
 use servers::ours;
 
-/// Runs only with the compiler whose messages are kept in `tests/ui`; `UPDATE_EXPECT=1` writes them anew.
+/// Runs only with the compiler version that produced `tests/ui`; `UPDATE_EXPECT=1` regenerates the output.
 #[test]
 fn mistakes_are_said_where_they_are() {
     let listed = std::fs::read_dir(root().join(FOLDER)).unwrap().map(|entry| entry.unwrap().path());
@@ -34,7 +34,7 @@ fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap()
 }
 
-/// What a game links. It is there since this test links it too, so nothing is built for a case but the case.
+/// The libraries that a game links. This test links them too, so only the case itself is compiled.
 struct Libraries {
     externs: Vec<String>,
     out: tempfile::TempDir,
@@ -71,7 +71,7 @@ impl Libraries {
     }
 }
 
-/// Without what changes with the machine, with a file that is not the game's, or with how many types there are.
+/// Removes output that depends on the machine, on files outside the game, or on the number of types.
 fn tidy(said: &str) -> String {
     let (mut foreign, mut tidied) = (false, Vec::new());
     for line in said.lines().take_while(|line| !line.starts_with("error: aborting due to")) {
@@ -99,7 +99,7 @@ fn tidy(said: &str) -> String {
     tidied.join("\n").trim_end().to_owned() + "\n"
 }
 
-/// Without its line, and from the root of its package or of this repository.
+/// Returns the path without its line, relative to its package or to this repository.
 fn foreign_file(place: &str) -> String {
     let path = place.split(':').next().unwrap_or_default();
     match path.split_once("/registry/src/") {

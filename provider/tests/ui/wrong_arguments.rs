@@ -1,4 +1,4 @@
-//! Words that mean nothing.
+//! Unknown argument values.
 use linkstead::{Cx, Result, module};
 
 #[derive(Clone, PartialEq, prost::Message)]

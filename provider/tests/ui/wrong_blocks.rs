@@ -1,4 +1,4 @@
-//! What can't be a module.
+//! Items that cannot be modules.
 use linkstead::module;
 
 pub trait Talk {}

@@ -1,4 +1,4 @@
-//! Methods that other providers call, called as no one can, and with what can't travel.
+//! Invalid calls of redirect methods, and arguments that cannot be serialized.
 use linkstead::{Cx, Result, ServerId, Tx, module};
 
 pub struct Plain;

@@ -1,4 +1,4 @@
-//! Results that no client can be told, and messages that no client can send.
+//! Invalid error and message types of handlers.
 use linkstead::{Cx, Result, module};
 
 #[derive(Clone, PartialEq, prost::Message)]

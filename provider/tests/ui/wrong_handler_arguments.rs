@@ -1,4 +1,4 @@
-//! What `#[handler]` can't read.
+//! Arguments that `#[handler]` cannot parse.
 use linkstead::{Cx, Result, module};
 
 #[derive(Clone, PartialEq, prost::Message)]

@@ -13,7 +13,7 @@ impl Hall {
         Ok(())
     }
 
-    // The hash of Hall.say, so only the compiler can know.
+    // The hash of `Hall.say`, so only the compiler can detect the clash.
     #[handler(id = -1175175952)]
     async fn shout(&self, _cx: &Cx, _word: Word) -> Result<()> {
         Ok(())

@@ -1,4 +1,4 @@
-//! Methods that other providers call, whose signatures say too little or what can't be.
+//! Redirect methods with incomplete or invalid signatures.
 use linkstead::{Cx, Result, Tx, module};
 
 pub struct Rank;

@@ -1,4 +1,4 @@
-//! What `#[module]` can't read.
+//! Arguments that `#[module]` cannot parse.
 use linkstead::module;
 
 pub struct Hall;

@@ -1,4 +1,4 @@
-//! Attributes where they mean nothing.
+//! Misplaced attributes.
 use linkstead::{Cx, Result, handler, module, on_broken};
 
 #[derive(Clone, PartialEq, prost::Message)]

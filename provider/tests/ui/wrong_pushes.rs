@@ -1,4 +1,4 @@
-//! Levels of messages that are not pushed, or not of one mind.
+//! Levels for messages that are not pushes, and conflicting levels.
 use linkstead::module;
 
 #[derive(Clone, PartialEq, prost::Message)]

@@ -1,4 +1,4 @@
-//! What has no place in a table.
+//! Types that cannot be stored in a table.
 use linkstead::Record;
 
 #[derive(Clone, PartialEq, Record)]

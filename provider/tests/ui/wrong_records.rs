@@ -1,4 +1,4 @@
-//! Records that say too little, too much, or what is not there.
+//! Records with missing, duplicate or unknown arguments.
 use linkstead::Record;
 
 #[derive(Clone, PartialEq, prost::Message, Record)]
@@ -34,7 +34,7 @@ pub struct Long {}
 
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(table = "_owner", id = 0xF000_0001, key = u64)]
-pub struct Ours {}
+pub struct LocalIdentity {}
 
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(table = "reserved", id = 2_147_483_648, key = u64)]

@@ -1,4 +1,4 @@
-//! What is inside of a record and says nothing of its fields, and names that nothing had.
+//! Nested messages without a shape, and invalid former names.
 use linkstead::{Record, Shape};
 
 #[derive(Clone, PartialEq, prost::Message)]

@@ -30,8 +30,8 @@ fn an_older_and_a_newer_build_call_each_other_needs_netns() {
     };
     refused(world.at(&A).ask("order 2"), "VERSION_MISMATCH", "2 to 2 here and 1 to 1 there");
     refused(world.at(&B).ask("order 1"), "VERSION_MISMATCH", "1 to 1 here and 2 to 2 there");
-    refused(world.at(&A).ask("haggle 2"), "METHOD_NOT_FOUND", "there is no method");
-    refused(world.at(&B).ask("refund 1"), "METHOD_NOT_FOUND", "there is no method");
+    refused(world.at(&A).ask("haggle 2"), "METHOD_NOT_FOUND", "does not exist on this provider");
+    refused(world.at(&B).ask("refund 1"), "METHOD_NOT_FOUND", "does not exist on this provider");
     // What was refused has broken nothing.
     assert_eq!(world.at(&A).ask("quote 2 shield").text, "new shield x0");
     assert_eq!(world.view(&A, &B)["reconnects"], "0");

@@ -1,4 +1,4 @@
-//! Core: scripts in, text out.
+//! Core: scripted tests of the kick tracker.
 
 use base::LinkSid;
 use expect_test::{Expect, expect};
@@ -9,7 +9,7 @@ fn link(epoch: u64, sid: u64) -> LinkRef {
     LinkRef { linkd: NodeId::new("linkd-1").unwrap(), epoch: Epoch(epoch), sid: LinkSid(sid) }
 }
 
-/// Sessions are of start 5 of `linkd-1`; `wait` lets a tick of 50 ms come as often as fits.
+/// Sessions belong to epoch 5 of `linkd-1`; `wait` sends a tick every 50 ms.
 fn check(script: &str, expect: Expect) {
     let (mut kicks, mut now, mut out) = (Kicks::default(), Mono(1_000_000), String::new());
     for line in script.lines().map(str::trim) {
@@ -90,7 +90,7 @@ fn a_kick_is_repeated_until_its_linkd_confirms_it() {
 
 /// Holds: Q63, Z-08.
 #[test]
-fn a_linkd_that_started_anew_holds_no_session_of_before() {
+fn linkd_restart_completes_pending_kicks() {
     check(
         "listed 5
          kick 1
@@ -124,12 +124,11 @@ fn a_linkd_that_started_anew_holds_no_session_of_before() {
     );
 }
 
-/// The start before may live on and not have heard of it: what was kicked there is remembered until it was out of reach
-/// for its lease.
+/// The old incarnation may still run, so its kicks are retained until it has been unreachable for a lease.
 ///
 /// Holds: Q63.
 #[test]
-fn a_session_of_a_start_that_was_outlived_is_kicked_as_long_as_that_is_reached() {
+fn kick_is_retried_while_superseded_linkd_is_reachable() {
     check(
         "listed 5
          listed 6
@@ -165,12 +164,12 @@ fn a_session_of_a_start_that_was_outlived_is_kicked_as_long_as_that_is_reached()
     );
 }
 
-/// It is waited for as long as it is listed; then for its lease. If it was only cut off it hears of the kick as soon as it
-/// is back.
+/// The kick waits while the linkd is listed, and then for its lease. A linkd that was only partitioned
+/// receives the kick when it returns.
 ///
 /// Holds: Q63.
 #[test]
-fn a_linkd_that_is_gone_for_its_lease_is_taken_for_dead_and_not_forgotten() {
+fn kick_completes_but_is_retained_after_lease_expiry() {
     check(
         "listed 5
          kick 1
@@ -216,7 +215,7 @@ fn a_linkd_that_is_gone_for_its_lease_is_taken_for_dead_and_not_forgotten() {
 }
 
 #[test]
-fn too_many_kicks_are_refused_and_those_that_are_over_make_room() {
+fn kick_limit_rejects_or_evicts_completed_kicks() {
     let (mut kicks, mut actions) = (Kicks::default(), Vec::new());
     for sid in 0..KICKS_MAX as u64 {
         kicks.step(Mono(1), Event::Begin(link(5, sid)), &mut actions);

@@ -1,10 +1,10 @@
-//! Where a session's slot is. Answers by key only; whoever needs an order walks the slots.
+//! Maps sessions to slots. Lookup only; iterate over the slots for a stable order.
 
 use base::LinkSid;
 
 use crate::shared::fast_map::FastMap;
 
-/// Slots by link sid. Remembers the last answer, since one frame asks three times.
+/// Slots by link sid. Caches the last lookup, because each frame needs three.
 #[derive(Debug, Default)]
 pub struct Index {
     slots: FastMap<LinkSid, usize>,

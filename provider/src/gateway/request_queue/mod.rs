@@ -1,7 +1,8 @@
-//! Core: in which order the requests of one linkd connection's sessions run, and that nothing runs after an end.
+//! Core: orders the requests of one linkd connection's sessions, and ensures that none runs after its session
+//! ends.
 //!
-//! Each session is one queue. Its requests run one after another, `parallel` ones overlap, and the end of the session
-//! comes after everything that stood before it. The payload of a request is the shell's business.
+//! Each session is one queue. Its requests run sequentially, `parallel` ones overlap, and the end of the
+//! session comes after all earlier requests. The request payload is opaque to this module.
 
 use std::collections::VecDeque;
 
@@ -14,58 +15,122 @@ mod tests;
 
 use index::Index;
 
-/// What happened. `S` is what the shell keeps of a session, `J` is one request.
+/// An input. `S` is the shell's per-session state, `J` is one request.
 #[derive(Debug)]
 pub enum Event<S, J> {
     /// A session may send requests from now on.
-    Opened { sid: LinkSid, state: S },
-    /// A request came.
-    Dispatch { sid: LinkSid, job: J, parallel: bool },
-    /// A request that was told to run has ended. Said exactly once for each.
-    Done { sid: LinkSid, parallel: bool },
-    /// The session is being kicked: what waits is dropped, what comes is refused. What runs may end.
-    Kicked { sid: LinkSid },
-    /// The linkd says that the session is over.
-    Broken { sid: LinkSid, cause: i32 },
-    /// This provider is stopping: what is here may end, nothing new is taken.
+    Opened {
+        /// The session.
+        sid: LinkSid,
+        /// The shell's state for it.
+        state: S,
+    },
+    /// A request arrived.
+    Dispatch {
+        /// The session.
+        sid: LinkSid,
+        /// The request.
+        job: J,
+        /// Whether the request may overlap with others.
+        parallel: bool,
+    },
+    /// A running request finished. Sent exactly once per `Run`.
+    Done {
+        /// The session.
+        sid: LinkSid,
+        /// Whether the request may overlap with others.
+        parallel: bool,
+    },
+    /// The session is being kicked: queued and new requests are dropped; running ones may finish.
+    Kicked {
+        /// The session.
+        sid: LinkSid,
+    },
+    /// The linkd reported the end of the session.
+    Broken {
+        /// The session.
+        sid: LinkSid,
+        /// The code of the cause.
+        cause: i32,
+    },
+    /// The provider is stopping: accepted requests may finish, new ones are rejected.
     Drain,
     /// The connection is gone, and with it every session.
-    Closed { cause: i32 },
+    Closed {
+        /// The code of the cause.
+        cause: i32,
+    },
 }
 
-/// What the shell does about it, in this order.
+/// An output. The shell performs actions in order.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Action<S, J> {
-    /// Run it, then say `Done`.
-    Run { sid: LinkSid, job: J, parallel: bool, waited: Span },
-    /// Answer the request with this, and count it.
-    Refuse { sid: LinkSid, job: J, why: Refused },
-    /// Count it; nobody can be answered.
-    Drop { sid: LinkSid, job: J, why: Dropped },
-    /// The session is over and nothing of it runs or waits. Said exactly once for each `Opened`.
-    Gone { sid: LinkSid, state: S, cause: i32 },
-    /// The peer said something that changes nothing: a second `Opened`, or the end of an unknown session.
-    Ignored { sid: LinkSid },
+    /// Run the request, then send `Done`.
+    Run {
+        /// The session.
+        sid: LinkSid,
+        /// The request.
+        job: J,
+        /// Whether the request may overlap with others.
+        parallel: bool,
+        /// How long it was queued.
+        waited: Span,
+    },
+    /// Reply with this error, and count it.
+    Refuse {
+        /// The session.
+        sid: LinkSid,
+        /// The request.
+        job: J,
+        /// The reason.
+        why: Refused,
+    },
+    /// Count the request; no reply is possible.
+    Drop {
+        /// The session.
+        sid: LinkSid,
+        /// The request.
+        job: J,
+        /// The reason.
+        why: Dropped,
+    },
+    /// The session has ended and has no requests left. Emitted exactly once per `Opened`.
+    Gone {
+        /// The session.
+        sid: LinkSid,
+        /// The shell's state for it.
+        state: S,
+        /// The code of the cause.
+        cause: i32,
+    },
+    /// The peer sent a message with no effect: a second `Opened`, or the end of an unknown session.
+    Ignored {
+        /// The session.
+        sid: LinkSid,
+    },
     /// Draining, and the last request has ended.
     Idle,
 }
 
+/// Why a request is rejected with an error reply.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Refused {
-    /// As many requests of the session as allowed are here already.
+    /// The session has reached its in-flight limit.
     Busy,
+    /// The provider is draining.
     ShuttingDown,
 }
 
+/// Why a request is dropped without a reply.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Dropped {
-    /// No `Opened` came for this session, or it is gone.
+    /// The session was never opened, or is gone.
     NotOpen,
-    /// It came after the session's end.
+    /// The request arrived after the session ended.
     Late,
-    /// It waited or came while the session was being kicked.
+    /// The request was queued or arrived while the session was being kicked.
     Kicked,
-    /// It waited when the connection broke.
+    /// The request was queued when the connection closed.
     Closed,
 }
 
@@ -74,9 +139,9 @@ pub enum Dropped {
 pub struct Sessions<S, J> {
     index: Index,
     slots: Slab<Session<S, J>>,
-    /// Requests of one session that may run and wait together.
+    /// Limit on running and queued requests per session.
     in_flight_max: usize,
-    /// Running and waiting, of all sessions.
+    /// Running and queued requests of all sessions.
     in_flight: usize,
     draining: bool,
     closed: bool,
@@ -87,12 +152,12 @@ struct Session<S, J> {
     sid: LinkSid,
     state: S,
     waiting: VecDeque<(Mono, J)>,
-    /// One that is not parallel runs.
+    /// A non-parallel request is running.
     running: bool,
-    /// Parallel ones that run.
+    /// Number of running parallel requests.
     overlapping: usize,
     kicked: bool,
-    /// Why it is over, once it is.
+    /// The cause code, once the session has ended.
     end: Option<i32>,
 }
 
@@ -103,7 +168,7 @@ impl<S, J> Session<S, J> {
 }
 
 impl<S, J> Sessions<S, J> {
-    /// `in_flight_max`: requests of one session that may run and wait together; at least 1.
+    /// Creates empty queues. `in_flight_max` limits running and queued requests per session; at least 1.
     pub fn new(in_flight_max: usize) -> Self {
         Self {
             index: Index::default(),
@@ -115,7 +180,7 @@ impl<S, J> Sessions<S, J> {
         }
     }
 
-    /// What the shell keeps of a session that may send requests, or why none of it runs.
+    /// Returns the state of an active session, or why its requests are dropped.
     pub fn state(&self, sid: LinkSid) -> Result<&S, Dropped> {
         let slot = self.index.get(sid).ok_or(Dropped::NotOpen)?;
         match &self.slots[slot] {
@@ -125,24 +190,27 @@ impl<S, J> Sessions<S, J> {
         }
     }
 
+    /// Returns the number of sessions.
     pub fn len(&self) -> usize {
         self.slots.len()
     }
 
+    /// Returns whether there are no sessions.
     pub fn is_empty(&self) -> bool {
         self.slots.is_empty()
     }
 
-    /// Nothing new is taken.
+    /// Returns whether new requests are rejected.
     pub fn is_draining(&self) -> bool {
         self.draining
     }
 
-    /// Requests that run or wait.
+    /// Returns the number of running and queued requests.
     pub fn in_flight(&self) -> usize {
         self.in_flight
     }
 
+    /// Applies an event and appends the resulting actions.
     pub fn step(&mut self, now: Mono, event: Event<S, J>, actions: &mut Vec<Action<S, J>>) {
         match event {
             Event::Opened { sid, state } => self.opened(sid, state, actions),
@@ -194,7 +262,7 @@ impl<S, J> Sessions<S, J> {
     }
 
     fn done(&mut self, now: Mono, sid: LinkSid, parallel: bool, actions: &mut Vec<Action<S, J>>) {
-        // A session stays until its last request is done, so an unknown one is a mistake of the shell.
+        // A session stays until its last request is done, so an unknown one is a bug in the shell.
         let Some(slot) = self.index.get(sid) else {
             debug_assert!(false, "done without a session");
             return;
@@ -211,7 +279,7 @@ impl<S, J> Sessions<S, J> {
             }
         }
         self.settle(slot, actions);
-        self.say_idle(actions);
+        self.report_idle(actions);
     }
 
     fn kicked(&mut self, sid: LinkSid, actions: &mut Vec<Action<S, J>>) {
@@ -219,7 +287,7 @@ impl<S, J> Sessions<S, J> {
         let session = &mut self.slots[slot];
         session.kicked = true;
         self.drop_waiting(slot, Dropped::Kicked, actions);
-        self.say_idle(actions);
+        self.report_idle(actions);
     }
 
     fn broken(&mut self, sid: LinkSid, cause: i32, actions: &mut Vec<Action<S, J>>) {
@@ -236,10 +304,11 @@ impl<S, J> Sessions<S, J> {
 
     fn drain(&mut self, actions: &mut Vec<Action<S, J>>) {
         self.draining = true;
-        self.say_idle(actions);
+        self.report_idle(actions);
     }
 
-    /// What waits has not begun, so another provider may take the session over without executing anything twice.
+    /// Queued requests have not started, so another provider can take over the session without running any
+    /// twice.
     fn close(&mut self, cause: i32, actions: &mut Vec<Action<S, J>>) {
         self.closed = true;
         let slots: Vec<usize> = self.slots.iter().map(|(slot, _)| slot).collect();
@@ -248,7 +317,7 @@ impl<S, J> Sessions<S, J> {
             self.slots[slot].end.get_or_insert(cause);
             self.settle(slot, actions);
         }
-        self.say_idle(actions);
+        self.report_idle(actions);
     }
 
     fn drop_waiting(&mut self, slot: usize, why: Dropped, actions: &mut Vec<Action<S, J>>) {
@@ -259,7 +328,7 @@ impl<S, J> Sessions<S, J> {
         }
     }
 
-    /// Lets a session go that is over and has nothing left.
+    /// Removes an ended session that has no requests left.
     fn settle(&mut self, slot: usize, actions: &mut Vec<Action<S, J>>) {
         let session = &self.slots[slot];
         let Some(cause) = session.end.filter(|_| session.in_flight() == 0) else { return };
@@ -268,17 +337,17 @@ impl<S, J> Sessions<S, J> {
         actions.push(Action::Gone { sid, state, cause });
     }
 
-    fn say_idle(&self, actions: &mut Vec<Action<S, J>>) {
+    fn report_idle(&self, actions: &mut Vec<Action<S, J>>) {
         if self.draining && self.in_flight == 0 {
             actions.push(Action::Idle);
         }
     }
 
-    /// What always holds between two steps.
+    /// Asserts the invariants.
     pub fn check(&self) {
         assert_eq!(self.index.len(), self.slots.len(), "each session has one slot");
         let in_flight: usize = self.slots.iter().map(|(_, session)| session.in_flight()).sum();
-        assert_eq!(self.in_flight, in_flight, "the sum is the sum");
+        assert_eq!(self.in_flight, in_flight, "the total matches the sessions");
         for (slot, session) in &self.slots {
             let sid = session.sid;
             assert_eq!(self.index.get(sid), Some(slot), "{sid} is found");

@@ -1,4 +1,4 @@
-//! Scripts in, text out; then random runs against what a player may rely on.
+//! Scripted tests, and property tests of the guarantees to players.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -126,7 +126,7 @@ fn a_kicked_session_executes_nothing_more() {
 }
 
 #[test]
-fn a_session_past_its_bound_is_busy_and_others_are_not() {
+fn in_flight_limit_applies_per_session() {
     check(
         "open 1
          open 2
@@ -151,7 +151,7 @@ fn a_session_past_its_bound_is_busy_and_others_are_not() {
     );
 }
 
-/// What had not begun is dropped and counted, what runs ends, each session is over once.
+/// Queued requests are dropped and counted, running ones finish, and each session ends once.
 ///
 /// Holds: Z-08.
 #[test]
@@ -180,7 +180,7 @@ fn a_broken_connection_ends_every_session_once() {
 
 /// Holds: G-13.
 #[test]
-fn while_draining_nothing_new_begins_and_the_last_end_is_told() {
+fn drain_rejects_new_requests_and_reports_idle() {
     check(
         "open 1
          dispatch 1 a
@@ -201,7 +201,7 @@ fn while_draining_nothing_new_begins_and_the_last_end_is_told() {
     );
 }
 
-/// What happens next in a random run.
+/// One step of a random run.
 #[derive(Debug, Clone)]
 enum Random {
     Open(u64),
@@ -223,9 +223,9 @@ fn random() -> impl Strategy<Value = Random> {
     ]
 }
 
-/// What a player and a game may rely on, kept beside the core.
+/// A model of the guarantees to players and games.
 #[derive(Default)]
-struct Believer {
+struct Model {
     /// Running requests: session, number, whether it overlaps.
     running: Vec<(u64, u64, bool)>,
     /// The number of the last request begun, by session.
@@ -234,7 +234,7 @@ struct Believer {
     accounted: u64,
 }
 
-impl Believer {
+impl Model {
     fn see(&mut self, action: Action<(), u64>) {
         match action {
             Action::Run { sid, job, parallel, .. } => {
@@ -267,13 +267,13 @@ proptest! {
     #[test]
     fn every_request_ends_once_and_in_order(run in prop::collection::vec(random(), 0..200)) {
         let mut core = Sessions::<(), u64>::new(3);
-        let (mut believer, mut sent, mut done, mut closed) = (Believer::default(), 0u64, 0u64, false);
+        let (mut model, mut sent, mut done, mut closed) = (Model::default(), 0u64, 0u64, false);
         let finish = vec![Random::Closed].into_iter().chain((0..200).map(|_| Random::Done(0)));
         for random in run.into_iter().chain(finish) {
             let event = match random {
                 Random::Open(sid) => {
                     if !closed {
-                        believer.open.entry(sid).or_insert(false);
+                        model.open.entry(sid).or_insert(false);
                     }
                     Event::Opened { sid: LinkSid(sid), state: () }
                 }
@@ -281,14 +281,14 @@ proptest! {
                     sent += 1;
                     Event::Dispatch { sid: LinkSid(sid), job: sent, parallel }
                 }
-                Random::Done(_) if believer.running.is_empty() => continue,
+                Random::Done(_) if model.running.is_empty() => continue,
                 Random::Done(index) => {
-                    let (sid, _, parallel) = believer.running.remove(index % believer.running.len());
+                    let (sid, _, parallel) = model.running.remove(index % model.running.len());
                     done += 1;
                     Event::Done { sid: LinkSid(sid), parallel }
                 }
                 Random::Kick(sid) => {
-                    believer.open.entry(sid).and_modify(|kicked| *kicked = true);
+                    model.open.entry(sid).and_modify(|kicked| *kicked = true);
                     Event::Kicked { sid: LinkSid(sid) }
                 }
                 Random::Broken(sid) => Event::Broken { sid: LinkSid(sid), cause: 0 },
@@ -300,9 +300,9 @@ proptest! {
             let mut actions = Vec::new();
             core.step(Mono::ZERO, event, &mut actions);
             core.check();
-            actions.into_iter().for_each(|action| believer.see(action));
+            actions.into_iter().for_each(|action| model.see(action));
         }
-        prop_assert!(core.is_empty() && believer.open.is_empty() && believer.running.is_empty());
-        prop_assert_eq!(sent, done + believer.accounted);
+        prop_assert!(core.is_empty() && model.open.is_empty() && model.running.is_empty());
+        prop_assert_eq!(sent, done + model.accounted);
     }
 }

@@ -1,4 +1,4 @@
-//! Everything a method that other providers call may say.
+//! Every option of a redirect method.
 
 use linkstead::{Cx, Result, Setup, Tx, module};
 
@@ -14,7 +14,7 @@ pub struct Rank {
 
 #[module(id = 7, name = "Great.Rank")]
 impl Rank {
-    /// Names that are used around it as well.
+    /// Uses parameter names that the generated code also uses.
     #[redirect_hash(groups = 8, serial = false, version = 2, version_min = 1, timeout_ms = 50, id = -3)]
     pub async fn r#move(
         &self,
@@ -44,7 +44,7 @@ impl Rank {
 }
 
 #[test]
-fn a_method_that_others_call_says_everything() {
+fn redirect_method_accepts_every_option() {
     let _ = |setup: &Setup| Rank { calls: setup.redirect::<Rank>() };
     let methods = <Rank as linkstead::Module>::DESCRIPTOR.methods;
     assert_eq!((methods[0].id, methods[0].name, methods[1].groups()), (-3, "Great.Rank.move", Some(128)));

@@ -1,4 +1,4 @@
-//! The macros take everything that their pages promise.
+//! The macros accept every documented option.
 
 mod calls;
 mod module;

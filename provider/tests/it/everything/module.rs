@@ -1,4 +1,4 @@
-//! Everything a module may say.
+//! Every option of a module.
 
 use linkstead::{Cx, Notify, Push, Result, Rpc, module};
 
@@ -31,7 +31,7 @@ impl Hall {
 }
 
 #[test]
-fn a_module_says_everything() {
+fn module_accepts_every_option() {
     let say: Rpc<Word, Word> = Hall::SAY;
     let step: Notify<Word> = Hall::MOVE;
     assert_eq!((say.type_id.module().0, say.type_id.protocol().0, say.name), (-7, -5, "Great.Hall.say"));

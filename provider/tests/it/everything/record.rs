@@ -1,4 +1,4 @@
-//! Everything a record may say.
+//! Every option of a record.
 
 use linkstead::{Account, Durability, Key, Record, Role, Shape, TableId};
 
@@ -45,7 +45,7 @@ fn is<R: Record>(table: &str, id: u32, durability: Durability) {
 }
 
 #[test]
-fn a_record_says_everything() {
+fn record_accepts_every_option() {
     is::<Score>("score", 101, Durability::Grouped);
     is::<Bag>("bags_2", 0x7fff_ffff, Durability::Sync);
     is::<Seen>("seen", 1, Durability::Memory);

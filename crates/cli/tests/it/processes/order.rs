@@ -109,7 +109,7 @@ async fn providers_without_a_linkd_say_so_and_serve_when_one_comes() {
     let mut games = vec![("game-1", world.start("game-1")), ("game-2", world.start("game-2"))];
     for (_, game) in &mut games {
         let line = game.wait_within(NO_LINKD, SAYS);
-        assert!(line.contains("no linkd is known"), "{line}");
+        assert!(line.contains("no linkd is registered"), "{line}");
     }
     left_waiting(&mut games);
     let began = Instant::now();

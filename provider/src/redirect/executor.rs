@@ -1,4 +1,4 @@
-//! What runs the calls that are here, and knows where others run: one per provider.
+//! Runs incoming calls and tracks where other modules run. One per provider.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
@@ -19,23 +19,23 @@ use wire::code;
 use wire::redirect::{Head, Held};
 
 use super::Redirects;
-use super::ask::Request;
-use super::desk::{Action, Arrival, Caller, Desk, Event, Origin, Ticket};
+use super::codec::CallInfo;
 use super::members::Members;
 use super::method::MethodTable;
 use super::numbers::Numbers;
-use super::outcome::{Outcome, digest, push, refusal, told};
+use super::outcome::{Outcome, digest, push, refusal, to_refusal};
+use super::outgoing::Request;
 use super::owners::Owners;
 use super::pooled::{Here, Pooled, poll};
-use super::run::Ask;
-use crate::api::call_context::{Called, Neighbour, Within};
+use super::scheduler::{Action, Arrival, CallScheduler, Caller, Event, Origin, Ticket};
+use crate::api::call_context::{CallContext, CallOrigin, CallScope};
 use crate::api::cx::Cx;
 use crate::gateway::backpressure;
 use crate::shared::common::Common;
 use crate::shared::error::{Error, Result};
 use crate::shared::fast_map::FastMap;
 
-type Desks = Desk<Box<Job>, Outcome>;
+type Scheduler = CallScheduler<Box<Job>, Outcome>;
 type Todo = VecDeque<Action<Box<Job>, Outcome>>;
 
 /// The connection of calls that this provider makes to itself.
@@ -43,59 +43,59 @@ pub(super) const HERE: Generation = Generation(0);
 
 /// A call that is to be run.
 pub(super) struct Job {
-    pub from: Arc<Neighbour>,
+    pub from: Arc<CallOrigin>,
     pub method: TypeId,
-    pub within: Within,
+    pub scope: CallScope,
     pub body: Bytes,
-    pub ask: Ask,
+    pub info: CallInfo,
     pub until: Instant,
 }
 
-/// What reaches other nodes.
-pub(crate) trait Web: Send + Sync + 'static {
-    /// The connection to one of them. Errors: it can't be reached now, and why.
+/// Provides connections to other nodes.
+pub(crate) trait PeerLinks: Send + Sync + 'static {
+    /// Returns the connection to a node, or why it is unreachable.
     fn reach(&self, node: &NodeId) -> Result<Arc<Link>>;
 }
 
-/// See the module.
+/// Runs the scheduler's jobs and sends their responses.
 #[derive(Default)]
-pub(crate) struct Office {
-    desk: Mutex<Desks>,
+pub(crate) struct Executor {
+    scheduler: Mutex<Scheduler>,
     methods: OnceLock<MethodTable>,
     pub(super) numbers: Numbers,
-    /// Answers that somebody here waits for.
+    /// Pending responses of local calls.
     waiting: Waiting,
     members: ArcSwap<BTreeMap<i32, Arc<Members>>>,
-    /// Told when those have changed.
+    /// Notified when `members` changes.
     changes: watch::Sender<u64>,
     links: RwLock<FastMap<Generation, Link>>,
-    /// What ends calls that run on the pool.
+    /// Cancellation tokens of the calls on the pool.
     stops: Mutex<FastMap<Ticket, CancellationToken>>,
     owners: OnceLock<Owners>,
-    web: OnceLock<Box<dyn Web>>,
-    /// This start of this provider, which calls itself.
+    peers: OnceLock<Box<dyn PeerLinks>>,
+    /// This provider's own caller id.
     us: OnceLock<Option<Caller>>,
 }
 
-/// What a thread does with the actions of the desk; kept for the next step.
+/// Per-thread buffers for scheduler actions, reused between steps.
 #[derive(Default)]
-struct Room {
+struct Scratch {
     actions: Vec<Action<Box<Job>, Outcome>>,
     todo: Todo,
 }
 
 thread_local! {
-    static ROOM: RefCell<Room> = RefCell::default();
+    static SCRATCH: RefCell<Scratch> = RefCell::default();
 }
 
-/// How much of what there is to do is done here and now.
+/// Limits how much work is done inline.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Budget {
-    /// When that is, if whoever has it has looked at the clock.
+    /// The current time, if the caller has read the clock.
     pub now: Option<Mono>,
-    /// Nothing is begun here after this; the pool does it.
+    /// After this time calls go to the pool instead of starting inline.
     pub until: Mono,
-    /// Answers are sent by whoever ends the batch.
+    /// Responses are flushed at the end of the batch.
     pub batch: bool,
 }
 
@@ -103,10 +103,10 @@ impl Budget {
     pub const NOTHING: Self = Self { now: None, until: Mono::ZERO, batch: false };
 }
 
-impl Office {
-    /// What others call here, once all modules are built.
+impl Executor {
+    /// Installs the methods once all modules are built.
     pub fn open(&self, methods: MethodTable, owners: Option<Owners>) {
-        // It is opened once, by the start.
+        // Called once, at startup.
         let _ = self.methods.set(methods);
         if let Some(owners) = owners {
             let _ = self.owners.set(owners);
@@ -117,22 +117,22 @@ impl Office {
         self.methods.get()
     }
 
-    /// What holds groups, if others may have them.
+    /// Returns the group locks, if other providers can own groups too.
     pub(super) fn owners(&self) -> Option<&Owners> {
         self.owners.get()
     }
 
-    /// A call on the pool is over.
-    pub(super) fn no_more_stops(&self, ticket: Ticket) {
+    /// Removes the cancellation token of a finished call.
+    pub(super) fn remove_stop(&self, ticket: Ticket) {
         self.stops.lock().remove(&ticket);
     }
 
-    /// Calls that are here.
+    /// Returns the number of pending incoming calls.
     pub fn len(&self) -> usize {
-        self.desk.lock().count()
+        self.scheduler.lock().count()
     }
 
-    /// Who offers a module now.
+    /// Updates the providers of a module.
     pub fn set_members(&self, module: i32, members: Members) {
         let members = Arc::new(members);
         self.members.rcu(|all| {
@@ -147,26 +147,24 @@ impl Office {
         self.members.load().get(&module).cloned().unwrap_or_default()
     }
 
-    /// Waits for the next change of who offers what.
+    /// Waits for the next change of any module's providers.
     pub(super) async fn changed(&self) {
         let mut changes = self.changes.subscribe();
         // The sender lives as long as this.
         let _ = changes.changed().await;
     }
 
-    /// Other nodes can be reached by this from now on.
+    /// Installs the connections to other nodes.
     #[cfg(feature = "cluster")]
-    pub fn join(&self, web: impl Web) {
-        // It is joined once, by the start.
-        let _ = self.web.set(Box::new(web));
+    pub fn join(&self, peers: impl PeerLinks) {
+        // Called once, at startup.
+        let _ = self.peers.set(Box::new(peers));
     }
 
-    /// The connection to another node.
-    ///
-    /// Errors: it can't be reached now, and why.
+    /// Returns the connection to another node, or why it is unreachable.
     pub(super) fn reach(&self, node: &NodeId) -> Result<Arc<Link>> {
-        if let Some(web) = self.web.get() {
-            return web.reach(node);
+        if let Some(peers) = self.peers.get() {
+            return peers.reach(node);
         }
         let text = format!("{node} is another provider, and this one has no mesh: set provider.mesh.listen");
         Err(Error::framework(&code::SERVER_NOT_FOUND, text))
@@ -176,10 +174,10 @@ impl Office {
         *node == redirects.common.identity.node || self.reach(node).is_ok()
     }
 
-    /// One start of a node that calls over a connection.
+    /// Registers an incoming connection and returns its caller id.
     #[cfg(feature = "cluster")]
     pub(super) fn met(&self, link: &Link) -> Option<Caller> {
-        let caller = self.desk.lock().caller(&link.peer.node, link.peer.epoch)?;
+        let caller = self.scheduler.lock().caller(&link.peer.node, link.peer.epoch)?;
         self.links.write().insert(link.generation, link.clone());
         Some(caller)
     }
@@ -189,10 +187,10 @@ impl Office {
         self.links.write().remove(&link.generation);
     }
 
-    /// A call of this provider's own.
+    /// Starts a call from this provider to itself.
     pub(super) fn call_here(
         &self,
-        from: Arc<Neighbour>,
+        from: Arc<CallOrigin>,
         head: &Head<'_>,
         request: &Request,
         until: Instant,
@@ -202,13 +200,13 @@ impl Office {
         let pending = self.waiting.begin()?;
         let (identity, origin) =
             (&redirects.common.identity, Origin { connection: HERE, call: pending.call });
-        let within = Within {
+        let scope = CallScope {
             session: head.on_behalf.cloned(),
             depth: head.depth,
             chain: head.chain,
             until: Some(until),
         };
-        let ask = Ask {
+        let info = CallInfo {
             place: request.place,
             module: request.module.id,
             caller: (identity.node.clone(), identity.epoch),
@@ -216,15 +214,15 @@ impl Office {
             digest: digest(head.method, &request.body),
             elsewhere: false,
         };
-        let job = Box::new(Job { from, method: head.method, within, body: request.body.clone(), ask, until });
-        let us = self.us.get_or_init(|| self.desk.lock().caller(&identity.node, identity.epoch));
+        let job = Box::new(Job { from, method: head.method, scope, body: request.body.clone(), info, until });
+        let us = self.us.get_or_init(|| self.scheduler.lock().caller(&identity.node, identity.epoch));
         let budget = if at_once { inline(&redirects.common) } else { Budget::NOTHING };
         match *us {
             Some(caller) => self.arrived(&redirects, caller, origin, RequestId(head.request), job, budget),
             None => self.answer(
                 &redirects,
                 origin,
-                Err(refusal(&code::STALE_EPOCH, "this start is over")),
+                Err(refusal(&code::STALE_EPOCH, "a newer process of this node has connected")),
                 budget,
             ),
         }
@@ -232,7 +230,7 @@ impl Office {
         Ok(Here { redirects, pending, timeout })
     }
 
-    /// Takes a call in, or refuses it.
+    /// Accepts or rejects an incoming call.
     pub(super) fn arrived(
         &self,
         redirects: &Arc<Redirects>,
@@ -246,20 +244,20 @@ impl Office {
             Ok(method) => method,
             Err(refusal) => return self.answer(redirects, origin, Err(refusal), budget),
         };
-        let lane = method.held(job.ask.module, job.ask.place).map(|Held { module, hash }| (module, hash));
-        let arrival = Arrival { origin, caller, request, digest: job.ask.digest, lane, job };
+        let lane = method.held(job.info.module, job.info.place).map(|Held { module, hash }| (module, hash));
+        let arrival = Arrival { origin, caller, request, digest: job.info.digest, lane, job };
         self.step(redirects, Event::Arrived(arrival), budget);
     }
 
-    /// Lets something happen at the desk, and does what comes of it.
+    /// Steps the scheduler and performs its actions.
     pub(super) fn step(&self, redirects: &Arc<Redirects>, event: Event<Box<Job>, Outcome>, budget: Budget) {
-        let mut room = ROOM.take();
-        self.desk_step(redirects, event, budget, &mut room);
-        while let Some(action) = room.todo.pop_front() {
+        let mut scratch = SCRATCH.take();
+        self.step_scheduler(redirects, event, budget, &mut scratch);
+        while let Some(action) = scratch.todo.pop_front() {
             match action {
                 Action::Run { ticket, job } => {
                     if let Some(result) = self.run(redirects, ticket, job, budget) {
-                        self.desk_step(redirects, Event::Ended { ticket, result }, budget, &mut room);
+                        self.step_scheduler(redirects, Event::Ended { ticket, result }, budget, &mut scratch);
                     }
                 }
                 Action::Answer { origin, result } => self.answer(redirects, origin, result, budget),
@@ -273,22 +271,22 @@ impl Office {
                 }
             }
         }
-        ROOM.set(room);
+        SCRATCH.set(scratch);
     }
 
-    fn desk_step(
+    fn step_scheduler(
         &self,
         redirects: &Redirects,
         event: Event<Box<Job>, Outcome>,
         budget: Budget,
-        room: &mut Room,
+        scratch: &mut Scratch,
     ) {
         let now = budget.now.unwrap_or_else(|| redirects.common.clock.now());
-        self.desk.lock().step(now, event, &mut room.actions);
-        room.todo.extend(room.actions.drain(..));
+        self.scheduler.lock().step(now, event, &mut scratch.actions);
+        scratch.todo.extend(scratch.actions.drain(..));
     }
 
-    /// Runs a call; its result, if it is there at once. What does not end at once goes to the pool.
+    /// Starts a call. Returns its result if it finishes immediately; otherwise moves it to the pool.
     fn run(
         &self,
         redirects: &Arc<Redirects>,
@@ -297,35 +295,35 @@ impl Office {
         budget: Budget,
     ) -> Option<Outcome> {
         let Some(entry) = self.methods().and_then(|methods| methods.get(job.method)) else {
-            return Some(Err(refusal(&code::METHOD_NOT_FOUND, "it was here before")));
+            return Some(Err(refusal(&code::METHOD_NOT_FOUND, "the method is no longer registered")));
         };
-        redirects.common.meters.calls_served.add(1);
-        let owned = entry.method.owned(job.ask.module, job.ask.place);
+        redirects.common.metrics.calls_served.add(1);
+        let owned = entry.method.owned(job.info.module, job.info.place);
         let held = self.owners.get().is_some();
         let owned = owned.filter(|_| held);
         let hold = owned.and_then(|place| self.owners.get()?.try_hold(place));
         let waits = owned.filter(|_| hold.is_none());
         let (until, method) = (job.until, entry.method.name);
-        let mut within = job.within;
-        if let Some(held) = entry.method.held(job.ask.module, job.ask.place) {
-            within.chain = within.chain.with(held);
+        let mut scope = job.scope;
+        if let Some(held) = entry.method.held(job.info.module, job.info.place) {
+            scope.chain = scope.chain.with(held);
         }
-        let cx = Cx::of_call(Arc::new(Called { from: job.from, within }));
-        let mut running = match (entry.start)(cx, &job.body, job.ask) {
+        let cx = Cx::of_call(Arc::new(CallContext { from: job.from, scope }));
+        let mut running = match (entry.start)(cx, &job.body, job.info) {
             Ok(running) => running,
-            Err(error) => return Some(Err(told(&redirects.common, method, &error))),
+            Err(error) => return Some(Err(to_refusal(&redirects.common, method, &error))),
         };
         if waits.is_none() && budget.now.unwrap_or_else(|| redirects.common.clock.now()) < budget.until {
             let polled =
                 poll(&redirects.common, method, &mut running, &mut Context::from_waker(Waker::noop()));
             if let Poll::Ready(result) = polled {
-                return Some(result.map_err(|error| told(&redirects.common, method, &error)));
+                return Some(result.map_err(|error| to_refusal(&redirects.common, method, &error)));
             }
         }
         let stop = CancellationToken::new();
         self.stops.lock().insert(ticket, stop.clone());
-        if self.desk.lock().is_unwanted(ticket) {
-            // It was given up before there was anything to stop.
+        if self.scheduler.lock().is_unwanted(ticket) {
+            // It was cancelled before its token existed.
             stop.cancel();
         }
         let pooled = Pooled { ticket, method, running, hold, waits, until, stop };
@@ -335,31 +333,31 @@ impl Office {
 
     fn answer(&self, redirects: &Arc<Redirects>, origin: Origin, outcome: Outcome, budget: Budget) {
         if origin.connection == HERE {
-            // Nobody waits for a call that was given up.
+            // A cancelled call has no waiter.
             self.waiting.answer(origin.call, outcome.map_err(CallError::Refused));
             return;
         }
         let Some(link) = self.links.read().get(&origin.connection).cloned() else {
-            redirects.common.meters.calls_unheard.add(1);
+            redirects.common.metrics.results_undelivered.add(1);
             return;
         };
         match push(&link, origin.call, &outcome) {
             Ok(()) if budget.batch => {}
             Ok(()) => link.outbox.wake(),
-            Err(NotQueued::Closed) => redirects.common.meters.calls_unheard.add(1),
+            Err(NotQueued::Closed) => redirects.common.metrics.results_undelivered.add(1),
             Err(NotQueued::Full { .. }) => {
                 let there = redirects.clone();
                 redirects.common.spawn(async move {
                     let sent = backpressure::retry(&link.outbox, || push(&link, origin.call, &outcome)).await;
                     link.outbox.wake();
-                    sent.unwrap_or_else(|_| there.common.meters.calls_unheard.add(1));
+                    sent.unwrap_or_else(|_| there.common.metrics.results_undelivered.add(1));
                 });
             }
         }
     }
 }
 
-/// What may be done at once for a call that begins here.
+/// Returns the inline budget of a local call.
 fn inline(common: &Common) -> Budget {
     Budget { now: None, until: common.clock.now() + Span::micros(200), batch: false }
 }

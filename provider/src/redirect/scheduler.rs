@@ -1,7 +1,8 @@
-//! Core: the calls that others make here, from their arrival to their answer. Calls of one lane run one after another in the
-//! order in which they came; a call that comes twice is done once and answered twice; who gives a call up has it stopped.
+//! Core: schedules incoming calls from arrival to response. Calls of one lane (a per-key serial queue) run
+//! sequentially in arrival order. A duplicate call runs once and is answered twice. A cancelled call is
+//! stopped.
 //!
-//! It does not run anything itself: a job is handed out when it is its turn, and its result is told.
+//! The scheduler runs nothing itself: it hands out jobs and receives their results.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -11,82 +12,101 @@ use wire::code::{self, Code};
 
 use crate::shared::fast_map::FastMap;
 
-/// Calls that are here together, of all callers; the next one is refused.
+/// Limit on pending calls from all callers; further ones are rejected.
 pub const CALLS_MAX: usize = 65_536;
-/// Calls that wait for one lane; the next one is refused.
+/// Limit on calls queued in one lane; further ones are rejected.
 pub const LANE_MAX: usize = 1_024;
 
-/// What runs one after another: a module and a hash in it.
+/// The key of a serial queue: a module and a hash.
 pub type Lane = (i32, u32);
-/// A call that is here. Each has a number of its own, which none gets after it: whoever comes late with one means nobody else.
+/// Identifies a pending call. Never reused, so a late event cannot affect another call.
 pub type Ticket = u64;
-/// One start of a node that calls; the same.
+/// Identifies an incarnation of a calling node. Never reused.
 pub type Caller = u64;
 
-/// Where an answer goes: the connection the call came on, and its number there.
+/// The destination of a response: the call's connection and its number on it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Origin {
+    /// The connection's generation.
     pub connection: Generation,
+    /// The call's number on it.
     pub call: u64,
 }
 
 /// A call as it arrives.
 #[derive(Debug)]
 pub struct Arrival<J> {
+    /// The destination of the response.
     pub origin: Origin,
+    /// The calling incarnation.
     pub caller: Caller,
-    /// 0: it never comes twice, and nothing is remembered of it.
+    /// 0 disables deduplication.
     pub request: RequestId,
-    /// Of what is asked for.
+    /// Digest of the method and arguments.
     pub digest: u64,
     /// `None`: it may overlap with every other.
     pub lane: Option<Lane>,
+    /// The work to run.
     pub job: J,
 }
 
+/// An input to the scheduler.
 #[derive(Debug)]
 pub enum Event<J, R> {
+    /// A call arrived.
     Arrived(Arrival<J>),
-    /// A job that was handed out is over.
+    /// A running job has finished.
     Ended {
+        /// The call.
         ticket: Ticket,
+        /// Its result.
         result: R,
     },
-    /// Whoever waits for it no longer does.
+    /// The caller cancelled the call.
     Cancelled(Origin),
 }
 
+/// An output of the scheduler.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Action<J, R> {
-    /// It is its turn.
+    /// Run the job.
     Run {
+        /// The call.
         ticket: Ticket,
+        /// The work to run.
         job: J,
     },
+    /// Send a result.
     Answer {
+        /// The destination of the response.
         origin: Origin,
+        /// The call's result.
         result: R,
     },
+    /// Reject a call.
     Refuse {
+        /// The destination of the response.
         origin: Origin,
+        /// The reason.
         code: &'static Code,
     },
-    /// Nobody wants it any more: it stops, and ends as any other.
+    /// Stop a cancelled job. Its end is reported as usual.
     Stop {
+        /// The call.
         ticket: Ticket,
     },
 }
 
-/// See the module. `J`: a job; `R`: a result.
+/// The scheduler of incoming calls. `J` is a job and `R` a result.
 #[derive(Debug)]
-pub struct Desk<J, R> {
+pub struct CallScheduler<J, R> {
     calls: FastMap<Ticket, Call<J>>,
-    /// Numbers given so far.
+    /// The next ticket.
     tickets: Ticket,
     callers: BTreeMap<Caller, Known<R>>,
     met: Caller,
     origins: FastMap<Origin, Ticket>,
-    /// Lanes in which a call runs, with those that wait for it.
+    /// Lanes with a running call, and the calls queued behind it.
     lanes: FastMap<Lane, VecDeque<Ticket>>,
 }
 
@@ -97,9 +117,9 @@ struct Call<J> {
     request: RequestId,
     digest: u64,
     lane: Option<Lane>,
-    /// `None`: it runs.
+    /// `None` while it runs.
     job: Option<J>,
-    /// Whoever waits for it no longer does.
+    /// The caller cancelled it.
     unwanted: bool,
 }
 
@@ -109,13 +129,13 @@ struct Known<R> {
     epoch: Epoch,
     done: Window<R>,
     here: FastMap<RequestId, Ticket>,
-    /// Its calls that are here, numbered or not.
+    /// Its pending calls, numbered or not.
     count: usize,
-    /// A later start of the node was met.
+    /// A newer incarnation of the node has connected.
     over: bool,
 }
 
-impl<J, R> Default for Desk<J, R> {
+impl<J, R> Default for CallScheduler<J, R> {
     fn default() -> Self {
         Self {
             calls: FastMap::default(),
@@ -128,8 +148,8 @@ impl<J, R> Default for Desk<J, R> {
     }
 }
 
-impl<J, R: Clone> Desk<J, R> {
-    /// One start of a node, for as long as none that is later is met. `None`: a later one was.
+impl<J, R: Clone> CallScheduler<J, R> {
+    /// Returns the id of a node incarnation, or `None` if a newer one is known.
     pub fn caller(&mut self, node: &NodeId, epoch: Epoch) -> Option<Caller> {
         let known = self.callers.iter_mut().find(|(_, known)| known.node == *node && !known.over);
         if let Some((&caller, known)) = known {
@@ -149,23 +169,24 @@ impl<J, R: Clone> Desk<J, R> {
         Some(caller)
     }
 
-    /// What is known of an earlier start, once nothing of it is here.
+    /// Removes a superseded incarnation once it has no pending calls.
     fn forget(&mut self, caller: Caller) {
         if self.callers.get(&caller).is_some_and(|known| known.over && known.count == 0) {
             self.callers.remove(&caller);
         }
     }
 
-    /// Calls that are here.
+    /// Returns the number of pending calls.
     pub fn count(&self) -> usize {
         self.calls.len()
     }
 
-    /// Whether nobody waits for a call that runs.
+    /// Returns whether a running call was cancelled.
     pub fn is_unwanted(&self, ticket: Ticket) -> bool {
         self.calls.get(&ticket).is_some_and(|call| call.unwanted)
     }
 
+    /// Applies an event and appends the resulting actions.
     pub fn step(&mut self, now: Mono, event: Event<J, R>, actions: &mut Vec<Action<J, R>>) {
         match event {
             Event::Arrived(arrival) => self.arrived(now, arrival, actions),
@@ -186,7 +207,7 @@ impl<J, R: Clone> Desk<J, R> {
             if call.digest != digest {
                 return actions.push(refuse(&code::ID_CONFLICT));
             }
-            // It was sent again because its first connection broke: the answer goes where somebody waits.
+            // A retry after the first connection broke: respond on the new connection.
             self.origins.remove(&call.origin);
             (call.origin, call.unwanted) = (origin, false);
             self.origins.insert(origin, ticket);
@@ -246,7 +267,7 @@ impl<J, R: Clone> Desk<J, R> {
         }
     }
 
-    /// The next call of a lane in which none runs any more.
+    /// Starts the next call of a lane whose running call has ended.
     fn next(&mut self, lane: Lane, actions: &mut Vec<Action<J, R>>) {
         let Some(queue) = self.lanes.get_mut(&lane) else { return };
         let Some(ticket) = queue.pop_front() else {
@@ -265,7 +286,7 @@ impl<J, R: Clone> Desk<J, R> {
             actions.push(Action::Stop { ticket });
             return;
         }
-        // It has not begun: nothing was done, and nobody hears of it.
+        // It has not started, so it is removed without a response.
         let (caller, request, lane) = (call.caller, call.request, call.lane);
         self.calls.remove(&ticket);
         if let Some(known) = self.callers.get_mut(&caller) {
@@ -278,24 +299,36 @@ impl<J, R: Clone> Desk<J, R> {
         }
     }
 
-    /// What always holds between two steps.
+    /// Asserts the invariants.
     pub fn check(&self) {
         let mut waiting = 0;
         let tickets: BTreeMap<_, _> = self.calls.iter().collect();
         for (&ticket, call) in tickets {
             let known = &self.callers[&call.caller];
             let known = known.here.get(&call.request);
-            assert!(call.request.0 == 0 || known == Some(&ticket), "a call that its caller does not know");
+            assert!(
+                call.request.0 == 0 || known == Some(&ticket),
+                "a call is missing from its caller's entry"
+            );
             let there = self.origins.get(&call.origin) == Some(&ticket);
-            assert_eq!(there, !call.unwanted, "{:?} is wanted and not found, or the reverse", call.origin);
+            assert_eq!(
+                there, !call.unwanted,
+                "{:?} must be indexed exactly while it is not cancelled",
+                call.origin
+            );
             match call.lane {
                 Some(lane) if call.job.is_some() => {
                     let queue = self.lanes.get(&lane);
-                    assert!(queue.is_some_and(|queue| queue.contains(&ticket)), "{ticket} waits nowhere");
+                    assert!(
+                        queue.is_some_and(|queue| queue.contains(&ticket)),
+                        "{ticket} is not queued in its lane"
+                    );
                     waiting += 1;
                 }
-                Some(lane) => assert!(self.lanes.contains_key(&lane), "{ticket} runs beside its lane"),
-                None => assert!(call.job.is_none(), "{ticket} waits for nothing"),
+                Some(lane) => {
+                    assert!(self.lanes.contains_key(&lane), "{ticket} runs without holding its lane")
+                }
+                None => assert!(call.job.is_none(), "{ticket} is queued without a lane"),
             }
         }
         assert_eq!(waiting, self.lanes.values().map(VecDeque::len).sum::<usize>());

@@ -1,4 +1,4 @@
-//! Arguments and results as they travel, and how a transaction is run for another node.
+//! Encoding of the arguments and results of calls.
 
 use std::cell::RefCell;
 
@@ -10,59 +10,62 @@ use wire::code;
 
 use crate::shared::error::{Error, Result};
 
-/// What is known of a call beside its arguments.
+/// The metadata of a call.
 #[derive(Debug, Clone)]
-pub(crate) struct Ask {
+pub(crate) struct CallInfo {
     /// Hash, group or server id.
     pub place: u32,
-    /// The module's number.
+    /// The module id.
     pub module: i32,
-    /// The node that calls, and which start of it.
+    /// The calling node and its incarnation.
     pub caller: (NodeId, Epoch),
-    /// Its number of this transaction among those for one group; 0: nothing of it is kept.
+    /// The caller's per-group transaction number; 0 if no result is stored.
     pub once: u64,
     pub digest: u64,
-    /// The answer leaves for another node.
+    /// The response goes to another node.
     pub elsewhere: bool,
 }
 
-/// Results and arguments that one call may have.
+/// Size limit of a call's arguments or result.
 const BYTES_MAX: usize = wire::node::FRAME_BYTES_MAX - 1_024;
 
-/// The value in MessagePack, each field by its name.
+/// Encodes a value as MessagePack with named fields.
 pub(crate) fn write<T: Serialize>(value: &T) -> Result<Bytes> {
-    // Taken out: whatever a value does while it is written finds a room of its own.
-    let mut room = ROOM.take();
-    room.clear();
-    let written = value.serialize(&mut rmp_serde::Serializer::new(&mut room).with_struct_map());
+    // Taken out, so that a nested call during serialization gets its own buffer.
+    let mut scratch = SCRATCH.take();
+    scratch.clear();
+    let written = value.serialize(&mut rmp_serde::Serializer::new(&mut scratch).with_struct_map());
     let bytes = match written {
-        Ok(()) if room.len() > BYTES_MAX => {
-            let text = format!("{} bytes are more than the {BYTES_MAX} that one call may carry", room.len());
+        Ok(()) if scratch.len() > BYTES_MAX => {
+            let text = format!("{} bytes exceed the limit of {BYTES_MAX} per call", scratch.len());
             Err(Error::framework(&code::LIMIT, text))
         }
-        Ok(()) => Ok(Bytes::copy_from_slice(&room)),
+        Ok(()) => Ok(Bytes::copy_from_slice(&scratch)),
         Err(error) => Err(Error::framework(
             &code::EXCEPTION,
-            format!("a value can't be written for another provider: {error}"),
+            format!("failed to encode a value for another provider: {error}"),
         )),
     };
-    room.shrink_to(ROOM_BYTES);
-    ROOM.set(room);
+    scratch.shrink_to(SCRATCH_BYTES);
+    SCRATCH.set(scratch);
     bytes
 }
 
-/// What a thread keeps for the next value.
-const ROOM_BYTES: usize = 4 * 1024;
+/// Capacity that a thread retains for the next value.
+const SCRATCH_BYTES: usize = 4 * 1024;
 
 thread_local! {
-    /// Where values are written before it is known how long they are.
-    static ROOM: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
+    /// Scratch buffer for values whose length is not yet known.
+    static SCRATCH: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
 }
 
-/// Reads what [`write`] wrote, in this version or the one before or after.
+/// Decodes the output of [`write`] from this or an adjacent version.
 pub(crate) fn read<T: DeserializeOwned>(bytes: &[u8]) -> Result<T> {
     rmp_serde::from_slice(bytes).map_err(|error| {
-        Error::framework(&code::BAD_MESSAGE, format!("what another provider wrote: {error}"))
+        Error::framework(
+            &code::BAD_MESSAGE,
+            format!("failed to decode a value from another provider: {error}"),
+        )
     })
 }
 
@@ -101,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_missing_has_its_default_and_what_is_not_known_is_not_looked_at() {
+    fn missing_fields_default_and_unknown_are_ignored() {
         let older: Newer = read(&write(&Older { more: 2 }).unwrap()).unwrap();
         assert_eq!(older, Newer { more: 2, why: String::new() });
         let newer: Oldest = read(&write(&Newer { more: 2, why: "x".into() }).unwrap()).unwrap();

@@ -1,4 +1,4 @@
-//! Scripts in, text out; and random calls, each of which is done at most once and never beside another of its lane.
+//! Scripted and property tests: each call runs at most once, and never concurrently with another of its lane.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -9,7 +9,7 @@ use proptest::prelude::*;
 
 use super::*;
 
-type Plain = Desk<&'static str, String>;
+type Plain = CallScheduler<&'static str, String>;
 
 fn node(name: &str) -> NodeId {
     NodeId::new(name).unwrap()
@@ -21,8 +21,8 @@ fn origin(connection: u64, call: u64) -> Origin {
 
 /// `CONNECTION/CALL request N [lane HASH] [says DIGEST] JOB`, `TICKET ends RESULT`, `CONNECTION/CALL gives up`.
 fn check(script: &'static str, expect: Expect) {
-    let mut desk = Plain::default();
-    let caller = desk.caller(&node("game-1"), Epoch(1)).unwrap();
+    let mut scheduler = Plain::default();
+    let caller = scheduler.caller(&node("game-1"), Epoch(1)).unwrap();
     let mut out = String::new();
     for line in script.lines().map(str::trim) {
         let words: Vec<&str> = line.split(' ').collect();
@@ -46,8 +46,8 @@ fn check(script: &'static str, expect: Expect) {
             other => panic!("no such line: {other}"),
         };
         let mut actions = Vec::new();
-        desk.step(Mono::ZERO, event, &mut actions);
-        desk.check();
+        scheduler.step(Mono::ZERO, event, &mut actions);
+        scheduler.check();
         let _ = writeln!(out, "> {line}");
         for action in actions {
             let _ = match action {
@@ -62,13 +62,13 @@ fn check(script: &'static str, expect: Expect) {
             };
         }
     }
-    let _ = writeln!(out, "{} left", desk.count());
+    let _ = writeln!(out, "{} left", scheduler.count());
     expect.assert_eq(&out);
 }
 
 /// Holds: Z-36, Q15.
 #[test]
-fn calls_of_one_hash_run_in_order_and_of_two_side_by_side() {
+fn calls_are_serial_per_hash_only() {
     check(
         "1/1 request 1 lane 5 a
          2/1 request 2 lane 5 b
@@ -96,7 +96,7 @@ fn calls_of_one_hash_run_in_order_and_of_two_side_by_side() {
 
 /// Holds: D105, C-35.
 #[test]
-fn a_call_that_comes_twice_is_done_once_and_answered_where_somebody_waits() {
+fn duplicate_runs_once_and_replies_on_new_connection() {
     check(
         "1/1 request 1 says 9 a
          2/1 request 1 says 9 a
@@ -123,7 +123,7 @@ fn a_call_that_comes_twice_is_done_once_and_answered_where_somebody_waits() {
 
 /// Holds: D106.
 #[test]
-fn who_gives_up_has_it_stopped_and_what_waited_goes_on() {
+fn cancelled_call_stops_and_the_next_runs() {
     check(
         "1/1 request 1 lane 5 a
          1/2 request 2 lane 5 b
@@ -154,8 +154,8 @@ fn who_gives_up_has_it_stopped_and_what_waited_goes_on() {
 /// Holds: BI-076.
 #[test]
 fn lanes_and_calls_are_bounded() {
-    let mut desk = Plain::default();
-    let caller = desk.caller(&node("game-1"), Epoch(1)).unwrap();
+    let mut scheduler = Plain::default();
+    let caller = scheduler.caller(&node("game-1"), Epoch(1)).unwrap();
     let mut call = |number: u64, lane| {
         let mut actions = Vec::new();
         let arrival = Arrival {
@@ -166,93 +166,93 @@ fn lanes_and_calls_are_bounded() {
             lane,
             job: "",
         };
-        desk.step(Mono::ZERO, Event::Arrived(arrival), &mut actions);
+        scheduler.step(Mono::ZERO, Event::Arrived(arrival), &mut actions);
         matches!(actions.as_slice(), [Action::Refuse { code, .. }] if **code == code::BUSY)
     };
     let refused = (1..=LANE_MAX as u64 + 2).filter(|number| call(*number, Some((7, 1)))).count();
     assert_eq!(refused, 1, "one runs, {LANE_MAX} wait");
     let more = (0..CALLS_MAX as u64).filter(|number| call(10_000 + number, None)).count();
-    assert_eq!(more, LANE_MAX + 1, "{CALLS_MAX} are here together");
+    assert_eq!(more, LANE_MAX + 1, "the limit is {CALLS_MAX} pending calls");
 }
 
 #[test]
-fn a_later_start_of_a_caller_is_another_caller() {
-    let mut desk = Plain::default();
-    let first = desk.caller(&node("game-1"), Epoch(1)).unwrap();
-    assert_eq!(desk.caller(&node("game-1"), Epoch(1)), Some(first));
-    let run = |desk: &mut Plain, caller, call| {
+fn restarted_caller_gets_a_new_id() {
+    let mut scheduler = Plain::default();
+    let first = scheduler.caller(&node("game-1"), Epoch(1)).unwrap();
+    assert_eq!(scheduler.caller(&node("game-1"), Epoch(1)), Some(first));
+    let run = |scheduler: &mut Plain, caller, call| {
         let mut actions = Vec::new();
         let (origin, request) = (origin(1, call), RequestId(1));
         let arrival = Arrival { origin, caller, request, digest: 0, lane: None, job: "a" };
-        desk.step(Mono::ZERO, Event::Arrived(arrival), &mut actions);
+        scheduler.step(Mono::ZERO, Event::Arrived(arrival), &mut actions);
         actions
     };
-    let running = run(&mut desk, first, 1);
+    let running = run(&mut scheduler, first, 1);
     let [Action::Run { ticket, .. }] = running.as_slice() else { panic!("{running:?}") };
-    let second = desk.caller(&node("game-1"), Epoch(2)).unwrap();
+    let second = scheduler.caller(&node("game-1"), Epoch(2)).unwrap();
     assert_ne!(first, second);
-    assert_eq!(desk.caller(&node("game-1"), Epoch(1)), None, "an older start");
-    assert!(matches!(run(&mut desk, second, 2).as_slice(), [Action::Run { .. }]), "its own request 1");
-    desk.step(Mono::ZERO, Event::Ended { ticket: *ticket, result: "x".into() }, &mut Vec::new());
-    desk.check();
-    assert!(matches!(run(&mut desk, first, 3).as_slice(), [Action::Refuse { .. }]), "it is over");
+    assert_eq!(scheduler.caller(&node("game-1"), Epoch(1)), None, "an older incarnation");
+    assert!(matches!(run(&mut scheduler, second, 2).as_slice(), [Action::Run { .. }]), "its own request 1");
+    scheduler.step(Mono::ZERO, Event::Ended { ticket: *ticket, result: "x".into() }, &mut Vec::new());
+    scheduler.check();
+    assert!(matches!(run(&mut scheduler, first, 3).as_slice(), [Action::Refuse { .. }]), "it is superseded");
 }
 
 /// Holds: D25.
 #[test]
-fn what_comes_late_from_an_earlier_start_is_nothing_of_the_later_one() {
-    let mut desk = Plain::default();
-    let arrived = |desk: &mut Plain, caller, call, digest| {
+fn late_call_of_old_incarnation_is_isolated() {
+    let mut scheduler = Plain::default();
+    let arrived = |scheduler: &mut Plain, caller, call, digest| {
         let mut actions = Vec::new();
         let (origin, request) = (origin(call, call), RequestId(1));
         let arrival = Arrival { origin, caller, request, digest, lane: None, job: "a" };
-        desk.step(Mono::ZERO, Event::Arrived(arrival), &mut actions);
-        desk.check();
+        scheduler.step(Mono::ZERO, Event::Arrived(arrival), &mut actions);
+        scheduler.check();
         actions
     };
-    let first = desk.caller(&node("game-1"), Epoch(1)).unwrap();
-    // Nothing of the first is here, and so nothing of it is kept.
-    let second = desk.caller(&node("game-1"), Epoch(2)).unwrap();
+    let first = scheduler.caller(&node("game-1"), Epoch(1)).unwrap();
+    // The first incarnation has no pending calls, so its state is removed.
+    let second = scheduler.caller(&node("game-1"), Epoch(2)).unwrap();
     assert_eq!(
-        arrived(&mut desk, first, 1, 5),
+        arrived(&mut scheduler, first, 1, 5),
         [Action::Refuse { origin: origin(1, 1), code: &code::STALE_EPOCH }]
     );
-    let own = arrived(&mut desk, second, 2, 6);
+    let own = arrived(&mut scheduler, second, 2, 6);
     assert!(matches!(own.as_slice(), [Action::Run { .. }]), "its own request 1: {own:?}");
 }
 
 /// Holds: D106.
 #[test]
-fn a_ticket_is_of_one_call_for_ever() {
-    let mut desk = Plain::default();
-    let caller = desk.caller(&node("game-1"), Epoch(1)).unwrap();
+fn tickets_are_never_reused() {
+    let mut scheduler = Plain::default();
+    let caller = scheduler.caller(&node("game-1"), Epoch(1)).unwrap();
     let mut run = |call| {
         let mut actions = Vec::new();
         let (origin, request) = (origin(1, call), RequestId(call));
         let arrival = Arrival { origin, caller, request, digest: 0, lane: None, job: "a" };
-        desk.step(Mono::ZERO, Event::Arrived(arrival), &mut actions);
+        scheduler.step(Mono::ZERO, Event::Arrived(arrival), &mut actions);
         let Some(Action::Run { ticket, .. }) = actions.pop() else { panic!("{actions:?}") };
-        let begun = desk.is_unwanted(ticket);
-        desk.step(Mono::ZERO, Event::Cancelled(origin), &mut actions);
+        let begun = scheduler.is_unwanted(ticket);
+        scheduler.step(Mono::ZERO, Event::Cancelled(origin), &mut actions);
         assert_eq!(actions, [Action::Stop { ticket }]);
-        assert_eq!((begun, desk.is_unwanted(ticket)), (false, true));
-        desk.step(Mono::ZERO, Event::Ended { ticket, result: String::new() }, &mut actions);
-        assert!(!desk.is_unwanted(ticket));
+        assert_eq!((begun, scheduler.is_unwanted(ticket)), (false, true));
+        scheduler.step(Mono::ZERO, Event::Ended { ticket, result: String::new() }, &mut actions);
+        assert!(!scheduler.is_unwanted(ticket));
         ticket
     };
     let (first, second) = (run(1), run(2));
-    // Else the stop of the first, if it is late, would end the second.
+    // Otherwise a late stop of the first would end the second.
     assert_ne!(first, second);
 }
 
 proptest! {
     /// Holds: Z-36, Z-39, C-35.
     #[test]
-    fn each_is_done_once_and_none_beside_another_of_its_lane(
+    fn calls_run_once_and_serially_per_lane(
         steps in prop::collection::vec((0u8..4, 1u64..25, 0u32..3), 0..300),
     ) {
-        let mut desk: Desk<u64, u64> = Desk::default();
-        let caller = desk.caller(&node("game-1"), Epoch(1)).unwrap();
+        let mut scheduler: CallScheduler<u64, u64> = CallScheduler::default();
+        let caller = scheduler.caller(&node("game-1"), Epoch(1)).unwrap();
         let (mut running, mut begun) = (BTreeMap::<Ticket, u64>::new(), BTreeSet::new());
         let (mut calls, mut answered, mut asked) = (0, BTreeMap::<u64, u64>::new(), BTreeMap::new());
         for (at, (what, number, hash)) in steps.into_iter().enumerate() {
@@ -278,8 +278,8 @@ proptest! {
                 _ => Event::Cancelled(origin(1, calls.saturating_sub(u64::from(hash)))),
             };
             let mut actions = Vec::new();
-            desk.step(Mono::ZERO + Span::millis(at as u64), event, &mut actions);
-            desk.check();
+            scheduler.step(Mono::ZERO + Span::millis(at as u64), event, &mut actions);
+            scheduler.check();
             for action in actions {
                 match action {
                     Action::Run { ticket, job } => {

@@ -1,4 +1,4 @@
-//! One call, from its caller's side: its owner is found, it is sent there, and sent again where that can't do it twice.
+//! The caller's side of one call: finds the owner, sends the call, and retries where it cannot run twice.
 
 use std::future::Future;
 use std::marker::PhantomData;
@@ -17,33 +17,33 @@ use wire::node::Meta;
 use wire::redirect::{self, CALL, DEPTH_MAX, Head, method as type_id};
 
 use super::Redirects;
+use super::codec;
 use super::method::Argument;
 use super::numbers::Number;
-use super::owners::Place;
+use super::owners::GroupId;
 use super::pooled::Here;
-use super::run;
-use super::tries::{Next, Tries, Unsent};
-use crate::api::call_context::{Neighbour, Within};
+use super::retry::{Next, RetryState, Unsent};
+use crate::api::call_context::{CallOrigin, CallScope};
 use crate::shared::descriptor::Descriptor;
 use crate::shared::error::{Error, Result};
-use crate::shared::method::{Method, Way};
+use crate::shared::method::{Method, RedirectMode};
 
-/// What most heads take at most.
+/// Capacity that fits most call heads.
 const HEAD_BYTES: usize = 64;
-/// How long views of who owns what may take to agree, before a call is sent anew.
+/// How long to wait for providers to agree on ownership before a retry.
 const AGREE: Duration = Duration::from_millis(50);
 
-/// A call's result, when it comes. Dropping it has the callee stopped.
+/// The future result of a call. Dropping it cancels the callee.
 #[must_use = "nothing is called before it is awaited"]
 pub struct Answer<A> {
-    asking: Result<Box<Asking>, Option<Error>>,
+    outgoing: Result<Box<OutgoingCall>, Option<Error>>,
     result: PhantomData<fn() -> A>,
 }
 
 impl<A> Answer<A> {
-    pub(super) fn new(request: Result<Request>, within: Within) -> Self {
-        let asking = request.and_then(|request| Asking::new(request, within, true)).map_err(Some);
-        Self { asking, result: PhantomData }
+    pub(super) fn new(request: Result<Request>, scope: CallScope) -> Self {
+        let outgoing = request.and_then(|request| OutgoingCall::new(request, scope, true)).map_err(Some);
+        Self { outgoing, result: PhantomData }
     }
 }
 
@@ -51,15 +51,15 @@ impl<A: Argument> Future for Answer<A> {
     type Output = Result<A>;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Result<A>> {
-        match &mut self.asking {
-            Ok(asking) => asking.poll_answer(cx).map(|answer| run::read(&answer?)),
-            // A future that was ready is not polled again.
+        match &mut self.outgoing {
+            Ok(outgoing) => outgoing.poll_answer(cx).map(|answer| codec::read(&answer?)),
+            // A completed future is not polled again.
             Err(error) => error.take().map_or(Poll::Pending, |error| Poll::Ready(Err(error))),
         }
     }
 }
 
-/// What is called, and with what.
+/// The method and encoded arguments of a call.
 #[doc(hidden)]
 #[derive(Clone)]
 pub struct Request {
@@ -77,31 +77,31 @@ pub(super) enum Target {
 }
 
 impl Request {
-    /// Whether it is for another node, as things are now.
+    /// Returns whether the call currently targets another node.
     pub(super) fn is_elsewhere(&self) -> bool {
         !matches!(self.target(), Ok(Target::Here))
     }
 
-    /// Who is to do it.
+    /// Finds the provider that must run the call.
     fn target(&self) -> Result<Target> {
-        let office = &self.redirects.office;
-        let members = office.members(self.module.id);
+        let executor = &self.redirects.executor;
+        let members = executor.members(self.module.id);
         let name = self.module.name;
         let node = match self.method.way {
-            Way::Hash { .. } | Way::All { .. } => {
+            RedirectMode::Hash { .. } | RedirectMode::All { .. } => {
                 self.method.owned(self.module.id, self.place).and_then(|place| members.owner(place))
             }
-            Way::Server { or_other } => {
+            RedirectMode::Server { or_other } => {
                 let server = members.server(ServerId(self.place));
-                let reached = server.filter(|node| !or_other || office.is_reached(&self.redirects, node));
-                let anybody = Place { module: self.module.id, groups: 0, group: self.place };
+                let reached = server.filter(|node| !or_other || executor.is_reached(&self.redirects, node));
+                let anybody = GroupId { module: self.module.id, groups: 0, group: self.place };
                 let other = || if or_other { members.owner(anybody) } else { None };
                 reached.or_else(other)
             }
         };
         let Some(node) = node else {
             let text = match self.method.way {
-                Way::Server { .. } => format!("no provider of {name} has server id {}", self.place),
+                RedirectMode::Server { .. } => format!("no provider of {name} has server id {}", self.place),
                 _ => format!("no provider offers {name}"),
             };
             return Err(Error::framework(&code::SERVER_NOT_FOUND, text));
@@ -109,77 +109,78 @@ impl Request {
         if *node == self.redirects.common.identity.node {
             return Ok(Target::Here);
         }
-        office.reach(node).map(Target::There)
+        executor.reach(node).map(Target::There)
     }
 }
 
-/// A call under way: a future of its result, as it travels. Made by hand, since every call has one.
-pub(super) struct Asking {
+/// A call in flight: a future of its encoded result. Hand-written, because every call has one.
+pub(super) struct OutgoingCall {
     request: Request,
-    within: Within,
-    /// Of the call, once it has left for another node.
+    scope: CallScope,
+    /// The call's number, assigned when it is first sent to another node.
     number: Option<u64>,
-    /// Of the transaction, if its result is kept.
+    /// The transaction's number, if its result is stored for deduplication.
     once: Option<Number>,
     until: Instant,
-    /// If it runs here, its first steps are done by whoever calls.
+    /// If the call is local, the caller polls it inline first.
     at_once: bool,
-    tries: Tries,
+    tries: RetryState,
     state: State,
 }
 
-/// What it waits for.
+/// The stage of a call.
 enum State {
-    /// To be sent.
+    /// Not sent yet.
     New,
     There(Called),
     Here(Here),
-    /// For views of who owns what to agree.
+    /// Waiting for providers to agree on ownership.
     Agreeing(Pin<Box<dyn Future<Output = ()> + Send>>),
 }
 
-impl Asking {
-    /// `at_once`: if it runs here, its first steps are done by whoever polls or sends it.
-    pub fn new(request: Request, within: Within, at_once: bool) -> Result<Box<Self>> {
+impl OutgoingCall {
+    /// `at_once`: a local call is first polled inline by the task that polls or sends it.
+    pub fn new(request: Request, scope: CallScope, at_once: bool) -> Result<Box<Self>> {
         let Request { redirects, module, method, place, .. } = &request;
-        redirects.common.meters.calls.add(1);
-        if within.depth >= DEPTH_MAX {
-            let text = format!("{} would be the {}th call within another", method.name, DEPTH_MAX + 1);
+        redirects.common.metrics.calls.add(1);
+        if scope.depth >= DEPTH_MAX {
+            let text =
+                format!("{} would be nested call number {}, which is too deep", method.name, DEPTH_MAX + 1);
             return Err(Error::framework(&code::DEPTH, text));
         }
         if let Some(held) = method.held(module.id, *place)
-            && within.chain.contains(held)
+            && scope.chain.contains(held)
         {
-            let text = format!("{} of {place} is called within a call that has it", method.name);
+            let text = format!("{} for hash {place} is called from a call that holds this hash", method.name);
             return Err(Error::framework(&code::REENTRANT, text));
         }
-        let numbers = &redirects.office.numbers;
+        let numbers = &redirects.executor.numbers;
         let once = if method.transaction && !method.idempotent {
             let group = method.group(*place).unwrap_or(*place);
-            let busy = || format!("too many calls of {} in group {group} have no answer", method.name);
+            let busy = || format!("too many pending calls of {} in group {group}", method.name);
             let number = numbers.transaction(module.id, group);
             Some(number.ok_or_else(|| Error::framework(&code::BUSY, busy()))?)
         } else {
             None
         };
-        let until = Instant::now() + within.left(method.timeout);
-        let tries = Tries::new(method.idempotent || once.is_some());
-        Ok(Box::new(Self { request, within, number: None, once, until, at_once, tries, state: State::New }))
+        let until = Instant::now() + scope.left(method.timeout);
+        let tries = RetryState::new(method.idempotent || once.is_some());
+        Ok(Box::new(Self { request, scope, number: None, once, until, at_once, tries, state: State::New }))
     }
 
     fn head(&self) -> Head<'_> {
         let Request { module, method, place, .. } = &self.request;
         Head {
             method: type_id(module.id, method.id),
-            // Here nothing is sent twice; and what leaves is numbered as it does.
+            // Local calls are never resent; remote calls are numbered when they are sent.
             request: self.number.unwrap_or(0),
             place: *place,
             version: method.version,
             version_min: method.version_min,
             once: self.once.as_ref().map_or(0, |once| once.number),
-            depth: self.within.depth + 1,
-            chain: self.within.chain,
-            on_behalf: self.within.session.as_ref(),
+            depth: self.scope.depth + 1,
+            chain: self.scope.chain,
+            on_behalf: self.scope.session.as_ref(),
         }
     }
 
@@ -198,8 +199,8 @@ impl Asking {
                 }
                 let mut bytes = Vec::with_capacity(HEAD_BYTES);
                 self.head().encode(&mut bytes);
-                let (numbers, number) = (&self.request.redirects.office.numbers, &mut self.number);
-                // In the order in which calls leave: what is older than all that the callee remembers was done.
+                let (numbers, number) = (&self.request.redirects.executor.numbers, &mut self.number);
+                // Numbered in send order, because the callee treats numbers below its window as done.
                 let stamp = |head: &mut [u8]| {
                     redirect::stamp(head, *number.get_or_insert_with(|| numbers.call()));
                 };
@@ -213,15 +214,15 @@ impl Asking {
                 if !self.tries.may_go(&us.node, us.epoch) {
                     return Err(CallError::Broken.into());
                 }
-                let from = Neighbour::ourselves(&self.request.redirects.gateways);
-                let (office, head) = (&self.request.redirects.office, self.head());
-                State::Here(office.call_here(from, &head, &self.request, self.until, self.at_once)?)
+                let from = CallOrigin::ourselves(&self.request.redirects.gateways);
+                let (executor, head) = (&self.request.redirects.executor, self.head());
+                State::Here(executor.call_here(from, &head, &self.request, self.until, self.at_once)?)
             }
         };
         Ok(())
     }
 
-    /// The result, as it travels. Not after it was ready.
+    /// Polls for the encoded result. Must not be called after completion.
     pub fn poll_answer(&mut self, cx: &mut Context<'_>) -> Poll<Result<Bytes>> {
         loop {
             let answer = match &mut self.state {
@@ -229,7 +230,7 @@ impl Asking {
                     Ok(()) => continue,
                     Err(error) => match self.tries.unsent(self.request.redirects.common.clock.now()) {
                         Unsent::Told => return Poll::Ready(Err(error)),
-                        Unsent::Unknown => return Poll::Ready(Err(self.told(CallError::Broken))),
+                        Unsent::Unknown => return Poll::Ready(Err(self.to_error(CallError::Broken))),
                         Unsent::Waits => {
                             self.agree();
                             continue;
@@ -250,25 +251,25 @@ impl Asking {
             };
             let left = Span::from(self.until.saturating_duration_since(Instant::now()));
             match self.tries.failed(self.request.redirects.common.clock.now(), left, failed) {
-                Next::Told(failed) => return Poll::Ready(Err(self.told(failed))),
-                Next::Again => self.request.redirects.common.meters.calls_again.add(1),
+                Next::Told(failed) => return Poll::Ready(Err(self.to_error(failed))),
+                Next::Again => self.request.redirects.common.metrics.call_retries.add(1),
             }
             self.agree();
         }
     }
 
-    /// Gives views of who owns what some time to agree.
+    /// Waits briefly for providers to agree on ownership.
     fn agree(&mut self) {
         let agree = AGREE.min(self.until.saturating_duration_since(Instant::now()));
         let redirects = self.request.redirects.clone();
         self.state = State::Agreeing(Box::pin(async move {
-            // Whether it was the change that ended the wait is for the next try to see.
-            let _ = tokio::time::timeout(agree, redirects.office.changed()).await;
+            // The next attempt finds out whether ownership changed.
+            let _ = tokio::time::timeout(agree, redirects.executor.changed()).await;
         }));
     }
 
-    /// What the caller is told.
-    fn told(&self, failed: CallError) -> Error {
+    /// Converts a failure to the error that the caller gets.
+    fn to_error(&self, failed: CallError) -> Error {
         let name = self.request.method.name;
         match failed {
             CallError::Refused(refusal) if refusal.game != 0 => Error::code(refusal.game, refusal.text),

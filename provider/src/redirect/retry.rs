@@ -1,68 +1,70 @@
-//! Core: what becomes of a call that has no result: whether it is sent anew, who may have it then, and what its caller is told.
+//! Core: the retry policy of a call: whether it is resent, to which node, and which error its caller gets.
 //!
-//! It is sent anew when nothing was done, or when whoever does it can't do it twice. What was on its way when a connection
-//! broke may have been done: whatever is said after that is not known to be the whole truth.
+//! A call is retried if it did not run, or if the callee cannot run it twice. A call in flight when its
+//! connection broke may have run, so a later rejection does not prove that it did not.
 
 use base::{Epoch, Mono, NodeId, Span};
 use net::calls::CallError;
 use wire::code;
 
-/// Times that a call is sent anew: after an answer that its owner is another one, or after a connection that broke.
-pub const AGAIN_MAX: u32 = 2;
-/// How long a node whose connection broke is waited for, or who takes its place.
+/// Limit on retries, after NOT_OWNER or a broken connection.
+pub const RETRIES_MAX: u32 = 2;
+/// How long to wait for a disconnected node or its replacement.
 pub const BACK: Span = Span::secs(2);
 
-/// One call's.
+/// The retry state of one call.
 #[derive(Debug)]
-pub struct Tries {
-    /// Whoever does it knows that it was done, or doing it twice is doing it once.
+pub struct RetryState {
+    /// The call is deduplicated in the storage, or is idempotent.
     kept: bool,
     again: u32,
-    /// A connection broke while its answer was waited for.
+    /// A connection broke while the call was in flight.
     broke: bool,
-    /// Until when it is tried anew after that.
+    /// Deadline for reconnecting after that.
     back: Mono,
-    /// To which start of which node it was sent first.
+    /// The node incarnation it was first sent to.
     first: Option<(NodeId, Epoch)>,
 }
 
-/// After an answer that is no result.
+/// The decision after a failed attempt.
 #[derive(Debug, PartialEq)]
 pub enum Next {
-    /// It is sent anew, once views of who owns what have had time to agree.
+    /// Retry, after providers have had time to agree on ownership.
     Again,
-    /// The caller is told.
+    /// Return this error to the caller.
     Told(CallError),
 }
 
-/// After a try that did not leave.
+/// The decision after an attempt that could not be sent.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Unsent {
-    /// The caller is told why: nothing was done.
+    /// Return the send error: the call did not run.
     Told,
-    /// It is tried anew a little later.
+    /// Retry shortly.
     Waits,
-    /// Nobody can have it, and that says nothing about the first time.
+    /// No provider can take the call, and the outcome of the first attempt is unknown.
     Unknown,
 }
 
-impl Tries {
+impl RetryState {
+    /// Creates the state of a new call. `kept`: it is deduplicated or idempotent.
     pub fn new(kept: bool) -> Self {
         Self { kept, again: 0, broke: false, back: Mono::ZERO, first: None }
     }
 
-    /// Whether this start of a node may have it: after a connection that broke only one that can't do it twice.
+    /// Returns whether the call may go to this incarnation. After a broken connection, only one that cannot
+    /// run it twice qualifies.
     pub fn may_go(&self, node: &NodeId, epoch: Epoch) -> bool {
         let same = |(first, start): &(NodeId, Epoch)| first == node && *start == epoch;
         !self.broke || self.kept || self.first.as_ref().is_some_and(same)
     }
 
-    /// It has left.
+    /// Records that the call was sent.
     pub fn went(&mut self, node: &NodeId, epoch: Epoch) {
         self.first.get_or_insert_with(|| (node.clone(), epoch));
     }
 
-    /// It could not be sent.
+    /// Decides what to do when the call could not be sent.
     pub fn unsent(&self, now: Mono) -> Unsent {
         match self.broke {
             false => Unsent::Told,
@@ -71,17 +73,17 @@ impl Tries {
         }
     }
 
-    /// Its answer is no result. `left`: how long its caller waits at most.
+    /// Decides what to do after a failure. `left` is the time until the caller's deadline.
     pub fn failed(&mut self, now: Mono, left: Span, failed: CallError) -> Next {
         self.broke |= failed == CallError::Broken;
         let repeats = match &failed {
-            // Nothing was done, this time.
+            // This attempt did not run.
             CallError::Refused(refusal) => refusal.code == code::NOT_OWNER.number,
-            // It may have been done.
+            // It may have run.
             CallError::Broken => true,
             _ => false,
         };
-        if !repeats || self.again >= AGAIN_MAX {
+        if !repeats || self.again >= RETRIES_MAX {
             return Next::Told(if self.broke { unknown(failed) } else { failed });
         }
         self.again += 1;
@@ -90,7 +92,7 @@ impl Tries {
     }
 }
 
-/// What is known of a call that was refused after a connection had broken with it: nothing, unless its method has spoken.
+/// After a broken connection a rejection leaves the outcome unknown, unless it comes from the method itself.
 fn unknown(failed: CallError) -> CallError {
     match failed {
         CallError::Refused(refusal) if refusal.game == 0 && refusal.code != code::EXCEPTION.number => {
@@ -116,15 +118,15 @@ mod tests {
         CallError::Refused(refusal(code, "so"))
     }
 
-    fn again(tries: &mut Tries, failed: CallError) -> bool {
+    fn again(tries: &mut RetryState, failed: CallError) -> bool {
         tries.failed(Mono(0), LEFT, failed) == Next::Again
     }
 
     #[test]
-    fn a_wrong_owner_is_asked_no_more_often_than_said() {
-        let mut tries = Tries::new(false);
+    fn not_owner_retries_are_limited() {
+        let mut tries = RetryState::new(false);
         tries.went(&node("a"), Epoch(1));
-        for _ in 0..AGAIN_MAX {
+        for _ in 0..RETRIES_MAX {
             assert!(again(&mut tries, refused(&code::NOT_OWNER)));
             assert!(tries.may_go(&node("b"), Epoch(1)), "nothing was done");
         }
@@ -134,34 +136,34 @@ mod tests {
     }
 
     #[test]
-    fn what_may_have_been_done_goes_only_to_whom_it_went() {
-        let mut plain = Tries::new(false);
+    fn possibly_run_call_retries_only_on_the_same_node() {
+        let mut plain = RetryState::new(false);
         plain.went(&node("a"), Epoch(1));
         assert!(again(&mut plain, CallError::Broken));
         let may = [("a", 1), ("a", 2), ("b", 1)].map(|(name, epoch)| plain.may_go(&node(name), Epoch(epoch)));
         assert_eq!(may, [true, false, false]);
-        let mut kept = Tries::new(true);
+        let mut kept = RetryState::new(true);
         kept.went(&node("a"), Epoch(1));
         assert!(again(&mut kept, CallError::Broken) && kept.may_go(&node("b"), Epoch(7)));
     }
 
     #[test]
-    fn after_a_break_a_refusal_is_not_the_whole_truth() {
-        let mut tries = Tries::new(true);
+    fn rejection_after_disconnect_is_unknown_outcome() {
+        let mut tries = RetryState::new(true);
         tries.went(&node("a"), Epoch(1));
         assert!(again(&mut tries, CallError::Broken));
-        let told = |failed| Tries { broke: true, ..Tries::new(true) }.failed(Mono(0), LEFT, failed);
+        let told = |failed| RetryState { broke: true, ..RetryState::new(true) }.failed(Mono(0), LEFT, failed);
         assert_eq!(told(refused(&code::BUSY)), Next::Told(CallError::Broken));
         assert_eq!(told(refused(&code::EXCEPTION)), Next::Told(refused(&code::EXCEPTION)));
         assert_eq!(told(CallError::Timeout), Next::Told(CallError::Timeout));
     }
 
     #[test]
-    fn who_broke_off_is_waited_for_while_there_is_time() {
-        let mut tries = Tries::new(true);
+    fn disconnected_node_is_awaited_until_deadline() {
+        let mut tries = RetryState::new(true);
         assert!(again(&mut tries, CallError::Broken));
         assert_eq!((tries.unsent(Mono(0)), tries.unsent(Mono(2_000_000))), (Unsent::Waits, Unsent::Unknown));
         assert_eq!(tries.failed(Mono(0), Span::millis(5), CallError::Broken), Next::Again);
-        assert_eq!(tries.unsent(Mono(5_000)), Unsent::Unknown, "its caller waits no longer");
+        assert_eq!(tries.unsent(Mono(5_000)), Unsent::Unknown, "the caller's deadline has passed");
     }
 }
