@@ -1,5 +1,5 @@
-//! The listeners: strangers are let in by the door, providers by their preface, and both are handed to a worker, where
-//! a provider proves who it is.
+//! The listeners. Clients pass admission control and providers send a preface; both are then handed to a
+//! worker, where a provider authenticates.
 
 use std::io;
 use std::net::SocketAddr;
@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use base::NodeId;
 use bytes::BytesMut;
-use net::hello::{Ours, Role};
+use net::admission::{HandshakeLimit, HandshakeSlot};
+use net::hello::{LocalIdentity, Role};
 use net::io::is_transient;
-use net::strangers::{Place, Strangers};
 use net::{NetIo, Security, preface};
 use node::Directory;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
@@ -18,46 +18,52 @@ use tokio::sync::Semaphore;
 use wire::code::Code;
 use wire::report;
 
-use crate::admission::{Admission, Door, Turned};
+use crate::admission::{Admission, AdmissionControl, Rejection};
 use crate::config;
-use crate::crew::Crew;
-use crate::worker::{Guest, Letter, Transport};
+use crate::pool::WorkerPool;
+use crate::worker::{Command, PendingProvider, Transport};
 
-/// How long accepting rests when the system has no room for another connection.
-const REST: Duration = Duration::from_millis(50);
-/// Refusals being written at once; beyond that a connection is closed without a word.
+/// Pause after a failed accept, such as when file descriptors run out.
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
+/// Maximum refusals being written at once. Further rejected connections are closed without one.
 const REFUSALS_MAX: usize = 256;
 const REFUSAL_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// One of the ports that clients knock at.
+/// A client-facing port.
 #[derive(Debug, Clone)]
 pub struct Port {
     pub transport: Transport,
-    /// The balancers that each connection must come from; `None`: clients come by themselves.
+    /// The trusted load balancers that connections must come from; `None` if clients connect directly.
     pub balancers: Option<Arc<[config::Net]>>,
-    /// Nothing can be said to a stranger before TLS stands, so who is refused is closed.
+    /// No refusal can be sent before the TLS handshake, so a rejected connection is just closed.
     pub tls: bool,
 }
 
 impl Port {
-    fn admit(&self, door: &Door, addr: SocketAddr) -> Result<Admission, Turned> {
+    fn admit(&self, limits: &AdmissionControl, addr: SocketAddr) -> Result<Admission, Rejection> {
         match &self.balancers {
-            None => door.admit(addr.ip()),
-            Some(nets) if nets.iter().any(|net| net.contains(addr.ip())) => door.admit_unknown(),
-            Some(_) => Err(Turned::ProxyUntrusted),
+            None => limits.admit(addr.ip()),
+            Some(nets) if nets.iter().any(|net| net.contains(addr.ip())) => limits.admit_unknown(),
+            Some(_) => Err(Rejection::ProxyUntrusted),
         }
     }
 }
 
 /// Accepts clients until the listener is dropped with its task.
-pub async fn clients<N: NetIo>(io: N, listener: N::Listener, port: Port, door: Door, crew: Arc<Crew<N>>) {
+pub async fn clients<N: NetIo>(
+    io: N,
+    listener: N::Listener,
+    port: Port,
+    limits: AdmissionControl,
+    pool: Arc<WorkerPool<N>>,
+) {
     let refusals = Arc::new(Semaphore::new(REFUSALS_MAX));
     loop {
         let Some((stream, addr)) = accept(&io, &listener).await else { continue };
-        let admission = match port.admit(&door, addr) {
+        let admission = match port.admit(&limits, addr) {
             Ok(admission) => admission,
             Err(why) => {
-                door.turned_away(why);
+                limits.count_rejection(why);
                 match why.code() {
                     Some(code) if !port.tls => refuse::<N>(&refusals, stream, port.transport, code),
                     _ => {}
@@ -65,49 +71,49 @@ pub async fn clients<N: NetIo>(io: N, listener: N::Listener, port: Port, door: D
                 continue;
             }
         };
-        let worker = crew.least_loaded();
+        let worker = pool.least_loaded();
         let stream = match io.detach(stream) {
             Ok(stream) => stream,
             Err(error) => {
-                tracing::debug!(%addr, %error, "a client was gone before it was taken in");
-                door.turned_away(Turned::Left);
+                tracing::debug!(%addr, %error, "client disconnected before handover to a worker");
+                limits.count_rejection(Rejection::Left);
                 continue;
             }
         };
         let transport = port.transport;
-        if worker.mailbox.post(Letter::Client { stream, addr, admission, transport }).is_err() {
-            // The stream went back with the letter and closes here; the client sees a reset and comes again.
-            door.turned_away(Turned::Handover);
+        if worker.mailbox.post(Command::Client { stream, addr, admission, transport }).is_err() {
+            // The returned command drops the stream; the client sees a reset and reconnects.
+            limits.count_rejection(Rejection::Handover);
         }
     }
 }
 
-/// What every provider's connection needs to become one.
+/// State that every provider handshake needs.
 #[derive(Debug, Clone)]
 pub struct Greeting {
     pub cluster: String,
     pub node: NodeId,
     pub directory: Directory,
     pub security: Security,
-    pub strangers: Strangers,
+    pub strangers: HandshakeLimit,
 }
 
-/// Accepts providers until the listener is dropped with its task. Each says in clear which worker it wants, and proves
-/// to that worker who it is: a connection can't change runtimes once TLS is around it.
-pub async fn providers<N: NetIo>(io: N, listener: N::Listener, greeting: Greeting, crew: Arc<Crew<N>>) {
+/// Accepts providers until the task is dropped. Each names its worker in a plaintext preface and
+/// authenticates there, because a TLS connection cannot move between runtimes.
+pub async fn providers<N: NetIo>(io: N, listener: N::Listener, greeting: Greeting, pool: Arc<WorkerPool<N>>) {
     loop {
         let Some((stream, addr)) = accept(&io, &listener).await else { continue };
         match greeting.strangers.enter(addr.ip()) {
             Ok(place) => {
-                let (io, crew, greeting) = (io.clone(), crew.clone(), greeting.clone());
-                tokio::spawn(hand_over(io, stream, addr, place, greeting, crew));
+                let (io, pool, greeting) = (io.clone(), pool.clone(), greeting.clone());
+                tokio::spawn(hand_over(io, stream, addr, place, greeting, pool));
             }
             Err(full) => provider_refused(full.label()),
         }
     }
 }
 
-/// Counts a connection of the provider port that came to nothing.
+/// Counts a rejected connection on the provider port.
 pub fn provider_refused(cause: &'static str) {
     metrics::counter!("linkstead_linkd_providers_refused_total", "cause" => cause).increment(1);
 }
@@ -116,54 +122,54 @@ async fn hand_over<N: NetIo>(
     io: N,
     mut stream: N::Stream,
     addr: SocketAddr,
-    place: Place,
+    place: HandshakeSlot,
     greeting: Greeting,
-    crew: Arc<Crew<N>>,
+    pool: Arc<WorkerPool<N>>,
 ) {
     let wanted = match preface::read(&mut stream).await {
         Ok(wanted) => wanted,
         Err(error) => {
             provider_refused(error.label());
-            tracing::debug!(%addr, %error, "a connection to the provider port was closed");
+            tracing::debug!(%addr, %error, "failed to read the provider preface; closing the connection");
             return;
         }
     };
-    // Nobody's worker is the first's: it says so after the hello.
+    // An unknown worker index goes to worker 0, which rejects it after the hello.
     let index = usize::try_from(wanted).unwrap_or(usize::MAX);
-    let at = if index < crew.workers.len() { index } else { 0 };
-    let worker = &crew.workers[at];
-    let ours = Ours {
+    let at = if index < pool.workers.len() { index } else { 0 };
+    let worker = &pool.workers[at];
+    let ours = LocalIdentity {
         cluster: greeting.cluster,
         node: greeting.node,
         role: Role::Linkd,
         epoch: greeting.directory.current_epoch(),
         worker: at as u32,
     };
-    let (conn, workers) = (crew.generation(), crew.workers.len());
+    let (conn, workers) = (pool.generation(), pool.workers.len());
     let Greeting { security, directory, .. } = greeting;
-    let guest = Box::new(Guest { addr, wanted, workers, conn, ours, security, directory, place });
-    let posted = io.detach(stream).map(|stream| worker.mailbox.post(Letter::Provider { stream, guest }));
+    let guest = Box::new(PendingProvider { addr, wanted, workers, conn, ours, security, directory, place });
+    let posted = io.detach(stream).map(|stream| worker.mailbox.post(Command::Provider { stream, guest }));
     if !matches!(posted, Ok(Ok(()))) {
         provider_refused("handover");
     }
 }
 
-/// The next connection. `None`: not now; an error that lasts is logged and retried after a rest.
+/// Accepts one connection. On an error, logs it unless transient, pauses and returns `None`.
 async fn accept<N: NetIo>(io: &N, listener: &N::Listener) -> Option<(N::Stream, SocketAddr)> {
     match io.accept(listener).await {
         Ok(accepted) => Some(accepted),
         Err(error) => {
             metrics::counter!("linkstead_linkd_accept_errors_total").increment(1);
             if !is_transient(&error) {
-                tracing::error!(%error, "accepting fails");
+                tracing::error!(%error, "failed to accept a connection; retrying");
             }
-            tokio::time::sleep(REST).await;
+            tokio::time::sleep(ACCEPT_BACKOFF).await;
             None
         }
     }
 }
 
-/// Tells a stranger why not, if the system has time for it.
+/// Sends a refusal, unless too many are already being sent.
 fn refuse<N: NetIo>(
     refusals: &Arc<Semaphore>,
     mut stream: N::Stream,
@@ -173,13 +179,13 @@ fn refuse<N: NetIo>(
     let Ok(permit) = refusals.clone().try_acquire_owned() else { return };
     tokio::spawn(async move {
         let _permit = permit;
-        // A stranger that doesn't read is closed all the same.
-        let _ = tokio::time::timeout(REFUSAL_TIMEOUT, tell(&mut stream, transport, code)).await;
+        // A client that does not read is closed anyway.
+        let _ = tokio::time::timeout(REFUSAL_TIMEOUT, send_refusal(&mut stream, transport, code)).await;
     });
 }
 
-/// Says why not, in the words of the transport, and closes.
-pub(crate) async fn tell(
+/// Sends a refusal in the transport's format and closes.
+pub(crate) async fn send_refusal(
     stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
     transport: Transport,
     code: &Code,
@@ -192,7 +198,7 @@ pub(crate) async fn tell(
             stream.shutdown().await
         }
         Transport::WebSocket => {
-            // Closing over an unread request would take the answer with it.
+            // Closing with an unread request would reset the connection and discard the response.
             let _request = stream.read(&mut [0; 2_048]).await?;
             net::ws::upgrade::refuse(stream, "503 Service Unavailable", code.name).await
         }
@@ -205,7 +211,7 @@ mod tests {
     use std::sync::atomic::{AtomicU32, Ordering};
     use tokio::io::DuplexStream;
 
-    /// A network without file descriptors for a while.
+    /// A network that is temporarily out of file descriptors.
     #[derive(Clone, Default)]
     struct Exhausted(Arc<AtomicU32>);
 
@@ -246,11 +252,11 @@ mod tests {
 
     /// Holds: BI-012.
     #[tokio::test(start_paused = true)]
-    async fn without_file_descriptors_accepting_rests_and_goes_on() {
+    async fn accept_backs_off_without_file_descriptors() {
         let (io, started) = (Exhausted::default(), tokio::time::Instant::now());
         while accept(&io, &()).await.is_none() {}
         let (asked, rested) = (io.0.load(Ordering::Relaxed), started.elapsed());
         assert_eq!(asked, 101);
-        assert!(rested >= REST * 100, "{asked} tries in {rested:?}");
+        assert!(rested >= ACCEPT_BACKOFF * 100, "{asked} tries in {rested:?}");
     }
 }

@@ -1,16 +1,16 @@
-//! How many may be inside: connections in all, per address, and not yet logged in. Shared by all workers. Who is turned
-//! away before a session began is counted here, by cause.
+//! Admission control, shared by all workers: limits on total, per-address and unauthenticated connections.
+//! Also counts connections rejected before a session began, by cause.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-use net::strangers::PerAddress;
+use net::admission::PerAddress;
 use parking_lot::Mutex;
 use wire::code::{self, Code};
 
-/// The caps of one linkd.
+/// Connection limits of one linkd.
 #[derive(Debug, Clone, Copy)]
 pub struct Caps {
     pub connections_max: usize,
@@ -18,80 +18,80 @@ pub struct Caps {
     pub unauthed_max: usize,
 }
 
-/// Why a connection became no session.
+/// Why a connection was rejected before it became a session.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Turned {
+pub enum Rejection {
     TooManyConnections,
     TooManyUnauthed,
     TooManyFromAddress,
-    /// Not one of the balancers that are believed.
+    /// The peer is not a trusted load balancer.
     ProxyUntrusted,
     ProxyMissing,
     ProxyUnreadable,
     Tls,
-    /// No request for a WebSocket, or not from a page that may.
+    /// Not a WebSocket upgrade request, or its origin is not allowed.
     Upgrade,
     HandshakeTimeout,
-    /// The client left before it was inside.
+    /// The client disconnected during the handshake.
     Left,
     /// The worker's mailbox was full.
     Handover,
     Stopping,
 }
 
-impl Turned {
-    pub const ALL: [Turned; 12] = [
-        Turned::TooManyConnections,
-        Turned::TooManyUnauthed,
-        Turned::TooManyFromAddress,
-        Turned::ProxyUntrusted,
-        Turned::ProxyMissing,
-        Turned::ProxyUnreadable,
-        Turned::Tls,
-        Turned::Upgrade,
-        Turned::HandshakeTimeout,
-        Turned::Left,
-        Turned::Handover,
-        Turned::Stopping,
+impl Rejection {
+    pub const ALL: [Rejection; 12] = [
+        Rejection::TooManyConnections,
+        Rejection::TooManyUnauthed,
+        Rejection::TooManyFromAddress,
+        Rejection::ProxyUntrusted,
+        Rejection::ProxyMissing,
+        Rejection::ProxyUnreadable,
+        Rejection::Tls,
+        Rejection::Upgrade,
+        Rejection::HandshakeTimeout,
+        Rejection::Left,
+        Rejection::Handover,
+        Rejection::Stopping,
     ];
 
     /// The counter's label.
     pub const fn as_str(self) -> &'static str {
         match self {
-            Turned::TooManyConnections => "too_many_connections",
-            Turned::TooManyUnauthed => "too_many_unauthed",
-            Turned::TooManyFromAddress => "too_many_from_address",
-            Turned::ProxyUntrusted => "proxy_untrusted",
-            Turned::ProxyMissing => "proxy_missing",
-            Turned::ProxyUnreadable => "proxy_unreadable",
-            Turned::Tls => "tls",
-            Turned::Upgrade => "upgrade",
-            Turned::HandshakeTimeout => "handshake_timeout",
-            Turned::Left => "left",
-            Turned::Handover => "handover",
-            Turned::Stopping => "stopping",
+            Rejection::TooManyConnections => "too_many_connections",
+            Rejection::TooManyUnauthed => "too_many_unauthed",
+            Rejection::TooManyFromAddress => "too_many_from_address",
+            Rejection::ProxyUntrusted => "proxy_untrusted",
+            Rejection::ProxyMissing => "proxy_missing",
+            Rejection::ProxyUnreadable => "proxy_unreadable",
+            Rejection::Tls => "tls",
+            Rejection::Upgrade => "upgrade",
+            Rejection::HandshakeTimeout => "handshake_timeout",
+            Rejection::Left => "left",
+            Rejection::Handover => "handover",
+            Rejection::Stopping => "stopping",
         }
     }
 
-    /// What the client is told, if a code exists for it.
+    /// The code sent to the client, if there is one.
     pub const fn code(self) -> Option<&'static Code> {
         match self {
-            Turned::TooManyConnections => Some(&code::TOO_MANY_CONNECTIONS),
-            Turned::TooManyUnauthed => Some(&code::TOO_MANY_UNAUTHED),
-            Turned::TooManyFromAddress => Some(&code::TOO_MANY_FROM_ADDRESS),
-            Turned::HandshakeTimeout => Some(&code::HANDSHAKE_TIMEOUT),
-            Turned::Stopping => Some(&code::SHUTTING_DOWN),
+            Rejection::TooManyConnections => Some(&code::TOO_MANY_CONNECTIONS),
+            Rejection::TooManyUnauthed => Some(&code::TOO_MANY_UNAUTHED),
+            Rejection::TooManyFromAddress => Some(&code::TOO_MANY_FROM_ADDRESS),
+            Rejection::HandshakeTimeout => Some(&code::HANDSHAKE_TIMEOUT),
+            Rejection::Stopping => Some(&code::SHUTTING_DOWN),
             _ => None,
         }
     }
 }
 
-/// Counts who is inside. A clone is the same door.
+/// Counts admitted connections. Clones share the counts.
 #[derive(Debug, Clone)]
-pub struct Door {
+pub struct AdmissionControl {
     caps: Caps,
     inside: Arc<Mutex<Inside>>,
-    turned: Arc<[AtomicU64; Turned::ALL.len()]>,
+    rejections: Arc<[AtomicU64; Rejection::ALL.len()]>,
 }
 
 #[derive(Debug, Default)]
@@ -101,51 +101,55 @@ struct Inside {
     per_address: PerAddress,
 }
 
-/// One connection's place; dropping it leaves.
+/// One connection's slot, released on drop.
 #[derive(Debug)]
 pub struct Admission {
-    door: Door,
-    /// `None`: a balancer has not said yet whose connection it is.
+    limits: AdmissionControl,
+    /// `None` until the load balancer has sent the client's address.
     address: Option<IpAddr>,
     authed: bool,
 }
 
-impl Door {
+impl AdmissionControl {
     pub fn new(caps: Caps) -> Self {
-        Self { caps, inside: Arc::default(), turned: Arc::default() }
+        Self { caps, inside: Arc::default(), rejections: Arc::default() }
     }
 
-    /// Lets a connection in, or says which cap refuses it. Who refuses counts it.
-    pub fn admit(&self, address: IpAddr) -> Result<Admission, Turned> {
+    /// Admits a connection or returns the limit that rejects it. The caller counts the rejection.
+    pub fn admit(&self, address: IpAddr) -> Result<Admission, Rejection> {
         let mut admission = self.admit_unknown()?;
         admission.comes_from(address)?;
         Ok(admission)
     }
 
-    /// Lets a connection in whose address is not known yet: it comes through a balancer.
-    pub fn admit_unknown(&self) -> Result<Admission, Turned> {
+    /// Admits a connection from a load balancer, whose client address is not known yet.
+    pub fn admit_unknown(&self) -> Result<Admission, Rejection> {
         let mut inside = self.inside.lock();
         if inside.connections >= self.caps.connections_max {
-            return Err(Turned::TooManyConnections);
+            return Err(Rejection::TooManyConnections);
         }
         if inside.unauthed >= self.caps.unauthed_max {
-            return Err(Turned::TooManyUnauthed);
+            return Err(Rejection::TooManyUnauthed);
         }
         inside.connections += 1;
         inside.unauthed += 1;
-        Ok(Admission { door: self.clone(), address: None, authed: false })
+        Ok(Admission { limits: self.clone(), address: None, authed: false })
     }
 
-    /// Counts one that was turned away.
-    pub fn turned_away(&self, why: Turned) {
-        if let Some(index) = Turned::ALL.iter().position(|&turned| turned == why) {
-            self.turned[index].fetch_add(1, Relaxed);
+    /// Counts a rejection.
+    pub fn count_rejection(&self, why: Rejection) {
+        if let Some(index) = Rejection::ALL.iter().position(|&rejections| rejections == why) {
+            self.rejections[index].fetch_add(1, Relaxed);
         }
     }
 
-    /// How many were turned away so far, by cause.
-    pub fn turned(&self) -> BTreeMap<&'static str, u64> {
-        Turned::ALL.iter().zip(self.turned.iter()).map(|(why, n)| (why.as_str(), n.load(Relaxed))).collect()
+    /// Returns the rejections so far, by cause.
+    pub fn rejections(&self) -> BTreeMap<&'static str, u64> {
+        Rejection::ALL
+            .iter()
+            .zip(self.rejections.iter())
+            .map(|(why, n)| (why.as_str(), n.load(Relaxed)))
+            .collect()
     }
 
     pub fn connections(&self) -> usize {
@@ -154,37 +158,67 @@ impl Door {
 }
 
 impl Admission {
-    /// The client's address is known now: its own cap may refuse it.
-    pub fn comes_from(&mut self, address: IpAddr) -> Result<(), Turned> {
+    /// Sets the client's address and applies the per-address limit.
+    pub fn comes_from(&mut self, address: IpAddr) -> Result<(), Rejection> {
         debug_assert!(self.address.is_none());
-        if !self.door.inside.lock().per_address.enter(address, self.door.caps.per_address_max) {
-            return Err(Turned::TooManyFromAddress);
+        if !self.limits.inside.lock().per_address.enter(address, self.limits.caps.per_address_max) {
+            return Err(Rejection::TooManyFromAddress);
         }
         self.address = Some(address);
         Ok(())
     }
 
-    pub fn door(&self) -> Door {
-        self.door.clone()
+    pub fn limits(&self) -> AdmissionControl {
+        self.limits.clone()
     }
 
-    /// The session logged in: it no longer counts as a stranger.
+    /// Stops counting the connection as unauthenticated.
     pub fn authed(&mut self) {
         if !self.authed {
             self.authed = true;
-            self.door.inside.lock().unauthed -= 1;
+            self.limits.inside.lock().unauthed -= 1;
         }
     }
 }
 
 impl Drop for Admission {
     fn drop(&mut self) {
-        let mut inside = self.door.inside.lock();
+        let mut inside = self.limits.inside.lock();
         inside.connections -= 1;
         inside.unauthed -= usize::from(!self.authed);
         if let Some(address) = self.address {
             inside.per_address.leave(address);
         }
+    }
+}
+
+#[deprecated(note = "renamed to `AdmissionControl`")]
+#[doc(hidden)]
+pub type Door = AdmissionControl;
+
+#[deprecated(note = "renamed to `Rejection`")]
+#[doc(hidden)]
+pub use Rejection as Turned;
+
+impl AdmissionControl {
+    #[deprecated(note = "renamed to `count_rejection`")]
+    #[doc(hidden)]
+    pub fn turned_away(&self, why: Rejection) {
+        self.count_rejection(why);
+    }
+
+    #[deprecated(note = "renamed to `rejections`")]
+    #[doc(hidden)]
+    pub fn turned(&self) -> BTreeMap<&'static str, u64> {
+        self.rejections()
+    }
+}
+
+impl Admission {
+    #[deprecated(note = "renamed to `limits`")]
+    #[doc(hidden)]
+    pub fn door(&self) -> AdmissionControl {
+        self.limits()
     }
 }
 
@@ -194,26 +228,26 @@ mod tests {
 
     /// Holds: BI-010.
     #[test]
-    fn each_cap_refuses_with_its_code_and_leaving_makes_room() {
-        let door = Door::new(Caps { connections_max: 3, per_address_max: 2, unauthed_max: 2 });
+    fn each_limit_rejects_until_a_slot_is_released() {
+        let limits = AdmissionControl::new(Caps { connections_max: 3, per_address_max: 2, unauthed_max: 2 });
         let (a, b): (IpAddr, IpAddr) = ("10.0.0.1".parse().unwrap(), "10.0.0.2".parse().unwrap());
-        let mut first = door.admit(a).unwrap();
-        let mut second = door.admit("::ffff:10.0.0.1".parse().unwrap()).unwrap();
-        assert_eq!(door.admit(b).unwrap_err(), Turned::TooManyUnauthed);
+        let mut first = limits.admit(a).unwrap();
+        let mut second = limits.admit("::ffff:10.0.0.1".parse().unwrap()).unwrap();
+        assert_eq!(limits.admit(b).unwrap_err(), Rejection::TooManyUnauthed);
         first.authed();
         second.authed();
-        assert_eq!(door.admit(a).unwrap_err(), Turned::TooManyFromAddress);
-        let third = door.admit(b).unwrap();
-        assert_eq!(door.admit(b).unwrap_err(), Turned::TooManyConnections);
+        assert_eq!(limits.admit(a).unwrap_err(), Rejection::TooManyFromAddress);
+        let third = limits.admit(b).unwrap();
+        assert_eq!(limits.admit(b).unwrap_err(), Rejection::TooManyConnections);
         drop((first, third));
-        assert!(door.admit(a).is_ok());
+        assert!(limits.admit(a).is_ok());
         drop(second);
-        let mut behind = door.admit_unknown().unwrap();
-        assert_eq!(door.connections(), 1);
+        let mut behind = limits.admit_unknown().unwrap();
+        assert_eq!(limits.connections(), 1);
         behind.comes_from(a).unwrap();
         drop(behind);
-        door.turned_away(Turned::Tls);
-        assert_eq!(door.turned()["tls"], 1);
-        assert_eq!((door.connections(), door.inside.lock().per_address.len()), (0, 0));
+        limits.count_rejection(Rejection::Tls);
+        assert_eq!(limits.rejections()["tls"], 1);
+        assert_eq!((limits.connections(), limits.inside.lock().per_address.len()), (0, 0));
     }
 }

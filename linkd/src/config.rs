@@ -26,7 +26,7 @@ mod modules;
 mod proxy;
 mod websocket;
 
-/// How a linkd holds its clients.
+/// Gateway settings.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Config {
@@ -34,107 +34,118 @@ pub struct Config {
     pub listen: SocketAddr,
     /// Where clients connect by WebSocket; `off` opens no port.
     pub ws_listen: Listen,
-    /// How a WebSocket begins and what it may carry.
+    /// WebSocket upgrade and message limits.
     pub websocket: WebSocket,
-    /// Whether a balancer stands in front that says whose each connection is. `required`: it does, and a connection
-    /// without its line is closed. For all client ports.
+    /// Whether a load balancer sends a PROXY header with each client's address. With `required`, connections
+    /// without the header are closed. Applies to all client ports.
     pub proxy_protocol: ProxyProtocol,
-    /// The balancers that are believed: addresses, or nets such as `10.0.0.0/8`. Others are closed.
+    /// Trusted load balancers: addresses, or networks such as `10.0.0.0/8`. Connections from others are
+    /// closed.
     pub proxy_from: Vec<Net>,
     /// Where providers connect.
     pub provider_listen: SocketAddr,
-    /// Threads that hold connections; 0 is half the cores, at least 1. At most 255.
+    /// Worker threads, at most 255. 0 means half the cores, at least 1.
     pub workers: usize,
-    /// How clients prove who they are. `open` believes them, and is for loopback only; `ticket` wants a signed ticket,
-    /// `jwt` a JSON Web Token, `module` asks the game's own code in a provider.
+    /// How clients authenticate. `open`: not at all, for loopback only. `ticket`: a signed ticket. `jwt`: a
+    /// JSON Web Token. `module`: the game's own code in a provider.
     pub auth: Auth,
-    /// `auth = "ticket"`.
+    /// Settings for `auth = "ticket"`.
     pub ticket: TicketConfig,
-    /// `auth = "jwt"`.
+    /// Settings for `auth = "jwt"`.
     pub jwt: JwtConfig,
-    /// Logins at once that wait for the directory or a provider; more are refused with BUSY.
+    /// Maximum concurrent logins waiting for the service manager or a provider. More are refused with BUSY.
     pub auths_max: usize,
-    /// `auth = "module"`: how long the provider has to answer; then the login is refused with TIMEOUT.
+    /// With `auth = "module"`, the timeout of the call to the provider. On expiry the login is refused with
+    /// TIMEOUT.
     pub auth_call_timeout: Time,
-    /// Failed logins of one address (of a /64 network, for IPv6) that are looked at each second; more are refused with
-    /// TOO_MANY_ATTEMPTS.
+    /// Failed logins per second allowed from one address (one /64 network for IPv6). Further attempts are
+    /// refused with TOO_MANY_ATTEMPTS.
     pub auth_failures_per_second: u32,
-    /// Failed logins of one address at once.
+    /// Burst of failed logins allowed from one address.
     pub auth_failures_burst: u32,
-    /// How often key files are read anew. SIGHUP does it at once.
+    /// How often key files are reloaded. SIGHUP reloads them immediately.
     pub keys_reload: Time,
-    /// Whether linkd speaks first: `first` sends the handshake that the ancestor's clients wait for, `none` stays
-    /// silent for bare clients.
+    /// Whether linkd starts the handshake. `first` sends the handshake that Zeze clients wait for; `none`
+    /// sends nothing, for bare clients.
     pub handshake: Handshake,
-    /// Where this linkd stands; providers of the same region are preferred. Empty prefers none.
+    /// Region of this linkd. Providers in the same region are preferred. Empty: no preference.
     pub region: String,
-    /// The prefixes that groups of providers register their modules under. Groups that connect are known by themselves;
-    /// one that is named here is known while none of it is connected.
+    /// Prefixes under which provider groups register their modules. Connected groups are discovered
+    /// automatically; a group listed here is known even while none of its providers is connected.
     pub module_prefixes: Vec<String>,
-    /// What this linkd allows of single modules, by the module's name: `[linkd.modules.Rank]`.
+    /// Per-module restrictions, by module name: `[linkd.modules.Rank]`.
     pub modules: BTreeMap<String, Module>,
-    /// Requests of one client that may wait for their answers at once; the next one is answered Busy.
+    /// Maximum in-flight requests per client. More are refused with BUSY.
     pub in_flight_max: usize,
     /// The largest payload a client may send; at most 2 MiB.
     pub frame_max: Size,
-    /// Bytes that may wait for one client; a client that reads slower is closed.
+    /// Send buffer limit per client. A client that exceeds it by reading too slowly is disconnected.
     pub out_queue_max: Size,
-    /// Client connections in all.
+    /// Maximum client connections.
     pub connections_max: usize,
-    /// Client connections from one address.
+    /// Maximum client connections from one address.
     pub per_address_max: usize,
-    /// Connections that have not logged in yet.
+    /// Maximum connections that have not logged in yet.
     pub unauthed_max: usize,
-    /// PROXY line, TLS and WebSocket upgrade must be done this long after a client connected.
+    /// Time from connect to finish the PROXY header, TLS handshake and WebSocket upgrade.
     pub handshake_timeout: Time,
-    /// A client must be logged in this long after it connected.
+    /// Time from connect to finish logging in.
     pub auth_timeout: Time,
-    /// A frame must be whole this long after its first byte.
+    /// Time from a frame's first byte to its last.
     pub frame_timeout: Time,
-    /// A client that takes nothing for this long while something waits for it is closed.
+    /// A client that reads nothing for this long while data is queued for it is disconnected.
     pub write_timeout: Time,
-    /// Frames that a client may send in a second, keep-alives included; 0 is no limit. Beyond the burst requests are
-    /// answered Busy, and keep-alives close; beyond twice the burst everything closes.
+    /// Frames per second per client, including keep-alives; 0 is unlimited. Beyond the burst, requests are
+    /// refused with BUSY and keep-alives close the connection. Beyond twice the burst, any frame closes it.
     pub frames_per_second: u32,
-    /// Frames that a client may send at once.
+    /// Burst of frames per client.
     pub frames_burst: u32,
-    /// Bytes that a client may send in a second; 0 is no limit. Beyond the burst as with frames.
+    /// Bytes per second per client; 0 is unlimited. Enforced like the frame rate.
     pub bytes_per_second: Size,
-    /// Bytes that a client may send at once; at least one frame of `frame_max`.
+    /// Burst of bytes per client; at least one frame of `frame_max`.
     pub bytes_burst: Size,
-    /// Bytes that may wait for one provider at one worker; at most 16 MiB. From 70 % on what is sheddable is given up,
-    /// from there on all requests are answered Busy but those of level `critical_plus` of sessions bound there.
+    /// Send buffer limit per provider and worker, at most 16 MiB. Above 70 %, sheddable traffic is dropped.
+    /// At the limit, requests are refused with BUSY, except `critical_plus` requests of sessions bound to
+    /// that provider.
     pub provider_backlog_max: Size,
-    /// Requests that go to one provider in a second; 0 is no limit. Each worker has an equal share.
+    /// Requests per second to one provider, split equally among workers; 0 is unlimited.
     pub provider_requests_per_second: u64,
-    /// Bytes that may leave for clients in a second; 0 is no limit. Each worker has an equal share. From 70 % on what is
-    /// sheddable is given up, from there on all but `critical` and `critical_plus`; answers and keep-alives never are.
+    /// Egress limit to all clients, split equally among workers; 0 is unlimited. Above 70 %, sheddable
+    /// traffic is dropped. At the limit, everything but `critical` and `critical_plus` is dropped. Responses
+    /// and keep-alives never are.
     pub out_bytes_per_second: Size,
-    /// Broadcasts that may be on their way at once in one worker; the next one is answered Busy.
+    /// Maximum broadcasts in progress per worker. More are refused with BUSY.
     pub broadcasts_max: usize,
     /// The largest frame that may be broadcast, header included.
     pub broadcast_max: Size,
-    /// A client not heard for this long is closed; 0s never closes.
+    /// A client that sends nothing for this long is disconnected; 0s disables the timeout.
     pub idle_timeout: Time,
-    /// The certificate that players see. With it the client ports speak TLS 1.3 and nothing else.
+    /// The certificate presented to players. If set, the client ports accept only TLS 1.3.
     pub tls: Tls,
-    /// Players may come in clear from beyond loopback: everybody on the way can read and change what they send.
+    /// Allows plaintext client connections beyond loopback. Anyone on the network path can read and modify
+    /// their traffic.
     pub insecure_client: bool,
-    /// Connections to the provider port that have not said yet who they are; more are closed.
+    /// Maximum pending handshakes on the provider port. Further connections are closed.
+    #[serde(alias = "pending_handshakes_max")]
+    #[schemars(extend("x-alias" = "pending_handshakes_max"))]
     pub strangers_max: usize,
-    /// Of these, connections from one address.
+    /// Maximum pending handshakes on the provider port from one address.
+    #[serde(alias = "pending_handshakes_per_address_max")]
+    #[schemars(extend("x-alias" = "pending_handshakes_per_address_max"))]
     pub strangers_per_address_max: usize,
 }
 
-/// Files of a players' port's certificate, PEM text. They are read again when they change.
+/// PEM files of the client ports' certificate, reloaded when they change.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Tls {
-    /// The certificate with this gateway's public name, and those between it and an authority. Empty: no TLS.
+    /// The certificate for this gateway's public name, followed by its intermediates. Empty: no TLS.
     pub cert: PathBuf,
     /// Its private key. Only its owner may read the file: mode 0600.
     pub key: PathBuf,
-    /// How often the files are looked at for changes; SIGHUP has them looked at once.
+    /// How often the files are checked for changes. SIGHUP triggers a check immediately.
+    #[serde(alias = "reload_interval")]
+    #[schemars(extend("x-alias" = "reload_interval"))]
     pub look: Time,
 }
 
@@ -159,7 +170,7 @@ impl Tls {
     }
 }
 
-/// Who speaks first on a client connection.
+/// Whether linkd starts the handshake on a client connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Handshake {
@@ -218,31 +229,32 @@ impl Default for Config {
 }
 
 impl Config {
-    /// Refuses what can't work, naming the key.
+    /// Validates the settings. The error names the key.
     pub fn check(&self) -> Result<(), BadSetting> {
         let bad = |key, why: String| Err(BadSetting::new("linkd", key, why));
         let beyond = |addr: &SocketAddr| !addr.ip().is_loopback();
         if let (Auth::Open, Some(addr)) = (self.auth, self.client_ports().find(beyond)) {
             return bad(
                 "auth",
-                format!("auth = \"open\" believes everybody, so it can't listen on {}", addr.ip()),
+                format!("auth = \"open\" does not authenticate clients, so it can't listen on {}", addr.ip()),
             );
         }
         if let Some(addr) = self.clear_beyond_loopback().filter(|_| !self.insecure_client) {
             let why = format!(
-                "players beyond loopback ({}) need TLS: set linkd.tls.cert and linkd.tls.key; or set \
-                 linkd.insecure_client = true, and everybody on the way can read and change what they send",
+                "players beyond loopback ({}) need TLS: set linkd.tls.cert and linkd.tls.key, or set \
+                     linkd.insecure_client = true to let anyone on the network path read and modify their \
+                     traffic",
                 addr.ip()
             );
             return bad("insecure_client", why);
         }
         for (key, path) in [("tls.cert", &self.tls.cert), ("tls.key", &self.tls.key)] {
             if self.tls.is_set() && path.as_os_str().is_empty() {
-                return bad(key, "certificate and key belong together; name both files".into());
+                return bad(key, "set both the certificate and the key".into());
             }
         }
         if self.strangers_max == 0 || self.strangers_per_address_max == 0 {
-            return bad("strangers_max", "a cap of 0 admits nobody".into());
+            return bad("strangers_max", "a limit of 0 would reject every connection".into());
         }
         self.check_auth()?;
         if self.frame_max.0 == 0 || self.frame_max.0 > u64::from(PAYLOAD_BYTES_CEILING) {
@@ -258,12 +270,12 @@ impl Config {
             return bad("workers", "a link sid has 8 bits for the worker, so at most 255".into());
         }
         if self.connections_max == 0 || self.per_address_max == 0 || self.unauthed_max == 0 {
-            return bad("connections_max", "a cap of 0 admits nobody".into());
+            return bad("connections_max", "a limit of 0 would reject every connection".into());
         }
         if self.proxy_protocol == ProxyProtocol::Required && self.proxy_from.is_empty() {
             return bad(
                 "proxy_from",
-                "proxy_protocol is required, so name the balancers that are believed".into(),
+                "proxy_protocol is required, so list the trusted load balancers".into(),
             );
         }
         self.check_guards()?;
@@ -277,7 +289,7 @@ impl Config {
         ];
         for (key, timeout) in timeouts {
             if timeout.span() == Span::ZERO {
-                return bad(key, "a time of 0s serves nobody".into());
+                return bad(key, "must be greater than 0s".into());
             }
         }
         Ok(())
@@ -305,7 +317,7 @@ impl Config {
         Ok(())
     }
 
-    /// What each worker may load one provider with.
+    /// Returns each worker's share of the per-provider limits.
     pub fn bounds(&self) -> Bounds {
         let share = self.provider_requests_per_second.div_ceil(self.worker_count() as u64);
         Bounds { backlog_bytes_max: self.provider_backlog_max.0, requests_per_second_max: share }
@@ -316,7 +328,7 @@ impl Config {
         std::iter::once(self.listen).chain(self.ws_listen.addr())
     }
 
-    /// A players' port that others than this machine reach and that speaks in clear.
+    /// Returns a plaintext client port that is reachable beyond loopback, if any.
     pub fn clear_beyond_loopback(&self) -> Option<SocketAddr> {
         let beyond = |addr: &SocketAddr| !addr.ip().to_canonical().is_loopback();
         self.client_ports().find(beyond).filter(|_| !self.tls.is_set())
@@ -355,7 +367,7 @@ mod tests {
     }
 
     #[test]
-    fn settings_that_cannot_work_are_refused_by_name() {
+    fn invalid_settings_are_rejected_by_key() {
         let refused = |change: fn(&mut Config)| {
             let mut config = Config::default();
             change(&mut config);

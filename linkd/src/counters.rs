@@ -1,4 +1,4 @@
-//! What a worker counts: plain padded counters of its own, summed when somebody looks.
+//! Per-worker counters, summed on read.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -28,7 +28,7 @@ struct Cells {
     dispatched: AtomicU64,
     /// By code, in the registry's order.
     refused: [AtomicU64; CODES],
-    /// Closed by us, by code.
+    /// Sessions closed by linkd, by code.
     closed_by: [AtomicU64; CODES],
     dropped: [AtomicU64; Loss::ALL.len()],
 }
@@ -55,7 +55,7 @@ pub struct Totals {
     /// Client connections now.
     pub sessions: u64,
     pub accepted: u64,
-    /// Of them, those by WebSocket.
+    /// The WebSocket share of `sessions` and `accepted`.
     pub websocket_sessions: u64,
     pub websocket_accepted: u64,
     pub closed: u64,
@@ -65,12 +65,12 @@ pub struct Totals {
     pub frames_out: u64,
     /// Client frames handed to providers.
     pub dispatched: u64,
-    /// Of them, those that were closed by us, by code.
+    /// Sessions closed by linkd, by code.
     pub closed_by: BTreeMap<&'static str, u64>,
-    /// Requests answered with a refusal, and by code.
+    /// Refused requests, in total and by code.
     pub refused: u64,
     pub refused_by: BTreeMap<&'static str, u64>,
-    /// Frames not delivered with nobody to tell, by cause.
+    /// Frames dropped without a response, by cause.
     pub dropped: BTreeMap<&'static str, u64>,
 }
 
@@ -79,7 +79,7 @@ fn add(cell: &AtomicU64, n: u64) {
     cell.store(cell.load(Relaxed).wrapping_add(n), Relaxed);
 }
 
-/// A code's place in the registry; what a game made up stands with the codes of operators.
+/// Returns a code's index in the registry. Game-defined codes count as KICKED.
 fn place(code: Option<&'static Code>) -> usize {
     let number = code.map_or(code::KICKED.number, |code| code.number);
     code::ALL.iter().position(|code| code.number == number).unwrap_or(0)
@@ -117,12 +117,12 @@ impl Counters {
         add(&self.0.dispatched, 1);
     }
 
-    /// With this RPC result.
+    /// Counts a request refused with this RPC result.
     pub fn refused(&self, result: i64) {
         add(&self.0.refused[place(Code::of_result(result))], 1);
     }
 
-    /// A session is closed by us, with the number of a code.
+    /// Counts a session that linkd closes with this code number.
     pub fn closing(&self, number: i32) {
         add(&self.0.closed_by[place(Code::find(number))], 1);
     }

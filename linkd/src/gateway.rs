@@ -1,4 +1,4 @@
-//! One linkd in a process: its listeners, its worker threads and its place in the directory.
+//! One linkd instance: its listeners, worker threads and registration at the service manager.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -8,40 +8,40 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::NodeId;
-use net::strangers::Strangers;
+use net::admission::HandshakeLimit;
 use net::{NetIo, Security, ServerTls, Tcp};
 use node::config::BadSetting;
 use node::directory::JoinError;
-use node::{Directory, Home, Service};
+use node::{Directory, Placement, Service};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 use wire::code::Code;
 
-use crate::admission::Door;
+use crate::admission::AdmissionControl;
 use crate::config::{Config, ProxyProtocol};
 use crate::counters::Totals;
-use crate::crew::{Crew, Ends, hire};
-use crate::router::{Found, Who};
-use crate::worker::{Letter, Shared, Transport};
-use crate::{acceptor, auth, groups, meters};
+use crate::pool::{Ends, WorkerPool, start_workers};
+use crate::router::{Found, SessionSelector};
+use crate::worker::{Command, Shared, Transport};
+use crate::{acceptor, auth, export, groups};
 
-/// The directory service that every linkd offers.
+/// The service name that every linkd registers.
 pub const SERVICE: &str = "linkd";
-/// How long an answer of a worker may take; a worker that is silent longer is stuck.
-const ANSWER: Duration = Duration::from_secs(2);
+/// Timeout for a worker's reply. A worker that takes longer is considered stuck.
+const REPLY_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// What a linkd is told by its process.
+/// Dependencies supplied by the hosting process.
 #[derive(Debug, Clone)]
 pub struct Env {
     pub cluster: String,
     pub node: NodeId,
     pub directory: Directory,
-    /// How this linkd and its providers prove to each other who they are.
+    /// How this linkd and its providers authenticate each other.
     pub security: Security,
-    /// What players see; `None` is a port in clear.
+    /// TLS for the client ports; `None` is plaintext.
     pub tls: Option<ServerTls>,
-    /// Keys of tickets beside those of `linkd.ticket.keys`, for keys that are in no file.
+    /// In-memory ticket keys, in addition to `linkd.ticket.keys`.
     pub ticket_keys: Vec<wire::ticket::Key>,
 }
 
@@ -53,7 +53,7 @@ impl Env {
     }
 }
 
-/// Why a linkd did not start. Nothing was opened that stays open.
+/// Why a linkd failed to start. Nothing is left open.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
     #[error(transparent)]
@@ -62,7 +62,7 @@ pub enum StartError {
     Listen { key: &'static str, error: io::Error },
     #[error(transparent)]
     Join(#[from] JoinError),
-    #[error("a worker thread could not be started: {0}")]
+    #[error("failed to spawn a worker thread: {0}")]
     Thread(io::Error),
 }
 
@@ -72,8 +72,8 @@ pub struct Linkd<N: NetIo = Tcp> {
     /// `None`: no WebSocket port.
     pub ws_addr: Option<SocketAddr>,
     pub provider_addr: SocketAddr,
-    pub(crate) crew: Arc<Crew<N>>,
-    pub(crate) door: Door,
+    pub(crate) pool: Arc<WorkerPool<N>>,
+    pub(crate) limits: AdmissionControl,
     pub(crate) directory: Directory,
     pub(crate) node: NodeId,
     accepting: Mutex<Vec<JoinHandle<()>>>,
@@ -82,27 +82,27 @@ pub struct Linkd<N: NetIo = Tcp> {
     pub(crate) shared: Shared,
 }
 
-/// The settings by themselves, and beside how this node proves who it is.
-fn judge(config: &Config, security: &Security) -> Result<(), BadSetting> {
+/// Validates the settings, alone and against this node's security mode.
+fn validate(config: &Config, security: &Security) -> Result<(), BadSetting> {
     config.check()?;
     if !security.may_listen(config.provider_listen) {
-        let why = "beyond loopback providers must prove who they are; give this node certificates";
+        let why = "providers beyond loopback must authenticate; give this node certificates";
         return Err(BadSetting::new("linkd", "provider_listen", why));
     }
     if let Some(listen) = config.clear_beyond_loopback() {
-        tracing::warn!(%listen, "linkd.insecure_client: players send in clear, tickets included");
+        tracing::warn!(%listen, "linkd.insecure_client is set: client traffic, including tickets, is unencrypted");
     }
     Ok(())
 }
 
-/// A port that listens.
+/// A bound listener.
 struct Open<N: NetIo> {
     listener: N::Listener,
     addr: SocketAddr,
 }
 
 impl<N: NetIo> Open<N> {
-    /// `key` is the setting that says `addr`.
+    /// `key` names the setting that `addr` came from.
     async fn at(net: &N, key: &'static str, addr: SocketAddr) -> Result<Self, StartError> {
         let listen = async {
             let listener = net.bind(addr).await?;
@@ -129,7 +129,8 @@ async fn open<N: NetIo>(net: &N, config: &Config) -> Result<Ports<N>, StartError
     Ok(Ports { clients, websockets, providers })
 }
 
-/// Starts a linkd: judges the settings, waits for the epoch, opens the ports, starts the workers and registers.
+/// Starts a linkd: validates the settings, waits for the epoch, binds the ports, starts the workers and
+/// registers.
 pub async fn start(config: &Config, env: Env) -> Result<Linkd, StartError> {
     start_over_tcp(config, env).await
 }
@@ -140,17 +141,17 @@ fn start_over_tcp(
     config: &Config,
     env: Env,
 ) -> Pin<Box<dyn Future<Output = Result<Linkd, StartError>> + Send + '_>> {
-    Box::pin(begin(Tcp, Home::Threads, config, env))
+    Box::pin(begin(Tcp, Placement::Threads, config, env))
 }
 
-/// Starts on the caller's current-thread runtime, inside its `LocalSet`, and over a network of the caller's: a simulated
-/// one, in which a linkd runs the same way each time. Starts no thread.
+/// Starts a linkd without threads, in the caller's `LocalSet` on a current-thread runtime. With a simulated
+/// network, the run is deterministic.
 pub async fn start_over<N: NetIo>(net: N, config: &Config, env: Env) -> Result<Linkd<N>, StartError> {
-    begin(net, Home::Here, config, env).await
+    begin(net, Placement::Here, config, env).await
 }
 
-async fn begin<N: NetIo>(net: N, home: Home, config: &Config, env: Env) -> Result<Linkd<N>, StartError> {
-    judge(config, &env.security)?;
+async fn begin<N: NetIo>(net: N, home: Placement, config: &Config, env: Env) -> Result<Linkd<N>, StartError> {
+    validate(config, &env.security)?;
     let gate = config.gate(&env)?;
     let epoch = env.directory.epoch().await?;
     let Ports { clients, websockets, providers } = open(&net, config).await?;
@@ -158,49 +159,50 @@ async fn begin<N: NetIo>(net: N, home: Home, config: &Config, env: Env) -> Resul
     let ws_addr = websockets.as_ref().map(|port| port.addr);
 
     let shared = Shared::new(config.worker_count(), gate);
-    let (crew, ends) = hire(&net, home, config, &env, &shared)?;
-    let crew = Arc::new(crew);
-    let door = Door::new(config.caps());
+    let (pool, ends) = start_workers(&net, home, config, &env, &shared)?;
+    let pool = Arc::new(pool);
+    let limits = AdmissionControl::new(config.caps());
     let greeting = acceptor::Greeting {
         cluster: env.cluster,
         node: env.node.clone(),
         directory: env.directory.clone(),
         security: env.security,
-        strangers: Strangers::new(config.strangers_max, config.strangers_per_address_max),
+        strangers: HandshakeLimit::new(config.strangers_max, config.strangers_per_address_max),
     };
     let tls = env.tls.is_some();
-    let let_in = |Open { listener, .. }: Open<N>, transport| {
+    let spawn_acceptor = |Open { listener, .. }: Open<N>, transport| {
         let port = port(config, tls, transport);
-        tokio::spawn(acceptor::clients(net.clone(), listener, port, door.clone(), crew.clone()))
+        tokio::spawn(acceptor::clients(net.clone(), listener, port, limits.clone(), pool.clone()))
     };
     let mut accepting = vec![
-        let_in(clients, Transport::Tcp),
-        tokio::spawn(acceptor::providers(net.clone(), providers.listener, greeting, crew.clone())),
+        spawn_acceptor(clients, Transport::Tcp),
+        tokio::spawn(acceptor::providers(net.clone(), providers.listener, greeting, pool.clone())),
     ];
-    accepting.extend(websockets.map(|port| let_in(port, Transport::WebSocket)));
+    accepting.extend(websockets.map(|port| spawn_acceptor(port, Transport::WebSocket)));
     let mut watching = vec![
-        tokio::spawn(meters::keep(crew.clone(), door.clone())),
+        tokio::spawn(export::run(pool.clone(), limits.clone())),
         tokio::spawn(groups::watch(env.directory.clone(), config.module_prefixes.clone(), shared.clone())),
     ];
     if shared.gate.has_keys() {
-        watching.push(tokio::spawn(auth::keep_keys(shared.gate.clone(), config.keys_reload.0)));
+        watching
+            .push(tokio::spawn(auth::reload_keys_periodically(shared.gate.clone(), config.keys_reload.0)));
     }
     env.directory.register(vec![Service {
         name: SERVICE.into(),
         version: 0,
         address: env.directory.reachable(provider_addr),
         region: config.region.clone(),
-        extra: addresses(&env.directory, crew.workers.len(), client_addr, ws_addr),
+        extra: addresses(&env.directory, pool.workers.len(), client_addr, ws_addr),
     }]);
-    tracing::info!(node = %env.node, %epoch, %client_addr, %provider_addr, workers = crew.workers.len(), "linkd runs");
+    tracing::info!(node = %env.node, %epoch, %client_addr, %provider_addr, workers = pool.workers.len(), "linkd runs");
     let (directory, node) = (env.directory, env.node);
     let (accepting, ends) = (Mutex::new(accepting), Mutex::new(ends));
     Ok(Linkd {
         client_addr,
         ws_addr,
         provider_addr,
-        crew,
-        door,
+        pool,
+        limits,
         directory,
         node,
         accepting,
@@ -210,7 +212,7 @@ async fn begin<N: NetIo>(net: N, home: Home, config: &Config, env: Env) -> Resul
     })
 }
 
-/// What the directory says of a linkd beside where providers reach it.
+/// Extra registration data: the worker count and the client addresses.
 fn addresses(
     directory: &Directory,
     workers: usize,
@@ -230,34 +232,39 @@ fn port(config: &Config, tls: bool, transport: Transport) -> acceptor::Port {
 }
 
 impl<N: NetIo> Linkd<N> {
-    /// Closes the client port: nobody new is let in, those inside stay.
+    /// Stops accepting connections. Existing sessions continue.
     pub fn close_port(&self) {
         for task in self.accepting.lock().drain(..) {
             task.abort();
         }
     }
 
-    /// Ends the sessions of an account, or one session. Answers how many there were.
-    pub async fn kick(&self, who: Who, code: &'static Code, text: &str) -> usize {
+    /// Ends one session, or all sessions of an account. Returns how many were ended.
+    pub async fn kick(&self, who: SessionSelector, code: &'static Code, text: &str) -> usize {
         let mut sum = 0;
-        for worker in &self.crew.workers {
+        for worker in &self.pool.workers {
             let (kicked, answer) = oneshot::channel();
-            let letter = Letter::Kick { who: who.clone(), code, text: text.into(), kicked };
-            if worker.mailbox.post(letter).is_ok() {
-                sum += tokio::time::timeout(ANSWER, answer).await.ok().and_then(Result::ok).unwrap_or(0);
+            let message = Command::Kick { who: who.clone(), code, text: text.into(), kicked };
+            if worker.mailbox.post(message).is_ok() {
+                sum +=
+                    tokio::time::timeout(REPLY_TIMEOUT, answer).await.ok().and_then(Result::ok).unwrap_or(0);
             }
         }
         sum
     }
 
-    /// The sessions that are meant, wherever they are.
-    pub async fn lookup(&self, who: Who) -> Vec<Found> {
+    /// Returns the matching sessions from all workers.
+    pub async fn lookup(&self, who: SessionSelector) -> Vec<Found> {
         let mut all = Vec::new();
-        for worker in &self.crew.workers {
+        for worker in &self.pool.workers {
             let (found, answer) = oneshot::channel();
-            if worker.mailbox.post(Letter::Lookup { who: who.clone(), found }).is_ok() {
+            if worker.mailbox.post(Command::Lookup { who: who.clone(), found }).is_ok() {
                 all.extend(
-                    tokio::time::timeout(ANSWER, answer).await.ok().and_then(Result::ok).unwrap_or_default(),
+                    tokio::time::timeout(REPLY_TIMEOUT, answer)
+                        .await
+                        .ok()
+                        .and_then(Result::ok)
+                        .unwrap_or_default(),
                 );
             }
         }
@@ -266,22 +273,22 @@ impl<N: NetIo> Linkd<N> {
 
     /// Client connections now.
     pub fn connections(&self) -> usize {
-        self.door.connections()
+        self.limits.connections()
     }
 
     pub fn totals(&self) -> Totals {
-        self.crew.totals()
+        self.pool.totals()
     }
 
-    /// Closes the ports and every session with SHUTTING_DOWN, waits until their last words are written, and ends the
-    /// workers. The directory keeps this node until its process leaves.
+    /// Closes the ports, closes every session with SHUTTING_DOWN, waits for the final frames to be written
+    /// and stops the workers. The node stays registered until its process leaves the service manager.
     pub async fn stop(&self) {
         self.close_port();
         self.watching.iter().for_each(JoinHandle::abort);
         let mut stopped = Vec::new();
-        for worker in &self.crew.workers {
+        for worker in &self.pool.workers {
             let (done, wait) = oneshot::channel();
-            if worker.mailbox.post(Letter::Stop(done)).is_ok() {
+            if worker.mailbox.post(Command::Stop(done)).is_ok() {
                 stopped.push(wait);
             }
         }
@@ -292,7 +299,7 @@ impl<N: NetIo> Linkd<N> {
         let ends: Ends = self.ends.lock().drain(..).collect();
         for end in ends {
             if end.await.is_err() {
-                tracing::error!(node = %self.node, "a worker ended by a panic");
+                tracing::error!(node = %self.node, "a linkd worker panicked");
             }
         }
     }

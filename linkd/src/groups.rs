@@ -1,5 +1,5 @@
-//! Which modules anybody has registered, so that a client hears "not now" rather than "never". Each group of providers
-//! registers its modules under a prefix of its own.
+//! Tracks the registered modules, to distinguish NO_PROVIDER (temporary) from UNKNOWN_MODULE (permanent).
+//! Each provider group registers its modules under its own prefix.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,12 +11,12 @@ use tokio::sync::watch;
 
 use crate::worker::Shared;
 
-/// How often the lists are looked at. That a list is complete, and that a group has come, nobody says by themselves.
-const LOOK: Duration = Duration::from_millis(100);
-/// Groups that are followed. With more, no module is "never".
+/// Poll interval. There is no notification when a list becomes complete or a new group connects.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// Maximum tracked provider groups. With more, no module is reported as unknown.
 const GROUPS_MAX: usize = 64;
 
-/// One group as the directory lists it.
+/// One provider group as the service manager lists it.
 struct Group {
     services: watch::Receiver<Arc<Services>>,
     /// `None` until its first list came.
@@ -24,7 +24,7 @@ struct Group {
 }
 
 impl Group {
-    /// False: whoever kept the list is gone.
+    /// Applies a changed service list. Returns false if the subscription has ended.
     fn look(&mut self, prefix: &str) -> bool {
         let changed = self.services.has_changed();
         if let Ok(true) = changed {
@@ -35,13 +35,14 @@ impl Group {
     }
 }
 
-/// The module that a service's name means. Other nodes chose the names, so most of what could stand there is none.
+/// Parses a module id from a service name. Other nodes choose the names, so they may be anything.
 fn module(prefix: &str, name: &str) -> Option<ModuleId> {
     name.strip_prefix(prefix)?.parse().ok().map(ModuleId)
 }
 
-/// Keeps the list of registered modules: of the groups that are configured, and of every group that has ever connected.
-/// Nothing is "never" before each group's first list has come, or while the directory is away or warming.
+/// Maintains the registered modules of every configured or ever-connected provider group. No module is
+/// reported as unknown before each group's first list has arrived, or while the service manager is
+/// unreachable or warming up.
 pub async fn watch(directory: Directory, prefixes: Vec<String>, shared: Shared) {
     let mut known: BTreeSet<String> = prefixes.into_iter().collect();
     let mut groups: BTreeMap<String, Group> = BTreeMap::new();
@@ -68,7 +69,7 @@ pub async fn watch(directory: Directory, prefixes: Vec<String>, shared: Shared) 
         if shared.registered.load().as_deref() != ids.as_ref() {
             shared.registered.store(ids.map(Arc::new));
         }
-        tokio::time::sleep(LOOK).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -78,11 +79,11 @@ mod tests {
 
     use super::*;
 
-    /// A name that means no module is passed over, whatever it looks like, and the others count.
+    /// Malformed names are skipped and the others still count.
     ///
     /// Holds: Q33.
     #[test]
-    fn services_that_are_no_modules_are_passed_over() {
+    fn services_that_are_not_modules_are_skipped() {
         let names = ["m/7", "m/", "m/x", "m/8#9", "m/99999999999", "m7", "", "#", "m/-", "m/8"];
         let game = NodeId::new("game-1").unwrap();
         let instance = |name: &str| node::directory::Instance {

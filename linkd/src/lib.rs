@@ -1,31 +1,32 @@
-//! The gateway: holds the players' connections and routes each protocol by its module. It has no game state and no
-//! database.
+//! The gateway: holds the players' connections and routes each protocol by its module. It has no game state
+//! and no database.
 //!
-//! | module | is |
+//! | module | purpose |
 //! |---|---|
 //! | [`config`] | the `[linkd]` section |
-//! | [`gateway`] | one linkd in a process: start, status, kick, stop |
-//! | [`crew`] | its workers |
+//! | [`gateway`] | one linkd instance: start, status, kick, stop |
+//! | [`pool`] | the worker pool |
 //! | [`acceptor`] | the listeners |
-//! | [`auth`] | who players are: tickets, tokens, the game's own judgement |
-//! | [`admission`] | the door: how many may be inside |
-//! | [`worker`] | one thread: connections in, bytes out |
-//! | [`router`] | the core: where each frame goes |
-//! | [`operator`], `status` | what an operator may ask and see |
-//! | `groups` | which modules there are at all |
-//! | [`counters`], `meters`, [`mailbox`] | what workers count and monitoring sees, and how threads reach them |
+//! | [`auth`] | authentication by ticket, token or provider |
+//! | [`admission`] | connection limits |
+//! | [`worker`] | one thread's connections and I/O |
+//! | [`router`] | the sans-I/O core that routes each frame |
+//! | [`operator`], `status` | the ops port |
+//! | `groups` | the registered modules |
+//! | [`counters`], `export` | per-worker counters and their export as metrics |
+//! | [`mailbox`] | the command queue into a worker |
 
 pub mod acceptor;
 pub mod admission;
 pub mod auth;
 pub mod config;
 pub mod counters;
-pub mod crew;
+mod export;
 pub mod gateway;
 mod groups;
 pub mod mailbox;
-mod meters;
 pub mod operator;
+pub mod pool;
 pub mod router;
 mod status;
 pub mod worker;
@@ -33,3 +34,7 @@ pub mod worker;
 pub use config::Config;
 pub use gateway::{Env, Linkd, StartError, start, start_over};
 pub use operator::Operator;
+
+#[deprecated(note = "renamed to `pool`")]
+#[doc(hidden)]
+pub use pool as crew;

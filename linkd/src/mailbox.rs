@@ -1,9 +1,9 @@
-//! What crosses between threads: a bounded queue into one worker, and a bell.
+//! A bounded queue from other threads into one worker, with a wakeup.
 
-mod letters;
 mod parts;
+mod queue;
 
-pub use letters::Mailbox;
+pub use queue::Mailbox;
 
 #[cfg(test)]
 mod tests {
@@ -12,7 +12,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn who_waits_on_a_letter_to_a_closed_box_waits_no_more() {
+    async fn close_drops_queued_messages() {
         let mailbox = Mailbox::new(2);
         let (opened, waits) = oneshot::channel::<()>();
         assert!(mailbox.post(opened).is_ok());
@@ -22,7 +22,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn letters_arrive_in_order_and_the_box_is_bounded() {
+    async fn mailbox_is_ordered_and_bounded() {
         let mailbox = Mailbox::new(2);
         mailbox.post(1).unwrap();
         mailbox.post(2).unwrap();

@@ -1,4 +1,4 @@
-//! What an operator may ask of a linkd.
+//! Ops-port operations of a linkd.
 
 use std::sync::Arc;
 
@@ -6,7 +6,7 @@ use node::admin::{Kick, Operate, OperateError, Target, topology_json};
 use node::{Directory, Shutdown};
 use serde_json::Value;
 
-use crate::router::Who;
+use crate::router::SessionSelector;
 use crate::{Linkd, status};
 
 /// A linkd as its ops port shows it.
@@ -29,7 +29,7 @@ impl Operate for Operator {
 
     async fn kick(&self, kick: Kick) -> Result<u32, OperateError> {
         let who = who(kick.target);
-        // Codes are few and `&'static` wherever they come from; this one was looked up in the registry by number.
+        // The worker needs a `&'static Code`, so look it up in the registry.
         let code = wire::Code::find(kick.code.number).unwrap_or(&wire::code::KICKED);
         let kicked = self.linkd.kick(who, code, &kick.text).await;
         Ok(u32::try_from(kicked).unwrap_or(u32::MAX))
@@ -50,9 +50,9 @@ impl Operate for Operator {
     }
 }
 
-fn who(target: Target) -> Who {
+fn who(target: Target) -> SessionSelector {
     match target {
-        Target::Account(account) => Who::Account(account),
-        Target::LinkSid(sid) => Who::Sid(sid),
+        Target::Account(account) => SessionSelector::Account(account),
+        Target::LinkSid(sid) => SessionSelector::Sid(sid),
     }
 }

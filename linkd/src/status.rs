@@ -1,4 +1,4 @@
-//! What a linkd shows of itself: `/status`, and the sessions an operator looks for.
+//! JSON for `/status` and session lookups.
 
 use std::collections::BTreeMap;
 
@@ -7,10 +7,10 @@ use net::NetIo;
 use serde_json::{Value, json};
 
 use crate::Linkd;
-use crate::router::{Found, Seen, Summary};
+use crate::router::{Found, ProviderStatus, Summary};
 
 impl<N: NetIo> Linkd<N> {
-    /// What every worker saw at its last tick, put together. Waits for nobody.
+    /// Merges the workers' snapshots from their last ticks. Does not block.
     pub fn summary(&self) -> Summary {
         let mut all = Summary::default();
         for one in self.shared.summaries.iter().map(|summary| summary.load_full()) {
@@ -21,15 +21,15 @@ impl<N: NetIo> Linkd<N> {
             all.clashes.extend(one.clashes.clone());
             all.hot.add(&one.hot);
             for (node, seen) in &one.providers {
-                // Disabled is who no worker chooses any more.
+                // A provider is disabled only once every worker has disabled it.
                 let disabled = seen.disabled && all.providers.get(node).is_none_or(|before| before.disabled);
-                all.providers.insert(node.clone(), Seen { disabled, ..seen.clone() });
+                all.providers.insert(node.clone(), ProviderStatus { disabled, ..seen.clone() });
             }
         }
         all
     }
 
-    /// What `/status` shows.
+    /// Returns the body of `/status`.
     pub fn status(&self) -> Value {
         let summary = self.summary();
         let providers: BTreeMap<_, _> =
@@ -48,7 +48,7 @@ impl<N: NetIo> Linkd<N> {
             "client_addr": self.client_addr.to_string(),
             "ws_addr": self.ws_addr.map(|addr| addr.to_string()),
             "provider_addr": self.provider_addr.to_string(),
-            "workers": self.crew.workers.len(),
+            "workers": self.pool.workers.len(),
             "sessions": summary.sessions,
             "authed": summary.authed,
             "providers": providers,
@@ -57,12 +57,12 @@ impl<N: NetIo> Linkd<N> {
             "hot_accounts": summary.hot.top().into_iter().map(hot).collect::<Vec<_>>(),
             "auth_failures": self.shared.gate.failures(),
             "totals": self.totals(),
-            "turned_away": self.door.turned(),
+            "turned_away": self.limits.rejections(),
         })
     }
 }
 
-fn provider(seen: &Seen) -> Value {
+fn provider(seen: &ProviderStatus) -> Value {
     json!({
         "server_id": seen.server.0,
         "app_version": seen.app_version.to_string(),
@@ -75,7 +75,7 @@ fn provider(seen: &Seen) -> Value {
     })
 }
 
-/// A session that was looked for. Its number is a text, since JSON readers round numbers of this size.
+/// Formats a lookup result. The sid is a string, because JSON parsers round numbers of this size.
 pub fn found(found: &Found) -> Value {
     let binds: BTreeMap<_, _> =
         found.binds.iter().map(|(module, node)| (module.to_string(), node.to_string())).collect();
@@ -98,7 +98,7 @@ mod tests {
 
     /// Holds: C-08.
     #[test]
-    fn a_session_that_was_found_has_its_numbers_exactly() {
+    fn lookup_json_preserves_64_bit_ids() {
         for number in [1, (1 << 53) + 1, u64::MAX] {
             let session = Found {
                 sid: LinkSid(number),

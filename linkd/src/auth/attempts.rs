@@ -1,5 +1,5 @@
-//! How often logins from one address may fail. Whoever fails faster is refused before any proof is looked at, so that
-//! guessing costs the gateway nothing.
+//! Per-address rate limit on failed logins. An address over the limit is refused before its credentials are
+//! verified, so guessing costs the gateway nothing.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -9,11 +9,11 @@ use parking_lot::Mutex;
 
 use crate::router::{Bucket, Rate};
 
-/// Addresses remembered at once, in two halves: when the newer half is full, the older one is forgotten. Who comes from
-/// that many addresses is held back by the caps of the door.
+/// Maximum tracked addresses, in two generations: when the newer is full, the older is dropped. An attacker
+/// with that many addresses is limited by admission control.
 const ADDRESSES_MAX: usize = 65_536;
 
-/// The table of all workers.
+/// Failed logins by address, shared by all workers.
 #[derive(Debug)]
 pub struct Attempts {
     failures: Rate,
@@ -32,7 +32,7 @@ impl Attempts {
         Self { failures, halves: Mutex::default() }
     }
 
-    /// Whether another try is looked at.
+    /// Returns whether another attempt from `address` may be verified.
     pub fn allowed(&self, now: Mono, address: IpAddr) -> bool {
         let address = network(address);
         let halves = self.halves.lock();
@@ -40,7 +40,7 @@ impl Attempts {
         failed.is_none_or(|failed| failed.has_room(now, self.failures, 1))
     }
 
-    /// A try failed.
+    /// Records a failed attempt.
     pub fn failed(&self, now: Mono, address: IpAddr) {
         let address = network(address);
         let mut halves = self.halves.lock();
@@ -49,7 +49,7 @@ impl Attempts {
         if halves.newer.len() >= ADDRESSES_MAX / 2 && !halves.newer.contains_key(&address) {
             halves.older = std::mem::take(&mut halves.newer);
         }
-        // Tries that were under way already prolong the wait by one at most.
+        // Attempts already in flight extend the wait by at most one.
         failed.take_at_most(now, self.failures, 1, 1);
         halves.newer.insert(address, failed);
     }
@@ -61,7 +61,7 @@ impl Attempts {
     }
 }
 
-/// Who counts as one: an IPv4 address, or the /64 network that one customer of IPv6 has.
+/// The rate-limit key: an IPv4 address, or an IPv6 customer's /64 network.
 fn network(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V6(v6) => IpAddr::V6((v6.to_bits() >> 64 << 64).into()),
@@ -76,7 +76,7 @@ mod tests {
 
     /// Holds: BI-026.
     #[test]
-    fn a_burst_and_then_so_many_a_second() {
+    fn failures_are_limited_by_burst_and_rate() {
         let attempts = Attempts::new(10, 20);
         let (a, b): (IpAddr, IpAddr) = ("10.0.0.1".parse().unwrap(), "10.0.0.2".parse().unwrap());
         let mut now = Mono(5_000_000);
@@ -95,8 +95,8 @@ mod tests {
         assert_eq!(tries(now, 10_000), 9);
         now += Span::secs(60);
         assert_eq!(tries(now, 10_000), 20);
-        assert!(attempts.allowed(now, b), "another address pays for itself");
-        // A failure that was under way already does not prolong the wait beyond one more.
+        assert!(attempts.allowed(now, b), "other addresses are unaffected");
+        // Failures already in flight extend the wait by at most one.
         for _ in 0..1_000 {
             attempts.failed(now, a);
         }
@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn a_customers_network_counts_as_one() {
+    fn an_ipv6_network_counts_as_one_address() {
         let attempts = Attempts::new(1, 1);
         let address = |text: &str| -> IpAddr { text.parse().unwrap() };
         attempts.failed(Mono(0), address("2001:db8::1"));
@@ -116,7 +116,7 @@ mod tests {
 
     /// Holds: BI-026.
     #[test]
-    fn a_spray_of_addresses_takes_bounded_memory() {
+    fn many_addresses_use_bounded_memory() {
         let attempts = Attempts::new(1, 1);
         for n in 0..300_000u32 {
             attempts.failed(Mono(0), IpAddr::V4(n.into()));

@@ -10,15 +10,15 @@ use serde::{Deserialize, Serialize};
 use super::attempts::Attempts;
 use super::jwt::Tokens;
 use super::ticket::{Replay, Tickets, Used};
-use super::{Gate, Way};
+use super::{AuthMode, Authenticator};
 use crate::config::Config;
 use crate::gateway::Env;
 
-/// How clients prove who they are.
+/// How clients authenticate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Auth {
-    /// Every account is believed. For loopback only.
+    /// Accepts any account name unverified. For loopback only.
     Open,
     /// By a ticket that a login service has signed.
     Ticket,
@@ -28,23 +28,24 @@ pub enum Auth {
     Module,
 }
 
-/// Tickets.
+/// Ticket authentication.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct TicketConfig {
-    /// Files of the public keys that tickets may be signed with; `linkstead ticket keygen` writes them. Read anew every
-    /// `linkd.keys_reload` and at SIGHUP.
+    /// Public key files for verifying tickets, as written by `linkstead ticket keygen`. Reloaded every
+    /// `linkd.keys_reload` and on SIGHUP.
     pub keys: Vec<PathBuf>,
-    /// Where used tickets are remembered. `directory`: one memory for all linkds. `local`: each linkd its own, so that
-    /// a ticket can be used once at each of them, and again after a restart.
+    /// Where used tickets are recorded. `service_manager` (or `directory`): shared by all linkds. `local`: in
+    /// each linkd's memory, so a ticket can be used once per linkd, and again after a restart.
     pub replay: ReplayConfig,
-    /// Used tickets that `local` remembers; at the bound logins are refused with BUSY.
+    /// Maximum used tickets that `local` records. At the limit, logins are refused with BUSY.
     pub replay_local_max: usize,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ReplayConfig {
+    #[serde(alias = "service_manager")]
     Directory,
     Local,
 }
@@ -53,27 +54,28 @@ pub enum ReplayConfig {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct JwtConfig {
-    /// The keys that tokens may be signed with, each for one algorithm only.
+    /// Keys for verifying tokens, each restricted to one algorithm.
     pub keys: Vec<JwtKey>,
-    /// What must stand in the claim `aud`.
+    /// Required value of the `aud` claim.
     pub audience: String,
-    /// What must stand in the claim `iss`; empty: it is not looked at.
+    /// Required value of the `iss` claim. Empty: not checked.
     pub issuer: String,
-    /// Whether the claim `nbf` must be there. When it is there it counts in any case, and `exp` must always be there.
+    /// Whether the `nbf` claim is required. It is enforced whenever present; `exp` is always required.
     pub require_nbf: bool,
     /// The claim that names the account.
     pub account_claim: String,
-    /// Whether a token is good for one login only, by its claim `jti`, remembered as `linkd.ticket.replay` says.
+    /// Whether a token is valid for one login only. Its `jti` claim is recorded as set by
+    /// `linkd.ticket.replay`.
     pub single_use: bool,
-    /// How far clocks may be apart.
+    /// Tolerated clock skew.
     pub leeway: Time,
 }
 
-/// One key of tokens.
+/// A token verification key.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct JwtKey {
-    /// The `kid` in a token's header that names it; empty: tokens without one.
+    /// The `kid` header value that selects this key. Empty: tokens without a `kid`.
     pub kid: String,
     /// The one algorithm that it is used with.
     pub algorithm: Algorithm,
@@ -81,14 +83,14 @@ pub struct JwtKey {
     pub file: PathBuf,
 }
 
-/// Algorithms of tokens. `none` is not among them.
+/// Signature algorithms. `none` is not supported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub enum Algorithm {
     #[default]
     EdDSA,
     ES256,
     RS256,
-    /// Whoever checks these can also make them.
+    /// Symmetric: any holder of the key can also issue tokens.
     HS256,
 }
 
@@ -127,10 +129,13 @@ impl JwtConfig {
             return bad("jwt.keys", "auth = \"jwt\" needs at least one key".into());
         }
         if self.audience.is_empty() {
-            return bad("jwt.audience", "without it a token for any other service would be good here".into());
+            return bad(
+                "jwt.audience",
+                "must be set, or tokens for any other service would be accepted".into(),
+            );
         }
         if self.account_claim.is_empty() {
-            return bad("jwt.account_claim", "some claim must name the account".into());
+            return bad("jwt.account_claim", "must name the claim that holds the account".into());
         }
         for (at, key) in self.keys.iter().enumerate() {
             if self.keys[..at].iter().any(|other| other.kid == key.kid) {
@@ -142,7 +147,7 @@ impl JwtConfig {
 }
 
 impl Config {
-    /// Refuses what can't work about logins, naming the key.
+    /// Validates the authentication settings. The error names the key.
     pub fn check_auth(&self) -> Result<(), BadSetting> {
         self.ticket.check()?;
         if self.auth == Auth::Jwt {
@@ -156,13 +161,13 @@ impl Config {
             ("keys_reload", self.keys_reload.0.is_zero()),
         ];
         match zero.into_iter().find(|(_, zero)| *zero) {
-            Some((key, _)) => bad(key, "0 would let nobody in".into()),
+            Some((key, _)) => bad(key, "0 would refuse every login".into()),
             None => Ok(()),
         }
     }
 
-    /// Who lets players in; reads the key files.
-    pub fn gate(&self, env: &Env) -> Result<Gate, BadSetting> {
+    /// Reads the key files and builds the authenticator.
+    pub fn gate(&self, env: &Env) -> Result<Authenticator, BadSetting> {
         let attempts = Attempts::new(self.auth_failures_per_second, self.auth_failures_burst);
         let replay = || match self.ticket.replay {
             ReplayConfig::Directory => {
@@ -170,10 +175,12 @@ impl Config {
             }
             ReplayConfig::Local => Replay::Local(Arc::new(Used::new(self.ticket.replay_local_max))),
         };
-        let way = match self.auth {
+        let mode = match self.auth {
             Auth::Open => {
-                tracing::warn!("linkd.auth is \"open\": whoever connects is whoever he says he is");
-                Way::Open
+                tracing::warn!(
+                    "linkd.auth is \"open\": clients are not authenticated and can claim any account"
+                );
+                AuthMode::Open
             }
             Auth::Ticket if self.ticket.keys.is_empty() && env.ticket_keys.is_empty() => {
                 let why =
@@ -183,15 +190,17 @@ impl Config {
             Auth::Ticket => {
                 let (paths, given) = (self.ticket.keys.clone(), env.ticket_keys.clone());
                 let tickets = Tickets::new(env.cluster.clone(), paths, given, replay());
-                Way::Ticket(Arc::new(tickets.map_err(|why| BadSetting::new("linkd", "ticket.keys", why))?))
+                AuthMode::Ticket(Arc::new(
+                    tickets.map_err(|why| BadSetting::new("linkd", "ticket.keys", why))?,
+                ))
             }
             Auth::Jwt => {
                 let tokens = Tokens::new(self.jwt.clone(), replay());
-                Way::Jwt(Arc::new(tokens.map_err(|why| BadSetting::new("linkd", "jwt.keys", why))?))
+                AuthMode::Jwt(Arc::new(tokens.map_err(|why| BadSetting::new("linkd", "jwt.keys", why))?))
             }
-            Auth::Module => Way::Module { timeout: self.auth_call_timeout.0 },
+            Auth::Module => AuthMode::Module { timeout: self.auth_call_timeout.0 },
         };
-        Ok(Gate::new(way, attempts, self.auths_max))
+        Ok(Authenticator::new(mode, attempts, self.auths_max))
     }
 }
 

@@ -1,4 +1,4 @@
-//! JSON Web Tokens: each key for one algorithm, so that a token can't choose how it is checked.
+//! JSON Web Token verification. Each key has one algorithm, so a token cannot choose how it is verified.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -14,16 +14,16 @@ use serde_json::Value;
 use wire::code::{self, Code};
 use wire::ticket::Hex;
 
-use super::Begun;
+use super::AuthStep;
 use super::config::{Algorithm, JwtConfig, JwtKey};
 use super::ticket::{Replay, bad_reload};
 use crate::router::Proof;
 
-/// A longer token is not looked at.
+/// Longer tokens are rejected unparsed.
 const TOKEN_BYTES_MAX: usize = 8 * 1024;
-/// A longer `jti` can't be remembered.
+/// Longest `jti` that can be recorded.
 const JTI_BYTES_MAX: usize = 96;
-/// Larger than any key in PEM that makes sense here.
+/// Larger than any reasonable PEM key.
 const FILE_BYTES_MAX: usize = 64 * 1024;
 /// A shorter secret can be guessed.
 const SECRET_BYTES_MIN: usize = 32;
@@ -31,7 +31,7 @@ const SECRET_BYTES_MIN: usize = 32;
 /// Keys by `kid`.
 type Keys = BTreeMap<String, (Alg, DecodingKey)>;
 
-/// Judges tokens.
+/// Verifies tokens.
 pub struct Tokens {
     config: JwtConfig,
     keys: ArcSwap<Keys>,
@@ -45,13 +45,13 @@ impl fmt::Debug for Tokens {
 }
 
 impl Tokens {
-    /// `Err`: which file, and why.
+    /// Loads the keys. The error gives the file and the cause.
     pub fn new(config: JwtConfig, replay: Replay) -> Result<Self, String> {
         let keys = load(&config.keys)?;
         Ok(Self { config, keys: ArcSwap::from_pointee(keys), replay })
     }
 
-    pub fn begin(&self, sid: LinkSid, proof: &Proof) -> Begun {
+    pub fn begin(&self, sid: LinkSid, proof: &Proof) -> AuthStep {
         let claims = match self.claims(proof.token.expose()) {
             Ok(claims) => claims,
             Err(code) => return code.into(),
@@ -64,7 +64,7 @@ impl Tokens {
             return (&code::TICKET_MISMATCH).into();
         }
         if !self.config.single_use {
-            return Begun::Judged(Ok(account));
+            return AuthStep::Judged(Ok(account));
         }
         let jti =
             claims.get("jti").and_then(Value::as_str).filter(|jti| (1..=JTI_BYTES_MAX).contains(&jti.len()));
@@ -86,7 +86,7 @@ impl Tokens {
         let header = jsonwebtoken::decode_header(token).map_err(|_| invalid)?;
         let keys = self.keys.load();
         let (algorithm, key) = keys.get(header.kid.as_deref().unwrap_or("")).ok_or(invalid)?;
-        // The validation below knows the key's algorithm only, whatever the header says.
+        // Validation uses the key's algorithm and ignores the header's.
         let decoded = jsonwebtoken::decode::<Value>(token, key, &self.validation(*algorithm));
         decoded.map(|token| token.claims).map_err(|error| match error.kind() {
             ErrorKind::ExpiredSignature => &code::TICKET_EXPIRED,
@@ -121,7 +121,7 @@ impl Tokens {
     }
 }
 
-/// As the library reads them: whole seconds, or a fraction that is cut off.
+/// Parses a timestamp as the library does, truncating a fraction.
 fn seconds(value: &Value) -> Option<u64> {
     value.as_u64().or_else(|| value.as_f64().filter(|f| *f >= 0.0).map(|f| f as u64))
 }

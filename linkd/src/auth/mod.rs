@@ -1,7 +1,8 @@
-//! Who proves what, and how: the shell of authentication. The router asks for a judgement and gets exactly one.
+//! The I/O side of authentication. Each request from the router gets exactly one result.
 //!
-//! Signatures are checked where the frame was read: they cost less than a hand-over. Whatever waits for another node (the
-//! directory that consumes a ticket, the provider that judges) runs beside, at most `linkd.auths_max` at once.
+//! Signatures are verified on the worker that read the frame, which is cheaper than a thread handover. Steps
+//! that wait for another node (the service manager consuming a ticket, or an authenticating provider) run as
+//! separate tasks, at most `linkd.auths_max` at once.
 
 pub mod attempts;
 pub mod config;
@@ -22,95 +23,95 @@ use tokio::sync::Semaphore;
 use wire::code::{self, Code};
 use wire::link::{AUTHENTICATE, message};
 
-use crate::router::{Judge, Proof};
+use crate::router::{Proof, Verifier};
 use attempts::Attempts;
 
-/// What a proof was found to be.
-pub type Judgement = Result<Account, &'static Code>;
-/// A judgement that needs another node.
-pub type Pending = Pin<Box<dyn Future<Output = Judgement> + Send>>;
+/// The authenticated account, or the refusal code.
+pub type AuthResult = Result<Account, &'static Code>;
+/// A result that depends on another node.
+pub type Pending = Pin<Box<dyn Future<Output = AuthResult> + Send>>;
 
-/// A proof is judged at once, or needs another node.
-pub enum Begun {
-    Judged(Judgement),
+/// An authentication that finished immediately or waits for another node.
+pub enum AuthStep {
+    Judged(AuthResult),
     Waits(Pending),
 }
 
-impl From<&'static Code> for Begun {
+impl From<&'static Code> for AuthStep {
     fn from(code: &'static Code) -> Self {
         Self::Judged(Err(code))
     }
 }
 
-/// How a linkd lets players in.
+/// How a linkd authenticates players.
 #[derive(Debug)]
-pub enum Way {
+pub enum AuthMode {
     Open,
     Ticket(Arc<ticket::Tickets>),
     Jwt(Arc<jwt::Tokens>),
-    /// A provider is asked, and has this long.
+    /// Calls a provider, with this timeout.
     Module {
         timeout: Duration,
     },
 }
 
-/// Shared by all workers of a linkd.
+/// Authenticates logins. Shared by all workers of a linkd.
 #[derive(Debug)]
-pub struct Gate {
-    way: Way,
+pub struct Authenticator {
+    mode: AuthMode,
     attempts: Attempts,
     running: Arc<Semaphore>,
     failures: Mutex<BTreeMap<&'static str, u64>>,
     clock: Clock,
 }
 
-impl Gate {
-    /// `auths_max` judgements may wait for other nodes at once.
-    pub fn new(way: Way, attempts: Attempts, auths_max: usize) -> Self {
+impl Authenticator {
+    /// At most `auths_max` authentications may wait for other nodes at once.
+    pub fn new(mode: AuthMode, attempts: Attempts, auths_max: usize) -> Self {
         let running = Arc::new(Semaphore::new(auths_max.min(Semaphore::MAX_PERMITS)));
-        Self { way, attempts, running, failures: Mutex::default(), clock: Clock::start() }
+        Self { mode, attempts, running, failures: Mutex::default(), clock: Clock::start() }
     }
 
-    /// Believes everybody.
+    /// Accepts every account unverified.
     pub fn open() -> Self {
-        Self::new(Way::Open, Attempts::new(10, 20), 1)
+        Self::new(AuthMode::Open, Attempts::new(10, 20), 1)
     }
 
-    pub fn judge(&self) -> Judge {
-        match self.way {
-            Way::Open => Judge::Nobody,
-            Way::Ticket(_) | Way::Jwt(_) => Judge::Shell,
-            Way::Module { .. } => Judge::Provider,
+    pub fn judge(&self) -> Verifier {
+        match self.mode {
+            AuthMode::Open => Verifier::Nobody,
+            AuthMode::Ticket(_) | AuthMode::Jwt(_) => Verifier::Shell,
+            AuthMode::Module { .. } => Verifier::Provider,
         }
     }
 
-    /// Begins to judge. `provider`: the connection of the one that the router chose, while it is open.
-    pub fn begin(&self, sid: LinkSid, proof: Proof, provider: Option<Link>) -> Begun {
+    /// Starts an authentication. `provider` is the connection that the router chose, if still open.
+    pub fn begin(&self, sid: LinkSid, proof: Proof, provider: Option<Link>) -> AuthStep {
         if !self.attempts.allowed(self.clock.now(), proof.addr.ip()) {
             return (&code::TOO_MANY_ATTEMPTS).into();
         }
-        let begun = match &self.way {
-            // The router asks nobody then.
-            Way::Open => (&code::AUTH_REFUSED).into(),
-            Way::Ticket(tickets) => tickets.begin(sid, &proof),
-            Way::Jwt(tokens) => tokens.begin(sid, &proof),
-            Way::Module { timeout } => match provider {
-                Some(link) => Begun::Waits(Box::pin(ask(link, proof, *timeout))),
+        let begun = match &self.mode {
+            // The router never requests authentication in this mode.
+            AuthMode::Open => (&code::AUTH_REFUSED).into(),
+            AuthMode::Ticket(tickets) => tickets.begin(sid, &proof),
+            AuthMode::Jwt(tokens) => tokens.begin(sid, &proof),
+            AuthMode::Module { timeout } => match provider {
+                Some(link) => AuthStep::Waits(Box::pin(ask(link, proof, *timeout))),
                 None => (&code::NO_PROVIDER).into(),
             },
         };
-        let Begun::Waits(pending) = begun else { return begun };
+        let AuthStep::Waits(pending) = begun else { return begun };
         match self.running.clone().try_acquire_owned() {
-            Ok(permit) => Begun::Waits(Box::pin(async move {
-                let judgement = pending.await;
+            Ok(permit) => AuthStep::Waits(Box::pin(async move {
+                let outcome = pending.await;
                 drop(permit);
-                judgement
+                outcome
             })),
             Err(_) => (&code::BUSY).into(),
         }
     }
 
-    /// Counts a refused Auth; what was the client's doing also counts against its address.
+    /// Counts a refused Auth. Client errors also count against the address's rate limit.
     pub fn failed(&self, address: std::net::IpAddr, code: &'static Code) {
         metrics::counter!("linkstead_linkd_auth_failures_total", "code" => code.name).increment(1);
         *self.failures.lock().entry(code.name).or_default() += 1;
@@ -124,37 +125,37 @@ impl Gate {
         self.failures.lock().clone()
     }
 
-    /// Whether there are key files to be read again.
+    /// Returns whether there are key files to reload.
     pub fn has_keys(&self) -> bool {
-        matches!(self.way, Way::Ticket(_) | Way::Jwt(_))
+        matches!(self.mode, AuthMode::Ticket(_) | AuthMode::Jwt(_))
     }
 
-    /// Reads the key files again. A file that can't be read leaves all keys as they were.
+    /// Reloads the key files. If any is unreadable, all keys stay unchanged.
     pub fn reload(&self) {
-        match &self.way {
-            Way::Open | Way::Module { .. } => {}
-            Way::Ticket(tickets) => tickets.reload(),
-            Way::Jwt(tokens) => tokens.reload(),
+        match &self.mode {
+            AuthMode::Open | AuthMode::Module { .. } => {}
+            AuthMode::Ticket(tickets) => tickets.reload(),
+            AuthMode::Jwt(tokens) => tokens.reload(),
         }
     }
 }
 
-/// Reads key files anew every `every`, and at once at SIGHUP.
-pub async fn keep_keys(gate: Arc<Gate>, every: Duration) {
-    let mut looks = node::signal::Looks::new(every);
+/// Reloads the key files every `every` and on SIGHUP.
+pub async fn reload_keys_periodically(gate: Arc<Authenticator>, every: Duration) {
+    let mut looks = node::signal::ReloadTrigger::new(every);
     loop {
         looks.next().await;
         let gate = gate.clone();
-        // Files may be slow.
+        // File reads may block.
         let reloaded = tokio::task::spawn_blocking(move || gate.reload()).await;
         if let Err(error) = reloaded {
-            tracing::error!(%error, "reading keys anew failed");
+            tracing::error!(%error, "failed to reload authentication keys; keeping the previous keys");
         }
     }
 }
 
-/// One call and no second one: what became of a lost call is unknown, and a token may be good only once.
-async fn ask(link: Link, proof: Proof, timeout: Duration) -> Judgement {
+/// Calls the provider once, without retry: a lost call has an unknown outcome, and a token may be single-use.
+async fn ask(link: Link, proof: Proof, timeout: Duration) -> AuthResult {
     let ask = message::Authenticate {
         account: proof.account.as_ref().map_or_else(String::new, |account| account.as_str().to_owned()),
         token: proof.token.expose().to_vec().into(),
@@ -164,12 +165,12 @@ async fn ask(link: Link, proof: Proof, timeout: Duration) -> Judgement {
     let answer = link.call::<message::Authenticated>(AUTHENTICATE, &ask, timeout).await;
     match answer {
         Ok(answer) => Account::new(&answer.account).map_err(|error| {
-            tracing::warn!(node = %link.peer.node, %error, "an authenticator answered with what can't be an account");
+            tracing::warn!(node = %link.peer.node, %error, "authenticator returned an invalid account name; refusing the login");
             &code::NAME_INVALID
         }),
         Err(CallError::Refused(refusal)) => Err(refused(refusal.code)),
         Err(error) => {
-            tracing::warn!(node = %link.peer.node, %error, "an authenticator did not answer");
+            tracing::warn!(node = %link.peer.node, %error, "failed to call the authenticator; refusing the login");
             Err(match error {
                 CallError::Busy => &code::BUSY,
                 CallError::Timeout => &code::TIMEOUT,
@@ -179,10 +180,31 @@ async fn ask(link: Link, proof: Proof, timeout: Duration) -> Judgement {
     }
 }
 
-/// What a client hears of an authenticator's refusal: of ours the code, of the game's own only that it was no.
+/// Maps an authenticator's refusal to the client's code. Game-defined and server-side codes, except BUSY,
+/// become AUTH_REFUSED.
 fn refused(number: i32) -> &'static Code {
     let known = Code::find(number);
     known
         .filter(|code| code.blame == Blame::Client || code.number == code::BUSY.number)
         .unwrap_or(&code::AUTH_REFUSED)
 }
+
+#[deprecated(note = "renamed to `Authenticator`")]
+#[doc(hidden)]
+pub type Gate = Authenticator;
+
+#[deprecated(note = "renamed to `AuthMode`")]
+#[doc(hidden)]
+pub use AuthMode as Way;
+
+#[deprecated(note = "renamed to `AuthStep`")]
+#[doc(hidden)]
+pub use AuthStep as Begun;
+
+#[deprecated(note = "renamed to `AuthResult`")]
+#[doc(hidden)]
+pub type Judgement = AuthResult;
+
+#[deprecated(note = "renamed to `reload_keys_periodically`")]
+#[doc(hidden)]
+pub use reload_keys_periodically as keep_keys;

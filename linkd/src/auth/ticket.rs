@@ -1,4 +1,5 @@
-//! Tickets: the signature here, the single use at the directory. A ticket is consumed before its session is logged in.
+//! Ticket authentication. The signature is verified here and single use is enforced by the service manager. A
+//! ticket is consumed before its session is logged in.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -13,22 +14,22 @@ use parking_lot::Mutex;
 use wire::code::{self, Code};
 use wire::ticket::{Expect, Hex, KEY_FILE_BYTES_MAX, Key, Keys, Ticket};
 
-use super::{Begun, Judgement};
+use super::{AuthResult, AuthStep};
 use crate::router::Proof;
 
-/// How long the directory has to decide who was first.
+/// Timeout for claiming a ticket at the service manager.
 const CLAIM: Duration = Duration::from_secs(3);
 
-/// Where used tickets are remembered.
+/// Where used tickets are recorded.
 #[derive(Debug)]
 pub enum Replay {
-    /// One memory for all linkds.
+    /// At the service manager, for all linkds.
     Directory { directory: Directory, node: String },
-    /// This linkd's own: a ticket can be used once at each linkd, and again after a restart.
+    /// In this linkd's memory: a ticket can be used once per linkd, and again after a restart.
     Local(Arc<Used>),
 }
 
-/// What was used once, for as long as it could be used again.
+/// Used tickets, retained until they expire.
 #[derive(Debug)]
 pub struct Used {
     used_max: usize,
@@ -56,7 +57,7 @@ impl Used {
         if table.used.contains(&key) {
             return Err(&code::TICKET_REPLAYED);
         }
-        // Never forgotten to make room: that would make it good again.
+        // Evicting an entry would make its ticket valid again.
         if table.used.len() >= self.used_max {
             return Err(&code::BUSY);
         }
@@ -67,7 +68,7 @@ impl Used {
 }
 
 impl Replay {
-    /// Consumes what is called `key`, once. A session that asks again for itself is not refused.
+    /// Consumes `key` once. A retry by the same session succeeds.
     pub fn consume(&self, sid: LinkSid, key: String, now_unix: u64, seconds: u64) -> Consumed {
         match self {
             Self::Local(used) => Consumed::Here(used.first(now_unix, key, seconds)),
@@ -80,27 +81,31 @@ impl Replay {
     }
 }
 
-/// Decided, or to be decided by the directory.
+/// A local result, or a claim to send to the service manager.
 pub enum Consumed {
     Here(Result<(), &'static Code>),
     There(Directory, Claim),
 }
 
 impl Consumed {
-    /// Lets `judgement` in if it was the first.
-    pub fn then(self, judgement: Judgement) -> Begun {
+    /// Yields `outcome` if this was the first use.
+    pub fn then(self, outcome: AuthResult) -> AuthStep {
         match self {
-            Self::Here(Ok(())) => Begun::Judged(judgement),
+            Self::Here(Ok(())) => AuthStep::Judged(outcome),
             Self::Here(Err(code)) => code.into(),
-            Self::There(directory, claim) => Begun::Waits(Box::pin(async move {
+            Self::There(directory, claim) => AuthStep::Waits(Box::pin(async move {
                 match directory.claim(claim, CLAIM).await {
-                    Ok(()) => judgement,
+                    Ok(()) => outcome,
                     Err(ClaimError::Taken) => Err(&code::TICKET_REPLAYED),
                     Err(ClaimError::Refused { name, text }) => {
-                        tracing::error!(code = name, text, "the directory refuses to consume a ticket");
+                        tracing::error!(
+                            code = name,
+                            text,
+                            "failed to consume a ticket at the service manager; refusing the login"
+                        );
                         Err(&code::AUTH_REFUSED)
                     }
-                    // Without the directory nobody knows whether the ticket was used: better nobody comes in.
+                    // Fail closed: without the service manager, a replay cannot be detected.
                     Err(ClaimError::NotNow | ClaimError::Unknown | ClaimError::Full) => Err(&code::BUSY),
                 }
             })),
@@ -108,20 +113,20 @@ impl Consumed {
     }
 }
 
-/// Judges tickets.
+/// Verifies tickets.
 #[derive(Debug)]
 pub struct Tickets {
-    /// What tickets must be made for: the cluster's name.
+    /// The required audience: the cluster name.
     audience: String,
     paths: Vec<PathBuf>,
-    /// Keys that are in no file.
+    /// Keys passed in memory.
     given: Vec<Key>,
     keys: ArcSwap<Keys>,
     replay: Replay,
 }
 
 impl Tickets {
-    /// `Err`: which file, and why.
+    /// Loads the keys. The error gives the file and the cause.
     pub fn new(
         audience: String,
         paths: Vec<PathBuf>,
@@ -132,7 +137,7 @@ impl Tickets {
         Ok(Self { audience, paths, given, keys: ArcSwap::from_pointee(keys), replay })
     }
 
-    pub fn begin(&self, sid: LinkSid, proof: &Proof) -> Begun {
+    pub fn begin(&self, sid: LinkSid, proof: &Proof) -> AuthStep {
         let now_unix = node::clock::unix_seconds();
         let expect = Expect {
             now_unix,
@@ -154,7 +159,7 @@ impl Tickets {
         match load(&self.paths, &self.given) {
             Ok(keys) if keys == **self.keys.load() => {}
             Ok(keys) => {
-                tracing::info!(kids = ?keys.kids().collect::<Vec<_>>(), "ticket keys were read anew");
+                tracing::info!(kids = ?keys.kids().collect::<Vec<_>>(), "reloaded ticket keys");
                 self.keys.store(Arc::new(keys));
             }
             Err(why) => bad_reload(&why),
@@ -162,10 +167,10 @@ impl Tickets {
     }
 }
 
-/// The old keys stay; somebody must look.
+/// Logs and counts a failed reload.
 pub fn bad_reload(why: &str) {
     metrics::counter!("linkstead_linkd_auth_key_reload_failures_total").increment(1);
-    tracing::error!(why, "keys could not be read anew; those before stay in use");
+    tracing::error!(why, "failed to reload authentication keys; keeping the previous keys");
 }
 
 fn load(paths: &[PathBuf], given: &[Key]) -> Result<Keys, String> {
@@ -185,7 +190,7 @@ mod tests {
 
     /// Holds: BI-021.
     #[test]
-    fn a_local_memory_refuses_the_second_use_and_at_its_bound_everybody() {
+    fn local_store_rejects_replays_and_overflow() {
         let used = Used::new(2);
         let first = |now, key: &str| used.first(now, key.to_owned(), 10).map_err(|code| code.name);
         assert_eq!((first(100, "a"), first(100, "a")), (Ok(()), Err("TICKET_REPLAYED")));

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 const OFF: &str = "off";
 
-/// A port that may be closed for good: `127.0.0.1:7711`, or `off`.
+/// A listen address such as `127.0.0.1:7711`, or `off`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub enum Listen {
@@ -16,9 +16,9 @@ pub enum Listen {
     At(SocketAddr),
 }
 
-/// The operator's to mend.
+/// An invalid listen address.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{0:?} is no address; write such as 127.0.0.1:7711, or off")]
+#[error("{0:?} is not an address; expected one such as 127.0.0.1:7711, or off")]
 pub struct BadListen(String);
 
 impl Listen {

@@ -1,18 +1,18 @@
-//! What a linkd allows of modules, and how many requests of one client it keeps open.
+//! Per-module restrictions and the limit on in-flight requests.
 
 use node::config::BadSetting;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Config;
-use crate::router::Narrow;
+use crate::router::Allowlist;
 
-/// What a linkd allows of one module.
+/// Restrictions for one module.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Module {
-    /// The providers that may serve it here, by node id; `game-*` is every id with that beginning. What others offer of it
-    /// is not taken here.
+    /// Node ids of the providers allowed to serve the module at this linkd; `game-*` matches a prefix. Other
+    /// providers' offers are ignored.
     pub providers: Vec<String>,
 }
 
@@ -29,7 +29,7 @@ impl Config {
         for (name, module) in &self.modules {
             let key = format!("modules.{name}.providers");
             if module.providers.is_empty() {
-                return bad(&key, "names nobody; name who serves it, or leave the module out".into());
+                return bad(&key, "is empty; list the allowed providers, or remove the module".into());
             }
             let odd = |pattern: &&String| pattern.strip_suffix('*').unwrap_or(pattern).contains('*');
             if let Some(pattern) = module.providers.iter().find(odd) {
@@ -39,9 +39,9 @@ impl Config {
         Ok(())
     }
 
-    /// Which providers may serve which module.
-    pub fn narrow(&self) -> Narrow {
+    /// Returns the allowlist of providers per module.
+    pub fn narrow(&self) -> Allowlist {
         let named = |(name, module): (&String, &Module)| (name.clone(), module.providers.clone());
-        Narrow(self.modules.iter().map(named).collect())
+        Allowlist(self.modules.iter().map(named).collect())
     }
 }

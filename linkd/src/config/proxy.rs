@@ -1,4 +1,4 @@
-//! Whether a balancer stands in front, and which addresses are balancers.
+//! PROXY protocol settings and trusted load balancer addresses.
 
 use std::borrow::Cow;
 use std::net::IpAddr;
@@ -14,7 +14,7 @@ pub enum ProxyProtocol {
     Required,
 }
 
-/// An address, or all addresses that begin alike: `10.0.0.0/8`.
+/// An address, or a CIDR network such as `10.0.0.0/8`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Net {
@@ -22,9 +22,9 @@ pub struct Net {
     bits: u8,
 }
 
-/// The operator's to mend.
+/// An invalid network.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{0:?} is no net; write such as 10.0.0.0/8 or 192.0.2.7")]
+#[error("{0:?} is not a network; expected one such as 10.0.0.0/8 or 192.0.2.7")]
 pub struct BadNet(String);
 
 impl Net {
@@ -76,7 +76,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_net_holds_what_begins_like_it() {
+    fn net_contains_addresses_with_its_prefix() {
         let holds =
             |net: &str, addr: &str| Net::try_from(net.to_string()).unwrap().contains(addr.parse().unwrap());
         assert!(holds("10.0.0.0/8", "10.255.1.2") && !holds("10.0.0.0/8", "11.0.0.1"));

@@ -8,16 +8,15 @@ use wire::frame::HEADER_BYTES;
 
 use super::Listen;
 
-/// The origin that stands for all of them.
+/// The wildcard origin.
 const ANY: &str = "*";
 
-/// How a WebSocket begins and what it may carry.
+/// WebSocket upgrade and message limits.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct WebSocket {
-    /// The sites whose pages may connect, such as `https://game.example`; `*` is every site. Empty: every site on
-    /// loopback, and the start is refused elsewhere. Only browsers say where a page came from, so this keeps foreign
-    /// pages out and nothing else.
+    /// Allowed origins, such as `https://game.example`; `*` allows all. Empty allows all on loopback and is
+    /// an error elsewhere. Only browsers send an origin, so this blocks only other sites' pages.
     pub origins: Vec<String>,
     /// The largest message a client may send, all its fragments together. A message may carry many frames.
     pub message_max: Size,
@@ -34,12 +33,12 @@ impl WebSocket {
         let bad = |key, why: String| Err(BadSetting::new("linkd", key, why));
         let Some(addr) = listen.addr() else { return Ok(()) };
         if self.origins.is_empty() && !addr.ip().is_loopback() {
-            let why = format!("beyond loopback ({addr}) the sites that may connect are listed, or \"*\"");
+            let why = format!("beyond loopback ({addr}), list the allowed origins or \"*\"");
             return bad("websocket.origins", why);
         }
         let odd = |origin: &&String| *origin != ANY && !origin.contains("://") && *origin != "null";
         if let Some(origin) = self.origins.iter().find(odd) {
-            let why = format!("{origin:?} is no origin; write such as \"https://game.example\"");
+            let why = format!("{origin:?} is not an origin; expected one such as \"https://game.example\"");
             return bad("websocket.origins", why);
         }
         if self.message_max.0 < frame_max.0 + HEADER_BYTES as u64 {

@@ -1,5 +1,5 @@
-//! Core: who a session is. It judges the shape of an Auth, lets somebody else judge the proof, and sets the account
-//! once. Nothing changes the account of a session afterwards.
+//! Core: session login. Validates the Auth message, delegates verification of the credentials, and sets the
+//! account once. A session's account never changes.
 
 use std::net::SocketAddr;
 
@@ -13,31 +13,31 @@ use super::client::Inbound;
 use super::provider::{OVERLOAD, Provider, ProviderRef};
 use super::{Action, Router};
 
-/// Who judges the proof of an Auth.
+/// Which component verifies an Auth's credentials.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Judge {
-    /// Nobody: every account is believed.
+pub enum Verifier {
+    /// None: every account is accepted.
     #[default]
     Nobody,
     /// The shell, by a ticket or a token.
     Shell,
-    /// A provider that has announced that it does.
+    /// A provider that announced itself as an authenticator.
     Provider,
 }
 
-/// A proof to be judged. The shell answers with exactly one [`super::Event::Authenticated`].
+/// Credentials to verify. The shell responds with exactly one [`super::Event::Authenticated`].
 #[derive(Debug, Clone, PartialEq)]
 pub struct Proof {
-    /// What the client says; `None`: it leaves that to the proof.
+    /// The claimed account; `None` takes it from the token.
     pub account: Option<Account>,
     pub token: Secret,
     pub app_version: AppVersion,
     pub addr: SocketAddr,
-    /// [`Judge::Provider`]: which one.
+    /// With [`Verifier::Provider`], the provider to call.
     pub by: Option<ProviderRef>,
 }
 
-/// An Auth that is being judged.
+/// An Auth being verified.
 #[derive(Debug, Clone, Copy)]
 pub struct Authing {
     /// Its RPC session id.
@@ -59,19 +59,19 @@ impl Router {
         }
         let addr = session.addr;
         let authing = |version| Authing { session: frame.head.session, version };
-        let (account, version, token) = match judge(frame.body) {
+        let (account, version, token) = match parse(frame.body) {
             Ok(auth) => auth,
             Err(code) => return self.auth_failed(frame.sid, authing(AppVersion(0)), code, actions),
         };
         let by = match (self.rules.judge, account) {
-            (Judge::Nobody, Some(account)) => {
+            (Verifier::Nobody, Some(account)) => {
                 return self.authed(frame.sid, authing(version), account, actions);
             }
-            (Judge::Nobody, None) => {
+            (Verifier::Nobody, None) => {
                 return self.auth_failed(frame.sid, authing(version), &code::NAME_INVALID, actions);
             }
-            (Judge::Shell, account) => Ok((account, None)),
-            (Judge::Provider, account) => {
+            (Verifier::Shell, account) => Ok((account, None)),
+            (Verifier::Provider, account) => {
                 self.authenticator(account.as_ref(), version).map(|to| (account, Some(to)))
             }
         };
@@ -87,7 +87,7 @@ impl Router {
         }
     }
 
-    /// The judgement came. A session that ended meanwhile is nobody's any more.
+    /// Applies an authentication result. Ignored if the session has ended.
     pub(super) fn authenticated(
         &mut self,
         sid: LinkSid,
@@ -108,7 +108,8 @@ impl Router {
         actions.push(Action::Authed { sid, session: authing.session });
     }
 
-    /// What only time can mend leaves the connection open for another try; anything else ends it.
+    /// Refuses an Auth. A transient server-side failure leaves the connection open for a retry; any other
+    /// closes it.
     fn auth_failed(
         &mut self,
         sid: LinkSid,
@@ -126,7 +127,7 @@ impl Router {
         }
     }
 
-    /// Which provider judges: always the same one for an account, of those that say they do.
+    /// Picks an authenticating provider by rendezvous hash of the account.
     fn authenticator(
         &self,
         account: Option<&Account>,
@@ -144,8 +145,8 @@ impl Router {
     }
 }
 
-/// Reads what an Auth says of itself.
-fn judge(body: &[u8]) -> Result<(Option<Account>, AppVersion, Secret), &'static Code> {
+/// Decodes and validates an Auth.
+fn parse(body: &[u8]) -> Result<(Option<Account>, AppVersion, Secret), &'static Code> {
     let auth = Auth::decode(body).map_err(|_| &code::DECODE_ERROR)?;
     let account = match auth.account {
         b"" => None,
@@ -157,3 +158,7 @@ fn judge(body: &[u8]) -> Result<(Option<Account>, AppVersion, Secret), &'static 
     let version = std::str::from_utf8(auth.app_version).ok().and_then(|text| text.parse().ok());
     Ok((account, version.ok_or(&code::VERSION_INVALID)?, Secret::new(auth.token)))
 }
+
+#[deprecated(note = "renamed to `Verifier`")]
+#[doc(hidden)]
+pub use Verifier as Judge;

@@ -1,4 +1,4 @@
-//! Core: which provider. Filter, then choose.
+//! Core: provider selection. Filters the eligible providers, then chooses one.
 
 use base::{ModuleId, Mono, hash};
 use wire::code::{self, Code};
@@ -8,7 +8,7 @@ use super::module::{Choice, Module};
 use super::provider::{OVERLOAD, Provider, ProviderRef};
 use super::session::Player;
 
-/// What the choice is for.
+/// The purpose of a choice.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum For {
     /// Binding the session: the provider takes a new login.
@@ -18,8 +18,8 @@ pub enum For {
 }
 
 impl Router {
-    /// Chooses a provider of `module` for the player, or says why there is none. `key` is the value a `route_by`
-    /// protocol is routed by.
+    /// Chooses a provider of `module` for the player, or returns the refusal code. `key` is the routing value
+    /// of a `route_by` protocol.
     pub(super) fn choose(
         &mut self,
         now: Mono,
@@ -71,7 +71,7 @@ impl<'a> View<'a> {
             && (self.purpose == For::Request || provider.takes_logins())
     }
 
-    /// The eligible of our own region, or all eligible when it has none.
+    /// The eligible providers in this linkd's region, or all eligible ones if it has none.
     fn eligible(&self) -> impl Iterator<Item = &'a Provider> + '_ {
         let local = self.local();
         let providers = self.module.providers.iter().filter_map(|&p| self.router.providers.get(p));
@@ -86,14 +86,14 @@ impl<'a> View<'a> {
             && self.module.providers.iter().any(|&p| self.router.providers.get(p).is_some_and(here))
     }
 
-    /// The key's owner on the ring, or the next eligible one. Data and accounts have one home whatever the region, so
-    /// that every linkd answers the same.
+    /// The key's owner on the ring, or the next eligible provider. Ignores regions, so every linkd maps a key
+    /// to the same provider.
     fn by_hash(&self, key: u64) -> Option<ProviderRef> {
         let admits = |&p: &ProviderRef| self.router.providers.get(p).is_some_and(|p| self.admits(p));
         self.module.ring.owner(key, admits).copied()
     }
 
-    /// The first in ServerId order that has room.
+    /// The first provider in ServerId order with free capacity.
     fn feed_full(&self) -> Option<ProviderRef> {
         self.eligible().filter(|p| p.room() > 0).min_by_key(|p| p.server).map(Provider::reference)
     }
@@ -112,7 +112,7 @@ impl<'a> View<'a> {
         None
     }
 
-    /// Tells "the version isn't served" and "all are busy" from "nobody is there".
+    /// Distinguishes "version not served" and "all busy" from "no provider".
     fn why_none(&self) -> &'static Code {
         let mut served =
             self.module.providers.iter().filter_map(|&p| self.router.providers.get(p)).peekable();

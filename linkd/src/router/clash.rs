@@ -1,15 +1,16 @@
-//! Core: providers that may not serve one module beside each other, until one of them has given way.
+//! Core: unresolved conflicts between providers' definitions of a module.
 
 use std::collections::BTreeMap;
 
 use base::{ModuleId, NodeId};
 
-/// Announcements that were refused beside another's. At most one for each module of each connected provider.
+/// Announcements refused because of a conflict. At most one per module and connected provider.
 #[derive(Debug, Default)]
 pub struct Clashes(BTreeMap<(ModuleId, NodeId), String>);
 
 impl Clashes {
-    /// Whether this is news: a refused provider asks again and again, and always hears the same.
+    /// Records a conflict and returns whether it is new. A refused provider keeps retrying with the same
+    /// result.
     pub fn note(&mut self, module: ModuleId, refused: NodeId, text: &str) -> bool {
         let known = self.0.insert((module, refused), text.to_owned());
         known.as_deref() != Some(text)
@@ -25,7 +26,7 @@ impl Clashes {
         self.0.retain(|(_, refused), _| refused != node);
     }
 
-    /// What was refused, each in words that name both.
+    /// Descriptions of the conflicts, each naming both providers.
     pub fn texts(&self) -> impl Iterator<Item = &String> {
         self.0.values()
     }

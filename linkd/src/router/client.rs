@@ -1,4 +1,4 @@
-//! Core: a client's way in: handshake, login, and where each of its frames goes.
+//! Core: the client path: handshake, login and routing of each frame.
 
 use std::net::SocketAddr;
 
@@ -13,25 +13,25 @@ use wire::skim;
 use wire::{Frame, Level};
 
 use super::choice::For;
-use super::owed::Request;
+use super::in_flight::Request;
 use super::provider::{OVERLOAD, ProviderRef};
 use super::rate::Taken;
 use super::{Action, Loss, Router};
 
-/// The modules that providers and linkds speak between themselves; a client has no business there.
+/// Modules used between providers and linkds. Clients must not send them.
 const PROVIDER_MODULES: [ModuleId; 2] = [ModuleId(11008), ModuleId(11009)];
-/// A session hears of overload and missing providers at most this often; requests are always answered.
+/// Minimum interval between overload or no-provider reports to a session. Requests always get a response.
 const REPORT_EVERY: Span = Span::secs(1);
 
-/// A client at the door.
-pub(super) struct Knock {
+/// A client connection that has no session yet.
+pub(super) struct NewClient {
     pub token: u64,
     pub addr: SocketAddr,
     pub since: Mono,
     pub handshaken: bool,
 }
 
-/// A client's frame on its way.
+/// A client frame being routed.
 #[derive(Clone, Copy)]
 pub(super) struct Inbound<'a> {
     pub sid: LinkSid,
@@ -42,8 +42,8 @@ pub(super) struct Inbound<'a> {
 }
 
 impl Router {
-    pub(super) fn client_opened(&mut self, knock: Knock, now: Mono, actions: &mut Vec<Action>) {
-        let Knock { token, addr, since, handshaken } = knock;
+    pub(super) fn client_opened(&mut self, client: NewClient, now: Mono, actions: &mut Vec<Action>) {
+        let NewClient { token, addr, since, handshaken } = client;
         if self.stopping {
             actions.push(Action::RefuseClient { token, code: &code::SHUTTING_DOWN });
             return;
@@ -57,8 +57,8 @@ impl Router {
             session.handshake_done = handshaken;
             session.broadcast = broadcast;
             if self.rules.idle_timeout != Span::ZERO {
-                session.silence_due = now + self.rules.idle_timeout;
-                self.silences.insert((session.silence_due, sid));
+                session.idle_due = now + self.rules.idle_timeout;
+                self.idle_deadlines.insert((session.idle_due, sid));
             }
         }
         self.unauthed.insert((since + self.rules.auth_timeout, sid));
@@ -96,7 +96,7 @@ impl Router {
         };
         let inbound = Inbound { sid, type_id: frame.type_id, head, body, level: Level::Normal };
         let module = frame.type_id.module();
-        // A refusal costs as much as an answer: only who is known and asks for something gets any.
+        // A refusal costs as much as a response, so only authenticated application frames get one.
         let worth_refusing = authed && module != ModuleId(0) && frame.type_id != AUTH;
         if taken == Taken::Flood || taken == Taken::Over && !worth_refusing {
             self.close(sid, &code::FLOOD, actions);
@@ -122,7 +122,7 @@ impl Router {
             KEEP_ALIVE if frame.head.family == Family::Request => {
                 actions.push(Action::KeepAlive { sid, session: frame.head.session });
             }
-            // The answer to a keep-alive of ours; hearing it was the point.
+            // A response to linkd's keep-alive only refreshes the idle timer.
             KEEP_ALIVE if frame.head.family == Family::Response => {}
             CHANDSHAKE_DONE if !session.handshake_done => {
                 session.handshake_done = true;
@@ -151,7 +151,7 @@ impl Router {
         actions.push(Action::Report { sid: frame.sid, from: From::Link, code, text });
     }
 
-    /// An authed session's business frame: forwarded, or refused with a reason.
+    /// Forwards or refuses an authenticated session's application frame.
     fn route(&mut self, now: Mono, frame: Inbound<'_>, actions: &mut Vec<Action>) {
         let Some(session) = self.sessions.get(frame.sid) else { return };
         let module = frame.type_id.module();
@@ -161,14 +161,14 @@ impl Router {
         if frame.head.family == Family::Request && session.owed.len() >= self.rules.owed_max {
             return self.refuse(frame, &code::BUSY, actions);
         }
-        // What is asked for would have to be answered on a line that is full.
+        // Shed on the way in: the response would add to saturated egress.
         let spared = frame.head.family == Family::Response;
         if !spared && self.line.sheds(now, self.rules.out_bytes_per_second, frame.level) {
             return self.not_routed(now, frame, &code::BUSY, Loss::OutShed, actions);
         }
         let route_by = protocol.map_or(0, |p| p.route_by);
         if route_by != 0 {
-            // Data routed by a key has one home for everybody, so a bind doesn't change it.
+            // A routing key maps to one provider for all sessions, regardless of binds.
             let key = match skim::field(frame.body, route_by) {
                 Ok(key) => key.map_or_else(|| base::hash::bytes(&[]), |key| key.hash()),
                 Err(_) => {
@@ -268,7 +268,8 @@ impl Router {
         actions.push(Action::Opened { to, opened: Box::new(opened) });
     }
 
-    /// A frame that goes nowhere: a request is answered, a one-way message counted and reported, not too often.
+    /// Handles an unroutable frame: refuses a request; counts a one-way message and sends a rate-limited
+    /// report.
     fn not_routed(
         &mut self,
         now: Mono,
@@ -289,7 +290,7 @@ impl Router {
         }
     }
 
-    /// Answers a request; says nothing to anything else. An overloaded provider answers as the ancestor's Busy.
+    /// Refuses a request and ignores other frames. Provider overload is reported as Zeze's Busy.
     pub(super) fn refuse(&self, frame: Inbound<'_>, code: &'static Code, actions: &mut Vec<Action>) {
         if frame.head.family == Family::Request {
             let busy = code == &code::PROVIDER_BUSY;
@@ -299,7 +300,8 @@ impl Router {
         }
     }
 
-    /// The worker could not hand the frame over: the outbox was full or is closing. Never a rebind.
+    /// Handles a frame that the worker could not queue because the send buffer was full or closing. Never
+    /// rebinds.
     pub(super) fn not_sent(
         &mut self,
         to: ProviderRef,
@@ -322,7 +324,7 @@ impl Router {
         }
     }
 
-    /// Tells the client why and ends the session.
+    /// Sends the client the code and ends the session.
     pub(super) fn close(&mut self, sid: LinkSid, code: &'static Code, actions: &mut Vec<Action>) {
         if self.sessions.get(sid).is_none() {
             return;
@@ -332,10 +334,10 @@ impl Router {
         self.end_session(sid, code.number, actions);
     }
 
-    /// Ends a session: every provider that knew it hears so exactly once.
+    /// Ends a session and notifies each provider that knew it exactly once.
     pub(super) fn end_session(&mut self, sid: LinkSid, cause: i32, actions: &mut Vec<Action>) {
         let Some(session) = self.sessions.remove(sid) else { return };
-        self.silences.remove(&(session.silence_due, sid));
+        self.idle_deadlines.remove(&(session.idle_due, sid));
         for &to in &session.opened {
             actions.push(Action::LinkBroken { to, sid, cause });
         }
@@ -365,18 +367,18 @@ impl Router {
                 None => {}
             }
         }
-        self.close_silent(now, actions);
+        self.close_idle(now, actions);
     }
 
-    /// Closes who was not heard for too long. Signs of life move nobody in the order, which would cost each frame
-    /// something: whoever's turn comes is looked at, and stands further back if it was heard meanwhile.
-    fn close_silent(&mut self, now: Mono, actions: &mut Vec<Action>) {
-        while let Some(&(_, sid)) = self.silences.first().filter(|(due, _)| *due <= now) {
-            self.silences.pop_first();
+    /// Closes idle sessions. Activity does not reorder the deadline set, which would cost something per
+    /// frame; a session that was active is rescheduled when its deadline comes.
+    fn close_idle(&mut self, now: Mono, actions: &mut Vec<Action>) {
+        while let Some(&(_, sid)) = self.idle_deadlines.first().filter(|(due, _)| *due <= now) {
+            self.idle_deadlines.pop_first();
             let Some(session) = self.sessions.get_mut(sid) else { continue };
-            session.silence_due = session.heard + self.rules.idle_timeout;
-            if session.silence_due > now {
-                self.silences.insert((session.silence_due, sid));
+            session.idle_due = session.heard + self.rules.idle_timeout;
+            if session.idle_due > now {
+                self.idle_deadlines.insert((session.idle_due, sid));
             } else {
                 self.close(sid, &code::IDLE_TIMEOUT, actions);
             }

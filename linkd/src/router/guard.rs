@@ -1,5 +1,5 @@
-//! Core: what is given up when there is too much: toward a provider that can't keep up, and toward clients when more
-//! leaves than the line carries. Both look at a smoothed measure, so that one batch sheds nothing.
+//! Core: load shedding, toward an overloaded provider and toward clients when egress exceeds its limit. Both
+//! use smoothed measurements, so a single batch sheds nothing.
 
 use base::{Mono, Span};
 use wire::Level;
@@ -7,15 +7,15 @@ use wire::payload::Family;
 
 use super::Loss;
 
-/// Over which time rates are smoothed.
+/// Smoothing window for rates.
 const RATE_OVER: Span = Span::secs(1);
-/// Over which time a backlog is smoothed.
+/// Smoothing window for the backlog.
 const BACKLOG_OVER: Span = Span::millis(100);
-/// Rates are worked out this often; what comes in between waits in a sum.
+/// How often rates are recomputed. Amounts accumulate in between.
 const FOLD: Span = Span::millis(10);
 const FRACTION_BITS: u32 = 8;
 
-/// How a measure stands to its limit.
+/// A measurement relative to its limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Pressure {
     Calm,
@@ -26,7 +26,7 @@ pub enum Pressure {
 }
 
 impl Pressure {
-    /// A limit of 0 is none.
+    /// A limit of 0 is unlimited.
     fn of(measure: u64, limit: u64) -> Self {
         match limit {
             0 => Pressure::Calm,
@@ -40,7 +40,7 @@ impl Pressure {
 /// A rate per second, exponentially smoothed.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Meter {
-    /// With [`FRACTION_BITS`] behind the point: what is rounded off a hundred times a second would add up.
+    /// Fixed point with [`FRACTION_BITS`], because rounding a hundred times a second would accumulate.
     per_second: u64,
     /// Since `at`.
     sum: u64,
@@ -71,18 +71,18 @@ impl Meter {
     }
 }
 
-/// The guard toward clients: bytes that leave one worker.
+/// Limits one worker's egress to clients.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Line {
+pub struct EgressLimiter {
     bytes: Meter,
 }
 
-impl Line {
+impl EgressLimiter {
     pub fn sent(&mut self, now: Mono, bytes: usize) {
         self.bytes.add(now, bytes as u64);
     }
 
-    /// Whether something of this level is given up now. Answers and what keeps a session alive are not asked about.
+    /// Returns whether traffic of this level is shed now. Not called for responses and keep-alives.
     pub fn sheds(&mut self, now: Mono, bytes_per_second_max: u64, level: Level) -> bool {
         if bytes_per_second_max == 0 {
             return false;
@@ -95,16 +95,16 @@ impl Line {
     }
 }
 
-/// What one provider may be loaded with by one worker.
+/// One worker's limits for one provider.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Bounds {
-    /// Bytes that may wait for it.
+    /// Maximum queued bytes.
     pub backlog_bytes_max: u64,
     /// 0 is no limit.
     pub requests_per_second_max: u64,
 }
 
-/// A client's frame on its way to a provider.
+/// The properties of a client frame that decide whether it is shed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Weight {
     pub family: Family,
@@ -114,7 +114,7 @@ pub struct Weight {
     pub bytes: usize,
 }
 
-/// The guard toward one provider.
+/// Limits the traffic to one provider.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Guard {
     backlog: u64,
@@ -124,9 +124,9 @@ pub struct Guard {
 }
 
 impl Guard {
-    /// This many bytes wait for the provider.
+    /// Records the bytes queued for the provider.
     pub fn observe(&mut self, now: Mono, backlog: usize) {
-        // Longer ago is as good as for ever, and can't overflow.
+        // The cap prevents overflow and does not affect the result.
         let passed = now.since(self.at).min(BACKLOG_OVER.times(100)).0;
         self.backlog = backlog as u64;
         let whole = self.smoothed * BACKLOG_OVER.0 + self.backlog * passed;
@@ -134,13 +134,13 @@ impl Guard {
         self.at = now;
     }
 
-    /// Lets a frame through, or says why not: a request is then answered Busy. A one-way message that can't be answered
-    /// is let through as long as its client can be held back instead; only a sheddable one is given up.
+    /// Admits a frame or returns why not; a rejected request is refused with BUSY. One-way messages are
+    /// dropped only if sheddable; otherwise their client gets backpressure.
     pub fn admit(&mut self, now: Mono, bounds: Bounds, weight: Weight) -> Result<(), Loss> {
         let request = weight.family == Family::Request;
         let spared = weight.family == Family::Response || weight.level == Level::CriticalPlus && weight.bound;
         if !spared {
-            self.judge(now, bounds, weight)?;
+            self.check_pressure(now, bounds, weight)?;
         }
         self.backlog += weight.bytes as u64;
         if request {
@@ -149,7 +149,7 @@ impl Guard {
         Ok(())
     }
 
-    fn judge(&mut self, now: Mono, bounds: Bounds, weight: Weight) -> Result<(), Loss> {
+    fn check_pressure(&mut self, now: Mono, bounds: Bounds, weight: Weight) -> Result<(), Loss> {
         let request = weight.family == Family::Request;
         let rate = match request {
             true => Pressure::of(self.requests.per_second(now), bounds.requests_per_second_max),
@@ -177,7 +177,7 @@ mod tests {
         Weight { family, level, bound, bytes: 10 }
     }
 
-    /// What each level gets at a backlog that has stood for long.
+    /// Returns the result for each level at a steady backlog.
     fn admitted(backlog: usize, family: Family, bound: bool) -> [Result<(), Loss>; 4] {
         Level::ALL.map(|level| {
             let mut guard = Guard::default();
@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn a_crowded_provider_loses_the_sheddable_first_and_then_everything_but_the_bound_critical_plus() {
+    fn backlog_sheds_by_level_and_spares_bound_critical_plus() {
         let (full, shed) = (Err(Loss::ProviderFull), Err(Loss::ProviderShed));
         assert_eq!(admitted(600, Family::Request, true), [Ok(()); 4]);
         assert_eq!(admitted(800, Family::Request, true), [Ok(()), Ok(()), Ok(()), shed]);
@@ -225,10 +225,10 @@ mod tests {
 
     /// Holds: Q32.
     #[test]
-    fn a_full_line_sheds_by_level_and_recovers() {
-        let sheds = |line: &mut Line, now| Level::ALL.map(|level| line.sheds(now, 100_000, level));
-        let (mut line, mut now) = (Line::default(), Mono(0));
-        let mut run = |line: &mut Line, bytes_per_ms: usize| {
+    fn saturated_egress_sheds_by_level_and_recovers() {
+        let sheds = |line: &mut EgressLimiter, now| Level::ALL.map(|level| line.sheds(now, 100_000, level));
+        let (mut line, mut now) = (EgressLimiter::default(), Mono(0));
+        let mut run = |line: &mut EgressLimiter, bytes_per_ms: usize| {
             for _ in 0..5_000 {
                 now += Span::millis(1);
                 line.sent(now, bytes_per_ms);

@@ -1,14 +1,15 @@
-//! Core: which accounts ask most. It looks at every 64th request and keeps 64 counters: an account with more than a
-//! sixty-fourth of the requests is never missed, one with less may stand in for another (space-saving, Metwally 2005).
+//! Core: the accounts that send the most requests. Samples every 64th request into 64 counters. An account
+//! with over 1/64 of the requests is never missed; smaller ones may replace each other (space-saving,
+//! Metwally 2005).
 
 use std::collections::BTreeMap;
 
 use base::{Account, Mono, Span};
 
-/// Requests between two that are looked at.
+/// One in this many requests is sampled.
 const SAMPLE: u32 = 64;
 const COUNTERS: usize = 64;
-/// What was counted halves this often, so that yesterday's crowd is forgotten.
+/// Counts halve at this interval, so old traffic fades.
 const HALF_LIFE: Span = Span::secs(5);
 /// How many are shown.
 pub const SHOWN: usize = 10;
@@ -17,7 +18,7 @@ pub const SHOWN: usize = 10;
 #[derive(Debug, Default, Clone)]
 pub struct Hot {
     passed: u32,
-    /// What was seen, and how much of it may have been another account's.
+    /// Each account's count and its possible overestimate.
     counters: BTreeMap<Account, Counter>,
     total: u64,
     halved: Mono,
@@ -30,7 +31,7 @@ struct Counter {
 }
 
 impl Hot {
-    /// Whether the request at hand is one to be counted.
+    /// Returns whether to sample the current request.
     pub fn looks(&mut self) -> bool {
         self.passed = (self.passed + 1) % SAMPLE;
         self.passed == 0
@@ -66,7 +67,7 @@ impl Hot {
         });
     }
 
-    /// Puts the counters of another worker beside these.
+    /// Merges another worker's counters.
     pub fn add(&mut self, other: &Hot) {
         self.total += other.total;
         for (account, counter) in &other.counters {
@@ -75,7 +76,7 @@ impl Hot {
         }
     }
 
-    /// The busiest first, each with its share of all requests in percent, at least.
+    /// Returns the busiest accounts first, each with a lower bound of its share in percent.
     pub fn top(&self) -> Vec<(&Account, u64)> {
         let share = |counter: &Counter| (counter.seen - counter.others) * 100 / self.total.max(1);
         let all = self.counters.iter().map(|(account, counter)| (account, share(counter)));
@@ -95,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn who_asks_much_is_found_among_many_and_forgotten_when_calm() {
+    fn hot_account_is_found_and_decays() {
         let mut hot = Hot::default();
         for i in 0..30_000u32 {
             let name = if i % 5 == 0 { "busy".to_owned() } else { format!("player-{}", i % 9_973) };

@@ -1,4 +1,4 @@
-//! Core: load reports: which are believed, and how often they change anything.
+//! Core: validation and rate limiting of providers' load reports.
 
 use base::{Generation, Mono};
 use wire::link::message;
@@ -7,7 +7,7 @@ use super::provider::{Load, OVERLOAD, Provider};
 use super::rate::{Rate, Taken};
 use super::{Action, Loss, Router};
 
-/// Reports of one provider that change something; of those that come faster the newest is kept until its turn.
+/// Reports applied per provider and second. Beyond that, the newest is held until the rate allows it.
 const REPORTS_PER_SECOND: u64 = 10;
 
 impl Router {
@@ -23,7 +23,7 @@ impl Router {
             return;
         };
         let newest = provider.held_load.as_ref().map_or(provider.load.seq, |held| held.seq);
-        // A report that says nothing a provider could mean leaves the last good one standing.
+        // An invalid report leaves the last valid one in effect.
         let sound = load.overload <= OVERLOAD && load.propose_max_online > 0;
         if load.seq <= newest || !sound {
             actions.push(Action::Dropped(Loss::StaleLoad));
@@ -35,7 +35,7 @@ impl Router {
         provider.take_load(now);
     }
 
-    /// Reports that came too fast have their turn.
+    /// Applies held reports as the rate allows.
     pub(super) fn held_loads(&mut self, now: Mono) {
         for provider in self.providers.iter_mut() {
             provider.take_load(now);

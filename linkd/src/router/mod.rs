@@ -1,22 +1,23 @@
-//! Core: where each frame goes. One router per linkd worker; it decides, the worker performs.
+//! Core: frame routing. Each linkd worker has one router, which decides; the worker performs the I/O.
 //!
-//! It holds the worker's client sessions, the providers connected to the worker, and the binds between them. It does
-//! no I/O, reads no clock and draws no random number: what looks random is a fixed sequence of its seed.
+//! The router holds the worker's client sessions, its connected providers and the binds between them. It does
+//! no I/O, reads no clock, and derives its random choices from a seed.
 //!
-//! Reading order: [`Event`] and [`Action`] here, then `client` (a frame's way in), `choice` (which provider),
-//! `provider` (announce, bind), `clash`, `load`, `push` (what providers send), `rate` and `guard` (what is refused when there is
-//! too much), `session`, `owed`, `module` and `narrow` (what is remembered), `hot` and `show` (what operators see).
+//! Reading order: [`Event`] and [`Action`] here, then `client` (inbound frames), `choice` (provider
+//! selection), `provider` (announce, bind), `clash`, `load`, `push` (outbound frames), `rate` and `guard`
+//! (rate limits and load shedding), `session`, `in_flight`, `module` and `allowlist` (state), `hot` and `show`
+//! (status for operators).
 
+mod allowlist;
 pub mod auth;
 mod choice;
 mod clash;
 mod client;
 mod guard;
 mod hot;
+mod in_flight;
 mod load;
 mod module;
-mod narrow;
-mod owed;
 mod provider;
 mod push;
 mod rate;
@@ -35,51 +36,51 @@ use wire::code::Code;
 use wire::link::message;
 use wire::{Frame, Level};
 
-pub use auth::{Judge, Proof};
+pub use allowlist::Allowlist;
+pub use auth::{Proof, Verifier};
 pub use guard::{Bounds, Guard, Weight};
 pub use hot::Hot;
+pub use in_flight::Request as RequestKey;
 pub use module::Choice;
-pub use narrow::Narrow;
-pub use owed::Request as Asked;
 pub use provider::{Load, ProviderRef};
 pub use push::{Pushed, SLOTS_PER_TURN};
 pub use rate::{Bucket, Rate};
 pub use session::{give_back_room, slot};
-pub use show::{Found, Seen, Summary};
+pub use show::{Found, ProviderStatus, Summary};
 
 use clash::Clashes;
-use client::Knock;
-use guard::Line;
+use client::NewClient;
+use guard::EgressLimiter;
 use module::Module;
 use provider::Providers;
 use push::{Broadcast, Broadcasts, Send};
 use session::Sessions;
 
-/// What a router may do and hold.
+/// A router's limits and policies.
 #[derive(Debug, Clone)]
 pub struct Rules {
     pub worker: u8,
     /// Prefer providers of this region; empty: none is preferred.
     pub region: String,
     /// Which providers may serve a module here.
-    pub narrow: Narrow,
-    /// Sessions this worker may hold; the slab has no more room than this.
+    pub narrow: Allowlist,
+    /// Maximum sessions of this worker, which also bounds the slab.
     pub sessions_max: usize,
     /// A session must be authed this long after it opened.
     pub auth_timeout: Span,
-    /// A session not heard for this long is closed; zero never closes.
+    /// A session idle for this long is closed; zero disables the timeout.
     pub idle_timeout: Span,
-    pub judge: Judge,
-    /// Requests of one session that may wait for their answers at once; the next one is answered Busy.
+    pub judge: Verifier,
+    /// Maximum in-flight requests per session. More are refused with BUSY.
     pub owed_max: usize,
-    /// Business frames before login that are answered; the next one closes.
+    /// Application frames refused before login. The next one closes the connection.
     pub unauthed_frames_max: u8,
-    /// Frames of one session, and bytes.
+    /// Per-session rate limits on frames and bytes.
     pub frames: Rate,
     pub bytes: Rate,
-    /// Bytes that may leave this worker for clients, smoothed over a second; 0 is no limit.
+    /// This worker's egress limit to clients, smoothed over a second; 0 is unlimited.
     pub out_bytes_per_second: u64,
-    /// Broadcasts that may be on their way at once.
+    /// Maximum broadcasts in progress.
     pub broadcasts_max: usize,
     /// The largest client frame that may be broadcast.
     pub broadcast_bytes_max: usize,
@@ -87,46 +88,46 @@ pub struct Rules {
     pub seed: u64,
 }
 
-/// What happened.
+/// An input to the router.
 #[derive(Debug)]
 pub enum Event<'a> {
-    /// A client connected. `token` is the shell's name for it until [`Action::Accept`] gives it a sid. `since`: when it
-    /// was accepted, which its time to log in counts from. `handshaken`: its transport had a handshake of its own.
+    /// A client connected. `token` identifies it until [`Action::Accept`] assigns a sid. `since` is the
+    /// accept time, which starts the login timeout. `handshaken`: its transport had its own handshake.
     ClientOpened { token: u64, addr: SocketAddr, since: Mono, handshaken: bool },
-    /// Signs of life that are no frames: the pings of a WebSocket.
+    /// WebSocket pings, which count as activity.
     ClientBeats { sid: LinkSid, beats: u32 },
     /// A whole frame of a client.
     ClientFrame { sid: LinkSid, frame: Frame<'a> },
-    /// The proof of [`Action::Authenticate`] was judged.
+    /// The result of [`Action::Authenticate`].
     Authenticated { sid: LinkSid, result: Result<Account, &'static Code> },
-    /// The client broke the wire's rules, or a deadline that the shell watches.
+    /// The client violated the protocol or missed a deadline that the shell tracks.
     ClientViolation { sid: LinkSid, code: &'static Code },
     /// The client's connection is gone; nothing can be sent to it any more.
     ClientClosed { sid: LinkSid },
-    /// A provider connected and said who it is.
+    /// A provider completed its hello.
     ProviderOpened { conn: Generation, node: NodeId, epoch: Epoch },
     /// A provider's call; it is answered exactly once.
     ProviderCall { conn: Generation, call: u64, request: Request },
     /// A provider's load report.
     Loaded { conn: Generation, load: message::Load },
-    /// A provider sends the frame at hand to the sessions that the head of its SEND names. `call` is answered with those
-    /// it did not reach; 0 wants no answer.
+    /// A provider sends the current frame to the sessions listed in `head`. The response to `call` lists
+    /// those not reached; 0 requests no response.
     Send { conn: Generation, call: u64, head: &'a [u8], pushed: Pushed },
-    /// A provider sends the frame at hand to every authed session of this main version; 0 is all. `call` is answered
-    /// when it has reached all; 0 wants no answer.
+    /// A provider sends the current frame to every authenticated session of this main version (0: all).
+    /// `call` gets its response on completion; 0 requests none.
     Broadcast { conn: Generation, call: u64, version: AppVersion, pushed: Pushed },
-    /// The turn of a broadcast on its way; comes as long as [`Router::fans_out`].
+    /// Runs one batch of a broadcast. Sent as long as [`Router::fans_out`] is true.
     FanOut,
-    /// A provider says which role a session plays.
+    /// A provider sets a session's role.
     UserState { conn: Generation, sid: LinkSid, role: Option<Role> },
     /// A provider's connection is gone.
     ProviderClosed { conn: Generation },
     /// The Dispatch of this frame was not queued, and why.
     NotSent { to: ProviderRef, sid: LinkSid, frame: Frame<'a>, why: Loss },
     /// An operator ends sessions.
-    Kick { who: Who, code: &'static Code, text: String },
-    /// The directory's list of modules somebody registered, for telling "not now" from "never"; `None` while it is not
-    /// sure to be complete.
+    Kick { who: SessionSelector, code: &'static Code, text: String },
+    /// The modules registered at the service manager, to distinguish NO_PROVIDER from UNKNOWN_MODULE. `None`
+    /// while the list may be incomplete.
     Registered { modules: Option<Arc<BTreeSet<ModuleId>>> },
     /// This linkd stops: every session is closed.
     Stop,
@@ -134,9 +135,9 @@ pub enum Event<'a> {
     Tick,
 }
 
-/// Whom an operator means.
+/// The sessions that an operator command targets.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Who {
+pub enum SessionSelector {
     Account(Account),
     Sid(LinkSid),
 }
@@ -153,7 +154,7 @@ pub enum Request {
     Check(message::Check),
 }
 
-/// What the shell must do, in this order.
+/// An instruction to the shell. Actions are performed in order.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Action {
     /// The client's sid; greet it.
@@ -161,18 +162,18 @@ pub enum Action {
         token: u64,
         sid: LinkSid,
     },
-    /// No room: tell the client why and close.
+    /// At capacity or stopping: send the code and close.
     RefuseClient {
         token: u64,
         code: &'static Code,
     },
-    /// Send the frame at hand to this provider.
+    /// Send the current frame to this provider.
     Dispatch {
         to: ProviderRef,
         sid: LinkSid,
         type_id: TypeId,
         level: Level,
-        /// The session is bound there, which the guard spares.
+        /// The session is bound to this provider, which exempts `critical_plus` from shedding.
         bound: bool,
     },
     /// Introduce the session to this provider.
@@ -201,7 +202,7 @@ pub enum Action {
         sid: LinkSid,
         session: i64,
     },
-    /// Answer a CHandshake that asks for nothing.
+    /// Respond to a CHandshake that requests no encryption or compression.
     ServerHandshake {
         sid: LinkSid,
     },
@@ -210,39 +211,39 @@ pub enum Action {
         sid: LinkSid,
         session: i64,
     },
-    /// Judge this proof, and say so in [`Event::Authenticated`], once.
+    /// Verify these credentials and report the result once, as [`Event::Authenticated`].
     Authenticate {
         sid: LinkSid,
         proof: Box<Proof>,
     },
-    /// An Auth from this address was refused: for the counters, and for who tries too often.
+    /// An Auth from this address was refused. Feeds the counters and the failed-login limit.
     AuthFailed {
         addr: SocketAddr,
         code: &'static Code,
     },
-    /// Tell the client, who stays connected.
+    /// Send the client an error report and keep it connected.
     Report {
         sid: LinkSid,
         from: wire::report::From,
         code: i32,
         text: String,
     },
-    /// Tell the client why and close.
+    /// Send the client an error report and close.
     CloseClient {
         sid: LinkSid,
         from: wire::report::From,
         code: i32,
         text: String,
     },
-    /// Send the frame at hand to this client.
+    /// Send the current frame to this client.
     Forward {
         sid: LinkSid,
     },
-    /// Keep the frame at hand under this number, for the turns of its broadcast.
+    /// Retain the current frame under this number until its broadcast completes.
     Keep {
         broadcast: u64,
     },
-    /// Send a kept frame to this client.
+    /// Send a retained frame to this client.
     ForwardKept {
         sid: LinkSid,
         broadcast: u64,
@@ -257,13 +258,13 @@ pub enum Action {
         call: u64,
         answer: Answer,
     },
-    /// Tell the provider why and close.
+    /// Send the provider the code and close.
     CloseProvider {
         conn: Generation,
         code: &'static Code,
         text: String,
     },
-    /// Tell the operator that two providers can't serve one module, and what each says of it; once for each two.
+    /// Log that two providers define a module differently; once per pair.
     Clash {
         code: &'static Code,
         text: String,
@@ -283,7 +284,7 @@ pub enum Answer {
     Refused { code: &'static Code, text: String },
 }
 
-/// Why a frame was not delivered and nobody could be told. Each has a counter.
+/// Why a frame was dropped without a response. Each cause has a counter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Loss {
     /// For a session that ended.
@@ -294,9 +295,9 @@ pub enum Loss {
     NoProvider,
     /// A client's one-way message while its provider is overloaded.
     Overloaded,
-    /// A client's one-way message that its provider's full outbox refused.
+    /// A client's one-way message that did not fit in its provider's send buffer.
     ProviderFull,
-    /// A client's answer to a request nobody sent.
+    /// A client's response that matches no request.
     StrayAnswer,
     /// A client's one-way message whose routing field could not be read.
     BadRouteKey,
@@ -304,21 +305,21 @@ pub enum Loss {
     NotAuthed,
     /// A load report older than one already seen, or out of range.
     StaleLoad,
-    /// A load report that was replaced by a newer one before its turn came.
+    /// A held load report that a newer one replaced.
     LoadCoalesced,
     /// A client's one-way message beyond the session's rate.
     RateLimited,
-    /// A client's sheddable message, given up because its provider is crowded.
+    /// A client's sheddable message, shed because its provider is backlogged.
     ProviderShed,
-    /// A message to or from a client, given up because more leaves this linkd than may.
+    /// A message to or from a client, shed because egress exceeds its limit.
     OutShed,
-    /// Meant for a client that reads too slowly, which lost its connection by it.
+    /// For a client that was disconnected for reading too slowly.
     SlowReader,
     /// A broadcast that is too large, or one too many.
     BroadcastRefused,
-    /// A frame for clients that is larger than any client takes.
+    /// A frame that exceeds the maximum client frame size.
     TooLarge,
-    /// A provider's answer to a call nobody made.
+    /// A provider's reply that matches no call.
     StrayReply,
 }
 
@@ -367,29 +368,29 @@ impl Loss {
     }
 }
 
-/// The decisions of one worker. See the module's page.
+/// The routing state of one worker.
 #[derive(Debug)]
 pub struct Router {
     rules: Rules,
     sessions: Sessions,
     providers: Providers,
     modules: BTreeMap<ModuleId, Module>,
-    /// Which connection speaks for a node.
+    /// The current connection of each node.
     nodes: Owned<NodeId, ()>,
     /// The newest epoch seen of each node, kept after its connection: an older one is refused.
     epochs: BTreeMap<NodeId, Epoch>,
     servers: Owned<ServerId, NodeId>,
     clashes: Clashes,
-    /// What the directory lists; `None` while it can't say what it does not list.
+    /// The modules registered at the service manager; `None` while the list may be incomplete.
     registered: Option<Arc<BTreeSet<ModuleId>>>,
-    /// Sessions in the order they must have logged in by.
+    /// Sessions ordered by login deadline.
     unauthed: BTreeSet<(Mono, LinkSid)>,
-    /// Every session, in the order in which its silence is looked at; empty when silence never closes.
-    silences: BTreeSet<(Mono, LinkSid)>,
+    /// All sessions ordered by their next idle check; empty if the idle timeout is disabled.
+    idle_deadlines: BTreeSet<(Mono, LinkSid)>,
     draws: u64,
     sends: u64,
     broadcasts: Broadcasts,
-    line: Line,
+    line: EgressLimiter,
     hot: Hot,
     stopping: bool,
 }
@@ -408,16 +409,16 @@ impl Router {
             registered: None,
             sends: 0,
             broadcasts: Broadcasts::default(),
-            line: Line::default(),
+            line: EgressLimiter::default(),
             hot: Hot::default(),
             unauthed: BTreeSet::new(),
-            silences: BTreeSet::new(),
+            idle_deadlines: BTreeSet::new(),
             draws: 0,
             stopping: false,
         }
     }
 
-    /// Takes one event and appends what must be done about it.
+    /// Handles one event and appends the resulting actions.
     pub fn step(&mut self, now: Mono, event: Event<'_>, actions: &mut Vec<Action>) {
         match event {
             Event::ClientFrame { sid, frame } => self.client_frame(now, sid, frame, actions),
@@ -425,7 +426,7 @@ impl Router {
                 self.send(now, Send { conn, call, head, pushed }, actions)
             }
             Event::ClientOpened { token, addr, since, handshaken } => {
-                self.client_opened(Knock { token, addr, since, handshaken }, now, actions);
+                self.client_opened(NewClient { token, addr, since, handshaken }, now, actions);
             }
             Event::ClientBeats { sid, beats } => self.client_beats(now, sid, beats, actions),
             Event::Authenticated { sid, result } => self.authenticated(sid, result, actions),
@@ -453,30 +454,38 @@ impl Router {
         self.providers.iter().find(|p| p.conn == conn).map(|p| p.reference())
     }
 
-    /// What the router promises itself, for tests and simulation; O(everything).
+    /// Asserts the router's invariants, for tests and simulation. Scans all state.
     pub fn check(&self) {
         self.sessions.check();
         let watched = if self.rules.idle_timeout == Span::ZERO { 0 } else { self.sessions.len() };
-        assert_eq!(self.silences.len(), watched, "silences are not those of the sessions");
+        assert_eq!(self.idle_deadlines.len(), watched, "idle deadlines do not match the sessions");
         for session in self.sessions.iter() {
-            let place = (session.silence_due, session.sid);
-            assert!(watched == 0 || self.silences.contains(&place), "{} may be silent for ever", session.sid);
+            let place = (session.idle_due, session.sid);
+            assert!(
+                watched == 0 || self.idle_deadlines.contains(&place),
+                "{} has no idle deadline",
+                session.sid
+            );
             for &(module, to) in &session.binds {
                 assert!(self.providers.get(to).is_some(), "{} is bound to a gone provider", session.sid);
                 let count = session.binds.iter().filter(|(m, _)| *m == module).count();
-                assert_eq!(count, 1, "{} has two homes for module {module}", session.sid);
+                assert_eq!(count, 1, "{} has two binds for module {module}", session.sid);
             }
             for &to in &session.opened {
                 assert!(self.providers.get(to).is_some(), "{} is open at a gone provider", session.sid);
             }
-            assert!(session.owed.len() <= self.rules.owed_max, "{} is owed too much", session.sid);
+            assert!(
+                session.owed.len() <= self.rules.owed_max,
+                "{} has too many in-flight requests",
+                session.sid
+            );
             for conn in session.owed.conns() {
                 let open = session.opened.iter().any(|to| to.conn == conn);
-                assert!(open, "{} is owed an answer by {conn}, which does not know it", session.sid);
+                assert!(open, "{} has a request in flight at {conn}, which does not know it", session.sid);
             }
             assert!(
                 session.account.is_none() || session.authing.is_none(),
-                "{} is judged again",
+                "{} is authenticating after login",
                 session.sid
             );
             assert!(
@@ -497,3 +506,23 @@ impl Router {
         }
     }
 }
+
+#[deprecated(note = "renamed to `Verifier`")]
+#[doc(hidden)]
+pub use Verifier as Judge;
+
+#[deprecated(note = "renamed to `Allowlist`")]
+#[doc(hidden)]
+pub use Allowlist as Narrow;
+
+#[deprecated(note = "renamed to `RequestKey`")]
+#[doc(hidden)]
+pub type Asked = RequestKey;
+
+#[deprecated(note = "renamed to `ProviderStatus`")]
+#[doc(hidden)]
+pub type Seen = ProviderStatus;
+
+#[deprecated(note = "renamed to `SessionSelector`")]
+#[doc(hidden)]
+pub use SessionSelector as Who;

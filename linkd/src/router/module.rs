@@ -1,4 +1,4 @@
-//! Core: what a module is to a router: how it is routed and who serves it.
+//! Core: a module's routing rules and providers.
 
 use base::{AppVersion, ModuleId, NodeId, ProtocolId, Ring};
 use wire::Level;
@@ -18,7 +18,19 @@ pub enum Choice {
 }
 
 impl Choice {
-    /// The name in configuration and macros; the empty name is the default, `request`.
+    /// Returns the name used in configuration and macros.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Choice::HashAccount => "hash_account",
+            Choice::HashRole => "hash_role",
+            Choice::HashSource => "hash_source",
+            Choice::FeedFull => "feed_full",
+            Choice::Load => "load",
+            Choice::Request => "request",
+        }
+    }
+
+    /// Parses a name. The empty name is the default, `request`.
     pub fn parse(name: &str) -> Option<Self> {
         Some(match name {
             "hash_account" => Choice::HashAccount,
@@ -50,7 +62,7 @@ pub struct Module {
     pub contract: u64,
     /// Sorted by id.
     protocols: Vec<Protocol>,
-    /// Who defined it, for the error of one who differs.
+    /// The provider that defined it, for conflict errors.
     pub definer: NodeId,
     pub definer_version: AppVersion,
     /// In the order they came.

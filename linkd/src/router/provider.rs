@@ -1,4 +1,4 @@
-//! Core: the providers connected to one worker: announce, bind, subscribe, load, and what their end means.
+//! Core: the providers connected to one worker: announce, bind, subscribe, load and disconnect.
 
 use base::generation::Generation;
 use base::{AppVersion, Epoch, LinkSid, ModuleId, Mono, NodeId, Ring, Role, ServerId};
@@ -8,9 +8,10 @@ use wire::report::From;
 
 use super::module::Module;
 use super::rate::Bucket;
-use super::{Action, Answer, Asked, Loss, Request, Router, Who};
+use super::{Action, Answer, Loss, Request, RequestKey, Router, SessionSelector};
 
-/// A provider's connection: its slab slot, and the generation that tells it from later users of the slot.
+/// A provider's connection: its slab slot, and a generation that distinguishes it from later users of the
+/// slot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ProviderRef {
     pub slot: u32,
@@ -75,18 +76,18 @@ pub struct Provider {
     /// The prefix of the group it belongs to.
     pub group: String,
     pub disabled: bool,
-    /// It judges the proofs of logins.
+    /// Whether it authenticates logins.
     pub authenticator: bool,
     pub load: Load,
     /// Sessions bound here since the last report, which doesn't know them yet.
     pub bound_since_load: u32,
-    /// How fast its load reports come, and the newest one that came too fast.
+    /// Rate limit on its load reports, and the newest report held back by it.
     pub reports: Bucket,
     pub held_load: Option<message::Load>,
     pub requests: Requests,
     pub static_modules: Vec<ModuleId>,
     pub dynamic_modules: Vec<ModuleId>,
-    /// Modules it offers that this gateway takes from others.
+    /// Modules that it offers but that the allowlist denies it.
     pub narrowed: Vec<ModuleId>,
 }
 
@@ -99,7 +100,7 @@ impl Provider {
         self.static_modules.contains(&module) || self.dynamic_modules.contains(&module)
     }
 
-    /// Players it still wants.
+    /// How many more players it can take.
     pub fn room(&self) -> u64 {
         let online = self.load.online.saturating_add(self.bound_since_load);
         self.load.propose_max_online.saturating_sub(online).into()
@@ -112,7 +113,7 @@ impl Provider {
     }
 }
 
-/// All providers of a worker, in a slab; few, so looking through all of them is cheap.
+/// A worker's providers, in a slab. They are few, so a scan is cheap.
 #[derive(Debug, Default)]
 pub struct Providers {
     slots: Vec<Option<Provider>>,
@@ -184,14 +185,14 @@ impl Router {
     ) {
         let newest = self.epochs.entry(node.clone()).or_insert(epoch);
         if epoch < *newest {
-            let text = format!("{node} was already here with epoch {newest}, you say {epoch}");
+            let text = format!("{node} has epoch {epoch}, but already connected with epoch {newest}");
             actions.push(Action::CloseProvider { conn, code: &code::STALE_EPOCH, text });
             return;
         }
         *newest = epoch;
         // The newest connection of a node wins; the one before is closed by its own identity.
         if let Some(old) = self.nodes.owner(&node) {
-            let text = format!("{node} connected anew");
+            let text = format!("{node} opened a newer connection");
             actions.push(Action::CloseProvider { conn: old, code: &code::SUPERSEDED, text });
             self.provider_closed(old, actions);
         }
@@ -285,7 +286,7 @@ impl Router {
         if have + specs.len() > MODULES_MAX {
             return Err((&code::LIMIT, format!("a provider serves at most {MODULES_MAX} modules")));
         }
-        // Judge all before changing anything.
+        // Validate every module before changing anything.
         let mut defined = Vec::with_capacity(specs.len());
         for spec in specs {
             if spec.dynamic != dynamic {
@@ -301,9 +302,9 @@ impl Router {
                 let text = format!("module {} has no choice named {:?}", spec.name, spec.choice);
                 return Err((&code::BAD_MESSAGE, text));
             };
-            if let Err((code, text)) = self.judge(&module) {
+            if let Err((code, text)) = self.check_definition(&module) {
                 let news = self.clashes.note(module.id, node, &text);
-                // Every provider is at every worker, so the first one speaks for all.
+                // Every provider connects to every worker, so only worker 0 logs the conflict.
                 if news && self.rules.worker == 0 {
                     actions.push(Action::Clash { code, text: text.clone() });
                 }
@@ -326,8 +327,8 @@ impl Router {
         Ok(Answer::Done)
     }
 
-    /// Whether this announcement may stand beside the one that defined the module.
-    fn judge(&self, new: &Module) -> Result<(), (&'static Code, String)> {
+    /// Checks an announcement against the module's current definition.
+    fn check_definition(&self, new: &Module) -> Result<(), (&'static Code, String)> {
         let Some(old) = self.modules.get(&new.id).filter(|m| !m.providers.is_empty()) else { return Ok(()) };
         if old.contract != new.contract {
             let text = format!(
@@ -338,8 +339,12 @@ impl Router {
         }
         if !old.agrees(new) && new.definer_version <= old.definer_version {
             let text = format!(
-                "{} routes module {} by {:?}, {} by {:?}; only a higher app version may change it",
-                old.definer, new.name, old.choice, new.definer, new.choice
+                "{} routes module {} by {}, {} by {}; only a higher app version may change it",
+                old.definer,
+                new.name,
+                old.choice.as_str(),
+                new.definer,
+                new.choice.as_str()
             );
             return Err((&code::CHOICE_CLASH, text));
         }
@@ -382,7 +387,7 @@ impl Router {
         self.rebuild_ring(id);
     }
 
-    /// Bind with sids: these sessions' requests of these dynamic modules come to me.
+    /// Bind with sids: routes these sessions' requests for these dynamic modules to the calling provider.
     fn bind_sessions(
         &mut self,
         conn: Generation,
@@ -495,7 +500,13 @@ impl Router {
         Ok(Answer::Checked(message::CheckResult { gone }))
     }
 
-    pub(super) fn kick(&mut self, who: &Who, code: &'static Code, text: &str, actions: &mut Vec<Action>) {
+    pub(super) fn kick(
+        &mut self,
+        who: &SessionSelector,
+        code: &'static Code,
+        text: &str,
+        actions: &mut Vec<Action>,
+    ) {
         let sids: Vec<_> = self.sessions.iter().filter(|s| who.means(s)).map(|s| s.sid).collect();
         for sid in sids {
             let text = if text.is_empty() { code.name.to_string() } else { text.to_string() };
@@ -524,9 +535,9 @@ impl Router {
         actions.extend(others.map(|&to| Action::UserState { to, sid, role }));
     }
 
-    /// Ends a provider by the identity of its connection: a later connection of the same node is not touched. What it
-    /// still owed is answered in its place. Every session that it knew is told once, since a one-way message of it may
-    /// be lost, and may choose anew.
+    /// Removes a provider by connection, leaving a later connection of the same node alone. Fails its
+    /// in-flight requests. Each session that it knew is notified once, since a one-way message may be lost,
+    /// and can be bound again.
     pub(super) fn provider_closed(&mut self, conn: Generation, actions: &mut Vec<Action>) {
         let Some(provider) = self.providers.by_conn(conn).map(|p| p.reference()) else { return };
         let Some(gone) = self.providers.remove(conn) else { return };
@@ -538,12 +549,12 @@ impl Router {
             self.leave_module(id, provider);
         }
         for session in self.sessions.iter_mut() {
-            // Whoever was introduced there may have a request there, bound or not.
+            // Any session introduced to the provider may have a request there, bound or not.
             let knew = session.opened.contains(&provider);
             session.binds.retain(|&(_, to)| to != provider);
             session.opened.retain(|&to| to != provider);
             let (sid, result) = (session.sid, code::PROVIDER_BROKEN.result());
-            for Asked { type_id, session } in session.owed.lose(conn) {
+            for RequestKey { type_id, session } in session.owed.lose(conn) {
                 actions.push(Action::Refuse { sid, type_id, session, result });
             }
             if knew {

@@ -1,4 +1,4 @@
-//! Core: what providers send to clients: to those they name, and to everybody in turns.
+//! Core: frames from providers to clients: targeted sends and batched broadcasts.
 
 use std::collections::VecDeque;
 
@@ -7,49 +7,49 @@ use wire::Level;
 use wire::code::{self, Code};
 use wire::link::message;
 
-use super::owed::Request;
+use super::in_flight::Request;
 use super::{Action, Answer, Loss, Router};
 
-/// Session slots that one turn of a broadcast looks at: other traffic goes between.
+/// Session slots visited per broadcast batch. Other traffic runs between batches.
 pub const SLOTS_PER_TURN: usize = 500;
 
-/// What a provider sends, as far as a decision needs it.
+/// The properties of an outbound frame that routing needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Pushed {
     pub level: Level,
     /// Bytes of the client frame.
     pub bytes: usize,
-    /// The client's request that it answers: an answer is never shed.
+    /// The request that this frame responds to. Responses are never shed.
     pub reply: Option<Request>,
 }
 
-/// Something for the sessions that `head` names.
+/// A send to the sessions listed in `head`.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Send<'a> {
     pub conn: Generation,
-    /// 0: nobody waits for the outcome.
+    /// 0 requests no response.
     pub call: u64,
     pub head: &'a [u8],
     pub pushed: Pushed,
 }
 
-/// Whom a broadcast is from and for.
+/// A broadcast's sender and audience.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Broadcast {
     pub conn: Generation,
-    /// 0: nobody waits for the outcome.
+    /// 0 requests no response.
     pub call: u64,
     /// Clients of this main version; 0 is all.
     pub version: AppVersion,
     pub pushed: Pushed,
 }
 
-/// A broadcast on its way.
+/// A broadcast in progress.
 #[derive(Debug)]
-struct Under {
+struct ActiveBroadcast {
     number: u64,
     to: Broadcast,
-    /// The next slot to look at.
+    /// The next slot to visit.
     slot: usize,
     result: message::BroadcastResult,
 }
@@ -58,7 +58,7 @@ struct Under {
 #[derive(Debug, Default)]
 pub(super) struct Broadcasts {
     last: u64,
-    under: VecDeque<Under>,
+    under: VecDeque<ActiveBroadcast>,
 }
 
 impl Broadcasts {
@@ -97,7 +97,7 @@ impl Router {
         }
     }
 
-    /// False: it does not reach this session.
+    /// Returns whether the frame reaches this session.
     fn send_to(
         &mut self,
         now: Mono,
@@ -107,7 +107,7 @@ impl Router {
         actions: &mut Vec<Action>,
     ) -> bool {
         if !self.broadcasts.under.is_empty() {
-            // What was broadcast before comes before.
+            // Deliver earlier broadcasts first.
             self.catch_up(now, sid, actions);
         }
         let Some(session) = self.sessions.get_mut(sid).filter(|s| s.account.is_some()) else {
@@ -129,7 +129,7 @@ impl Router {
         true
     }
 
-    /// Judges something that leaves for a client, and counts its bytes if it does.
+    /// Returns whether an outbound frame is shed. If not, counts its bytes.
     fn sheds(&mut self, now: Mono, pushed: Pushed) -> bool {
         let limit = self.rules.out_bytes_per_second;
         if pushed.reply.is_none() && self.line.sheds(now, limit, pushed.level) {
@@ -141,7 +141,7 @@ impl Router {
         false
     }
 
-    /// Takes a broadcast. It goes out in turns, by [`fan_out`](Self::fan_out).
+    /// Queues a broadcast, which [`fan_out`](Self::fan_out) sends in batches.
     pub(super) fn broadcast(&mut self, to: Broadcast, actions: &mut Vec<Action>) {
         if self.providers.by_conn(to.conn).is_none_or(|p| !p.announced) {
             actions.push(Action::Dropped(Loss::ConnectionGone));
@@ -166,16 +166,16 @@ impl Router {
         }
         self.broadcasts.last += 1;
         let (number, result) = (self.broadcasts.last, message::BroadcastResult::default());
-        self.broadcasts.under.push_back(Under { number, to, slot: 0, result });
+        self.broadcasts.under.push_back(ActiveBroadcast { number, to, slot: 0, result });
         actions.push(Action::Keep { broadcast: number });
     }
 
-    /// Whether a broadcast waits for its next turn.
+    /// Returns whether a broadcast is in progress.
     pub fn fans_out(&self) -> bool {
         !self.broadcasts.under.is_empty()
     }
 
-    /// One turn of the oldest broadcast.
+    /// Sends one batch of the oldest broadcast.
     pub(super) fn fan_out(&mut self, now: Mono, actions: &mut Vec<Action>) {
         let Some(oldest) = self.broadcasts.under.front_mut() else { return };
         let end = (oldest.slot + SLOTS_PER_TURN).min(self.sessions.slots());
@@ -191,7 +191,9 @@ impl Router {
     }
 
     fn broadcast_over(&mut self, actions: &mut Vec<Action>) {
-        let Some(Under { number, to, result, .. }) = self.broadcasts.under.pop_front() else { return };
+        let Some(ActiveBroadcast { number, to, result, .. }) = self.broadcasts.under.pop_front() else {
+            return;
+        };
         actions.push(Action::Forget { broadcast: number });
         if to.call != 0 {
             let answer = Answer::Broadcast(result);
@@ -199,7 +201,7 @@ impl Router {
         }
     }
 
-    /// Every broadcast on its way that has not reached this session yet, in order.
+    /// Delivers, in order, every broadcast in progress that has not reached this session.
     fn catch_up(&mut self, now: Mono, sid: LinkSid, actions: &mut Vec<Action>) {
         for index in 0..self.broadcasts.under.len() {
             self.broadcast_to(now, index, sid, actions);
@@ -227,7 +229,7 @@ impl Router {
         }
     }
 
-    /// A provider is gone: nobody waits for its broadcasts, but who was promised one gets it.
+    /// Cancels the responses to a lost provider's broadcasts. The broadcasts still complete.
     pub(super) fn forget_broadcasts(&mut self, conn: Generation) {
         for under in self.broadcasts.under.iter_mut().filter(|under| under.to.conn == conn) {
             under.to.call = 0;

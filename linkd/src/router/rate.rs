@@ -1,30 +1,30 @@
-//! Core: how fast something may come. A bucket is one number, the time at which everything taken so far would have
-//! come at the steady rate.
+//! Core: rate limiting (GCRA). A bucket is one number: the time at which everything taken so far would have
+//! arrived at the steady rate.
 
 use base::Mono;
 
-/// Bits of a cost behind the nanosecond: a gigabyte per second is about one.
+/// Fractional bits of a cost in nanoseconds. At a gigabyte per second, a byte costs about 1 ns.
 const FRACTION_BITS: u32 = 16;
 
-/// A steady rate and how much may come at once.
+/// A steady rate and a burst size.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Rate {
-    /// What one costs, in 2^-16 ns; 0 is off.
+    /// Cost per unit, in 2^-16 ns; 0 disables the limit.
     cost: u64,
     burst_ns: u64,
 }
 
-/// What taking from a bucket found.
+/// The result of taking from a bucket.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Taken {
     Within,
     /// Beyond the burst: refused and counted.
     Over,
-    /// Beyond twice the burst: nobody who means well comes here.
+    /// Beyond twice the burst, which a well-behaved client never reaches.
     Flood,
 }
 
-/// What came so far. Eight bytes.
+/// The state of one rate limit, in eight bytes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Bucket {
     paid_until_ns: u64,
@@ -50,7 +50,7 @@ impl Rate {
 }
 
 impl Bucket {
-    /// Takes `amount`, which counts whether it was allowed or not: who goes on in spite of refusals floods.
+    /// Takes `amount` even if it is over the limit, so a client that ignores refusals reaches `Flood`.
     pub fn take(&mut self, now: Mono, rate: Rate, amount: u64) -> Taken {
         if rate == Rate::OFF {
             return Taken::Within;
@@ -93,7 +93,7 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn a_burst_is_free_then_comes_refusal_then_flood_and_time_heals() {
+    fn bucket_allows_burst_then_refuses_then_recovers() {
         let rate = Rate::new(10, 5);
         let (mut bucket, mut now) = (Bucket::default(), Mono(7_000_000));
         let mut take = |now| bucket.take(now, rate, 1);

@@ -6,13 +6,13 @@ use base::{Account, AppVersion, LinkSid, ModuleId, Mono, Role, hash};
 
 use super::ProviderRef;
 use super::auth::Authing;
-use super::owed::Owed;
+use super::in_flight::InFlight;
 use super::rate::Bucket;
 
 /// Bits of a sid's counter that name its slot: a worker holds at most about a million sessions. The other 36 count
 /// the slot's uses, so that a sid is never given twice.
 const SLOT_BITS: u32 = 20;
-/// A table with room for so many keeps it.
+/// A table of at most this capacity is never shrunk.
 const SLOTS_KEPT: usize = 1_024;
 
 /// The slab slot of a session: the shell keeps its own table by the same index.
@@ -20,7 +20,7 @@ pub const fn slot(sid: LinkSid) -> usize {
     (sid.counter() & ((1 << SLOT_BITS) - 1)) as usize
 }
 
-/// Shrinks a table of slots that has room for far more than it holds; says whether it did.
+/// Shrinks a mostly unused slot table and returns whether it did.
 pub fn give_back_room<T>(slots: &mut Vec<T>) -> bool {
     let far = slots.capacity() > SLOTS_KEPT && slots.len() < slots.capacity() / 4;
     if far {
@@ -36,7 +36,7 @@ pub struct Session {
     pub addr: SocketAddr,
     /// Set once, by login.
     pub account: Option<Account>,
-    /// Its Auth is being judged.
+    /// Set while its Auth is being verified.
     pub authing: Option<Authing>,
     pub account_hash: u64,
     pub role: Option<Role>,
@@ -47,9 +47,9 @@ pub struct Session {
     pub handshake_done: bool,
     pub unauthed_frames: u8,
     pub heard: Mono,
-    /// When its silence is looked at next; its place in the router's order.
-    pub silence_due: Mono,
-    /// How fast its frames and its bytes come.
+    /// Time of its next idle check, and its key in the router's deadline set.
+    pub idle_due: Mono,
+    /// Rate limits on its frames and bytes.
     pub frames: Bucket,
     pub bytes: Bucket,
     /// The last broadcast that reached it or that it is not for.
@@ -60,13 +60,13 @@ pub struct Session {
     pub reported: Option<Mono>,
     /// Where requests of a module go. Few, so a list beats a map.
     pub binds: Vec<(ModuleId, ProviderRef)>,
-    /// Providers that were told of this session and must hear its end.
+    /// Providers that know this session and must be notified when it ends.
     pub opened: Vec<ProviderRef>,
-    /// Its requests that are not answered yet.
-    pub owed: Owed,
+    /// Its in-flight requests.
+    pub owed: InFlight,
 }
 
-/// What a choice needs to know of a session.
+/// The session's inputs to provider selection.
 #[derive(Debug, Clone, Copy)]
 pub struct Player {
     pub account_hash: u64,
@@ -100,14 +100,14 @@ pub struct Sessions {
     worker: u8,
     /// The last one is in use.
     slots: Vec<Slot>,
-    /// Slots that are free, and some beyond the end, which are passed over.
+    /// Free slots. Entries beyond the end of `slots` are skipped.
     free: Vec<u32>,
     live: usize,
     authed: usize,
     sessions_max: usize,
-    /// No slot that was given back had more uses: where a slot that takes such a place begins to count.
+    /// The highest use count of any released slot. A recreated slot counts from here.
     uses_given_back: u64,
-    /// How many sessions were looked at so far.
+    /// Session accesses so far.
     #[cfg(test)]
     pub touched: std::cell::Cell<usize>,
 }
@@ -160,7 +160,7 @@ impl Sessions {
             handshake_done: false,
             unauthed_frames: 0,
             heard: now,
-            silence_due: now,
+            idle_due: now,
             frames: Bucket::default(),
             bytes: Bucket::default(),
             broadcast: 0,
@@ -168,13 +168,13 @@ impl Sessions {
             reported: None,
             binds: Vec::new(),
             opened: Vec::new(),
-            owed: Owed::default(),
+            owed: InFlight::default(),
         }));
         self.live += 1;
         Some(sid)
     }
 
-    /// Whatever lies beyond the end is forgotten here, before the table can grow over it.
+    /// Pops a free slot, discarding entries beyond the end before the table can grow over them.
     fn free_slot(&mut self) -> Option<u32> {
         std::iter::from_fn(|| self.free.pop()).find(|&index| (index as usize) < self.slots.len())
     }
@@ -189,7 +189,7 @@ impl Sessions {
         self.slots.get_mut(slot(sid))?.session.as_deref_mut().filter(|s| s.sid == sid)
     }
 
-    /// Counts for tests that nobody looks at sessions without need.
+    /// Counts an access, so that tests can detect needless scans.
     fn touch(&self) {
         #[cfg(test)]
         self.touched.set(self.touched.get() + 1);
@@ -206,8 +206,8 @@ impl Sessions {
         Some(session)
     }
 
-    /// Gives back the free slots at the end; their sids stay given. Each slot was opened once, so each who leaves pays for
-    /// one.
+    /// Releases the free slots at the end; their sids are never reused. Amortized O(1), since each slot was
+    /// opened once.
     fn give_back(&mut self) {
         while let Some(last) = self.slots.pop_if(|slot| slot.session.is_none()) {
             self.uses_given_back = self.uses_given_back.max(last.uses);
@@ -234,7 +234,7 @@ impl Sessions {
         self.slots.len()
     }
 
-    /// The sessions of these slots; slots that were given back have none.
+    /// The sessions in these slots. Released slots have none.
     pub fn range(&self, slots: std::ops::Range<usize>) -> impl Iterator<Item = &Session> {
         let slots = self.slots.get(slots).unwrap_or_default();
         slots.iter().filter_map(|slot| slot.session.as_deref()).inspect(|_| self.touch())
@@ -293,11 +293,11 @@ mod tests {
         sessions.check();
     }
 
-    /// After thousands have left, the tables are small again, and no sid of theirs is ever given to another.
+    /// After a mass disconnect the tables shrink, and no sid is reused.
     ///
     /// Holds: Z-10, Q20.
     #[test]
-    fn a_mass_leave_gives_the_memory_back_and_no_sid() {
+    fn mass_disconnect_frees_memory_and_reuses_no_sid() {
         let mut sessions = Sessions::new(3, 100_000);
         let addr = "127.0.0.1:1".parse().unwrap();
         let mut seen = std::collections::BTreeSet::new();
@@ -314,7 +314,7 @@ mod tests {
             }
             sessions.check();
             assert!(sessions.slots.capacity() <= SLOTS_KEPT && sessions.free.capacity() <= SLOTS_KEPT);
-            // A broadcast that was under way stands beyond the end.
+            // A broadcast in progress may point beyond the end.
             assert_eq!(sessions.range(15_000..sessions.slots()).count(), 0);
             for sid in &sids[..10] {
                 assert_eq!(sessions.get(*sid).map(|session| session.sid), Some(*sid));

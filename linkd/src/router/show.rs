@@ -1,4 +1,4 @@
-//! Core: what operators see of a worker.
+//! Core: a worker's status for operators.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -9,17 +9,17 @@ use super::hot::Hot;
 use super::module::Module;
 use super::provider::{Load, Provider};
 use super::session::Session;
-use super::{ProviderRef, Router, Who};
+use super::{ProviderRef, Router, SessionSelector};
 
-/// A worker at one moment.
+/// A snapshot of one worker.
 #[derive(Debug, Clone, Default)]
 pub struct Summary {
-    /// Who serves each module, by the module's name.
+    /// The providers of each module, by module name.
     pub modules: BTreeMap<String, Vec<NodeId>>,
-    pub providers: BTreeMap<NodeId, Seen>,
+    pub providers: BTreeMap<NodeId, ProviderStatus>,
     /// The prefixes of the groups that providers belong to.
     pub groups: BTreeSet<String>,
-    /// Providers that were refused beside others, in words that name both.
+    /// Unresolved module conflicts, each naming both providers.
     pub clashes: BTreeSet<String>,
     pub sessions: usize,
     pub authed: usize,
@@ -28,18 +28,18 @@ pub struct Summary {
 
 /// A provider as a router sees it.
 #[derive(Debug, Clone)]
-pub struct Seen {
+pub struct ProviderStatus {
     pub server: ServerId,
     pub app_version: AppVersion,
     pub region: String,
     /// The prefix of its group.
     pub group: String,
-    /// Chosen for nothing new.
+    /// Receives no new sessions.
     pub disabled: bool,
     pub load: Load,
 }
 
-/// A session that was looked for.
+/// A session returned by a lookup.
 #[derive(Debug, Clone)]
 pub struct Found {
     pub sid: LinkSid,
@@ -49,7 +49,7 @@ pub struct Found {
     pub app_version: AppVersion,
     /// Where its requests of a module go.
     pub binds: Vec<(ModuleId, NodeId)>,
-    /// Requests that wait for their answers.
+    /// In-flight requests.
     pub owed: usize,
 }
 
@@ -79,8 +79,8 @@ impl Router {
         }
     }
 
-    /// The sessions that are logged in and meant.
-    pub fn lookup(&self, who: &Who) -> Vec<Found> {
+    /// Returns the logged-in sessions that match.
+    pub fn lookup(&self, who: &SessionSelector) -> Vec<Found> {
         self.sessions.iter().filter(|session| who.means(session)).filter_map(|s| self.found(s)).collect()
     }
 
@@ -100,8 +100,8 @@ impl Router {
     }
 }
 
-fn seen(provider: &Provider) -> Seen {
-    Seen {
+fn seen(provider: &Provider) -> ProviderStatus {
+    ProviderStatus {
         server: provider.server,
         app_version: provider.app_version,
         region: provider.region.clone(),
@@ -111,11 +111,11 @@ fn seen(provider: &Provider) -> Seen {
     }
 }
 
-impl Who {
+impl SessionSelector {
     pub(super) fn means(&self, session: &Session) -> bool {
         match self {
-            Who::Sid(sid) => session.sid == *sid,
-            Who::Account(account) => session.account.as_ref() == Some(account),
+            SessionSelector::Sid(sid) => session.sid == *sid,
+            SessionSelector::Account(account) => session.account.as_ref() == Some(account),
         }
     }
 }

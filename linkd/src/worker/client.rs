@@ -25,25 +25,26 @@ use super::state::{Client, State, Worker};
 use crate::admission::Admission;
 use crate::router::{Action, Event, Weight};
 
-/// Capacity a client's drained outbox keeps.
+/// Capacity that a client's drained send buffer retains.
 const KEEP_BYTES: usize = 2 * 1024;
-/// How long last words may take to leave, and the client to close.
+/// Time allowed for the final frames to be sent and the client to close.
 const LINGER: Duration = Duration::from_secs(2);
-/// How long a client that floods a full provider is held back at a time; then its next frames are judged again.
+/// Maximum backpressure pause for a client that floods a backlogged provider. Its next frames are then
+/// checked again.
 const HOLD: Duration = Duration::from_millis(500);
 
-/// A connection whose layers stand.
+/// A connection that has completed its transport handshakes.
 pub struct Arrival {
     pub addr: SocketAddr,
     pub admission: Admission,
     pub transport: Transport,
     /// When it was accepted.
     pub since: Mono,
-    /// Where a WebSocket's pings show.
+    /// Reports a WebSocket's pings.
     pub pulse: Option<Pulse>,
 }
 
-/// Takes a client in: gives it a sid, greets it and starts its task.
+/// Opens a session: assigns a sid, sends the handshake and starts the connection's task.
 pub fn open<S>(worker: &Rc<Worker>, stream: S, arrival: Arrival)
 where
     S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
@@ -90,7 +91,7 @@ where
 enum End {
     /// The client is gone.
     Gone,
-    /// The router ended the session; its last words may still be on their way.
+    /// The router ended the session; its final frames may still be queued.
     Ended,
 }
 
@@ -117,7 +118,7 @@ async fn serve<R>(
             },
             () = ended.notified() => {
                 let words = async { tokio::join!(&mut drive, discard(&mut read, &worker.scratch)) };
-                // A client that takes longer loses the last words.
+                // A slower client loses the final frames.
                 let _ = tokio::time::timeout(LINGER, words).await;
                 End::Ended
             }
@@ -153,7 +154,7 @@ async fn receive(
     let mut partial_since: Option<Instant> = None;
     loop {
         let next = inbox.receive(read, &mut scratch, |bytes| decode(worker, sid, bytes));
-        let heard = hear(next, pulse.as_ref());
+        let heard = next_input(next, pulse.as_ref());
         let heard = match partial_since {
             None => heard.await,
             Some(since) => {
@@ -164,11 +165,11 @@ async fn receive(
             }
         };
         let Batch { frames, congested } = match heard {
-            Heard::Bytes(Ok(Some(Ok(batch)))) => batch,
-            Heard::Bytes(Ok(Some(Err(SessionEnded)))) => return End::Ended,
-            Heard::Bytes(Ok(None)) => return End::Gone,
-            Heard::Bytes(Err(error)) => return broken(worker, sid, &error),
-            Heard::Beats(beats) => {
+            Input::Bytes(Ok(Some(Ok(batch)))) => batch,
+            Input::Bytes(Ok(Some(Err(SessionEnded)))) => return End::Ended,
+            Input::Bytes(Ok(None)) => return End::Gone,
+            Input::Bytes(Err(error)) => return broken(worker, sid, &error),
+            Input::Beats(beats) => {
                 worker.step(Event::ClientBeats { sid, beats });
                 if worker.with(|state| state.client(sid).is_none()) {
                     return End::Ended;
@@ -176,14 +177,15 @@ async fn receive(
                 continue;
             }
         };
-        // A frame may take its time only once: later bytes of the same frame don't prolong it.
+        // Later bytes of the same frame do not extend its deadline.
         partial_since = match partial_since {
             _ if !inbox.is_partial() => None,
             Some(since) if frames == 0 => Some(since),
             _ => Some(Instant::now()),
         };
         if let Some(congested) = congested {
-            // Only who fills it waits; a provider that never drains loses its connection, which ends the wait too.
+            // Only the sender that fills the buffer waits. A provider that never drains is disconnected,
+            // which also ends the wait.
             let _ = tokio::time::timeout(
                 HOLD,
                 congested.below(worker.settings.bounds.backlog_bytes_max as usize / 2),
@@ -195,22 +197,22 @@ async fn receive(
 
 type Read = io::Result<Option<Result<Batch, SessionEnded>>>;
 
-/// What a client let hear of itself.
-enum Heard {
+/// Input from a client.
+enum Input {
     Bytes(Read),
     Beats(u32),
 }
 
-async fn hear(next: impl Future<Output = Read>, pulse: Option<&Pulse>) -> Heard {
-    let Some(pulse) = pulse else { return Heard::Bytes(next.await) };
+async fn next_input(next: impl Future<Output = Read>, pulse: Option<&Pulse>) -> Input {
+    let Some(pulse) = pulse else { return Input::Bytes(next.await) };
     tokio::select! {
         biased;
-        read = next => Heard::Bytes(read),
-        beats = pulse.beats() => Heard::Beats(beats),
+        read = next => Input::Bytes(read),
+        beats = pulse.beats() => Input::Beats(beats),
     }
 }
 
-/// Reading failed: the client is gone, or it broke the rules of its transport and is told so.
+/// Handles a read error: a disconnect, or a transport violation that is reported to the client.
 fn broken(worker: &Worker, sid: LinkSid, error: &io::Error) -> End {
     match net::ws::violation(error) {
         None => End::Gone,
@@ -221,14 +223,14 @@ fn broken(worker: &Worker, sid: LinkSid, error: &io::Error) -> End {
 
 struct SessionEnded;
 
-/// What one read brought.
+/// The result of one read.
 struct Batch {
     frames: usize,
     /// A provider that this read has filled beyond the high-water mark.
     congested: Option<Outbox>,
 }
 
-/// Decodes what one read brought and routes each frame.
+/// Decodes the bytes of one read and routes each frame.
 fn decode(worker: &Worker, sid: LinkSid, bytes: &[u8]) -> (usize, Result<Batch, SessionEnded>) {
     let now = worker.now();
     let limit = worker.settings.frame_bytes_max;
@@ -278,7 +280,7 @@ impl State {
             match action {
                 Action::Dispatch { to, sid, type_id, level, bound } => {
                     let dispatch = Dispatch { link_sid: sid, type_id };
-                    // The router dispatches only what has a readable head.
+                    // The router dispatches only frames with a valid head.
                     let family = payload::family(frame.payload).unwrap_or(Family::Protocol);
                     let weight = Weight { family, level, bound, bytes: frame.whole.len() };
                     if let Err(why) = self.dispatch(now, to, dispatch, weight, frame.payload) {
@@ -295,7 +297,7 @@ impl State {
         while let Some(slow) = self.slow.pop() {
             self.step(now, Event::ClientViolation { sid: slow, code: &code::SLOW_READER }, &[]);
         }
-        self.tell_judgements(now);
+        self.deliver_auth_results(now);
     }
 
     /// Of the providers that this batch has sent to, one that fills up faster than it drains.
@@ -307,8 +309,8 @@ impl State {
     }
 }
 
-/// Reads and forgets until the client closes: closing with unread bytes would reset the connection and take the last
-/// words with it.
+/// Discards input until the client closes. Closing with unread bytes would reset the connection and lose the
+/// final frames.
 async fn discard(read: &mut (impl AsyncRead + Unpin), scratch: &SharedScratch) {
     let (mut inbox, mut scratch) = (Inbox::default(), scratch.clone());
     while let Ok(Some(_)) = inbox.receive(read, &mut scratch, |bytes| (bytes.len(), Ok::<_, ()>(()))).await {}

@@ -1,5 +1,5 @@
-//! The way in: what stands between an accepted connection and its session, in this order: the balancer's PROXY line,
-//! TLS, the WebSocket upgrade. All of it has one deadline, and nobody who fails it costs more than a counter.
+//! Transport handshakes between accept and session, in order: PROXY header, TLS, WebSocket upgrade. They
+//! share one deadline, and a failure costs only a counter increment.
 
 use std::net::SocketAddr;
 use std::rc::Rc;
@@ -13,17 +13,17 @@ use super::Transport;
 use super::client::{self, Arrival};
 use super::state::Worker;
 use crate::acceptor;
-use crate::admission::{Admission, Turned};
+use crate::admission::{Admission, Rejection};
 
-/// How long a refusal may take to leave.
-const LAST_WORDS: Duration = Duration::from_secs(1);
+/// Timeout for sending a refusal.
+const REFUSAL_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// A stream that a session can live on.
+/// A stream that can carry a session.
 pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin + 'static {}
 
 impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Stream for S {}
 
-/// Takes a connection as it was accepted.
+/// Runs the handshakes on an accepted connection and opens its session.
 pub fn enter<S: Stream>(
     worker: &Rc<Worker>,
     stream: S,
@@ -35,26 +35,30 @@ pub fn enter<S: Stream>(
     if transport == Transport::Tcp && !worker.settings.layers.proxy && worker.settings.tls.is_none() {
         return client::open(worker, stream, arrival);
     }
-    let (worker, door) = (worker.clone(), arrival.admission.door());
+    let (worker, limits) = (worker.clone(), arrival.admission.limits());
     tokio::task::spawn_local(async move {
         let _entering = worker.entering();
-        let climbing = climb(&worker, stream, arrival);
-        let turned = tokio::select! {
+        let handshaking = handshake(&worker, stream, arrival);
+        let rejections = tokio::select! {
             biased;
-            () = worker.closing.cancelled() => Some(Turned::Stopping),
-            climbed = tokio::time::timeout(worker.settings.layers.handshake_timeout, climbing) => match climbed {
-                Ok(climbed) => climbed.err(),
-                Err(_) => Some(Turned::HandshakeTimeout),
+            () = worker.closing.cancelled() => Some(Rejection::Stopping),
+            finished = tokio::time::timeout(worker.settings.layers.handshake_timeout, handshaking) => match finished {
+                Ok(finished) => finished.err(),
+                Err(_) => Some(Rejection::HandshakeTimeout),
             }
         };
-        if let Some(why) = turned {
-            tracing::debug!(%addr, why = why.as_str(), "a client did not come in");
-            door.turned_away(why);
+        if let Some(why) = rejections {
+            tracing::debug!(%addr, why = why.as_str(), "client handshake failed; closing the connection");
+            limits.count_rejection(why);
         }
     });
 }
 
-async fn climb<S: Stream>(worker: &Rc<Worker>, mut stream: S, mut arrival: Arrival) -> Result<(), Turned> {
+async fn handshake<S: Stream>(
+    worker: &Rc<Worker>,
+    mut stream: S,
+    mut arrival: Arrival,
+) -> Result<(), Rejection> {
     let layers = &worker.settings.layers;
     if layers.proxy {
         let named = proxy::read(&mut stream).await.map_err(|error| proxy_failed(&error))?;
@@ -62,10 +66,10 @@ async fn climb<S: Stream>(worker: &Rc<Worker>, mut stream: S, mut arrival: Arriv
             arrival.addr = client;
         }
         if let Err(why) = arrival.admission.comes_from(arrival.addr.ip()) {
-            // Nothing can be said in clear where TLS is expected.
+            // No plaintext refusal can be sent on a TLS port.
             if let Some(code) = why.code().filter(|_| worker.settings.tls.is_none()) {
-                let told = acceptor::tell(&mut stream, arrival.transport, code);
-                let _ = tokio::time::timeout(LAST_WORDS, told).await;
+                let told = acceptor::send_refusal(&mut stream, arrival.transport, code);
+                let _ = tokio::time::timeout(REFUSAL_TIMEOUT, told).await;
             }
             return Err(why);
         }
@@ -76,8 +80,8 @@ async fn climb<S: Stream>(worker: &Rc<Worker>, mut stream: S, mut arrival: Arriv
         Some(tls) => tls.accept(stream, layers.handshake_timeout).await.map_err(|error| {
             metrics::counter!("linkstead_linkd_tls_refused_total", "cause" => error.cause.label())
                 .increment(1);
-            tracing::debug!(%addr, %error, "no TLS");
-            Turned::Tls
+            tracing::debug!(%addr, %error, "client TLS handshake failed");
+            Rejection::Tls
         })?,
     };
     match arrival.transport {
@@ -85,10 +89,10 @@ async fn climb<S: Stream>(worker: &Rc<Worker>, mut stream: S, mut arrival: Arriv
         Transport::WebSocket => {
             let accepted = ws::accept(stream, &layers.origins, layers.message_bytes_max).await;
             let stream = accepted.map_err(|refused| match refused {
-                ws::Refused::Io(_) => Turned::Left,
+                ws::Refused::Io(_) => Rejection::Left,
                 refused => {
-                    tracing::debug!(%addr, %refused, "no WebSocket");
-                    Turned::Upgrade
+                    tracing::debug!(%addr, %refused, "WebSocket upgrade failed");
+                    Rejection::Upgrade
                 }
             })?;
             arrival.pulse = Some(stream.pulse());
@@ -98,10 +102,10 @@ async fn climb<S: Stream>(worker: &Rc<Worker>, mut stream: S, mut arrival: Arriv
     Ok(())
 }
 
-fn proxy_failed(error: &BadHeader) -> Turned {
+fn proxy_failed(error: &BadHeader) -> Rejection {
     match error {
-        BadHeader::Io(_) => Turned::Left,
-        BadHeader::Missing => Turned::ProxyMissing,
-        BadHeader::Unreadable(_) => Turned::ProxyUnreadable,
+        BadHeader::Io(_) => Rejection::Left,
+        BadHeader::Missing => Rejection::ProxyMissing,
+        BadHeader::Unreadable(_) => Rejection::ProxyUnreadable,
     }
 }

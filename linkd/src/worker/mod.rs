@@ -15,8 +15,8 @@ use std::time::Duration;
 
 use arc_swap::{ArcSwap, ArcSwapOption};
 use base::{Generation, ModuleId};
-use net::hello::Ours;
-use net::strangers::Place;
+use net::admission::HandshakeSlot;
+use net::hello::LocalIdentity;
 use net::ws::Origins;
 use net::{NetIo, Security, ServerTls};
 use node::Directory;
@@ -24,19 +24,19 @@ use tokio::sync::oneshot;
 use tokio::time::MissedTickBehavior;
 use wire::code::Code;
 
-use crate::admission::{Admission, Turned};
-use crate::auth::Gate;
+use crate::admission::{Admission, Rejection};
+use crate::auth::Authenticator;
 use crate::counters::Counters;
 use crate::mailbox::Mailbox;
-use crate::router::{Bounds, Event, Found, Rules, Summary, Who};
+use crate::router::{Bounds, Event, Found, Rules, SessionSelector, Summary};
 
 use state::Worker;
 
-/// How often deadlines are looked at.
+/// How often deadlines are checked.
 const TICK: Duration = Duration::from_millis(250);
 
-/// What a worker is told from other threads.
-pub enum Letter<N: NetIo> {
+/// A command from another thread to a worker.
+pub enum Command<N: NetIo> {
     Client {
         stream: N::Detached,
         addr: SocketAddr,
@@ -45,37 +45,37 @@ pub enum Letter<N: NetIo> {
     },
     Provider {
         stream: N::Detached,
-        guest: Box<Guest>,
+        guest: Box<PendingProvider>,
     },
     Kick {
-        who: Who,
+        who: SessionSelector,
         code: &'static Code,
         text: String,
         kicked: oneshot::Sender<usize>,
     },
     Lookup {
-        who: Who,
+        who: SessionSelector,
         found: oneshot::Sender<Vec<Found>>,
     },
     /// Close every session, answer when the last one is gone, and end.
     Stop(oneshot::Sender<()>),
 }
 
-/// A connection to the provider port that has named a worker and not yet said who it is.
+/// A connection on the provider port that has sent its preface but not authenticated.
 #[derive(Debug)]
-pub struct Guest {
+pub struct PendingProvider {
     pub addr: SocketAddr,
     /// The worker that its preface names.
     pub wanted: u32,
     /// How many workers there are.
     pub workers: usize,
     pub conn: Generation,
-    pub ours: Ours,
+    pub ours: LocalIdentity,
     pub security: Security,
-    /// Hears of the epoch under which it comes.
+    /// Notified of the provider's epoch.
     pub directory: Directory,
-    /// Its place among those who have not said who they are.
-    pub place: Place,
+    /// Its slot among the pending handshakes.
+    pub place: HandshakeSlot,
 }
 
 /// How a client's bytes travel.
@@ -97,7 +97,7 @@ impl Transport {
     }
 }
 
-/// What stands between a connection and its session, in this order: PROXY line, TLS, WebSocket.
+/// Settings of the transport handshakes: PROXY header, TLS, WebSocket.
 #[derive(Debug, Clone)]
 pub struct Layers {
     /// For all of them together.
@@ -108,7 +108,7 @@ pub struct Layers {
     pub message_bytes_max: u64,
 }
 
-/// What a worker needs to know.
+/// A worker's settings.
 #[derive(Debug, Clone)]
 pub struct Settings {
     pub rules: Rules,
@@ -118,46 +118,46 @@ pub struct Settings {
     pub frame_bytes_max: u32,
     pub out_bytes_max: usize,
     pub frame_timeout: Duration,
-    /// A client that takes nothing for this long while something waits for it is closed.
+    /// A client that reads nothing for this long while data is queued for it is closed.
     pub write_timeout: Duration,
-    /// Whether linkd speaks first.
+    /// Whether linkd starts the handshake.
     pub greet: bool,
-    /// What players see; `None` is a port in clear.
+    /// TLS for the client ports; `None` is plaintext.
     pub tls: Option<ServerTls>,
 }
 
-/// What all workers of a linkd share.
+/// State shared by all workers of a linkd.
 #[derive(Debug, Clone)]
 pub struct Shared {
-    /// What each worker's router looked like at its last tick, by worker.
+    /// Each worker's snapshot from its last tick.
     pub summaries: Arc<[ArcSwap<Summary>]>,
-    /// The modules the directory knows, for telling "not now" from "never"; empty while it may not know all.
+    /// The modules registered at the service manager; empty while the list may be incomplete.
     pub registered: Arc<ArcSwapOption<BTreeSet<ModuleId>>>,
-    /// Who lets players in.
-    pub gate: Arc<Gate>,
+    /// Authenticates logins.
+    pub gate: Arc<Authenticator>,
 }
 
 impl Shared {
-    pub fn new(workers: usize, gate: Gate) -> Self {
+    pub fn new(workers: usize, gate: Authenticator) -> Self {
         let summaries = (0..workers).map(|_| ArcSwap::default()).collect();
         Self { summaries, registered: Arc::default(), gate: Arc::new(gate) }
     }
 }
 
-/// Runs a worker until it is told to stop. Must run in a `LocalSet` on a current-thread runtime.
+/// Runs a worker until [`Command::Stop`]. Must run in a `LocalSet` on a current-thread runtime.
 pub async fn run<N: NetIo>(
     io: N,
     settings: Settings,
     shared: Shared,
     counters: Arc<Counters>,
-    mailbox: Mailbox<Letter<N>>,
+    mailbox: Mailbox<Command<N>>,
 ) {
     let worker = Worker::new(settings, counters, shared.gate.clone());
     receive(io, worker, shared, mailbox).await;
 }
 
 /// The worker's loop.
-async fn receive<N: NetIo>(io: N, worker: Rc<Worker>, shared: Shared, mailbox: Mailbox<Letter<N>>) {
+async fn receive<N: NetIo>(io: N, worker: Rc<Worker>, shared: Shared, mailbox: Mailbox<Command<N>>) {
     let mut tick = tokio::time::interval(TICK);
     tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let fan = worker.with(|state| state.fan.clone());
@@ -166,29 +166,29 @@ async fn receive<N: NetIo>(io: N, worker: Rc<Worker>, shared: Shared, mailbox: M
     loop {
         tokio::select! {
             biased;
-            letter = mailbox.next() => match letter {
-                Letter::Client { stream, addr, admission, transport } => match io.attach(stream) {
+            message = mailbox.next() => match message {
+                Command::Client { stream, addr, admission, transport } => match io.attach(stream) {
                     Ok(stream) => entry::enter(&worker, stream, addr, admission, transport),
                     Err(error) => {
-                        tracing::warn!(%addr, %error, "a client connection could not be taken over");
-                        admission.door().turned_away(Turned::Handover);
+                        tracing::warn!(%addr, %error, "failed to attach a client connection to its worker; closing it");
+                        admission.limits().count_rejection(Rejection::Handover);
                     }
                 },
-                Letter::Provider { stream, guest } => match io.attach(stream) {
+                Command::Provider { stream, guest } => match io.attach(stream) {
                     Ok(stream) => provider::open(&worker, stream, *guest),
-                    Err(error) => tracing::warn!(addr = %guest.addr, %error, "a connection could not be taken over"),
+                    Err(error) => tracing::warn!(addr = %guest.addr, %error, "failed to attach a provider connection to its worker; closing it"),
                 },
-                Letter::Kick { who, code, text, kicked } => {
+                Command::Kick { who, code, text, kicked } => {
                     let before = worker.sessions();
                     worker.step(Event::Kick { who, code, text });
-                    // Nobody waiting for the count is no reason not to kick.
+                    // The caller may have timed out.
                     let _ = kicked.send(before - worker.sessions());
                 }
-                Letter::Lookup { who, found } => {
-                    // Whoever asked may not wait any more.
+                Command::Lookup { who, found } => {
+                    // The caller may have timed out.
                     let _ = found.send(worker.lookup(&who));
                 }
-                Letter::Stop(done) => {
+                Command::Stop(done) => {
                     worker.closing.cancel();
                     worker.step(Event::Stop);
                     stopping.push(done);
@@ -196,7 +196,7 @@ async fn receive<N: NetIo>(io: N, worker: Rc<Worker>, shared: Shared, mailbox: M
             },
             () = fan.notified() => {
                 worker.step(Event::FanOut);
-                // Everybody else has a turn between two of a broadcast.
+                // Let other tasks run between broadcast batches.
                 tokio::task::yield_now().await;
             }
             _ = tick.tick() => {
@@ -215,10 +215,18 @@ async fn receive<N: NetIo>(io: N, worker: Rc<Worker>, shared: Shared, mailbox: M
             worker.part();
             mailbox.close();
             for done in stopping {
-                // Who asked may have given up.
+                // The caller may have stopped waiting.
                 let _ = done.send(());
             }
             return;
         }
     }
 }
+
+#[deprecated(note = "renamed to `Command`")]
+#[doc(hidden)]
+pub use Command as Letter;
+
+#[deprecated(note = "renamed to `PendingProvider`")]
+#[doc(hidden)]
+pub type Guest = PendingProvider;

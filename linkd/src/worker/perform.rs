@@ -9,7 +9,7 @@ use wire::payload::{self, Head};
 use wire::{auth, handshake, report};
 
 use super::state::{Provider, State};
-use crate::auth::Begun;
+use crate::auth::AuthStep;
 use crate::router::{Action, Answer, Event, Loss, Proof, ProviderRef, Weight};
 
 /// More than any frame that linkd itself writes to a client.
@@ -64,8 +64,10 @@ impl State {
             Action::Authenticate { sid, proof } => self.authenticate(sid, *proof),
             Action::AuthFailed { addr, code } => self.gate.failed(addr.ip(), code),
             Action::Dropped(loss) => self.counters.dropped(loss),
-            Action::Clash { code, text } => tracing::warn!(code = code.name, "a provider is refused: {text}"),
-            // Who opened the connection answers the first two; only a client's frame brings the third.
+            Action::Clash { code, text } => {
+                tracing::warn!(code = code.name, "refused a provider's module: {text}")
+            }
+            // `client::open` handles the first two, and `client_frame` the third.
             Action::Accept { .. } | Action::RefuseClient { .. } | Action::Dispatch { .. } => {}
             other => self.perform_for_provider(other),
         }
@@ -114,12 +116,12 @@ impl State {
         }
     }
 
-    /// Judges a proof at once, or lets another node do so and goes on.
+    /// Authenticates immediately, or spawns a task that waits for another node.
     fn authenticate(&mut self, sid: LinkSid, proof: Proof) {
         let by = proof.by.and_then(|to| self.provider(to)).map(|provider| provider.link.clone());
         match self.gate.begin(sid, proof, by) {
-            Begun::Judged(judgement) => self.judged.push((sid, judgement)),
-            Begun::Waits(pending) => {
+            AuthStep::Judged(outcome) => self.judged.push((sid, outcome)),
+            AuthStep::Waits(pending) => {
                 let worker = self.worker.clone();
                 tokio::task::spawn_local(async move {
                     let result = pending.await;
@@ -144,7 +146,7 @@ impl State {
         let provider = self.provider(to).ok_or(Loss::NoProvider)?;
         let fresh = !provider.touched;
         if fresh {
-            // Once in a batch: what the batch itself adds, the guard knows.
+            // Once per batch: the guard tracks what the batch itself adds.
             provider.guard.observe(now, provider.link.outbox.queued());
             provider.touched = true;
         }
@@ -178,8 +180,8 @@ impl State {
         }
     }
 
-    /// Queues a frame for a client; false: it was not, and that is counted. A client that doesn't read loses its
-    /// connection, never a single frame.
+    /// Queues a frame for a client, or counts the drop and returns false. A client that does not read loses
+    /// its connection, never individual frames.
     fn queue_for_client(&mut self, sid: LinkSid, len: usize, write: impl FnOnce(&mut BytesMut)) -> bool {
         let Some(client) = self.client(sid) else {
             self.counters.dropped(Loss::SessionGone);
@@ -205,11 +207,11 @@ impl State {
     }
 }
 
-/// Session control frames come in order or not at all: when one can't be queued the connection is given up, and the
-/// provider learns of every session's end by that.
+/// Session control frames must not be skipped. If one cannot be queued the connection is dropped, which ends
+/// all its sessions at the provider.
 fn overflow(provider: &Provider, pushed: Result<(), NotQueued>) {
     if let Err(NotQueued::Full { queued, .. }) = pushed {
-        tracing::error!(node = %provider.link.peer.node, queued, "a provider doesn't read; its connection is given up");
+        tracing::error!(node = %provider.link.peer.node, queued, "send buffer to a provider is full; dropping its connection");
         provider.link.outbox.abandon();
     }
 }

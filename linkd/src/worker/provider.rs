@@ -18,27 +18,27 @@ use wire::link::{
 use wire::node::{Frame, Kind};
 use wire::payload::{self, Family, Head};
 
-use super::Guest;
+use super::PendingProvider;
 use super::state::Worker;
 use crate::acceptor::provider_refused;
-use crate::router::{Asked, Event, Loss, Pushed, Request};
+use crate::router::{Event, Loss, Pushed, Request, RequestKey};
 
-/// Takes a connection in and starts its task: it proves who it is, and is a provider from then on.
-pub fn open<S>(worker: &Rc<Worker>, stream: S, guest: Guest)
+/// Starts the task that authenticates a provider's connection and then serves it.
+pub fn open<S>(worker: &Rc<Worker>, stream: S, guest: PendingProvider)
 where
     S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
 {
     let worker = worker.clone();
     tokio::task::spawn_local(async move {
         let (addr, conn, log) = (guest.addr, guest.conn, guest.place.log());
-        // One that does not even read why it is refused.
+        // Also bounds a peer that never reads its refusal.
         let greeting = tokio::time::timeout(HANDSHAKE_TIMEOUT + HELLO_TIMEOUT, greet(stream, guest));
         let (stream, peer) = match greeting.await.unwrap_or(Err(HelloError::Timeout)) {
             Ok(greeted) => greeted,
             Err(error) => {
                 provider_refused(error.label());
                 if let Some(not_logged) = log.turn() {
-                    tracing::warn!(%addr, %error, not_logged, "a provider was not let in");
+                    tracing::warn!(%addr, %error, not_logged, "provider handshake failed; closing the connection");
                 }
                 return;
             }
@@ -48,12 +48,12 @@ where
     });
 }
 
-/// TLS and hello. The place among the strangers is free when it ends.
-async fn greet<S>(stream: S, guest: Guest) -> Result<(Secured<S>, Peer), HelloError>
+/// Runs the TLS handshake and the hello, then releases the pending-handshake slot.
+async fn greet<S>(stream: S, guest: PendingProvider) -> Result<(Secured<S>, Peer), HelloError>
 where
     S: AsyncRead + AsyncWrite + Unpin,
 {
-    let Guest { addr, wanted, workers, ours, security, directory, place: _place, .. } = guest;
+    let PendingProvider { addr, wanted, workers, ours, security, directory, place: _place, .. } = guest;
     let secured = security.accept(stream, addr, HANDSHAKE_TIMEOUT).await;
     let (mut stream, proof) = secured.map_err(HelloError::Tls)?;
     let peer = hello::accept_if(&mut stream, &proof, &ours, &[Role::Provider], |peer| {
@@ -77,7 +77,7 @@ async fn serve<R: AsyncRead + Unpin>(worker: Rc<Worker>, link: Link, mut read: R
         state.step(now, Event::ProviderOpened { conn, node: node.clone(), epoch }, &[]);
         match state.router.reference(conn) {
             Some(at) => state.add_provider(at, link.clone()),
-            None => link.goodbye(&code::STALE_EPOCH, format!("{node} was already here with a newer epoch")),
+            None => link.goodbye(&code::STALE_EPOCH, format!("{node} already connected with a newer epoch")),
         }
         state.flush();
     });
@@ -97,7 +97,7 @@ async fn serve<R: AsyncRead + Unpin>(worker: Rc<Worker>, link: Link, mut read: R
 struct Inbound {
     worker: Rc<Worker>,
     conn: Generation,
-    /// When this batch began, which is all the time that its frames need.
+    /// Start time of the current batch, used for all its frames.
     batch: Option<Mono>,
 }
 
@@ -143,13 +143,14 @@ impl Handler for Inbound {
 }
 
 impl Inbound {
-    /// What a Send or Broadcast carries: exactly one frame. `None`: one that no client may receive, which was refused.
+    /// Parses the single frame in a Send or Broadcast. Returns `None` if it was refused as too large for
+    /// clients.
     fn pushed(&self, frame: Frame<'_>) -> Result<Option<Pushed>, Closed> {
         match frame::decode(frame.body, PAYLOAD_BYTES_CEILING) {
             Ok(Decoded::Frame(whole)) if whole.whole.len() == frame.body.len() => {
                 let reply = match payload::decode(whole.payload) {
                     Ok((Head { family: Family::Response, session, .. }, _)) => {
-                        Some(Asked { type_id: whole.type_id, session })
+                        Some(RequestKey { type_id: whole.type_id, session })
                     }
                     _ => None,
                 };
@@ -162,12 +163,17 @@ impl Inbound {
                     let provider = state.providers.iter().flatten().find(|p| p.conn == self.conn)?;
                     if frame.meta.call != 0 {
                         let text = format!("a client's frame of {announced} bytes, at most {limit}");
-                        // A provider that doesn't read its answers is given up elsewhere.
+                        // A provider that does not read its replies is disconnected elsewhere.
                         let _ = provider.link.refuse(frame.meta.call, &code::LIMIT, text);
                     }
                     Some(provider.link.peer.node.clone())
                 });
-                tracing::warn!(?node, announced, limit, "a frame is larger than any client takes");
+                tracing::warn!(
+                    node = node.as_ref().map(|node| node.as_str()),
+                    announced,
+                    limit,
+                    "dropped a provider's frame that exceeds the client frame limit"
+                );
                 Ok(None)
             }
             Err(error) => Err(bad(error)),

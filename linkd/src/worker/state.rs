@@ -17,25 +17,25 @@ use wire::code;
 
 use super::{Settings, Transport};
 use crate::admission::Admission;
-use crate::auth::{Gate, Judgement};
+use crate::auth::{AuthResult, Authenticator};
 use crate::counters::Counters;
 use crate::router::{
-    Action, Bounds, Event, Found, Guard, ProviderRef, Router, Summary, Who, give_back_room, slot,
+    Action, Bounds, Event, Found, Guard, ProviderRef, Router, SessionSelector, Summary, give_back_room, slot,
 };
 
 /// One worker. Its tasks hold it by `Rc` and borrow the state only between awaits.
 pub struct Worker {
     pub settings: Settings,
     pub scratch: SharedScratch,
-    /// The worker stops: nobody comes in any more.
+    /// Cancelled when the worker stops, which aborts pending handshakes.
     pub closing: CancellationToken,
-    /// Connections between their acceptance and their session. Bounded by the door.
+    /// Connections between accept and session. Bounded by admission control.
     entering: Cell<usize>,
     zero: Instant,
     state: RefCell<State>,
 }
 
-/// A connection on its way in.
+/// Counts a pending handshake until dropped.
 pub struct Entering<'a>(&'a Cell<usize>);
 
 impl Drop for Entering<'_> {
@@ -48,9 +48,9 @@ impl Drop for Entering<'_> {
 pub struct Client {
     pub sid: LinkSid,
     pub outbox: Outbox,
-    /// Rung when the session was ended from this side.
+    /// Notified when linkd ends the session.
     pub ended: Rc<Notify>,
-    /// Its place at the door.
+    /// Its admission slot.
     pub admission: Admission,
     pub transport: Transport,
     /// Has bytes that this batch has not flushed yet.
@@ -61,7 +61,7 @@ pub struct Client {
 pub struct Provider {
     pub conn: Generation,
     pub link: Link,
-    /// What is let through to it.
+    /// Load shedding for this provider.
     pub guard: Guard,
     pub touched: bool,
 }
@@ -71,8 +71,8 @@ pub struct State {
     pub router: Router,
     /// Indexed by [`slot`] of the sid.
     pub clients: Vec<Option<Client>>,
-    /// Clients whose session the router has ended and whose last words are still on their way: their slots may be in
-    /// use again.
+    /// Clients whose session has ended but whose final frames are still queued. Their slots may have been
+    /// reused.
     pub ending: BTreeMap<LinkSid, Client>,
     /// Indexed by [`ProviderRef::slot`].
     pub providers: Vec<Option<Provider>>,
@@ -81,22 +81,22 @@ pub struct State {
     pub touched_providers: Vec<u32>,
     /// Clients whose outbox refused a frame.
     pub slow: Vec<LinkSid>,
-    /// The frames of broadcasts on their way.
+    /// The frames of broadcasts in progress.
     pub kept: BTreeMap<u64, Bytes>,
-    /// Rung while a broadcast waits for its next turn.
+    /// Notified while a broadcast has batches left.
     pub fan: Rc<Notify>,
     pub bounds: Bounds,
     pub counters: Arc<Counters>,
-    /// Who lets players in.
-    pub gate: Arc<Gate>,
-    /// Proofs that were judged while the router's actions were performed.
-    pub judged: Vec<(LinkSid, Judgement)>,
-    /// For judgements that come later.
+    /// Authenticates logins.
+    pub gate: Arc<Authenticator>,
+    /// Authentication results produced while performing the router's actions.
+    pub judged: Vec<(LinkSid, AuthResult)>,
+    /// For delivering asynchronous authentication results.
     pub worker: Weak<Worker>,
 }
 
 impl Worker {
-    pub fn new(settings: Settings, counters: Arc<Counters>, gate: Arc<Gate>) -> Rc<Self> {
+    pub fn new(settings: Settings, counters: Arc<Counters>, gate: Arc<Authenticator>) -> Rc<Self> {
         Rc::new_cyclic(|worker| {
             let state = State::new(&settings, counters, gate, worker.clone());
             let (scratch, zero) = (SharedScratch::default(), Instant::now());
@@ -142,17 +142,17 @@ impl Worker {
         self.with(|state| state.router.summary())
     }
 
-    pub fn lookup(&self, who: &Who) -> Vec<Found> {
+    pub fn lookup(&self, who: &SessionSelector) -> Vec<Found> {
         self.with(|state| state.router.lookup(who))
     }
 
-    /// Whether every client is gone, its last words written.
+    /// Returns whether every client is gone and its final frames are written.
     pub fn is_empty(&self) -> bool {
         self.entering.get() == 0
             && self.with(|state| state.ending.is_empty() && state.clients.iter().all(Option::is_none))
     }
 
-    /// Says goodbye to every provider: the end of the worker.
+    /// Sends every provider a goodbye before the worker exits.
     pub fn part(&self) {
         self.with(|state| {
             for provider in state.providers.iter_mut().filter_map(Option::take) {
@@ -163,7 +163,12 @@ impl Worker {
 }
 
 impl State {
-    fn new(settings: &Settings, counters: Arc<Counters>, gate: Arc<Gate>, worker: Weak<Worker>) -> Self {
+    fn new(
+        settings: &Settings,
+        counters: Arc<Counters>,
+        gate: Arc<Authenticator>,
+        worker: Weak<Worker>,
+    ) -> Self {
         Self {
             router: Router::new(settings.rules.clone()),
             clients: Vec::new(),
@@ -183,8 +188,8 @@ impl State {
         }
     }
 
-    /// Runs one event through the router and performs what it says. `bytes` is the frame at hand: a client's payload
-    /// for Dispatch, a whole frame for Forward.
+    /// Runs one event through the router and performs its actions. `bytes` is the current frame: a client's
+    /// payload for Dispatch, a whole frame for Forward.
     pub fn step(&mut self, now: Mono, event: Event<'_>, bytes: &[u8]) {
         let mut actions = std::mem::take(&mut self.actions);
         self.router.step(now, event, &mut actions);
@@ -198,11 +203,11 @@ impl State {
         if self.router.fans_out() {
             self.fan.notify_one();
         }
-        self.tell_judgements(now);
+        self.deliver_auth_results(now);
     }
 
-    /// Tells the router what was judged at once.
-    pub fn tell_judgements(&mut self, now: Mono) {
+    /// Passes immediate authentication results to the router.
+    pub fn deliver_auth_results(&mut self, now: Mono) {
         while let Some((sid, result)) = self.judged.pop() {
             self.step(now, Event::Authenticated { sid, result }, &[]);
         }
@@ -226,11 +231,11 @@ impl State {
         self.clients[index] = Some(client);
     }
 
-    /// The router has ended this session: its slot is free, its connection goes on until the last words are written.
+    /// Frees the slot of an ended session. Its connection stays open until the final frames are written.
     pub fn end_client(&mut self, sid: LinkSid) -> Option<&Client> {
         self.client(sid)?;
         let client = self.clients.get_mut(slot(sid))?.take()?;
-        // As the router's table, this one ends with who is last.
+        // Trim trailing free slots, as the router does.
         while self.clients.pop_if(|client| client.is_none()).is_some() {}
         give_back_room(&mut self.clients);
         Some(self.ending.entry(sid).or_insert(client))
@@ -258,8 +263,8 @@ impl State {
         self.providers.iter_mut().find(|p| p.as_ref().is_some_and(|p| p.conn == conn))?.take()
     }
 
-    /// Sends what this batch has queued: to clients at once, to providers after the turn's other readers added
-    /// theirs.
+    /// Flushes this batch: to clients immediately, to providers after the other ready readers have added
+    /// their frames.
     pub fn flush(&mut self) {
         while let Some(sid) = self.touched_clients.pop() {
             if let Some(client) = self.client(sid) {

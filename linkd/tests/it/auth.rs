@@ -1,4 +1,4 @@
-//! Who gets in: tickets, providers that judge, wrong keys, and those who try too often.
+//! Authentication: tickets, authenticating providers, wrong keys and the failed-login limit.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use base::{Account, Generation};
 use bytes::BytesMut;
 use linkd::auth::attempts::Attempts;
 use linkd::auth::ticket::{Replay, Tickets, Used};
-use linkd::auth::{Gate, Way};
+use linkd::auth::{AuthMode, Authenticator};
 use wire::auth::{AUTH, Auth};
 use wire::code::{self, Code};
 use wire::link::{AUTHENTICATE, message};
@@ -18,7 +18,7 @@ use wire::ticket::{Key, Signer, Ticket};
 use crate::client::Client;
 use crate::world::{Provider, World, request, settings, within};
 
-/// The same for every test process, and nobody's.
+/// A fixed test key.
 pub fn signer(kid: u16) -> Signer {
     Signer::new(kid, &[kid as u8; 32])
 }
@@ -41,17 +41,17 @@ pub fn ticket(signer: &Signer, account: &str, id: u8) -> String {
     ticket.sign(signer).unwrap()
 }
 
-pub fn gate(way: Way) -> Gate {
-    Gate::new(way, Attempts::new(10, 20), 4)
+pub fn gate(mode: AuthMode) -> Authenticator {
+    Authenticator::new(mode, Attempts::new(10, 20), 4)
 }
 
-pub fn tickets(paths: Vec<PathBuf>, given: Vec<Key>) -> Way {
+pub fn tickets(paths: Vec<PathBuf>, given: Vec<Key>) -> AuthMode {
     let replay = Replay::Local(Arc::new(Used::new(1_000)));
-    Way::Ticket(Arc::new(Tickets::new("test".into(), paths, given, replay).unwrap()))
+    AuthMode::Ticket(Arc::new(Tickets::new("test".into(), paths, given, replay).unwrap()))
 }
 
 impl Client {
-    /// Sends an Auth and answers its result.
+    /// Sends an Auth and returns its result.
     pub async fn auth(&mut self, account: &str, token: &[u8]) -> i64 {
         let mut out = BytesMut::new();
         let auth = Auth { account: account.as_bytes(), token, ..Auth::default() };
@@ -67,7 +67,7 @@ impl Client {
 }
 
 impl World {
-    /// A provider that says it judges logins, and answers as the test does.
+    /// An authenticating provider whose replies the test controls.
     pub async fn authenticator(&self, node: &str) -> Provider {
         self.authenticator_as(node, Generation(base::hash::bytes(node.as_bytes()))).await
     }
@@ -85,7 +85,7 @@ async fn once(world: &World, account: &str, token: &[u8]) -> &'static str {
 
 /// Holds: BI-021, BI-023, BI-024, Q37.
 #[tokio::test]
-async fn a_ticket_lets_one_session_in_and_a_wrong_one_none() {
+async fn ticket_authenticates_exactly_one_session() {
     let world = World::guarded(settings(), gate(tickets(Vec::new(), vec![signer(1).public()])));
     let _provider = world.provider("game-1", true).await;
     let text = ticket(&signer(1), "ann", 1);
@@ -93,7 +93,7 @@ async fn a_ticket_lets_one_session_in_and_a_wrong_one_none() {
     assert_eq!(client.auth("ann", text.as_bytes()).await, 0);
     client.send(&request(5, b"hi")).await;
     assert_eq!(client.frame().await.unwrap().head, Head::response(5, 0));
-    // Q38: logging in again is refused, and the session goes on as it was.
+    // A second login is refused and the session is unaffected.
     let other = ticket(&signer(1), "bob", 2);
     assert_eq!(client.auth("bob", other.as_bytes()).await, code::ALREADY_AUTHED.result());
     client.send(&request(6, b"hi")).await;
@@ -112,14 +112,14 @@ async fn a_ticket_lets_one_session_in_and_a_wrong_one_none() {
     assert_eq!(refused.closed_with().await, Some(code::TICKET_INVALID.number.into()));
 }
 
-/// Whoever guesses is answered without a look at the guess, and who is inside does not notice.
+/// Excess attempts are refused unverified, and logged-in sessions are unaffected.
 ///
 /// Holds: BI-026.
 #[tokio::test]
-async fn guesses_from_one_address_are_soon_not_looked_at() {
+async fn failed_logins_are_rate_limited_per_address() {
     let gate = Arc::new(tickets(Vec::new(), vec![signer(1).public()]));
-    let Way::Ticket(tickets) = &*gate else { panic!() };
-    let slow = Gate::new(Way::Ticket(tickets.clone()), Attempts::new(1, 5), 4);
+    let AuthMode::Ticket(tickets) = &*gate else { panic!() };
+    let slow = Authenticator::new(AuthMode::Ticket(tickets.clone()), Attempts::new(1, 5), 4);
     let world = World::guarded(settings(), slow);
     let _provider = world.provider("game-1", true).await;
     let mut inside = world.connect().await;
@@ -136,7 +136,7 @@ async fn guesses_from_one_address_are_soon_not_looked_at() {
     assert_eq!(inside.frame().await.unwrap().head, Head::response(7, 0));
 }
 
-/// Keys change under players: those inside stay, both keys count while both are there, and a file that is no key changes
+/// Sessions survive key rotation, both keys are valid while both are present, and an invalid file changes
 /// nothing.
 ///
 /// Holds: X-15, BI-025.
@@ -150,7 +150,7 @@ async fn keys_rotate_without_ending_a_session() {
     let tickets =
         Tickets::new("test".into(), files.to_vec(), Vec::new(), Replay::Local(Arc::new(Used::new(100))));
     let tickets = Arc::new(tickets.unwrap());
-    let world = World::guarded(settings(), gate(Way::Ticket(tickets.clone())));
+    let world = World::guarded(settings(), gate(AuthMode::Ticket(tickets.clone())));
     let _provider = world.provider("game-1", true).await;
     let mut inside = world.connect().await;
     assert_eq!(inside.auth("ann", ticket(&signer(1), "ann", 1).as_bytes()).await, 0);
@@ -172,15 +172,15 @@ async fn keys_rotate_without_ending_a_session() {
     assert_eq!(inside.frame().await.unwrap().head, Head::response(7, 0));
 }
 
-fn module(timeout: Duration, auths_max: usize) -> Gate {
-    Gate::new(Way::Module { timeout }, Attempts::new(100, 100), auths_max)
+fn module(timeout: Duration, auths_max: usize) -> Authenticator {
+    Authenticator::new(AuthMode::Module { timeout }, Attempts::new(100, 100), auths_max)
 }
 
 const LONG: Duration = Duration::from_secs(20);
 
-/// The game says who a player is; only who has announced that he does is asked.
+/// Only a provider that announced itself as an authenticator is called.
 #[tokio::test]
-async fn a_provider_judges_logins() {
+async fn provider_authenticates_logins() {
     let world = World::guarded(settings(), module(LONG, 4));
     let _game = world.provider("game-1", true).await;
     assert_eq!(once(&world, "ann", b"word").await, "NO_PROVIDER");
@@ -207,9 +207,9 @@ async fn a_provider_judges_logins() {
     }
 }
 
-/// The judge is lost in the middle: the player hears it once, nobody else is asked, and the way is free again.
+/// The client gets one failure, no other provider is called, and the concurrency slot is released.
 #[tokio::test]
-async fn a_judge_that_is_lost_ends_each_login_exactly_once() {
+async fn lost_authenticator_fails_each_login_once() {
     let world = World::guarded(settings(), module(LONG, 1));
     let mut judge = world.authenticator("judge-1").await;
     let mut client = world.connect().await;
@@ -235,9 +235,8 @@ async fn a_judge_that_is_lost_ends_each_login_exactly_once() {
     assert_eq!(result, "in");
 }
 
-/// A judge that says nothing costs its time and no more.
 #[tokio::test]
-async fn a_judge_that_is_silent_is_given_up() {
+async fn unresponsive_authenticator_times_out() {
     let world = World::guarded(settings(), module(Duration::from_millis(50), 4));
     let _judge = world.authenticator("judge-1").await;
     let mut client = world.connect().await;

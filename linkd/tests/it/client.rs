@@ -111,7 +111,7 @@ impl Client {
         }
     }
 
-    /// Reads until the end and answers the code of the last ReportError.
+    /// Reads to the end and returns the code of the last ReportError.
     pub async fn closed_with(&mut self) -> Option<i64> {
         let mut code = None;
         while let Some(got) = self.frame().await {

@@ -1,4 +1,4 @@
-//! The ways in: WebSocket and the balancer's PROXY line, and what becomes of those who fail them.
+//! WebSocket upgrades and PROXY headers, and their failures.
 
 use std::time::Duration;
 
@@ -47,7 +47,7 @@ async fn a_websocket_carries_the_same_session() {
 ///
 /// Holds: Q42.
 #[tokio::test]
-async fn a_ping_is_a_sign_of_life() {
+async fn ping_resets_the_idle_timeout() {
     let mut settings = settings();
     settings.rules.idle_timeout = Span::millis(900);
     let world = World::start(settings);
@@ -85,17 +85,17 @@ async fn what_breaks_the_websocket_closes_with_its_code() {
     assert_eq!(shaking.closed_with().await, Some(code::HANDSHAKE_VIOLATION.number.into()));
 }
 
-/// What is said to a WebSocket port that is no request for one, and to one that says nothing.
+/// Invalid and missing upgrade requests.
 ///
 /// Holds: Q41, BI-009.
 #[tokio::test]
-async fn who_asks_for_no_websocket_is_turned_away_in_time() {
+async fn bad_upgrade_is_rejected_in_time() {
     let world = World::start(layers(|layers| {
         layers.handshake_timeout = Duration::from_millis(400);
         layers.origins = net::ws::Origins::Only(["https://game.example".to_string()].into());
     }));
     let ask = async |text: &str| {
-        let mut stream = world.knock(Transport::WebSocket).await;
+        let mut stream = world.dial_raw(Transport::WebSocket).await;
         stream.write_all(text.as_bytes()).await.unwrap();
         let mut answer = String::new();
         within(stream.read_to_string(&mut answer)).await.unwrap();
@@ -109,14 +109,14 @@ async fn who_asks_for_no_websocket_is_turned_away_in_time() {
     );
     assert!(ask("").await.is_empty());
     assert!(ask("GET / HT").await.is_empty());
-    let door = world.door.clone();
+    let limits = world.limits.clone();
     assert_eq!(world.stop().await.accepted, 0);
-    let turned = door.turned();
-    assert_eq!((turned["upgrade"], turned["handshake_timeout"]), (2, 2));
-    assert_eq!(door.connections(), 0);
+    let rejections = limits.rejections();
+    assert_eq!((rejections["upgrade"], rejections["handshake_timeout"]), (2, 2));
+    assert_eq!(limits.connections(), 0);
 }
 
-/// The balancer's line says whose the connection is: that address is capped, hashed and told to providers.
+/// The address in the PROXY header is used for limits and hashing, and is sent to providers.
 ///
 /// Holds: Q12.
 #[tokio::test]
@@ -124,7 +124,7 @@ async fn behind_a_balancer_the_real_address_counts() {
     let world = World::start(layers(|layers| layers.proxy = true));
     let mut provider = world.provider("game-1", true).await;
     for (transport, port) in [(Transport::Tcp, 50_001), (Transport::WebSocket, 65_535)] {
-        let mut stream = world.knock(transport).await;
+        let mut stream = world.dial_raw(transport).await;
         let line = format!("PROXY TCP4 203.0.113.7 10.0.0.1 {port} 443\r\n");
         stream.write_all(line.as_bytes()).await.unwrap();
         let mut client = match transport {
@@ -139,25 +139,25 @@ async fn behind_a_balancer_the_real_address_counts() {
     }
 }
 
-/// Without a balancer a PROXY line is an invalid frame; with one, its absence closes. Neither lets anybody choose an
-/// address.
+/// Without a load balancer a PROXY header is an invalid frame; with one, a missing header closes the
+/// connection.
 ///
 /// Holds: Q12.
 #[tokio::test]
-async fn nobody_chooses_an_address() {
+async fn client_cannot_spoof_its_address() {
     let world = World::start(settings());
     let mut client = world.connect().await;
     client.send(b"PROXY TCP4 203.0.113.7 10.0.0.1 5 443\r\n").await;
     assert_eq!(client.closed_with().await, Some(code::FRAME_TOO_LARGE.number.into()));
     let world = World::start(layers(|layers| layers.proxy = true));
-    let mut client = Client::plain(world.knock(Transport::Tcp).await);
+    let mut client = Client::plain(world.dial_raw(Transport::Tcp).await);
     client.send(&crate::world::auth("ann")).await;
     assert_eq!(client.closed_with().await, None);
-    let mut client = Client::plain(world.knock(Transport::Tcp).await);
+    let mut client = Client::plain(world.dial_raw(Transport::Tcp).await);
     client.send(b"PROXY TCP4 nonsense\r\n").await;
     assert_eq!(client.closed_with().await, None);
-    let door = world.door.clone();
+    let limits = world.limits.clone();
     world.stop().await;
-    let turned = door.turned();
-    assert_eq!((turned["proxy_missing"], turned["proxy_unreadable"]), (1, 1));
+    let rejections = limits.rejections();
+    assert_eq!((rejections["proxy_missing"], rejections["proxy_unreadable"]), (1, 1));
 }

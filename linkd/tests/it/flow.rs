@@ -1,4 +1,4 @@
-//! What works: a frame to a handler and back, pipelined, split, kicked, stopped.
+//! Normal request flow: pipelined and split requests, kicks and shutdown.
 
 use base::Role;
 use wire::link::{self, LinkBroken, UserState, message};
@@ -48,7 +48,7 @@ async fn a_client_may_pipeline_everything_from_its_first_byte() {
 }
 
 #[tokio::test]
-async fn a_kick_tells_the_client_then_closes_and_the_provider_hears_once() {
+async fn kick_notifies_client_and_provider_once() {
     let world = World::start(settings());
     let mut provider = world.provider("game-1", false).await;
     let mut client = world.login("ann").await;
@@ -92,7 +92,7 @@ async fn the_end_of_a_provider_and_of_the_worker_reach_the_client() {
 ///
 /// Holds: Q3.
 #[tokio::test]
-async fn a_storm_of_binds_while_providers_vanish_stops_nobody() {
+async fn bind_storm_with_disconnects_blocks_no_client() {
     let world = World::start(settings());
     let mut steady = world.provider("steady-1", true).await;
     let mut clients = Vec::new();

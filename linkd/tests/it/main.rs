@@ -1,4 +1,4 @@
-//! A worker over real sockets: what strangers send, what slow readers get, what a provider sees.
+//! Tests of one worker over real sockets.
 
 // A failed unwrap is a failed test.
 #![allow(clippy::unwrap_used)]

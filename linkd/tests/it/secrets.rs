@@ -1,10 +1,10 @@
-//! What a gateway writes while players log in, well and badly, never holds what they prove themselves with.
+//! Credentials never appear in the log, whether or not the login succeeds.
 
 use std::io::Write;
 use std::sync::Arc;
 use std::time::Duration;
 
-use linkd::auth::Way;
+use linkd::auth::AuthMode;
 use parking_lot::Mutex;
 use wire::link::{AUTHENTICATE, message};
 
@@ -43,8 +43,8 @@ async fn secrets_are_never_logged() {
     }
     world.connect().await.auth("evil\u{202e}name", b"").await;
     world.stop().await;
-    let way = Way::Module { timeout: Duration::from_secs(5) };
-    let world = World::guarded(settings(), gate(way));
+    let mode = AuthMode::Module { timeout: Duration::from_secs(5) };
+    let world = World::guarded(settings(), gate(mode));
     let mut judge = world.authenticator("judge-1").await;
     for answered in [true, false] {
         let mut client = world.connect().await;
@@ -62,7 +62,7 @@ async fn secrets_are_never_logged() {
     world.stop().await;
 
     let written = String::from_utf8_lossy(&page.0.lock()).into_owned();
-    assert!(written.contains("provider connected") && written.contains("can't be an account"), "{written}");
+    assert!(written.contains("provider connected") && written.contains("invalid account name"), "{written}");
     let private = signer(1).secret_file();
     let signature = &good[good.len() - 80..];
     for secret in

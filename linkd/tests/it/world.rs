@@ -5,16 +5,16 @@ use std::time::Duration;
 
 use base::{Epoch, Generation, LinkSid, NodeId, Span};
 use bytes::BytesMut;
-use linkd::admission::{Caps, Door};
-use linkd::auth::Gate;
+use linkd::admission::{AdmissionControl, Caps};
+use linkd::auth::Authenticator;
 use linkd::counters::{Counters, Totals};
 use linkd::mailbox::Mailbox;
-use linkd::router::{Bounds, Judge, Rate, Rules};
-use linkd::worker::{self, Guest, Layers, Letter, Settings, Shared, Transport};
+use linkd::router::{Bounds, Rate, Rules, Verifier};
+use linkd::worker::{self, Command, Layers, PendingProvider, Settings, Shared, Transport};
+use net::admission::HandshakeLimit;
 use net::dial::Backoff;
-use net::hello::{self, Ours, Proof, Role};
+use net::hello::{self, LocalIdentity, Proof, Role};
 use net::link::{Closed, Handler, Link};
-use net::strangers::Strangers;
 use net::{NetIo, Peer, Security, Tcp, outbox};
 use node::directory::{Directory, Join};
 use tokio::io::AsyncWriteExt;
@@ -32,9 +32,9 @@ pub use crate::client::{SEVEN, auth, request};
 pub const PATIENCE: Duration = Duration::from_secs(20);
 
 pub struct World {
-    mailbox: Mailbox<Letter<Tcp>>,
+    mailbox: Mailbox<Command<Tcp>>,
     counters: Arc<Counters>,
-    pub door: Door,
+    pub limits: AdmissionControl,
     /// Connections begin with a PROXY line.
     behind_balancer: bool,
     thread: Option<std::thread::JoinHandle<()>>,
@@ -49,7 +49,7 @@ pub fn settings() -> Settings {
         sessions_max: 10_000,
         auth_timeout: Span::secs(10),
         idle_timeout: Span::ZERO,
-        judge: Judge::Nobody,
+        judge: Verifier::Nobody,
         unauthed_frames_max: 2,
         frames: Rate::OFF,
         bytes: Rate::OFF,
@@ -80,13 +80,13 @@ pub fn settings() -> Settings {
 }
 
 impl World {
-    /// Everybody is believed.
+    /// Starts a worker without authentication.
     pub fn start(settings: Settings) -> Self {
-        Self::guarded(settings, Gate::open())
+        Self::guarded(settings, Authenticator::open())
     }
 
-    /// The gate lets players in.
-    pub fn guarded(mut settings: Settings, gate: Gate) -> Self {
+    /// Starts a worker with this authenticator.
+    pub fn guarded(mut settings: Settings, gate: Authenticator) -> Self {
         settings.rules.judge = gate.judge();
         let behind_balancer = settings.layers.proxy;
         let (mailbox, counters) = (Mailbox::new(1_024), Arc::new(Counters::default()));
@@ -96,8 +96,12 @@ impl World {
             let work = worker::run(Tcp, settings, Shared::new(1, gate), counts, theirs);
             tokio::task::LocalSet::new().block_on(&runtime, work);
         });
-        let door = Door::new(Caps { connections_max: 10_000, per_address_max: 10_000, unauthed_max: 10_000 });
-        Self { mailbox, counters, door, behind_balancer, thread: Some(thread) }
+        let limits = AdmissionControl::new(Caps {
+            connections_max: 10_000,
+            per_address_max: 10_000,
+            unauthed_max: 10_000,
+        });
+        Self { mailbox, counters, limits, behind_balancer, thread: Some(thread) }
     }
 
     /// Both ends of a loopback connection.
@@ -108,26 +112,26 @@ impl World {
         (ours.unwrap(), theirs.unwrap().0)
     }
 
-    /// A connection that has said nothing yet, not even what its transport begins with.
-    pub async fn knock(&self, transport: Transport) -> TcpStream {
+    /// Opens a connection without any transport handshake.
+    pub async fn dial_raw(&self, transport: Transport) -> TcpStream {
         let (ours, theirs) = Self::pair().await;
         let addr = ours.local_addr().unwrap();
         let stream = Tcp.detach(theirs).unwrap();
         let admission = match self.behind_balancer {
-            false => self.door.admit(addr.ip()).unwrap(),
-            true => self.door.admit_unknown().unwrap(),
+            false => self.limits.admit(addr.ip()).unwrap(),
+            true => self.limits.admit_unknown().unwrap(),
         };
-        assert!(self.mailbox.post(Letter::Client { stream, addr, admission, transport }).is_ok());
+        assert!(self.mailbox.post(Command::Client { stream, addr, admission, transport }).is_ok());
         ours
     }
 
-    /// A connection that has said nothing yet.
+    /// Opens a connection that has sent no frame.
     pub async fn connect(&self) -> Client {
         self.connect_by(Transport::Tcp).await
     }
 
     pub async fn connect_by(&self, transport: Transport) -> Client {
-        let stream = self.knock(transport).await;
+        let stream = self.dial_raw(transport).await;
         match transport {
             Transport::Tcp => Client::plain(stream),
             Transport::WebSocket => Client::upgrade(stream).await,
@@ -151,7 +155,7 @@ impl World {
         self.announced(node, conn, false, echo).await
     }
 
-    /// The same, under a connection of the test's, and perhaps one that judges logins.
+    /// The same with a given connection, optionally as an authenticator.
     pub async fn announced(&self, node: &str, conn: Generation, authenticator: bool, echo: bool) -> Provider {
         let (ours, peer) = self.greeted(node, conn).await;
         let (mut read, write) = tokio::io::split(ours);
@@ -181,26 +185,34 @@ impl World {
     async fn greeted(&self, node: &str, conn: Generation) -> (TcpStream, Peer) {
         let (mut stream, theirs) = Self::pair().await;
         let addr = stream.local_addr().unwrap();
-        let ours = |node: &str, role| Ours {
+        let ours = |node: &str, role| LocalIdentity {
             cluster: "dev".into(),
             node: NodeId::new(node).unwrap(),
             role,
             epoch: Epoch(1),
             worker: 0,
         };
-        let place = Strangers::new(1, 1).enter(addr.ip()).unwrap();
+        let place = HandshakeLimit::new(1, 1).enter(addr.ip()).unwrap();
         let (security, linkd) = (Security::Insecure, ours("linkd-1", Role::Linkd));
         let directory = alone(&linkd.node);
-        let guest =
-            Box::new(Guest { addr, wanted: 0, workers: 1, conn, ours: linkd, security, directory, place });
-        let letter = Letter::Provider { stream: Tcp.detach(theirs).unwrap(), guest };
-        assert!(self.mailbox.post(letter).is_ok());
+        let guest = Box::new(PendingProvider {
+            addr,
+            wanted: 0,
+            workers: 1,
+            conn,
+            ours: linkd,
+            security,
+            directory,
+            place,
+        });
+        let message = Command::Provider { stream: Tcp.detach(theirs).unwrap(), guest };
+        assert!(self.mailbox.post(message).is_ok());
         let (proof, provider) = (Proof::Loopback(addr), ours(node, Role::Provider));
         let peer = within(hello::offer(&mut stream, &proof, &provider, &[Role::Linkd])).await.unwrap();
         (stream, peer)
     }
 
-    /// A provider of static module 9 that says who it is and then never reads again.
+    /// A provider of static module 9 that announces itself and never reads again.
     pub async fn mute_provider(&self, node: &str) -> TcpStream {
         let (mut ours, _) = self.greeted(node, Generation(999)).await;
         let mut out = BytesMut::new();
@@ -213,11 +225,11 @@ impl World {
         ours
     }
 
-    /// Waits for what has no event of its own.
+    /// Polls until the condition holds.
     pub async fn until(&self, is: impl Fn(&Self) -> bool) {
         let waited = async {
             while !is(self) {
-                // Sleep: the system's own bookkeeping rings no bell.
+                // Sleep: the condition has no notification.
                 tokio::time::sleep(Duration::from_millis(5)).await;
             }
         };
@@ -230,10 +242,10 @@ impl World {
         totals
     }
 
-    /// Stops the worker and answers what it counted.
+    /// Stops the worker and returns its counters.
     pub async fn stop(mut self) -> Totals {
         let (done, wait) = oneshot::channel();
-        assert!(self.mailbox.post(Letter::Stop(done)).is_ok());
+        assert!(self.mailbox.post(Command::Stop(done)).is_ok());
         within(wait).await.unwrap();
         let thread = self.thread.take().unwrap();
         within(tokio::task::spawn_blocking(move || thread.join())).await.unwrap().unwrap();
@@ -263,7 +275,7 @@ impl Handler for Inbound {
             let sid = dispatch.link_sid.0.to_le_bytes();
             self.link.notice(link::SEND, &sid, &answer).unwrap();
         }
-        // A test that doesn't look loses nothing but its own view.
+        // Frames that a test does not read may be dropped.
         let _ = self.frames.try_send(frame.into());
         Ok(())
     }
@@ -305,7 +317,7 @@ impl Provider {
     }
 }
 
-/// A membership that no directory hears of.
+/// A membership with no service manager.
 fn alone(node: &NodeId) -> Directory {
     Directory::alone(Join {
         cluster: "dev".into(),

@@ -1,15 +1,15 @@
-//! The mailbox between threads under loom, which tries every order in which they may see each other's writes.
+//! Checks every thread interleaving of the mailbox with loom.
 
-#[path = "../../src/mailbox/letters.rs"]
-mod letters;
 mod parts;
+#[path = "../../src/mailbox/queue.rs"]
+mod queue;
 
 use loom::future::block_on;
 use loom::thread;
 
-use letters::Mailbox;
+use queue::Mailbox;
 
-/// How often a thread that could go on is held up, in a model of three: all orders of those would take hours.
+/// Preemption bound for three-thread models; an exhaustive search would take hours.
 const HELD_UP_MAX: usize = 2;
 
 fn of_three(model: impl Fn() + Sync + Send + 'static) {
@@ -18,44 +18,44 @@ fn of_three(model: impl Fn() + Sync + Send + 'static) {
     builder.check(model);
 }
 
-/// A letter that was posted while its receiver ended is dropped by one of the two, and with it what its sender waits on.
+/// A message posted during `close` is dropped by one of the two threads, along with its reply channel.
 #[test]
-fn a_letter_to_a_box_that_closes_meanwhile_is_never_kept() {
+fn message_racing_with_close_is_dropped() {
     loom::model(|| {
-        let (mailbox, letter) = (Mailbox::new(1), std::sync::Arc::new(()));
-        let (posts, sent) = (mailbox.clone(), letter.clone());
+        let (mailbox, message) = (Mailbox::new(1), std::sync::Arc::new(()));
+        let (posts, sent) = (mailbox.clone(), message.clone());
         let poster = thread::spawn(move || drop(posts.post(sent)));
         mailbox.close();
         poster.join().unwrap();
-        assert_eq!(std::sync::Arc::strong_count(&letter), 1, "the box keeps a letter that nobody opens");
+        assert_eq!(std::sync::Arc::strong_count(&message), 1, "the closed mailbox leaked a message");
     });
 }
 
 #[test]
-fn no_letter_of_several_senders_is_kept_either() {
+fn messages_of_two_senders_racing_close_are_dropped() {
     of_three(|| {
-        let (mailbox, letter) = (Mailbox::new(2), std::sync::Arc::new(()));
+        let (mailbox, message) = (Mailbox::new(2), std::sync::Arc::new(()));
         let posters: Vec<_> = (0..2)
             .map(|_| {
-                let (posts, sent) = (mailbox.clone(), letter.clone());
+                let (posts, sent) = (mailbox.clone(), message.clone());
                 thread::spawn(move || drop(posts.post(sent)))
             })
             .collect();
         mailbox.close();
         posters.into_iter().for_each(|poster| poster.join().unwrap());
-        assert_eq!(std::sync::Arc::strong_count(&letter), 1, "the box keeps a letter that nobody opens");
+        assert_eq!(std::sync::Arc::strong_count(&message), 1, "the closed mailbox leaked a message");
     });
 }
 
-/// A receiver that waits hears of every letter: loom fails when it would wait for ever.
+/// loom fails if the receiver would wait forever.
 #[test]
-fn the_receiver_is_woken_for_every_letter() {
+fn receiver_is_woken_for_every_message() {
     of_three(|| {
         let mailbox = Mailbox::new(2);
         let posters: Vec<_> = (1..3)
-            .map(|letter| {
+            .map(|message| {
                 let posts = mailbox.clone();
-                thread::spawn(move || posts.post(letter).unwrap())
+                thread::spawn(move || posts.post(message).unwrap())
             })
             .collect();
         let sum = block_on(async { mailbox.next().await + mailbox.next().await });
@@ -65,11 +65,11 @@ fn the_receiver_is_woken_for_every_letter() {
 }
 
 #[test]
-fn letters_of_one_sender_arrive_in_order() {
+fn messages_of_one_sender_arrive_in_order() {
     loom::model(|| {
         let mailbox = Mailbox::new(2);
         let posts = mailbox.clone();
-        let poster = thread::spawn(move || (1..3).for_each(|letter| posts.post(letter).unwrap()));
+        let poster = thread::spawn(move || (1..3).for_each(|message| posts.post(message).unwrap()));
         let both = block_on(async { (mailbox.next().await, mailbox.next().await) });
         assert_eq!(both, (1, 2));
         poster.join().unwrap();

@@ -1,4 +1,4 @@
-//! What a mailbox is made of, as loom knows it: each part promises no more than the real one does.
+//! loom models of the mailbox's primitives, each with no stronger guarantees than the real one.
 
 use std::future::poll_fn;
 use std::task::{Poll, Waker};
@@ -9,8 +9,8 @@ use loom::sync::atomic::AtomicUsize;
 pub use loom::sync::Arc;
 pub use loom::sync::atomic::{AtomicBool, Ordering, fence};
 
-/// A queue whose slots are used once. Who takes out sees a letter once it is whole, and otherwise nothing: also when a
-/// later one is whole already.
+/// A queue with single-use slots. `pop` returns nothing until the oldest message is fully written, even if a
+/// later one is.
 #[derive(Debug)]
 pub struct Queue<T> {
     slots: Vec<Slot<T>>,
@@ -21,20 +21,20 @@ pub struct Queue<T> {
 #[derive(Debug)]
 struct Slot<T> {
     whole: AtomicBool,
-    letter: Mutex<Option<T>>,
+    message: Mutex<Option<T>>,
 }
 
 impl<T> Queue<T> {
-    pub fn new(letters_max: usize) -> Self {
-        let slot = |_| Slot { whole: AtomicBool::new(false), letter: Mutex::new(None) };
+    pub fn new(capacity: usize) -> Self {
+        let slot = |_| Slot { whole: AtomicBool::new(false), message: Mutex::new(None) };
         let (head, tail) = (AtomicUsize::new(0), AtomicUsize::new(0));
-        Self { slots: (0..letters_max).map(slot).collect(), head, tail }
+        Self { slots: (0..capacity).map(slot).collect(), head, tail }
     }
 
-    pub fn push(&self, letter: T) -> Result<(), T> {
+    pub fn push(&self, message: T) -> Result<(), T> {
         let at = self.tail.fetch_add(1, Ordering::Relaxed);
-        let Some(slot) = self.slots.get(at) else { return Err(letter) };
-        *slot.letter.lock().expect("no thread has panicked") = Some(letter);
+        let Some(slot) = self.slots.get(at) else { return Err(message) };
+        *slot.message.lock().expect("no thread has panicked") = Some(message);
         slot.whole.store(true, Ordering::Release);
         Ok(())
     }
@@ -48,36 +48,36 @@ impl<T> Queue<T> {
             }
             let taken = self.head.compare_exchange(at, at + 1, Ordering::Relaxed, Ordering::Relaxed);
             if taken.is_ok() {
-                return slot.letter.lock().expect("no thread has panicked").take();
+                return slot.message.lock().expect("no thread has panicked").take();
             }
         }
     }
 }
 
-/// Rung before anybody listens, it is heard by the next who does. One listener.
+/// A single-waiter notification that stores one permit.
 #[derive(Debug)]
-pub struct Bell(Mutex<(bool, Option<Waker>)>);
+pub struct Notify(Mutex<(bool, Option<Waker>)>);
 
-impl Bell {
+impl Notify {
     pub fn new() -> Self {
         Self(Mutex::new((false, None)))
     }
 
     pub fn notify_one(&self) {
-        let mut bell = self.0.lock().expect("no thread has panicked");
-        bell.0 = true;
-        if let Some(waker) = bell.1.take() {
+        let mut notify = self.0.lock().expect("no thread has panicked");
+        notify.0 = true;
+        if let Some(waker) = notify.1.take() {
             waker.wake();
         }
     }
 
     pub async fn notified(&self) {
         poll_fn(|context| {
-            let mut bell = self.0.lock().expect("no thread has panicked");
-            if std::mem::take(&mut bell.0) {
+            let mut notify = self.0.lock().expect("no thread has panicked");
+            if std::mem::take(&mut notify.0) {
                 return Poll::Ready(());
             }
-            bell.1 = Some(context.waker().clone());
+            notify.1 = Some(context.waker().clone());
             Poll::Pending
         })
         .await

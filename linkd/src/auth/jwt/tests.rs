@@ -1,4 +1,4 @@
-//! Tokens as login services make them, and as attackers do.
+//! Valid and forged tokens.
 
 use std::path::Path;
 
@@ -101,8 +101,8 @@ fn judge_as(tokens: &Tokens, account: Option<&str>, token: &str) -> Result<Strin
     let addr = "127.0.0.1:1".parse().unwrap();
     let proof = Proof { account, token: Secret::new(token), app_version: AppVersion(0), addr, by: None };
     match tokens.begin(LinkSid(1), &proof) {
-        Begun::Judged(judgement) => judgement.map(|account| account.to_string()).map_err(|code| code.name),
-        Begun::Waits(_) => panic!("nothing to wait for"),
+        AuthStep::Judged(outcome) => outcome.map(|account| account.to_string()).map_err(|code| code.name),
+        AuthStep::Waits(_) => panic!("nothing to wait for"),
     }
 }
 
@@ -111,7 +111,7 @@ fn judge(tokens: &Tokens, token: &str) -> Result<String, &'static str> {
 }
 
 #[test]
-fn each_algorithm_lets_its_own_tokens_in() {
+fn each_algorithm_accepts_its_own_tokens() {
     let world = World::new();
     let tokens = world.tokens();
     let ann = || Ok("ann".to_owned());
@@ -156,7 +156,7 @@ fn a_token_that_names_another_algorithm_is_refused() {
 
 /// Holds: BI-019, BI-020, BI-024, BI-027.
 #[test]
-fn claims_are_held_to() {
+fn claims_are_enforced() {
     let world = World::new();
     let tokens = world.tokens();
     let check = |claims: Value| judge(&tokens, &world.eddsa(&claims));
@@ -192,7 +192,7 @@ fn claims_are_held_to() {
 
 /// Holds: BI-021.
 #[test]
-fn a_token_may_be_good_for_one_login_only() {
+fn single_use_token_is_rejected_on_replay() {
     let world = World::new();
     let config = JwtConfig { single_use: true, ..world.config.clone() };
     let tokens = Tokens::new(config, Replay::Local(Arc::new(Used::new(10)))).unwrap();
@@ -206,7 +206,7 @@ fn a_token_may_be_good_for_one_login_only() {
 
 /// Holds: BI-115.
 #[test]
-fn key_files_must_be_what_they_should() {
+fn invalid_key_files_are_rejected() {
     let world = World::new();
     let load_with =
         |algorithm, file: &Path| load(&[JwtKey { kid: String::new(), algorithm, file: file.into() }]);

@@ -1,4 +1,4 @@
-//! Who a session is, and who says so.
+//! Session authentication.
 
 use expect_test::expect;
 
@@ -36,11 +36,11 @@ fn the_account_of_a_session_never_changes() {
     assert!(matches!(&opened[0], Action::Opened { opened, .. } if opened.account == "a"), "{opened:?}");
 }
 
-/// Nobody is logged in before the proof was judged, whatever arrives meanwhile.
+/// A session is not logged in until its credentials are verified, whatever arrives meanwhile.
 ///
 /// Holds: BI-016, Q37.
 #[test]
-fn a_session_that_is_being_judged_is_not_logged_in() {
+fn session_is_not_logged_in_during_verification() {
     check(
         "judging shell
          up game-1 7
@@ -79,11 +79,11 @@ fn a_session_that_is_being_judged_is_not_logged_in() {
     );
 }
 
-/// What passes leaves the connection open, anything else ends it.
+/// A transient failure leaves the connection open; any other closes it.
 ///
 /// Holds: BI-023.
 #[test]
-fn a_refused_proof_closes_unless_time_may_mend_it() {
+fn refused_auth_closes_unless_transient() {
     check(
         "judging shell
          client a
@@ -132,9 +132,9 @@ fn a_refused_proof_closes_unless_time_may_mend_it() {
     );
 }
 
-/// The judgement of a session that ended is nobody's, also when its slot is in use again.
+/// The result is ignored even if the session's slot was reused.
 #[test]
-fn a_judgement_for_a_session_that_ended_is_ignored() {
+fn auth_result_for_ended_session_is_ignored() {
     check(
         "judging shell
          client a
@@ -172,9 +172,9 @@ fn a_judgement_for_a_session_that_ended_is_ignored() {
     );
 }
 
-/// Only who has announced that it judges is asked, the same one each time, and only while it is fit.
+/// An account always goes to the same announced authenticator, while that one is eligible.
 #[test]
-fn a_provider_judges_only_if_it_said_so() {
+fn only_announced_authenticators_are_called() {
     check(
         "judging provider
          up game-1 7
@@ -242,7 +242,7 @@ fn a_provider_judges_only_if_it_said_so() {
 ///
 /// Holds: BI-027.
 #[test]
-fn unclean_accounts_are_refused() {
+fn unsafe_account_names_are_refused() {
     for account in ["a\0b", "a\nb", "\u{202e}nna", "a\u{2066}b", &"x".repeat(129), &"e\u{301}".repeat(10_000)]
     {
         let mut world = World::default();

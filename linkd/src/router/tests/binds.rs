@@ -1,4 +1,4 @@
-//! Core: static and dynamic binds, keys, and what the end of either side means.
+//! Core: static and dynamic binds, routing keys and disconnects.
 
 use expect_test::expect;
 
@@ -99,11 +99,11 @@ fn a_dynamic_bind_holds_until_its_owner_unbinds() {
     );
 }
 
-/// The same key goes to the same provider for everybody, whatever they are bound to: a guild by its number.
+/// A key, such as a guild id, maps to one provider for all sessions, regardless of binds.
 ///
 /// Holds: Z-47.
 #[test]
-fn a_keyed_protocol_has_one_home_per_key() {
+fn keyed_protocol_has_one_provider_per_key() {
     check(
         "up game-1 7/keyed/dynamic
          up game-2 7/keyed/dynamic
@@ -146,7 +146,7 @@ fn a_keyed_protocol_has_one_home_per_key() {
 
 /// Holds: Z-08.
 #[test]
-fn when_the_bound_provider_ends_the_session_is_told_once_and_chooses_anew() {
+fn lost_provider_is_reported_once_and_replaced() {
     check(
         "up game-1 7 8
          login ann
@@ -291,7 +291,7 @@ fn sends_reach_live_sessions_and_the_rest_is_counted() {
 ///
 /// Holds: Z-08.
 #[test]
-fn whoever_only_had_a_request_at_a_lost_provider_is_told_too() {
+fn lost_provider_is_reported_to_unbound_sessions() {
     check(
         "up game-1 7/dynamic
          login ann

@@ -1,4 +1,4 @@
-//! Core: which provider, and what no choice may do.
+//! Core: provider selection.
 
 use std::collections::BTreeMap;
 
@@ -40,7 +40,7 @@ fn world(modules: &str) -> World {
 
 /// Holds: Z-12, Z-18.
 #[test]
-fn an_account_has_the_same_home_on_every_linkd() {
+fn account_maps_to_same_provider_on_every_linkd() {
     let (mut a, mut b) = (world("7"), World::default());
     for node in ["game-3", "game-1", "game-2"] {
         b.run(&format!("up {node} 7"));
@@ -138,7 +138,7 @@ fn load_follows_the_weights() {
     assert_eq!(counts.get("game-3"), None);
 }
 
-/// Between two reports a burst is spread by what was already given.
+/// Between two reports, a burst is spread by counting the sessions already assigned.
 #[test]
 fn load_counts_what_it_gave_since_the_last_report() {
     let mut world = world("7/load");
@@ -167,7 +167,7 @@ fn request_spreads_evenly() {
 
 /// Holds: Z-03, Z-34, BI-013, BI-015, BI-042.
 #[test]
-fn why_nobody_was_chosen_is_said() {
+fn refusal_code_explains_missing_provider() {
     check(
         "login ann
          req ann 7:1

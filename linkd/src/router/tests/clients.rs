@@ -1,4 +1,4 @@
-//! Core: handshake, login, what is refused before it, deadlines, kicks.
+//! Core: handshake, login, frames before login, deadlines and kicks.
 
 use base::{Account, AppVersion, Span};
 use expect_test::expect;
@@ -10,7 +10,7 @@ use crate::router::{Action, Event, Router, Rules};
 ///
 /// Holds: Q4.
 #[test]
-fn a_second_handshake_closes_and_every_provider_hears_of_it() {
+fn second_handshake_closes_and_notifies_providers() {
     check(
         "up game-1 7
          login ann
@@ -34,7 +34,7 @@ fn a_second_handshake_closes_and_every_provider_hears_of_it() {
 
 /// Holds: BI-016.
 #[test]
-fn business_before_login_is_answered_twice_and_then_closes() {
+fn third_frame_before_login_closes() {
     check(
         "up game-1 7
          client ann
@@ -61,7 +61,7 @@ fn business_before_login_is_answered_twice_and_then_closes() {
 }
 
 #[test]
-fn a_client_that_speaks_first_is_served_and_may_handshake_once_later() {
+fn client_may_send_before_the_handshake() {
     check(
         "up game-1 7
          client bot
@@ -85,7 +85,7 @@ fn a_client_that_speaks_first_is_served_and_may_handshake_once_later() {
 }
 
 #[test]
-fn a_handshake_that_asks_for_nothing_is_answered_and_one_that_asks_for_a_cipher_is_refused() {
+fn handshake_requesting_encryption_is_refused() {
     check(
         "client ann
          handshake ann plain
@@ -108,7 +108,7 @@ fn a_handshake_that_asks_for_nothing_is_answered_and_one_that_asks_for_a_cipher_
 
 /// Holds: BI-018, BI-027, BI-041.
 #[test]
-fn what_no_client_may_send_closes_with_a_code() {
+fn forbidden_frames_close_with_a_code() {
     check(
         "client a
          auth a ann 1.2.3.4.5
@@ -145,7 +145,7 @@ fn what_no_client_may_send_closes_with_a_code() {
 
 /// Holds: BI-009.
 #[test]
-fn silence_before_login_closes_on_time_and_login_stops_the_clock() {
+fn login_deadline_closes_only_unauthed_sessions() {
     check(
         "client a
          wait 5000
@@ -175,7 +175,7 @@ fn silence_before_login_closes_on_time_and_login_stops_the_clock() {
 
 /// Holds: Z-67, Z-10.
 #[test]
-fn a_kick_closes_once_and_the_provider_hears_once() {
+fn kick_closes_and_notifies_provider_once() {
     check(
         "up game-1 7
          login ann
@@ -216,7 +216,7 @@ fn a_kick_closes_once_and_the_provider_hears_once() {
 }
 
 #[test]
-fn a_stopping_linkd_closes_everybody_and_takes_nobody() {
+fn stop_closes_sessions_and_refuses_new_ones() {
     check(
         "up game-1 7
          login ann
@@ -239,12 +239,12 @@ fn a_stopping_linkd_closes_everybody_and_takes_nobody() {
     );
 }
 
-/// Time that passes costs those whose deadline has come, not everybody who is connected: of ten thousand silent sessions
-/// none is looked at before its time, and one that was heard of is looked at once in that time.
+/// A tick visits only sessions whose deadline has come. Of ten thousand idle sessions none is visited early,
+/// and an active one is visited once per timeout.
 ///
 /// Holds: Q75.
 #[test]
-fn a_tick_looks_at_nobody_whose_deadline_has_not_come() {
+fn tick_visits_only_sessions_that_are_due() {
     let rules = Rules { idle_timeout: Span::secs(60), ..rules() };
     let mut world = World { router: Router::new(rules), ..World::default() };
     for n in 0..10_000 {
@@ -258,7 +258,7 @@ fn a_tick_looks_at_nobody_whose_deadline_has_not_come() {
             world.clients.insert("ann".into(), sid);
         }
     }
-    // Those who wait for a login are in an order of their own.
+    // Login deadlines are in a separate set.
     world.run("wait 10000");
     world.run("ping ann");
     let tick = |world: &mut World, span: Span| {

@@ -1,15 +1,15 @@
-//! Core: what each session is owed, what a Send and a Check say, and what a closed provider still does.
+//! Core: in-flight requests, the results of Send and Check, and disabled providers.
 
 use expect_test::expect;
 
 use super::{check, check_with};
 
-/// A lost provider's open requests are answered in its place, each once and the oldest first; one that was answered, or
-/// is another provider's, is not. Nobody is bound to it any more, dynamic modules included.
+/// A lost provider's in-flight requests fail once each, oldest first; completed requests and other providers'
+/// do not. All its binds are removed, including dynamic ones.
 ///
 /// Holds: Z-08, Q5, Q24, Q60.
 #[test]
-fn what_a_lost_provider_owed_is_answered_once() {
+fn lost_providers_requests_fail_once() {
     check(
         "up game-1 7 8/dynamic
          up shop-1 9
@@ -62,7 +62,7 @@ fn what_a_lost_provider_owed_is_answered_once() {
 
 /// Holds: Z-31.
 #[test]
-fn a_session_has_so_many_open_requests_and_no_more() {
+fn in_flight_requests_are_limited() {
     check_with(
         |rules| rules.owed_max = 2,
         "up game-1 7
@@ -102,7 +102,7 @@ fn a_session_has_so_many_open_requests_and_no_more() {
 }
 
 #[test]
-fn a_counted_send_says_whom_it_missed() {
+fn send_result_lists_missed_sessions() {
     check(
         "up game-1 7
          login ann
@@ -163,12 +163,12 @@ fn a_check_names_the_sessions_that_are_gone() {
     );
 }
 
-/// From its acknowledgement on nobody new comes, by whatever choice; who is there stays; who was refused is let in when it
-/// opens again.
+/// Once disabled, a provider gets no new sessions under any choice and keeps its existing ones. Refused
+/// sessions are served when it is enabled again.
 ///
 /// Holds: Z-33, Z-17, Q11, Q62.
 #[test]
-fn a_disabled_provider_gets_nobody_new_and_keeps_its_own() {
+fn disabled_provider_keeps_only_existing_sessions() {
     check(
         "up game-1 7 8/load 9/feed_full 10/request 11/hash_source
          login ann

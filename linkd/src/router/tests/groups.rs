@@ -1,11 +1,11 @@
-//! Core: versions, regions, groups of providers, and what a gateway does not take.
+//! Core: versions, regions, provider groups and the allowlist.
 
 use expect_test::expect;
 
 use super::{World, check, check_with};
-use crate::router::Narrow;
+use crate::router::Allowlist;
 
-/// The first number decides. 0 on either side is "not stated" and matches everybody.
+/// The first number decides. 0 on either side matches any version.
 ///
 /// Holds: Z-34.
 #[test]
@@ -127,11 +127,11 @@ fn providers_of_the_same_region_are_preferred_as_long_as_one_is_eligible() {
     );
 }
 
-/// Groups register under prefixes of their own; each is routed by its modules, whatever came first.
+/// Provider groups register under their own prefixes, and each is routed by its modules in any order.
 ///
 /// Holds: Z-03, Z-04, Q59.
 #[test]
-fn two_groups_stand_beside_each_other() {
+fn two_provider_groups_coexist() {
     let mut world = World::default();
     for (node, server, prefix, module) in [("game-1", 1, "game/", 7), ("chat-1", 2, "chat/", 8)] {
         world.run(&format!("provider {node}"));
@@ -149,9 +149,10 @@ fn two_groups_stand_beside_each_other() {
 }
 
 #[test]
-fn a_gateway_takes_a_module_only_from_those_it_names() {
+fn allowlist_restricts_a_modules_providers() {
     let only = |rules: &mut crate::router::Rules| {
-        rules.narrow = Narrow(["m7", "m9"].map(|name| (name.to_owned(), vec!["game-*".to_owned()])).into());
+        rules.narrow =
+            Allowlist(["m7", "m9"].map(|name| (name.to_owned(), vec!["game-*".to_owned()])).into());
     };
     check_with(
         only,
@@ -186,20 +187,19 @@ fn a_gateway_takes_a_module_only_from_those_it_names() {
     );
 }
 
-/// What `lookup` shows.
 #[test]
 fn a_session_is_found_by_account_and_number() {
     let mut world = World::default();
     for line in ["up game-1 7", "login ann", "login bob", "req ann 7:1", "role game-1 ann 4"] {
         world.run(line);
     }
-    let who = crate::router::Who::Account(base::Account::new("ann").unwrap());
+    let who = crate::router::SessionSelector::Account(base::Account::new("ann").unwrap());
     let found = world.router.lookup(&who);
     assert_eq!(found.len(), 1);
     assert_eq!((found[0].sid, found[0].owed), (world.sid("ann"), 1));
     assert_eq!(found[0].role, Some(base::Role(4)));
     assert_eq!(found[0].binds, [(base::ModuleId(7), base::NodeId::new("game-1").unwrap())]);
-    let by_sid = world.router.lookup(&crate::router::Who::Sid(world.sid("bob")));
+    let by_sid = world.router.lookup(&crate::router::SessionSelector::Sid(world.sid("bob")));
     assert_eq!(by_sid[0].account.as_str(), "bob");
-    assert!(world.router.lookup(&crate::router::Who::Sid(base::LinkSid(5))).is_empty());
+    assert!(world.router.lookup(&crate::router::SessionSelector::Sid(base::LinkSid(5))).is_empty());
 }

@@ -4,14 +4,14 @@ use expect_test::expect;
 use wire::Level;
 
 use super::{World, check, check_with, rules};
-use crate::router::{Action, Asked, Event, Pushed, Rate, Router, SLOTS_PER_TURN};
+use crate::router::{Action, Event, Pushed, Rate, RequestKey, Router, SLOTS_PER_TURN};
 
-/// Beyond the burst requests are answered Busy and one-way messages counted, beyond twice of it the session ends; time
-/// heals what was not too much.
+/// Beyond the burst, requests get BUSY and one-way messages are counted; beyond twice the burst the session
+/// ends. The limit recovers with time.
 ///
 /// Holds: BI-034.
 #[test]
-fn who_asks_too_often_hears_busy_and_then_is_closed() {
+fn excess_frames_get_busy_then_close() {
     check_with(
         |rules| rules.frames = Rate::new(10, 3),
         "up game-1 7
@@ -62,11 +62,11 @@ fn who_asks_too_often_hears_busy_and_then_is_closed() {
     );
 }
 
-/// Keep-alives and handshakes are worth no refusal, and neither is anything before login.
+/// Keep-alives, handshakes and frames before login get no refusal.
 ///
 /// Holds: BI-048.
 #[test]
-fn a_flood_of_keep_alives_or_of_strangers_is_closed_at_the_burst() {
+fn keep_alive_or_unauthed_flood_closes_at_burst() {
     check_with(
         |rules| rules.frames = Rate::new(10, 2),
         "login ann
@@ -95,12 +95,12 @@ fn a_flood_of_keep_alives_or_of_strangers_is_closed_at_the_burst() {
     );
 }
 
-/// A session that comes while a broadcast is on its way doesn't get it; who gets something else first gets the broadcast
-/// before that; a version that is not meant gets nothing.
+/// A session that connects during a broadcast does not get it, a later send delivers the broadcast first, and
+/// other versions get nothing.
 ///
 /// Holds: Q31.
 #[test]
-fn a_broadcast_goes_out_in_turns_and_is_overtaken_by_nothing() {
+fn broadcast_is_never_overtaken() {
     check(
         "up game-1 7
          client ann
@@ -195,8 +195,8 @@ fn broadcasts_that_are_too_large_or_too_many_are_refused_to_their_sender() {
     );
 }
 
-/// Reports that nobody could mean leave the last good one standing, and of a flood only ten in a second change anything,
-/// the last one in any case.
+/// Invalid reports leave the last valid one in effect. Of a flood, ten per second are applied, always
+/// including the last.
 ///
 /// Holds: BI-061, BI-062.
 #[test]
@@ -223,16 +223,16 @@ fn bad_loads_are_ignored_and_a_flood_of_them_coalesces() {
     assert_eq!(online(&world), 10_009);
 }
 
-/// A worker's line carries what it may; the rest is given up by level, and what answers or keeps alive never is.
+/// Traffic beyond the egress limit is shed by level. Responses and keep-alives never are.
 ///
 /// Holds: Q32.
 #[test]
-fn a_full_line_gives_up_pushes_by_level_and_answers_requests_busy() {
+fn saturated_egress_sheds_pushes_and_requests() {
     let rules = crate::router::Rules { out_bytes_per_second: 100_000, ..rules() };
     let mut world = World { router: Router::new(rules), ..World::default() };
     world.run("up game-1 7");
     world.run("login ann");
-    let answer = Asked { type_id: wire::auth::AUTH, session: 9 };
+    let answer = RequestKey { type_id: wire::auth::AUTH, session: 9 };
     let send = |world: &mut World, level, is_reply: bool, bytes| {
         let (conn, head) = (world.conns["game-1"], world.sid("ann").0.to_le_bytes());
         let pushed = Pushed { level, bytes, reply: is_reply.then_some(answer) };
@@ -253,11 +253,11 @@ fn a_full_line_gives_up_pushes_by_level_and_answers_requests_busy() {
     assert!(send(&mut world, Level::Sheddable, false, 1));
 }
 
-/// Every session of this moment gets it exactly once, whatever happens between the turns, and each turn is bounded.
+/// Every current session gets it exactly once, whatever happens between the bounded batches.
 ///
 /// Holds: Q31, D60.
 #[test]
-fn a_broadcast_reaches_everybody_once_in_bounded_turns() {
+fn broadcast_reaches_each_session_once() {
     let mut world = World::default();
     world.run("up game-1 7");
     for n in 0..1_700 {

@@ -25,9 +25,12 @@ use wire::handshake::{CHANDSHAKE, CHANDSHAKE_DONE, KEEP_ALIVE};
 use wire::link::message;
 use wire::payload::{self, Head};
 
-use super::{Action, Answer, Asked, Event, Judge, Narrow, Pushed, Rate, Request, Router, Rules, Who};
+use super::{
+    Action, Allowlist, Answer, Event, Pushed, Rate, Request, RequestKey, Router, Rules, SessionSelector,
+    Verifier,
+};
 
-/// A router, and names for what it numbers.
+/// A router, with names for its sessions and connections.
 pub struct World {
     pub router: Router,
     pub now: Mono,
@@ -42,11 +45,11 @@ pub fn rules() -> Rules {
     Rules {
         worker: 0,
         region: String::new(),
-        narrow: Narrow::default(),
+        narrow: Allowlist::default(),
         sessions_max: 100_000,
         auth_timeout: Span::secs(10),
         idle_timeout: Span::ZERO,
-        judge: Judge::Nobody,
+        judge: Verifier::Nobody,
         owed_max: 64,
         unauthed_frames_max: 2,
         frames: Rate::OFF,
@@ -79,7 +82,7 @@ pub fn check_with(change: impl FnOnce(&mut Rules), script: &str, expect: Expect)
     run_script(World { router: Router::new(rules), ..World::default() }, script, expect);
 }
 
-/// Runs the script and compares everything the router says.
+/// Runs the script and compares all of the router's actions.
 pub fn check(script: &str, expect: Expect) {
     run_script(World::default(), script, expect);
 }
@@ -109,7 +112,7 @@ impl World {
             ["auth", name, account] => self.auth(name, account, ""),
             ["auth", name, account, version] => self.auth(name, account, version),
             ["judging", by] => {
-                let judge = if by == "provider" { Judge::Provider } else { Judge::Shell };
+                let judge = if by == "provider" { Verifier::Provider } else { Verifier::Shell };
                 self.router = Router::new(Rules { judge, ..rules() });
                 Vec::new()
             }
@@ -134,7 +137,7 @@ impl World {
                 self.step(Event::ClientClosed { sid })
             }
             ["kick", account] => {
-                let who = Who::Account(base::Account::new(account).unwrap());
+                let who = SessionSelector::Account(base::Account::new(account).unwrap());
                 self.step(Event::Kick { who, code: &wire::code::KICKED, text: String::new() })
             }
             ["wait", ms] => {
@@ -240,7 +243,7 @@ impl World {
             }
             ["reply", node, client, id] => {
                 let (conn, head) = (self.conns[node], self.sid(client).0.to_le_bytes());
-                let reply = Some(Asked { type_id: type_id(id), session: 9 });
+                let reply = Some(RequestKey { type_id: type_id(id), session: 9 });
                 self.step(Event::Send { conn, call: 0, head: &head, pushed: Pushed { reply, ..pushed(100) } })
             }
             ["check", node, ref clients @ ..] => {

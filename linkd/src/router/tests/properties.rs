@@ -1,4 +1,4 @@
-//! Core: whatever happens, every frame ends somewhere and every session has one home.
+//! Core: every frame has one outcome, and every session has one provider per module.
 
 use proptest::prelude::*;
 
@@ -30,8 +30,8 @@ const LINES: &[&str] = &[
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(300))]
 
-    /// A frame of a client gives exactly one of: a Dispatch, a refusal or report, a close, a counted drop. A dispatch
-    /// follows the session's introduction to that provider, and `check` holds that nobody has two homes.
+    /// A client frame yields exactly one of: a Dispatch, a refusal or report, a close, a counted drop. A
+    /// dispatch follows the session's introduction to that provider, and `check` rejects duplicate binds.
     ///
     /// Holds: Q5, Z-07, G-13.
     #[test]

@@ -7,7 +7,7 @@ use crate::router::{Action, Answer};
 
 /// Holds: Z-21, BI-053.
 #[test]
-fn nothing_is_served_before_its_turn() {
+fn out_of_order_provider_calls_close() {
     check(
         "provider game-1
          bind game-1 7
@@ -42,7 +42,7 @@ fn nothing_is_served_before_its_turn() {
 
 /// Holds: Z-02, Z-04, BI-065.
 #[test]
-fn two_projects_with_one_module_are_told_apart_by_contract() {
+fn contract_mismatch_is_refused() {
     check(
         "up game-1 7
          provider shop-1
@@ -93,7 +93,7 @@ fn a_differing_choice_needs_a_higher_version() {
             done
             > bind game-2 7/load
             clash CHOICE_CLASH
-            refused CHOICE_CLASH: game-1 routes module m7 by HashAccount, game-2 by Load; only a higher app version may change it
+            refused CHOICE_CLASH: game-1 routes module m7 by hash_account, game-2 by load; only a higher app version may change it
             > provider game-3
             > announce game-3 3 1.1.0.0
             done
@@ -129,9 +129,9 @@ fn a_server_id_has_one_live_provider_and_a_node_one_epoch() {
             > announce game-2 1
             refused DUPLICATE_SERVER_ID: server id 1 is game-1's, game-2 can't have it
             > provider game-1 epoch 4
-            close game-1 STALE_EPOCH: game-1 was already here with epoch 5, you say 4
+            close game-1 STALE_EPOCH: game-1 has epoch 4, but already connected with epoch 5
             > provider game-1 epoch 6
-            close #1 SUPERSEDED: game-1 connected anew
+            close #1 SUPERSEDED: game-1 opened a newer connection
             > announce game-1 1
             done
         "#]],
@@ -160,7 +160,7 @@ fn a_late_close_of_the_old_connection_leaves_the_new_one() {
             > bind old 7
             done
             > provider game-1 as new
-            close old SUPERSEDED: game-1 connected anew
+            close old SUPERSEDED: game-1 opened a newer connection
             > announce new 1
             done
             > bind new 7
@@ -197,8 +197,8 @@ fn load_reports_that_are_old_or_absurd_are_ignored() {
     );
 }
 
-/// A provider names all its modules in one call, which is answered in the same step: nobody else is asked about any of
-/// them, and they are served from then on.
+/// One call binds all of a provider's modules and completes in the same step, without consulting another
+/// node.
 ///
 /// Holds: Q61.
 #[test]
@@ -217,10 +217,10 @@ fn a_hundred_modules_are_taken_in_one_step() {
     }
 }
 
-/// Two providers that want one module routed differently are told to the operator once, however often the refused one asks
-/// again, and are shown until it is served or gone; another pair is another matter.
+/// A conflict is logged once per pair of providers, however often the refused one retries, and is shown until
+/// that provider is accepted or gone.
 #[test]
-fn a_clash_is_said_once_for_each_pair_and_shown_until_it_is_over() {
+fn clash_is_logged_once_and_shown_until_resolved() {
     let mut world = World::default();
     for line in
         ["up game-1 7", "provider game-2", "announce game-2 2", "provider game-3", "announce game-3 3"]
@@ -240,7 +240,7 @@ fn a_clash_is_said_once_for_each_pair_and_shown_until_it_is_over() {
     assert_eq!((said(&mut world, "bind game-2 7/load"), said(&mut world, "bind game-3 7/load")), (0, 0));
     let text = |other: &str| {
         format!(
-            "game-1 routes module m7 by HashAccount, {other} by Load; only a higher app version may change it"
+            "game-1 routes module m7 by hash_account, {other} by load; only a higher app version may change it"
         )
     };
     assert_eq!(shown(&world), [text("game-2"), text("game-3")]);
@@ -249,10 +249,10 @@ fn a_clash_is_said_once_for_each_pair_and_shown_until_it_is_over() {
     world.run("gone game-1");
     assert_eq!(said(&mut world, "bind game-2 7/load"), 0);
     assert!(shown(&world).is_empty());
-    // What was over and comes again is said again.
+    // A resolved conflict that recurs is reported again.
     world.run("up game-1 7");
     assert_eq!(
         shown(&world),
-        ["game-2 routes module m7 by Load, game-1 by HashAccount; only a higher app version may change it"]
+        ["game-2 routes module m7 by load, game-1 by hash_account; only a higher app version may change it"]
     );
 }

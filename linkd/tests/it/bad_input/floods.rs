@@ -56,14 +56,14 @@ async fn a_flood_of_pings_is_closed() {
         }
     }
     let _ = flooder.ws().flush().await;
-    // What it was told may have been lost with what it had not read yet.
+    // The report may be lost along with unread data.
     let closed = flooder.closed_with().await;
     assert!(closed.is_none() || closed == number(&code::FLOOD), "{closed:?}");
     let totals = world.stop().await;
     assert_eq!((totals.accepted, totals.closed), (1, 1));
 }
 
-/// Requests beyond the burst are answered BUSY as long as there is any sense in it, each exactly once.
+/// Each request beyond the burst gets BUSY once, until the flood threshold.
 ///
 /// Holds: BI-034.
 #[tokio::test]

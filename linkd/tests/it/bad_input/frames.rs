@@ -20,7 +20,7 @@ async fn frames_that_break_the_wire_close_with_their_code() {
     provider_only.extend_from_slice(&[2, 0]);
     let cases: [(&str, Vec<u8>, &code::Code); 9] = [
         ("the largest number", header(7, u32::MAX), &code::FRAME_TOO_LARGE),
-        ("negative for who reads it signed", header(7, 1 << 31), &code::FRAME_TOO_LARGE),
+        ("negative when read as signed", header(7, 1 << 31), &code::FRAME_TOO_LARGE),
         ("the largest signed number", header(7, (1 << 31) - 1), &code::FRAME_TOO_LARGE),
         ("one more than the limit", header(7, 65_537), &code::FRAME_TOO_LARGE),
         ("nothing", header(7, 0), &code::EMPTY_FRAME),
@@ -42,7 +42,7 @@ async fn frames_that_break_the_wire_close_with_their_code() {
 ///
 /// Holds: BI-006, BI-007, BI-008.
 #[tokio::test]
-async fn a_frame_that_trickles_is_cut_at_its_deadline() {
+async fn trickled_frame_times_out() {
     for by in Transport::ALL {
         let world = World::start(Settings { frame_timeout: Duration::from_millis(300), ..settings() });
         let _provider = world.provider("game-1", true).await;
@@ -52,7 +52,7 @@ async fn a_frame_that_trickles_is_cut_at_its_deadline() {
         let mut slow = world.login_by(by, "slow").await;
         let bytes = request(1, &[0; 4_000]);
         for byte in bytes.chunks(1).take(3_000) {
-            // Sleep: the trickle is what is tested; the deadline ends it long before the frame is whole.
+            // Sleep: the trickle is under test; the deadline ends it long before the frame is complete.
             tokio::time::sleep(Duration::from_millis(5)).await;
             if slow.try_send(byte).await.is_err() {
                 break;
@@ -88,11 +88,11 @@ async fn noise_is_closed_and_leaves_nothing_behind() {
     assert_eq!((totals.accepted, totals.websocket_accepted, totals.sessions), (301, 150, 0));
 }
 
-/// After its own goodbye nothing of a client is heard: the end of a stream, or a WebSocket's close.
+/// Nothing is dispatched after the end of the stream or a WebSocket close.
 ///
 /// Holds: BI-049.
 #[tokio::test]
-async fn what_comes_after_a_close_is_not_heard() {
+async fn frames_after_close_are_ignored() {
     use futures_util::SinkExt;
     use tokio_tungstenite::tungstenite::Message;
     use tokio_tungstenite::tungstenite::protocol::frame::Frame;

@@ -1,5 +1,5 @@
-//! What strangers send: each gets a code or a close with a code, and others are untouched. What clients send is tried
-//! on every transport.
+//! Invalid input gets an error code or a close with a code, and other sessions are unaffected. Client input
+//! is tested on every transport.
 
 mod floods;
 mod frames;
@@ -14,7 +14,7 @@ use wire::code::Code;
 use crate::client::Client;
 use crate::world::{World, request};
 
-/// What the last words to who sends this are.
+/// Sends `bytes` and returns the close code.
 async fn closed(world: &World, by: Transport, bytes: &[u8]) -> Option<i64> {
     let mut client = world.connect_by(by).await;
     client.send(bytes).await;

@@ -1,4 +1,4 @@
-//! Frames that are well made and come when they must not.
+//! Well-formed frames at the wrong time.
 
 use linkd::worker::Transport;
 use wire::code;
@@ -49,7 +49,7 @@ async fn nothing_of_a_kicked_session_is_dispatched() {
         provider.next(link::DISPATCH).await;
         let kick = message::Kick { link_sid: sid.0, code: 77, text: "bye".into(), report_only: false };
         within(provider.link.call::<()>(link::KICK, &kick, crate::world::PATIENCE)).await.unwrap();
-        // The kick is confirmed, so whatever is sent from here on is too late.
+        // The kick is confirmed, so later frames are too late.
         for n in 2..50 {
             if client.try_send(&request(n, b"zombie")).await.is_err() {
                 break;
@@ -60,12 +60,11 @@ async fn nothing_of_a_kicked_session_is_dispatched() {
     }
 }
 
-/// An answer to a request nobody sent goes nowhere and is counted; a frame that names another session in its body names
-/// nobody.
+/// A response to no request is dropped and counted. A sid in a frame's body has no effect on routing.
 ///
 /// Holds: BI-017, Q74.
 #[tokio::test]
-async fn a_client_speaks_only_for_itself() {
+async fn client_cannot_act_for_another_session() {
     let world = World::start(settings());
     let mut provider = world.provider("game-1", true).await;
     let mut ann = world.login("ann").await;

@@ -1,4 +1,4 @@
-//! What a provider may not send, and what is answered.
+//! Invalid provider input and its responses.
 
 use base::LinkSid;
 use bytes::BytesMut;
@@ -34,7 +34,7 @@ async fn broadcast(
     provider.link.call_with(Meta::notice(link::BROADCAST), &version.to_le_bytes(), frame, PATIENCE).await
 }
 
-/// Too many at once is refused with LIMIT and changes nothing; a sid that is nobody's is named in the answer.
+/// An oversized bind is refused with LIMIT and changes nothing. Unknown sids are listed in the response.
 ///
 /// Holds: BI-055, BI-056, BI-057, BI-058.
 #[tokio::test]
@@ -94,8 +94,8 @@ async fn a_send_reaches_each_session_once_and_names_at_most_the_limit() {
     }
 }
 
-/// A broadcast reaches every session of its version on either transport, tells its sender how many, and is refused when
-/// it is larger than a client's frame may be. What a client could never receive is refused without ending anything.
+/// A broadcast reaches every session of its version on either transport and returns the count. An oversized
+/// one is refused without closing any connection.
 ///
 /// Holds: BI-060, Q31, D60.
 #[tokio::test]
@@ -124,7 +124,7 @@ async fn a_broadcast_is_counted_and_one_that_is_too_large_is_refused() {
     assert_eq!(totals.frames_out, 40);
 }
 
-/// An answer to a call nobody made is dropped and counted, and its connection lives on.
+/// The reply is dropped and the connection stays open.
 ///
 /// Holds: BI-064.
 #[tokio::test]

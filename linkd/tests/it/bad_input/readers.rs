@@ -11,18 +11,18 @@ use wire::payload::{self, Head};
 use super::still_served;
 use crate::world::{SEVEN, World, request, settings};
 
-/// A client that never reads while answers pile up loses its connection, not single frames, and nobody else notices.
+/// A client that never reads loses its connection, not individual frames. Other clients are unaffected.
 ///
 /// Holds: BI-035, Z-32, D65.
 #[tokio::test]
-async fn a_client_that_does_not_read_is_cut_and_its_neighbour_is_not() {
+async fn slow_reader_is_disconnected_alone() {
     for by in Transport::ALL {
         let world = World::start(Settings { out_bytes_max: 32 * 1024, ..settings() });
         let _provider = world.provider("game-1", true).await;
         let mut neighbour = world.login("neighbour").await;
         let mut deaf = world.login_by(by, "deaf").await;
         let body = vec![1; 60_000];
-        // More than the kernel holds for both sides, less than what the test's own provider may queue.
+        // More than both kernel buffers hold, less than the test provider's send buffer.
         for session in 1..260 {
             if deaf.try_send(&request(session, &body)).await.is_err() {
                 break;
@@ -32,18 +32,18 @@ async fn a_client_that_does_not_read_is_cut_and_its_neighbour_is_not() {
         let totals = world.stop().await;
         assert_eq!(totals.sessions, 0);
         assert!(totals.frames_out < 260, "{totals:?}");
-        // Whatever was answered left or was counted.
+        // Every response was either sent or counted as dropped.
         let lost = totals.dropped["slow_reader"] + totals.dropped["session_gone"];
         assert_eq!(totals.frames_out + lost, totals.dispatched, "{totals:?}");
     }
 }
 
-/// Little is queued, but it does not move: the client's window is closed. It is cut in time, and whoever knew it hears
-/// why.
+/// Little is queued, but the client's TCP window stays closed. It is disconnected on time and its provider
+/// gets the cause.
 ///
 /// Holds: BI-035, D66, Q77.
 #[tokio::test]
-async fn a_client_whose_window_stays_closed_is_cut_in_time() {
+async fn stalled_reader_hits_the_write_timeout() {
     for by in Transport::ALL {
         let out_bytes_max = 64 << 20;
         let write_timeout = Duration::from_millis(500);
@@ -66,12 +66,12 @@ async fn a_client_whose_window_stays_closed_is_cut_in_time() {
     }
 }
 
-/// A provider that stops reading fills up: requests to it are refused, who floods it is held back, and players of other
-/// providers notice nothing.
+/// Requests to a provider that stops reading are refused, its flooding clients get backpressure, and other
+/// providers' clients are unaffected.
 ///
 /// Holds: BI-063.
 #[tokio::test]
-async fn a_provider_that_does_not_read_holds_up_only_who_floods_it() {
+async fn stalled_provider_blocks_only_its_flooders() {
     let world = World::start(settings());
     let _provider = world.provider("game-1", true).await;
     let _mute = world.mute_provider("game-9").await;

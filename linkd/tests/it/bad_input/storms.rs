@@ -1,4 +1,4 @@
-//! Very many who come and go.
+//! Connection churn.
 
 use linkd::worker::Transport;
 use tokio::io::AsyncWriteExt;
@@ -10,19 +10,18 @@ fn open_files() -> usize {
     std::fs::read_dir("/proc/self/fd").map_or(0, Iterator::count)
 }
 
-/// Thousands connect and abort, at every stage there is: afterwards nothing of them is left, neither a file descriptor
-/// nor a place at the door.
+/// Thousands of connections abort at every stage and leak neither file descriptors nor admission slots.
 ///
 /// Holds: BI-008, BI-011, D96.
 #[tokio::test]
-async fn whoever_comes_and_goes_leaves_nothing_behind() {
+async fn aborted_connections_leak_nothing() {
     let world = World::start(settings());
     let _provider = world.provider("game-1", true).await;
     let mut neighbour = world.login("neighbour").await;
     still_served(&mut neighbour, 1).await;
-    let (files, inside) = (open_files(), world.door.connections());
+    let (files, inside) = (open_files(), world.limits.connections());
     for n in 0..2_000 {
-        let mut stream = world.knock(Transport::ALL[n % 2]).await;
+        let mut stream = world.dial_raw(Transport::ALL[n % 2]).await;
         match n % 5 {
             0 => {}
             1 => stream.write_all(b"GET / HT").await.unwrap(),
@@ -32,7 +31,7 @@ async fn whoever_comes_and_goes_leaves_nothing_behind() {
         }
     }
     still_served(&mut neighbour, 2).await;
-    world.until(|world| world.door.connections() == inside).await;
+    world.until(|world| world.limits.connections() == inside).await;
     world.until(|_| open_files() <= files).await;
     let totals = world.stop().await;
     assert_eq!((totals.sessions, totals.accepted), (0, totals.closed));

@@ -1,11 +1,10 @@
-//! Core: what a session is owed: its requests that are at a provider and not answered yet. A provider that is lost owes
-//! nothing any more, since its gateway answers in its place.
+//! Core: a session's in-flight requests. When a provider is lost, the gateway fails its requests.
 
 use std::collections::VecDeque;
 
 use base::{Generation, TypeId};
 
-/// The request that an answer belongs to. A client that uses a number twice at once is owed two answers.
+/// Identifies a request. A client that reuses an id concurrently gets two responses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Request {
     pub type_id: TypeId,
@@ -13,15 +12,15 @@ pub struct Request {
     pub session: i64,
 }
 
-/// Room for so many is kept while nothing is open.
+/// Capacity retained while empty.
 const KEPT: usize = 64;
 
-/// The open requests of one session, oldest first. Mostly answered in order, so looking from the front beats a map; it
-/// allocates when more are open at once than it has room for.
+/// One session's in-flight requests, oldest first. Responses mostly arrive in order, so a scan from the front
+/// beats a map. Allocates only to grow.
 #[derive(Debug, Default)]
-pub struct Owed(VecDeque<(Generation, Request)>);
+pub struct InFlight(VecDeque<(Generation, Request)>);
 
-impl Owed {
+impl InFlight {
     pub fn len(&self) -> usize {
         self.0.len()
     }
@@ -31,7 +30,7 @@ impl Owed {
         self.0.push_back((to, request));
     }
 
-    /// It was answered, or did not leave. An answer to nothing changes nothing.
+    /// Removes a request that got its response or was not sent. Unknown requests are ignored.
     pub fn settle(&mut self, to: Generation, request: Request) {
         if let Some(index) = self.0.iter().position(|open| *open == (to, request)) {
             self.0.remove(index);
@@ -39,14 +38,14 @@ impl Owed {
         }
     }
 
-    /// A session that is calm again doesn't hold the room of its busiest moment.
+    /// Releases the capacity left by a burst.
     fn give_back(&mut self) {
         if self.0.is_empty() && self.0.capacity() > KEPT {
             self.0 = VecDeque::new();
         }
     }
 
-    /// The provider's connection is lost: what it owed.
+    /// Removes and returns the requests in flight on a lost connection.
     pub fn lose(&mut self, to: Generation) -> Vec<Request> {
         let lost = self.0.iter().filter(|(conn, _)| *conn == to).map(|&(_, request)| request).collect();
         self.0.retain(|(conn, _)| *conn != to);
@@ -54,7 +53,7 @@ impl Owed {
         lost
     }
 
-    /// Who owes something.
+    /// The connection of each in-flight request.
     pub fn conns(&self) -> impl Iterator<Item = Generation> + '_ {
         self.0.iter().map(|&(conn, _)| conn)
     }
@@ -70,9 +69,9 @@ mod tests {
 
     /// Holds: Z-08, Q60.
     #[test]
-    fn each_request_is_settled_once_by_whom_it_went_to() {
+    fn request_is_settled_once_by_its_provider() {
         let (here, there) = (Generation(1), Generation(2));
-        let mut owed = Owed::default();
+        let mut owed = InFlight::default();
         for (to, session) in [(here, 1), (there, 2), (here, 3), (here, 3)] {
             owed.add(to, request(session));
         }
@@ -87,8 +86,8 @@ mod tests {
     }
 
     #[test]
-    fn a_burst_leaves_no_room_behind() {
-        let mut owed = Owed::default();
+    fn capacity_is_released_after_a_burst() {
+        let mut owed = InFlight::default();
         for session in 0..1_000 {
             owed.add(Generation(1), request(session));
         }

@@ -1,4 +1,4 @@
-//! What monitoring sees: the workers' counters, carried over once a second.
+//! Exports the workers' counters as metrics once a second.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,30 +7,30 @@ use std::time::Duration;
 use metrics::{counter, gauge};
 use net::NetIo;
 
-use crate::admission::Door;
+use crate::admission::AdmissionControl;
 use crate::counters::Totals;
-use crate::crew::Crew;
+use crate::pool::WorkerPool;
 
 const EVERY: Duration = Duration::from_secs(1);
 
-/// Carries over until the task is dropped.
-pub async fn keep<N: NetIo>(crew: Arc<Crew<N>>, door: Door) {
-    let mut meters = Meters::default();
+/// Exports until the task is dropped.
+pub async fn run<N: NetIo>(pool: Arc<WorkerPool<N>>, limits: AdmissionControl) {
+    let mut exporter = Exporter::default();
     loop {
-        meters.carry(crew.totals(), door.turned());
+        exporter.export(pool.totals(), limits.rejections());
         tokio::time::sleep(EVERY).await;
     }
 }
 
-/// What was carried over already. Only the difference is added: several linkds in one process share each series.
+/// The last exported values. Only deltas are added, because linkds in one process share each series.
 #[derive(Debug, Default)]
-struct Meters {
+struct Exporter {
     totals: Totals,
-    turned: BTreeMap<&'static str, u64>,
+    rejections: BTreeMap<&'static str, u64>,
 }
 
-impl Meters {
-    fn carry(&mut self, now: Totals, turned: BTreeMap<&'static str, u64>) {
+impl Exporter {
+    fn export(&mut self, now: Totals, rejections: BTreeMap<&'static str, u64>) {
         let before = std::mem::replace(&mut self.totals, now);
         let now = &self.totals;
         let by_transport = |name, all: u64, ws: u64, all_before: u64, ws_before: u64| {
@@ -64,9 +64,9 @@ impl Meters {
         for (code, n) in grown(&now.closed_by, &before.closed_by) {
             counter!("linkstead_linkd_closed_total", "code" => code).increment(n);
         }
-        for (cause, n) in grown(&turned, &self.turned) {
+        for (cause, n) in grown(&rejections, &self.rejections) {
             counter!("linkstead_linkd_turned_away_total", "cause" => cause).increment(n);
         }
-        self.turned = turned;
+        self.rejections = rejections;
     }
 }

@@ -1,15 +1,15 @@
-//! Core: which providers may serve a module at this gateway. Configuration may only take away: who is not named here
-//! serves what it announces.
+//! Core: the allowlist of providers per module. It only restricts: any provider may serve a module that is
+//! not listed.
 
 use std::collections::BTreeMap;
 
 use base::NodeId;
 
-/// Modules by name, with the node ids that may serve them: whole ones, or beginnings that end in `*`.
+/// Allowed node ids by module name. A trailing `*` matches a prefix.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Narrow(pub BTreeMap<String, Vec<String>>);
+pub struct Allowlist(pub BTreeMap<String, Vec<String>>);
 
-impl Narrow {
+impl Allowlist {
     pub fn admits(&self, module: &str, node: &NodeId) -> bool {
         let matches = |pattern: &String| match pattern.strip_suffix('*') {
             Some(beginning) => node.as_str().starts_with(beginning),
@@ -24,9 +24,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_module_that_is_named_is_served_by_those_named() {
+    fn listed_module_admits_only_listed_providers() {
         let patterns = vec!["game-*".to_owned(), "spare".to_owned()];
-        let narrow = Narrow(BTreeMap::from([("Rank".to_owned(), patterns)]));
+        let narrow = Allowlist(BTreeMap::from([("Rank".to_owned(), patterns)]));
         let admits = |module, node: &str| narrow.admits(module, &NodeId::new(node).unwrap());
         assert!(admits("Rank", "game-1") && admits("Rank", "spare"));
         assert!(!admits("Rank", "shop-1") && !admits("Rank", "spare-2"));

@@ -1,37 +1,37 @@
-//! The workers of a linkd: where they run, and how others reach them.
+//! The worker pool: starts a linkd's workers and holds their handles.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use base::{Generation, hash};
 use net::NetIo;
-use node::Home;
+use node::Placement;
 use tokio::sync::oneshot;
 
 use crate::config::{Config, Handshake, ProxyProtocol};
 use crate::counters::{Counters, Totals};
 use crate::gateway::{Env, StartError};
 use crate::mailbox::Mailbox;
-use crate::router::{Judge, Rate, Rules};
-use crate::worker::{self, Layers, Letter, Settings, Shared};
+use crate::router::{Rate, Rules, Verifier};
+use crate::worker::{self, Command, Layers, Settings, Shared};
 
-/// Letters that may wait for one worker.
-const LETTERS_MAX: usize = 4_096;
+/// Capacity of a worker's mailbox.
+const COMMANDS_MAX: usize = 4_096;
 
-/// One worker as other threads see it.
-pub struct Hand<N: NetIo> {
-    pub mailbox: Mailbox<Letter<N>>,
+/// Handle to a worker, for other threads.
+pub struct WorkerHandle<N: NetIo> {
+    pub mailbox: Mailbox<Command<N>>,
     pub counters: Arc<Counters>,
 }
 
 /// All workers of a linkd.
-pub struct Crew<N: NetIo> {
-    pub workers: Vec<Hand<N>>,
+pub struct WorkerPool<N: NetIo> {
+    pub workers: Vec<WorkerHandle<N>>,
     generations: AtomicU64,
 }
 
-impl<N: NetIo> Crew<N> {
-    pub fn least_loaded(&self) -> &Hand<N> {
+impl<N: NetIo> WorkerPool<N> {
+    pub fn least_loaded(&self) -> &WorkerHandle<N> {
         let least = self.workers.iter().min_by_key(|worker| worker.counters.sessions());
         // There is always at least one worker.
         least.unwrap_or(&self.workers[0])
@@ -50,36 +50,36 @@ impl<N: NetIo> Crew<N> {
     }
 }
 
-/// Each is told when a worker has ended; one whose worker panicked is dropped instead.
+/// One receiver per worker, signalled when it exits. The sender is dropped if the worker panics.
 pub type Ends = Vec<oneshot::Receiver<()>>;
 
 /// Starts the workers.
-pub fn hire<N: NetIo>(
+pub fn start_workers<N: NetIo>(
     net: &N,
-    home: Home,
+    home: Placement,
     config: &Config,
     env: &Env,
     shared: &Shared,
-) -> Result<(Crew<N>, Ends), StartError> {
+) -> Result<(WorkerPool<N>, Ends), StartError> {
     let (mut workers, mut ends) = (Vec::new(), Vec::new());
     for index in 0..config.worker_count() {
-        let (mailbox, counters) = (Mailbox::new(LETTERS_MAX), Arc::new(Counters::default()));
+        let (mailbox, counters) = (Mailbox::new(COMMANDS_MAX), Arc::new(Counters::default()));
         let settings = settings(config, shared.gate.judge(), env, index as u8);
-        let hand = Hand { mailbox: mailbox.clone(), counters: counters.clone() };
+        let handle = WorkerHandle { mailbox: mailbox.clone(), counters: counters.clone() };
         let (net, shared, (ended, end)) = (net.clone(), shared.clone(), oneshot::channel());
         let work = move || worker::run(net, settings, shared, counters, mailbox);
-        // Nobody listens any more when the linkd was dropped without a stop.
+        // The receiver is gone if the linkd was dropped without being stopped.
         let after = |()| {
             let _ = ended.send(());
         };
         home.run(&format!("{}-w{index}", env.node), work, after).map_err(StartError::Thread)?;
-        workers.push(hand);
+        workers.push(handle);
         ends.push(end);
     }
-    Ok((Crew { workers, generations: AtomicU64::new(0) }, ends))
+    Ok((WorkerPool { workers, generations: AtomicU64::new(0) }, ends))
 }
 
-fn settings(config: &Config, judge: Judge, env: &Env, worker: u8) -> Settings {
+fn settings(config: &Config, judge: Verifier, env: &Env, worker: u8) -> Settings {
     let rules = Rules {
         worker,
         region: config.region.clone(),
@@ -115,3 +115,15 @@ fn settings(config: &Config, judge: Judge, env: &Env, worker: u8) -> Settings {
         tls: env.tls.clone(),
     }
 }
+
+#[deprecated(note = "renamed to `WorkerPool`")]
+#[doc(hidden)]
+pub type Crew<N> = WorkerPool<N>;
+
+#[deprecated(note = "renamed to `WorkerHandle`")]
+#[doc(hidden)]
+pub type Hand<N> = WorkerHandle<N>;
+
+#[deprecated(note = "renamed to `start_workers`")]
+#[doc(hidden)]
+pub use start_workers as hire;
