@@ -1,27 +1,54 @@
-//! A state that several nodes hold as one: what a majority has written down is applied by all, in one order, and
-//! survives the loss of any minority. Raft is openraft's, which nobody outside of this crate names.
+//! A replicated state machine: entries persisted by a majority are applied by all members in one order and
+//! survive the loss of any minority. Raft is implemented by openraft, which no other crate names.
 //!
-//! | module | is |
+//! | module | contents |
 //! |---|---|
-//! | [`Group`] | one member: propose, read, change who is a member |
-//! | `election` | when a member stands for election, gives the lead up, and may vote after it lost its disk |
-//! | [`Lead`] | the right to decide for all, and the facts that outlive it |
-//! | [`log`] | entries and votes, durable before anybody is told |
-//! | [`machine`] | the state, what changes it, and its snapshots |
+//! | [`Group`] | one member: proposals, reads, membership changes |
+//! | `election` | leader election, pre-vote, and recovery after a lost disk |
+//! | [`Leadership`] | a service's leadership and its replicated key-value state |
+//! | [`log`] | the write-ahead log: entries and votes, durable before they are acknowledged |
+//! | [`machine`] | the state machine and its snapshots |
 
+mod disk_space;
 mod election;
 mod group;
 mod lead;
 pub mod log;
 pub mod machine;
-mod room;
 mod transport;
 mod types;
 
-pub use group::{Config, Env, Error, Group, Health, Part, Seen, Service, StartError, Status, Storage};
+pub use disk_space::DiskSpace;
+pub use group::{
+    Config, Env, Error, Group, Health, MemberStatus, RaftRole, Service, StartError, Status, Storage,
+};
 pub use group::{JoinFn, Joining, join_over, join_over_tcp};
-pub use lead::{Facts, Lead, Lost, RestoreError, Said, restore};
+pub use lead::{Applied, KvState, Leadership, LeadershipLost, RestoreError, restore};
 pub use log::{Log, LogError, Owner};
-pub use machine::{Machine, Replica, Shelf, SnapshotError, SnapshotFile, View};
-pub use room::Room;
+pub use machine::{Machine, Replica, SnapshotError, SnapshotFile, SnapshotStore, View};
 pub use types::{Commands, Member, Outputs, Types, member_id};
+
+#[deprecated(note = "renamed to `LeadershipLost`")]
+#[doc(hidden)]
+pub use LeadershipLost as Lost;
+#[deprecated(note = "renamed to `RaftRole`")]
+#[doc(hidden)]
+pub use RaftRole as Part;
+#[deprecated(note = "renamed to `KvState`")]
+#[doc(hidden)]
+pub type Facts = KvState;
+#[deprecated(note = "renamed to `Applied`")]
+#[doc(hidden)]
+pub type Said = Applied;
+#[deprecated(note = "renamed to `SnapshotStore`")]
+#[doc(hidden)]
+pub type Shelf = SnapshotStore;
+#[deprecated(note = "renamed to `DiskSpace`")]
+#[doc(hidden)]
+pub type Room = DiskSpace;
+#[deprecated(note = "renamed to `Leadership`")]
+#[doc(hidden)]
+pub type Lead = Leadership;
+#[deprecated(note = "renamed to `MemberStatus`")]
+#[doc(hidden)]
+pub type Seen = MemberStatus;

@@ -1,4 +1,4 @@
-//! What openraft is told about us, and the way between its types and those that are written and sent.
+//! openraft's type configuration, and conversions between its types and the protobuf messages.
 
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,7 +12,7 @@ use wire::raft as message;
 
 use crate::machine::SnapshotFile;
 
-/// The types of every group of ours.
+/// openraft's type configuration for all groups.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Types;
 
@@ -33,34 +33,34 @@ pub(crate) type Ballot = Vote<u64>;
 pub(crate) type Meta = SnapshotMeta<u64, Member>;
 pub(crate) type Members = StoredMembership<u64, Member>;
 
-/// The number that stands for a node in its groups: always the same for the same name.
+/// A node's member ID: a stable hash of its name.
 pub fn member_id(node: &NodeId) -> u64 {
     hash::bytes(node.as_str().as_bytes())
 }
 
-/// Those of them who have a vote, by their numbers.
+/// The voters by member ID.
 pub(crate) fn voters(members: &Members) -> BTreeMap<u64, Member> {
     members.voter_ids().filter_map(|id| Some((id, members.membership().get_node(&id)?.clone()))).collect()
 }
 
-/// Where a member is.
+/// A member's name and address.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Member {
-    /// Its node's name, which its certificate says too.
+    /// The node name, as in its certificate.
     pub node: String,
-    /// `host:port` where it takes messages of the group.
+    /// Its Raft address, `host:port`.
     pub address: String,
 }
 
-/// What one entry of the log asks the machine for: commands of many callers, in order.
+/// The payload of one log entry: an ordered batch of commands.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Commands {
-    /// Milliseconds since the entry before, by the leader's monotonic clock; 0 in the first of a leader.
+    /// Milliseconds since the previous entry on the leader's monotonic clock; 0 in a leader's first entry.
     pub elapsed_ms: u64,
     pub commands: Vec<Bytes>,
 }
 
-/// What the machine answered to the commands of one entry, in order: a `Vec` of its `Output`. It never leaves its node.
+/// The state machine's outputs for one entry, as a `Vec` of its `Output`. Never leaves the node.
 #[derive(Default)]
 pub struct Outputs(pub(crate) Option<Box<dyn Any + Send + Sync>>);
 
@@ -70,18 +70,18 @@ impl std::fmt::Debug for Outputs {
     }
 }
 
-/// openraft wants serde of what users may send or write with it; ours are protobuf messages, or stay here.
+/// openraft requires serde for these types, but they are encoded as protobuf or never sent.
 macro_rules! not_by_serde {
     ($($name:ident)*) => {$(
         impl Serialize for $name {
             fn serialize<S: Serializer>(&self, _: S) -> Result<S::Ok, S::Error> {
-                Err(ser::Error::custom("it is not written by serde"))
+                Err(ser::Error::custom("serde serialization is not supported"))
             }
         }
 
         impl<'de> Deserialize<'de> for $name {
             fn deserialize<D: Deserializer<'de>>(_: D) -> Result<Self, D::Error> {
-                Err(de::Error::custom("it is not read by serde"))
+                Err(de::Error::custom("serde deserialization is not supported"))
             }
         }
     )*};
@@ -89,16 +89,16 @@ macro_rules! not_by_serde {
 
 not_by_serde!(Commands Outputs);
 
-/// A message of a group that can't be read: whoever sent or wrote it is at fault.
+/// An invalid Raft message or record.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BadMessage {
-    #[error("it is no message of ours: {0}")]
+    #[error("invalid Raft message: {0}")]
     Decode(String),
-    #[error("it has no {0}")]
+    #[error("missing field: {0}")]
     Missing(&'static str),
-    #[error("its term {0} is larger than any group ever counts")]
+    #[error("term {0} is out of range")]
     Term(u64),
-    #[error("its index {0} is larger than any log ever counts")]
+    #[error("index {0} is out of range")]
     Index(u64),
 }
 
@@ -109,8 +109,8 @@ impl From<prost::DecodeError> for BadMessage {
 }
 
 fn term(term: u64) -> Result<u64, BadMessage> {
-    let believed = term <= message::TERM_MAX;
-    believed.then_some(term).ok_or(BadMessage::Term(term))
+    let valid = term <= message::TERM_MAX;
+    valid.then_some(term).ok_or(BadMessage::Term(term))
 }
 
 pub(crate) fn write_id(id: &Id) -> message::LogId {
@@ -190,7 +190,7 @@ pub(crate) fn read_entry(entry: message::Entry) -> Result<Entry, BadMessage> {
     Ok(Entry { log_id, payload })
 }
 
-/// Bytes that an entry takes, about: what reads and caches are bounded by.
+/// Approximate size of an entry, for read and cache limits.
 pub(crate) fn weight(entry: &Entry) -> usize {
     const OVERHEAD: usize = 64;
     OVERHEAD
@@ -241,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_read() {
+    fn raft_types_round_trip() {
         let id = |index| LogId::new(CommittedLeaderId::new(3, 7), index);
         let voters = BTreeSet::from([7, 8]);
         let member = |node: &str| Member { node: node.into(), address: "h:1".into() };
@@ -267,9 +267,9 @@ mod tests {
         }
     }
 
-    /// It names members for ever.
+    /// Member IDs are persisted.
     #[test]
-    fn the_number_of_a_node_is_frozen() {
+    fn member_id_is_stable() {
         assert_eq!(member_id(&NodeId::new("arbiter-1").unwrap()), FROZEN);
     }
 

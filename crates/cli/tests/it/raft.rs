@@ -166,7 +166,7 @@ async fn a_group_of_directories_is_kept_alive_by_hand() {
         let (code, _, err) = raft(&restore);
         assert_eq!(code, 0, "{err}");
         let (code, _, err) = raft(&restore);
-        assert!(code == 2 && err.contains("holds something already"), "{err}");
+        assert!(code == 2 && err.contains("is not empty"), "{err}");
         let alone = [Member::start(dir.path(), name, at, "")];
         assert_eq!(leader(&alone).await, 0);
         assert!(epoch_by(&alone).await > second);

@@ -1,4 +1,4 @@
-//! The task that keeps a member's time: it looks where the member stands, asks the others, and tells openraft what to do.
+//! The election timer task: checks the member's state, polls the other members and drives openraft.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
@@ -12,57 +12,60 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 use wire::raft as message;
 
-use super::blank::{Begin, Blank};
 use super::poll::{self, Answer};
-use super::standing::{CALL, HEARTBEAT, NOBODY, Next, Standing, for_nobody_after};
-use crate::transport::{Lines, Server};
+use super::recovery::{Recovery, StartMode};
+use super::state::{CALL, ElectionState, HEARTBEAT, NOBODY, Next, for_nobody_after};
+use crate::transport::{PeerConnections, Server};
 use crate::types::{Ballot, Entry, Id, Member, voters, write_id};
 
 /// The member has stopped.
 type Stopped = Box<Fatal<u64>>;
 
-/// See the module.
+/// The election timer task of one member.
 pub(crate) struct Campaign<N> {
     pub server: Arc<Server>,
-    pub lines: Lines<N>,
+    pub peer_conns: PeerConnections<N>,
     pub founders: BTreeMap<u64, Member>,
 }
 
 impl<N: NetIo> Campaign<N> {
-    /// Until the member stops.
+    /// Runs until the member stops.
     pub async fn run(&self) -> Result<Infallible, Stopped> {
         self.begin().await?;
         let mut wait = HEARTBEAT;
         loop {
             sleep(wait).await;
             wait = HEARTBEAT;
-            let standing = self.server.standing().await?;
-            self.server.view.lapse(standing.lapsed_vote());
-            match standing.next() {
+            let election_state = self.server.election_state().await?;
+            self.server.view.lapse(election_state.lapsed_vote());
+            match election_state.next() {
                 Next::Wait(span) => wait = span,
-                Next::Stand => self.stand(&standing).await?,
+                Next::Campaign => self.campaign(&election_state).await?,
                 _ if self.server.view.is_mute() => {}
-                Next::Resign => self.resign(&standing, "its disk is full").await?,
-                Next::Doubt if !self.majority(&standing, |answer| answer.vote <= standing.vote).await => {
-                    self.resign(&standing, "it reaches no majority").await?;
+                Next::StepDown => self.step_down(&election_state, "its disk is full").await?,
+                Next::CheckQuorum
+                    if !self.majority(&election_state, |answer| answer.vote <= election_state.vote).await =>
+                {
+                    self.step_down(&election_state, "no quorum is reachable").await?;
                 }
-                Next::Beat | Next::Doubt => self.server.raft.trigger().heartbeat().await?,
+                Next::Heartbeat | Next::CheckQuorum => self.server.raft.trigger().heartbeat().await?,
             }
         }
     }
 
-    /// Returns when the member remembers something: from before, by asking, or since it is being added.
+    /// Returns once the member has Raft state: from disk, from recovery, or from being added to a group.
     async fn begin(&self) -> Result<(), Stopped> {
         let Server { log, view, .. } = &*self.server;
         let mut blank =
-            Blank { member: view.member, founders: self.founders.clone(), answers: BTreeMap::new() };
+            Recovery { member: view.member, founders: self.founders.clone(), answers: BTreeMap::new() };
         while log.is_blank() {
             blank.answers.extend(self.poll(blank.voters()).join_all().await.into_iter().flatten());
-            match blank.judge() {
-                Ok(Begin::Found) => self.found().await?,
-                Ok(Begin::Rejoin { vote, owed }) => {
-                    tracing::info!(%owed, "this member begins with an empty folder, and learns what the others know");
-                    // First: with a vote it is blank no more, also after a crash.
+            match blank.decide() {
+                Ok(StartMode::Found) => self.found().await?,
+                Ok(StartMode::Rejoin { vote, owed }) => {
+                    tracing::info!(%owed, "data directory is empty; rejoining the Raft group and catching up");
+                    // Persist this first: once a vote is stored, the log no longer counts as empty, even
+                    // after a crash.
                     log.owe(owed)
                         .await
                         .map_err(|error| Fatal::from(error.of(ErrorSubject::Vote, ErrorVerb::Write)))?;
@@ -76,7 +79,8 @@ impl<N: NetIo> Campaign<N> {
         Ok(())
     }
 
-    /// Writes the first entry, which is the same at all founders. openraft's `initialize` would stand for election too.
+    /// Writes the first entry, identical on all founders. openraft's `initialize` would also start an
+    /// election.
     async fn found(&self) -> Result<(), Stopped> {
         let membership =
             Membership::new(vec![self.founders.keys().copied().collect()], self.founders.clone());
@@ -86,48 +90,52 @@ impl<N: NetIo> Campaign<N> {
         unless_fatal(self.server.raft.append_entries(first).await)
     }
 
-    async fn stand(&self, standing: &Standing) -> Result<(), Stopped> {
-        let wanted = self.majority(standing, |answer| answer.would_vote).await;
-        // Somebody else may have been quicker meanwhile.
-        if wanted && self.server.standing().await?.next() == Next::Stand {
-            tracing::info!(quiet = ?standing.quiet, "nobody leads the group; this member stands for election");
+    async fn campaign(&self, election_state: &ElectionState) -> Result<(), Stopped> {
+        let wanted = self.majority(election_state, |answer| answer.would_vote).await;
+        // Another member may have won in the meantime.
+        if wanted && self.server.election_state().await?.next() == Next::Campaign {
+            tracing::info!(
+                quiet_ms = election_state.quiet.as_millis(),
+                "Raft group has no leader; starting a leader election"
+            );
             self.server.raft.trigger().elect().await?;
         }
         Ok(())
     }
 
-    async fn resign(&self, standing: &Standing, why: &str) -> Result<(), Stopped> {
-        tracing::warn!(why, "this member gives up the lead of its group");
-        self.vote(for_nobody_after(&standing.vote)).await
+    async fn step_down(&self, election_state: &ElectionState, why: &str) -> Result<(), Stopped> {
+        tracing::warn!(why, "stepping down as Raft leader");
+        self.vote(for_nobody_after(&election_state.vote)).await
     }
 
-    /// Has the member vote as if it had been asked to. It does not if it has a later vote by now.
+    /// Casts `vote` as if it had been requested. Ignored if the member has a later vote by now.
     async fn vote(&self, vote: Ballot) -> Result<(), Stopped> {
         unless_fatal(self.server.raft.vote(VoteRequest { vote, last_log_id: self.server.log.last() }).await)
     }
 
-    /// Whether a majority answers like this. Nobody is waited for who is not needed.
-    async fn majority(&self, standing: &Standing, agrees: impl Fn(&Answer) -> bool) -> bool {
-        let (mut asked, mut agreed) = (self.poll(voters(&standing.membership)), BTreeSet::new());
-        while !standing.is_majority(&agreed) {
+    /// Whether a majority's responses satisfy `agrees`. Returns as soon as a majority does.
+    async fn majority(&self, election_state: &ElectionState, agrees: impl Fn(&Answer) -> bool) -> bool {
+        let (mut asked, mut agreed) = (self.poll(voters(&election_state.membership)), BTreeSet::new());
+        while !election_state.is_majority(&agreed) {
             let Some(answered) = asked.join_next().await else { return false };
             agreed.extend(answered.ok().flatten().filter(|(_, answer)| agrees(answer)).map(|(id, _)| id));
         }
-        // A call that is given up would count as a silence of its line.
+        // A cancelled call would mark its connection as unresponsive.
         asked.detach_all();
         true
     }
 
-    /// Asks all of these but itself at once.
+    /// Polls all other `members` concurrently.
     fn poll(&self, members: BTreeMap<u64, Member>) -> JoinSet<Option<(u64, Answer)>> {
         let Server { log, view, .. } = &*self.server;
         let poll = message::Poll { sender: Some(view.sender()), last: log.last().as_ref().map(write_id) };
         let ask = |(id, member)| {
-            let (line, poll) = (self.lines.to(id, &member), poll.clone());
+            let (peer_conn, poll) = (self.peer_conns.to(id, &member), poll.clone());
             async move {
-                let answer = poll::ask(&line, &poll, CALL).await;
-                let silent =
-                    |why: &String| tracing::debug!(node = line.node(), why, "a member does not answer");
+                let answer = poll::ask(&peer_conn, &poll, CALL).await;
+                let silent = |why: &String| {
+                    tracing::debug!(node = peer_conn.node(), why, "failed to poll a Raft member")
+                };
                 Some((id, answer.inspect_err(silent).ok()?))
             }
         };
@@ -135,7 +143,7 @@ impl<N: NetIo> Campaign<N> {
     }
 }
 
-/// What openraft refuses here it refuses since the member has got further by itself.
+/// Ignores non-fatal errors: openraft only rejects these calls when the member has already advanced.
 fn unless_fatal<T, E>(done: Result<T, RaftError<u64, E>>) -> Result<(), Stopped> {
     match done {
         Err(RaftError::Fatal(fatal)) => Err(fatal.into()),

@@ -1,19 +1,20 @@
-//! Who gets to lead. openraft counts the votes; when they are asked for is decided here, since its own timers let a member that
-//! was away depose a healthy leader, keep a leader that nobody hears, and trust a member that has lost its disk.
+//! Leader election. openraft counts the votes, but this module decides when to request them. openraft's own
+//! timers let a returning member depose a healthy leader, keep a partitioned leader in place, and trust a
+//! member that has lost its disk.
 //!
-//! | file | says |
+//! | file | contents |
 //! |---|---|
-//! | `standing` | when a member stands, for whom it would vote, and when a leader gives up |
-//! | `blank` | how a member begins whose disk is empty |
-//! | `poll` | what members tell each other for both |
-//! | `campaign` | the task that does it |
+//! | `state` | when a member becomes a candidate, grants a pre-vote or steps down |
+//! | `recovery` | how a member with an empty log starts |
+//! | `poll` | the request that both use |
+//! | `campaign` | the timer task |
 
-mod blank;
 mod campaign;
 mod poll;
-mod standing;
+mod recovery;
+mod state;
 
-pub(crate) use blank::Waits;
 pub(crate) use campaign::Campaign;
 pub(crate) use poll::{Answer, ask};
-pub(crate) use standing::{CALL, ELECTION, LEASE, Standing, for_nobody_after};
+pub(crate) use recovery::JoinBlocked;
+pub(crate) use state::{CALL, ELECTION, ElectionState, LEASE, for_nobody_after};

@@ -1,4 +1,4 @@
-//! One member asks another where it stands. Nothing changes by that, so it may be asked at any time and by any number.
+//! The poll (pre-vote) request, which reads another member's election state. It has no side effects.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,7 +6,7 @@ use std::time::Duration;
 use prost::Message;
 use wire::raft as message;
 
-use crate::transport::Line;
+use crate::transport::PeerConnection;
 use crate::types::{self, BadMessage, Ballot, Id, Members};
 
 /// See [`message::PollAnswer`].
@@ -19,9 +19,17 @@ pub(crate) struct Answer {
     pub relies: bool,
 }
 
-/// Errors: why there is no answer within `timeout`, for people.
-pub(crate) async fn ask(line: &Line, poll: &message::Poll, timeout: Duration) -> Result<Answer, String> {
-    let answer = line.call(message::POLL, &[], &poll.encode_to_vec(), timeout).await;
+/// Polls one member.
+///
+/// # Errors
+///
+/// A readable reason if no valid response arrives within `timeout`.
+pub(crate) async fn ask(
+    peer_conn: &PeerConnection,
+    poll: &message::Poll,
+    timeout: Duration,
+) -> Result<Answer, String> {
+    let answer = peer_conn.call(message::POLL, &[], &poll.encode_to_vec(), timeout).await;
     Answer::read(&answer.map_err(|error| error.to_string())?).map_err(|error| error.to_string())
 }
 
@@ -55,10 +63,10 @@ impl Answer {
 mod tests {
     use super::*;
 
-    /// A member with an empty disk would take their terms for its own.
+    /// A recovering member would otherwise adopt such terms.
     /// Holds: BI-098.
     #[test]
-    fn answers_that_are_not_whole_or_name_absurd_terms_count_as_none() {
+    fn incomplete_or_out_of_range_responses_are_rejected() {
         let whole = || Answer::default().write();
         assert!(Answer::read(&whole()).is_ok());
         let term = message::TERM_MAX + 1;

@@ -1,4 +1,4 @@
-//! Who is a member, and who leads: what operators change.
+//! Membership changes and leadership transfer.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -13,128 +13,134 @@ use prost::Message;
 use tokio_util::sync::DropGuard;
 use wire::raft as message;
 
-use super::{Error, Group, Part};
+use super::{Error, Group, RaftRole};
 use crate::election::{self, LEASE};
 use crate::machine::Machine;
-use crate::transport::{Line, Lines};
+use crate::transport::{PeerConnection, PeerConnections};
 use crate::types::{Member, member_id, write_vote};
 
-/// How long whoever leads waits for its successor.
-const SUCCESSION: Duration = Duration::from_secs(2);
-/// How long a new member has to answer at all.
-const GREETING: Duration = Duration::from_secs(3);
-/// As many members keep a group alive through the loss of three; more only make it slower.
+/// Timeout of each step of a leadership transfer.
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
+/// Timeout of the reachability check of a new member.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
+/// Seven voters survive the loss of three; more only add latency.
 const VOTERS_MAX: usize = 7;
 
-/// The lines to others, whatever network they are of.
+/// Peer connections, with the network type erased.
 pub(super) trait Dialler: Send + Sync {
-    /// See [`Lines::visit`].
-    fn visit(&self, member: Member) -> (Arc<Line>, DropGuard);
+    /// See [`PeerConnections::visit`].
+    fn visit(&self, member: Member) -> (Arc<PeerConnection>, DropGuard);
 
-    /// See [`Lines::to`].
-    fn to(&self, id: u64, member: &Member) -> Arc<Line>;
+    /// See [`PeerConnections::to`].
+    fn to(&self, id: u64, member: &Member) -> Arc<PeerConnection>;
 
-    /// See [`Lines::is_silent`].
+    /// See [`PeerConnections::is_silent`].
     fn is_silent(&self, id: u64) -> bool;
 }
 
-impl<N: NetIo> Dialler for Lines<N> {
-    fn visit(&self, member: Member) -> (Arc<Line>, DropGuard) {
-        Lines::visit(self, member)
+impl<N: NetIo> Dialler for PeerConnections<N> {
+    fn visit(&self, member: Member) -> (Arc<PeerConnection>, DropGuard) {
+        PeerConnections::visit(self, member)
     }
 
-    fn to(&self, id: u64, member: &Member) -> Arc<Line> {
-        Lines::to(self, id, member)
+    fn to(&self, id: u64, member: &Member) -> Arc<PeerConnection> {
+        PeerConnections::to(self, id, member)
     }
 
     fn is_silent(&self, id: u64) -> bool {
-        Lines::is_silent(self, id)
+        PeerConnections::is_silent(self, id)
     }
 }
 
 impl<M: Machine> Group<M> {
-    /// Takes a member in: first it learns what the others know, then it gets a vote. Its process runs already, without
-    /// founders. It has ten minutes to learn, during which other changes go on; after them, or when the future is dropped, it
-    /// stays a learner and can be asked for again.
+    /// Adds a member as a learner, and promotes it to voter once it has caught up. Its process must be
+    /// running, without founders. It has ten minutes to catch up, during which other changes may proceed.
+    /// After that, or if the future is dropped, it stays a learner and the call can be repeated.
     ///
-    /// Errors: [`Error::Refused`] when there are too many, the name is another's number, it does not answer, does not catch up or
-    /// is removed meanwhile; those of a proposal.
+    /// # Errors
+    ///
+    /// [`Error::Refused`] if there are too many voters, its ID collides with another member's, or it is
+    /// unreachable, does not catch up or is removed meanwhile. Also the errors of a proposal.
     pub async fn add(&self, member: Member) -> Result<(), Error> {
         let node = NodeId::new(&member.node).map_err(|error| Error::Refused(error.to_string()))?;
         let id = member_id(&node);
         let is_member = || self.0.view.membership().membership().get_node(&id) == Some(&member);
         let alone = self.0.changes.lock().await;
-        self.has_seat(id, &member)?;
+        self.can_be_voter(id, &member)?;
         self.stays(None)?;
         if self.greet(&member).await?.last.is_none() && is_member() && !self.0.view.is_newcomer(id) {
             return Err(Error::Refused(format!(
-                "{node} is a member and has lost its folder; remove it first"
+                "{node} is a member but has lost its data directory; remove it first"
             )));
         }
-        // openraft's own wait is content with one that lags by a whole short log, and so with one that has nothing.
+        // openraft's own wait tolerates a lag that, with a short log, admits a learner that has nothing.
         let added = Some(self.0.raft.add_learner(id, member.clone(), false).await?.log_id);
         drop(alone);
         let knows = || id == self.0.view.member || self.0.view.matched(id) >= added;
         let removed = || *self.0.view.membership().log_id() > added && !is_member();
-        let over = |status: &super::Status| knows() || removed() || status.part != Part::Leader;
+        let over = |status: &super::Status| knows() || removed() || status.part != RaftRole::Leader;
         drop(self.wait(Change::LEARNING_MAX, over).await);
         let _alone = self.0.changes.lock().await;
         if removed() {
-            return Err(Error::Refused(format!("{node} was removed while it was learning")));
+            return Err(Error::Refused(format!("{node} was removed while it was catching up")));
         }
         if !knows() {
             self.heard()?;
             return Err(Error::Refused(format!(
-                "{node} has not caught up and has no vote yet; add it again, or remove it"
+                "{node} has not caught up and is still a learner; add it again, or remove it"
             )));
         }
-        self.has_seat(id, &member)?;
+        self.can_be_voter(id, &member)?;
         self.stays(None)?;
         self.0.raft.change_membership(ChangeMembers::AddVoterIds(BTreeSet::from([id])), false).await?;
         Ok(())
     }
 
-    /// Whether it can be a voter beside those who are members now.
-    fn has_seat(&self, id: u64, member: &Member) -> Result<(), Error> {
+    /// Checks that `member` can become a voter alongside the current members.
+    fn can_be_voter(&self, id: u64, member: &Member) -> Result<(), Error> {
         let membership = self.0.view.membership();
         let known = membership.membership().get_node(&id);
         if let Some(other) = known.filter(|known| known.node != member.node) {
-            let text = format!("{} and {} have one number; rename one", member.node, other.node);
+            let text = format!("{} and {} hash to the same member ID; rename one", member.node, other.node);
             return Err(Error::Refused(text));
         }
         let voters: BTreeSet<u64> = membership.voter_ids().collect();
         if !voters.contains(&id) && voters.len() >= VOTERS_MAX {
             return Err(Error::Refused(format!("a group has at most {VOTERS_MAX} voters; remove one first")));
         }
-        // openraft would keep the address of before.
+        // openraft would keep the old address.
         if known.is_some_and(|known| known.address != member.address) {
-            let text = format!("{} is known elsewhere; remove it first", member.node);
+            let text = format!("{} is already a member at another address; remove it first", member.node);
             return Err(Error::Refused(text));
         }
         Ok(())
     }
 
-    /// A vote for somebody who is not there could cost the majority, without which it can't be taken back.
+    /// Checks that `member` is reachable. An unreachable voter could cost the quorum that is needed to remove
+    /// it.
     async fn greet(&self, member: &Member) -> Result<election::Answer, Error> {
-        let (line, _visit) = self.0.dialler.visit(member.clone());
+        let (peer_conn, _visit) = self.0.dialler.visit(member.clone());
         let poll = message::Poll { sender: Some(self.0.view.sender()), last: None };
-        election::ask(&line, &poll, GREETING).await.map_err(|why| {
+        election::ask(&peer_conn, &poll, PROBE_TIMEOUT).await.map_err(|why| {
             let Member { node, address } = member;
             Error::Refused(format!(
-                "{node} does not answer at {address} ({why}); start it first. Nothing was changed"
+                "failed to reach {node} at {address}: {why}; start it first. Nothing was changed"
             ))
         })
     }
 
     /// Removes another member.
     ///
-    /// Errors: [`Error::Refused`] when it is none, or this one, which must [hand over](Self::transfer) first; those of a proposal.
+    /// # Errors
+    ///
+    /// [`Error::Refused`] if `node` is not a member, or is this one, which must [transfer](Self::transfer)
+    /// leadership first. Also the errors of a proposal.
     pub async fn remove(&self, node: &NodeId) -> Result<(), Error> {
         let id = member_id(node);
         let _alone = self.0.changes.lock().await;
         let membership = self.0.view.membership();
         if membership.membership().get_node(&id).is_none() {
-            return Err(Error::Refused(format!("{node} is no member")));
+            return Err(Error::Refused(format!("{node} is not a member")));
         }
         let changes = match membership.voter_ids().any(|voter| voter == id) {
             true => ChangeMembers::RemoveVoters(BTreeSet::from([id])),
@@ -145,10 +151,11 @@ impl<M: Machine> Group<M> {
         Ok(())
     }
 
-    /// Whether this member leads, and still has a vote when `leaving` is gone and a change that was broken off is completed.
+    /// Checks that this member is the leader and remains a voter after `leaving` is removed and any
+    /// interrupted change completes.
     ///
-    /// Were it to write itself out and die before the others had that entry, it could not stand, and they might need its vote
-    /// and not get it for their shorter logs: nobody would ever lead again.
+    /// If it removed itself and crashed before replicating that entry, it could not be a candidate, yet would
+    /// deny its vote to the others for their shorter logs. No leader could ever be elected.
     fn stays(&self, leaving: Option<u64>) -> Result<(), Error> {
         self.heard()?;
         let (me, membership) = (self.0.view.member, self.0.view.membership());
@@ -157,16 +164,19 @@ impl<M: Machine> Group<M> {
             return Ok(());
         }
         Err(Error::Refused(format!(
-            "this would remove {}, which leads; let another member lead (`raft transfer`) and ask that one",
+            "this would remove the leader, {}; transfer leadership (`raft transfer`) and send the \
+                 request to the new leader",
             self.0.me.node
         )))
     }
 
-    /// Hands the lead over: this member falls silent until nobody's vote is bound to it any more, and has `node` stand for
-    /// election before anybody else does. Whatever is proposed meanwhile may have to be proposed again.
+    /// Transfers leadership: stops sending heartbeats until the followers' leases expire, then has `node`
+    /// start an election ahead of the others. Concurrent proposals may need a retry.
     ///
-    /// Errors: [`Error::Refused`] when it has no vote or is far behind; [`Error::NotLeader`]; [`Error::Unknown`] when it did
-    /// not come to lead in time: this member may then still lead.
+    /// # Errors
+    ///
+    /// [`Error::Refused`] if `node` is not a voter or lags too far; [`Error::NotLeader`]; [`Error::Unknown`]
+    /// if it was not elected in time, in which case this member may still be the leader.
     pub async fn transfer(&self, node: &NodeId) -> Result<(), Error> {
         let id = member_id(node);
         let _alone = self.0.changes.lock().await;
@@ -178,36 +188,37 @@ impl<M: Machine> Group<M> {
         let member = membership.membership().get_node(&id).cloned();
         let voter = membership.voter_ids().any(|voter| voter == id);
         let Some(member) = member.filter(|_| voter) else {
-            return Err(Error::Refused(format!("{node} has no vote")));
+            return Err(Error::Refused(format!("{node} is not a voter")));
         };
-        let silent = Silence::begin(self);
-        // Nothing new comes, so that it has everything once it has what was under way.
+        let silent = TransferGuard::begin(self);
+        // Proposals are paused, so the target is up to date once it has the entries in flight.
         let caught_up = |status: &super::Status| {
             let last = status.last_entry;
             status.members.iter().any(|seen| seen.member.node == node.as_str() && seen.matched == last)
         };
-        if self.wait(SUCCESSION, caught_up).await.is_err() {
-            return Err(Error::Refused(format!("{node} is too far behind to lead")));
+        if self.wait(TRANSFER_TIMEOUT, caught_up).await.is_err() {
+            return Err(Error::Refused(format!("{node} is too far behind to become the leader")));
         }
         silent.deepen();
         tokio::time::sleep(LEASE).await;
         let vote = self.0.raft.metrics().borrow().vote;
         let elect = message::Elect { sender: Some(self.0.view.sender()), vote: Some(write_vote(&vote)) };
-        let line = self.0.dialler.to(id, &member);
-        let asked =
-            line.call::<message::ElectAnswer>(message::ELECT, &[], &elect.encode_to_vec(), SUCCESSION).await;
-        asked.map_err(|error| Error::Refused(format!("{node} does not stand for election: {error}")))?;
+        let peer_conn = self.0.dialler.to(id, &member);
+        let asked = peer_conn
+            .call::<message::ElectAnswer>(message::ELECT, &[], &elect.encode_to_vec(), TRANSFER_TIMEOUT)
+            .await;
+        asked.map_err(|error| Error::Refused(format!("failed to start an election on {node}: {error}")))?;
         let leads = |status: &super::Status| status.leader.as_ref().is_some_and(|l| l.node == node.as_str());
-        let elected = self.wait(SUCCESSION, leads).await;
+        let elected = self.wait(TRANSFER_TIMEOUT, leads).await;
         drop(silent);
         elected.map(drop).map_err(|_| Error::Unknown)
     }
 }
 
-/// While it lives nothing new is taken; once it is deep, this member says nothing at all as leader.
-struct Silence<'a, M: Machine>(&'a Group<M>);
+/// Pauses proposals while it lives. After `deepen`, it also stops all messages from this leader.
+struct TransferGuard<'a, M: Machine>(&'a Group<M>);
 
-impl<'a, M: Machine> Silence<'a, M> {
+impl<'a, M: Machine> TransferGuard<'a, M> {
     fn begin(group: &'a Group<M>) -> Self {
         group.0.silent.store(true, Ordering::Release);
         Self(group)
@@ -218,7 +229,7 @@ impl<'a, M: Machine> Silence<'a, M> {
     }
 }
 
-impl<M: Machine> Drop for Silence<'_, M> {
+impl<M: Machine> Drop for TransferGuard<'_, M> {
     fn drop(&mut self) {
         self.0.0.view.mute(false);
         self.0.0.silent.store(false, Ordering::Release);

@@ -1,4 +1,4 @@
-//! How a group works, what surrounds a member, and where it keeps what it must not forget.
+//! Settings, environment and storage of a Raft member.
 
 use std::io;
 use std::net::SocketAddr;
@@ -9,37 +9,37 @@ use std::time::Duration;
 use base::NodeId;
 use net::hello::Role;
 use net::{NetIo, Security};
-use node::Home;
+use node::Placement;
 use openraft::SnapshotPolicy;
 use store::{Kind, Options, Store, StoreError};
 
+use crate::disk_space::DiskSpace;
 use crate::election::{CALL, LEASE};
 use crate::machine::files::{Files, Folder};
-use crate::room::Room;
 use crate::types::Member;
 
-/// How a group works. Its members have the same.
+/// Settings of a Raft group, equal on all members.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Config {
-    /// Names the group; messages of others are refused.
+    /// The group's name. Messages for other groups are rejected.
     pub group: String,
     /// Entries after which a snapshot is made.
     pub snapshot_after: u64,
-    /// Entries that are kept behind a snapshot, for members that are a little late.
+    /// Entries retained before a snapshot, for members that lag slightly.
     pub kept_after_snapshot: u64,
-    /// The largest snapshot that is made or taken, in bytes.
+    /// Maximum size of a snapshot that is written or received, in bytes.
     pub snapshot_bytes_max: u64,
-    /// Commands that wait to be proposed; more are refused as busy.
+    /// Maximum number of queued proposals. More are rejected as busy.
     pub waiting_max: usize,
-    /// Commands, and their bytes, that one entry of the log has. A single command may have as many bytes.
+    /// Maximum commands, and bytes, per log entry. A single command may use all the bytes.
     pub commands_max: usize,
     pub entry_bytes_max: usize,
-    /// How long a proposal waits to be committed before its outcome is called unknown.
+    /// Commit timeout of a proposal, after which its outcome is reported as unknown.
     pub patience: Duration,
 }
 
 impl Config {
-    /// The usual of a group of this name.
+    /// Default settings for the named group.
     pub fn new(group: &str) -> Self {
         Self {
             group: group.to_owned(),
@@ -53,20 +53,20 @@ impl Config {
         }
     }
 
-    /// As openraft reads it. Errors: what it does not take, in words.
+    /// Converts to openraft's configuration, or returns its validation error.
     pub(super) fn raft(&self) -> Result<openraft::Config, String> {
         let ms = |span: Duration| u64::try_from(span.as_millis()).unwrap_or(u64::MAX);
         openraft::Config {
             cluster_name: self.group.clone(),
-            // `election` keeps the time. What is left of the three timers is how long a call with entries may take, how long
-            // one for a vote, and the lease.
+            // `election` owns the timers. These three values only set the AppendEntries timeout, the vote
+            // timeout and the lease.
             enable_elect: false,
             enable_heartbeat: false,
             heartbeat_interval: ms(CALL),
-            // One value to draw from, so that a simulated run repeats.
+            // A range of one value keeps simulations deterministic.
             election_timeout_min: ms(LEASE) - 1,
             election_timeout_max: ms(LEASE),
-            // The last piece waits until the snapshot was read whole and is on the disk.
+            // The last chunk waits until the whole snapshot is verified and on disk.
             install_snapshot_timeout: 30_000,
             max_payload_entries: 300,
             replication_lag_threshold: self.snapshot_after.saturating_mul(2).max(1_000),
@@ -81,30 +81,30 @@ impl Config {
     }
 }
 
-/// The surroundings of a member.
+/// The environment of a member.
 #[derive(Debug, Clone)]
 pub struct Env<N: NetIo> {
     pub net: N,
-    pub home: Home,
-    /// Must be the others' too.
+    pub home: Placement,
+    /// Must be equal on all members.
     pub cluster: String,
     pub node: NodeId,
-    /// What this node is; nodes of other roles are refused.
+    /// This node's role. Peers with other roles are rejected.
     pub role: Role,
     pub security: Security,
     pub listen: SocketAddr,
-    /// The members that the group begins with, the same at each of them. Empty: this one is added later by who leads.
+    /// The initial members, equal on each of them. Empty if the leader adds this member later.
     pub founders: Vec<Member>,
     pub storage: Storage,
 }
 
-/// Where a member keeps its log and its snapshots.
+/// Storage for a member's write-ahead log and snapshots.
 #[derive(Debug, Clone)]
 pub struct Storage {
     pub store: Arc<dyn Store>,
     pub files: Arc<dyn Files>,
-    pub room: Room,
-    /// What messages call it.
+    pub room: DiskSpace,
+    /// The path shown in messages.
     pub path: PathBuf,
 }
 
@@ -114,20 +114,22 @@ const RESERVE_BYTES: u64 = 64 << 20;
 const OPENING_BYTES: u64 = 32 << 20;
 
 impl Storage {
-    /// In a data directory, which is made if it is not there: the log in a store of `kind`, snapshots beside it. This blocks.
+    /// Opens or creates a data directory, with the log in a store of `kind` and the snapshots next to it.
+    /// Blocks.
     ///
-    /// Errors: [`StoreError::Full`] when the disk has hardly any room, before anything is touched; what the store or the disk
-    /// says.
+    /// # Errors
+    ///
+    /// [`StoreError::Full`] if the disk is nearly full, before anything is modified; store and I/O errors.
     pub fn open(dir: &Path, kind: Kind, options: &Options) -> Result<Self, StoreError> {
         let io = |error: io::Error| StoreError::Io { path: dir.to_owned(), text: error.to_string() };
         std::fs::create_dir_all(dir).map_err(io)?;
-        // sled writes while it recovers; on a full disk it damages what it holds.
-        if Room::of(dir, OPENING_BYTES).is_short() {
+        // sled writes during recovery, and corrupts its data on a full disk.
+        if DiskSpace::of(dir, OPENING_BYTES).is_short() {
             return Err(StoreError::Full { path: dir.to_owned() });
         }
         let opened = store::open(&dir.join("log"), kind, options)?;
         let files = Arc::new(Folder::new(dir.join("snapshots")).map_err(io)?);
-        let room = Room::of(dir, RESERVE_BYTES);
+        let room = DiskSpace::of(dir, RESERVE_BYTES);
         Ok(Self { store: opened.store, files, room, path: dir.to_owned() })
     }
 }

@@ -1,4 +1,4 @@
-//! Why a group did not do what it was asked.
+//! Errors of a Raft member.
 
 use std::net::SocketAddr;
 
@@ -12,7 +12,7 @@ use crate::log::LogError;
 use crate::machine::SnapshotError;
 use crate::types::Member;
 
-/// Why a member does not start. The operator's to mend.
+/// Why a member failed to start. Needs an operator.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
     #[error(transparent)]
@@ -22,55 +22,55 @@ pub enum StartError {
     #[error(transparent)]
     Store(#[from] StoreError),
     #[error(
-        "the log in {path} begins behind entry {purged}, and the newest snapshot ends with {snapshot}: what is between them \
-             is gone. Take the directory away and let the node be added anew"
+        "the Raft log in {path} starts after entry {purged}, but the newest snapshot ends at \
+             {snapshot}: entries are missing. Remove the data directory and add the node again"
     )]
     Hole { path: String, purged: u64, snapshot: String },
-    #[error("the group can't listen: {0}")]
+    #[error("failed to listen for Raft peers: {0}")]
     Listen(String),
-    #[error("{0} is beyond loopback and node.insecure is true; give this node certificates")]
+    #[error("{0} is not a loopback address and node.insecure is true; give this node certificates")]
     NotLoopback(SocketAddr),
     #[error("{0}")]
     Setting(String),
-    #[error("the system gives no thread: {0}")]
+    #[error("failed to start the Raft thread: {0}")]
     Thread(String),
-    #[error("the member stopped while it was starting: {0}")]
+    #[error("the Raft member stopped during startup: {0}")]
     Raft(String),
 }
 
-/// Why something that only a leader does was not done.
+/// Why a leader-only operation failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     /// Nothing was done.
-    #[error("this member does not lead; {}", hint(.leader))]
+    #[error("this member is not the leader; {}", hint(.leader))]
     NotLeader { leader: Option<Member> },
     /// Nothing was done.
-    #[error("a majority of the members has not answered for too long; nothing was done")]
+    #[error("the leader cannot reach a quorum; nothing was done")]
     NoQuorum,
     /// Nothing was done.
-    #[error("too much waits to be proposed; try again soon")]
+    #[error("too many pending proposals; try again soon")]
     Busy,
-    /// The caller's: nothing was done.
-    #[error("a command has {bytes} bytes, and may have {bytes_max}")]
+    /// Caller error. Nothing was done.
+    #[error("command of {bytes} bytes exceeds the limit of {bytes_max}")]
     TooLarge { bytes: usize, bytes_max: usize },
-    /// The operator's: nothing was done.
+    /// The disk is full. Nothing was done.
     #[error("{0}")]
     NoRoom(String),
-    /// It may be done, or still be done.
-    #[error("no majority has agreed in time; the outcome is unknown")]
+    /// The operation may have been committed, or may still be.
+    #[error("timed out waiting for a quorum; the outcome is unknown")]
     Unknown,
-    /// The caller's: nothing was done.
+    /// Caller error. Nothing was done.
     #[error("{0}")]
     Refused(String),
-    /// Whether it was done is unknown.
+    /// The outcome is unknown.
     #[error("this member has stopped: {0}")]
     Stopped(String),
 }
 
 fn hint(leader: &Option<Member>) -> String {
     match leader {
-        Some(leader) => format!("{} at {} does", leader.node, leader.address),
-        None => "nobody does now".to_owned(),
+        Some(leader) => format!("the leader is {} at {}", leader.node, leader.address),
+        None => "no leader is known".to_owned(),
     }
 }
 
@@ -110,7 +110,7 @@ impl From<Fatal<u64>> for Error {
 impl From<RaftError<u64, ClientWriteError<u64, Member>>> for Error {
     fn from(error: RaftError<u64, ClientWriteError<u64, Member>>) -> Self {
         match error {
-            // openraft says this also of an entry that was cut off here, which another member may have and still commit.
+            // openraft also returns this for an entry truncated here, which another member may still commit.
             RaftError::APIError(ClientWriteError::ForwardToLeader(_)) => Error::Unknown,
             RaftError::APIError(ClientWriteError::ChangeMembershipError(error)) => match error {
                 ChangeMembershipError::InProgress(_) => Error::Busy,

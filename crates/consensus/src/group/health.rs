@@ -1,36 +1,36 @@
-//! Whether a group could bear another loss. One that has lost a minority works as before, so nothing else shows that.
+//! Health of a Raft group. A group that has lost a minority works as before, so nothing else shows the risk.
 
 use std::sync::Weak;
 use std::time::Duration;
 
 use metrics::{Gauge, gauge};
 
-use super::{Group, Inner, Part};
+use super::{Group, Inner, RaftRole};
 use crate::machine::Machine;
 
-/// How often monitoring is told.
+/// Update interval of the gauges.
 const REPORT: Duration = Duration::from_secs(1);
 
-/// What one member can tell of it.
+/// The group's health as one member sees it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Health {
     pub leads: bool,
-    /// It hears of no leader.
+    /// No leader is known.
     pub leaderless: bool,
-    /// The names of members that have done nothing for a second of what they were asked; only whoever leads knows.
+    /// Leader only: members that have completed no request for a second.
     pub silent: Vec<String>,
-    /// How many entries the member lacks that has the fewest; only whoever leads knows.
+    /// Leader only: the largest replication lag, in entries.
     pub entries_behind: u64,
-    /// Its own disk has too little room to take entries.
+    /// This member's disk is too full for new entries.
     pub disk_full: bool,
 }
 
 impl<M: Machine> Group<M> {
-    /// How the group is, as far as this member knows.
+    /// Returns the group's health as this member sees it.
     pub fn health(&self) -> Health {
         let (inner, status) = (&*self.0, self.status());
         let mut health = Health {
-            leads: status.part == Part::Leader,
+            leads: status.part == RaftRole::Leader,
             leaderless: status.leader.is_none(),
             disk_full: inner.room.is_short(),
             ..Health::default()
@@ -50,7 +50,7 @@ impl<M: Machine> Group<M> {
     }
 }
 
-/// Keeps the gauges of a member up to date, while anybody has it.
+/// Updates a member's gauges until it is dropped.
 pub(super) async fn report<M: Machine>(member: Weak<Inner<M>>) {
     let Some(mut gauges) = member.upgrade().map(|member| Gauges::of(&member.view.group)) else { return };
     while let Some(health) = member.upgrade().map(|member| Group(member).health()) {
@@ -59,7 +59,7 @@ pub(super) async fn report<M: Machine>(member: Weak<Inner<M>>) {
     }
 }
 
-/// Each with what this member has added to it: several members in one process share each series.
+/// Each gauge with this member's contribution, since members in one process share the series.
 struct Gauges([(Gauge, f64); 5]);
 
 impl Gauges {

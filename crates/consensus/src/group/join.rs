@@ -1,25 +1,25 @@
-//! A member as a service configures it.
+//! Starts a member from a service's configuration.
 
 use std::pin::Pin;
 
 use base::NodeId;
 use net::hello::Role;
 use net::{NetIo, Security, Tcp};
-use node::Home;
+use node::Placement;
 use node::config::RaftConfig;
 use store::{Kind, Options};
 
 use super::{Config, Env, Group, StartError, Storage};
-use crate::lead::Facts;
+use crate::lead::KvState;
 use crate::machine::Machine;
 use crate::types::Member;
 
-/// What a group's members have in common, and who this one is.
+/// Identity of a Raft group and of this member.
 #[derive(Debug, Clone)]
 pub struct Service {
-    /// Names the group.
+    /// The group's name.
     pub group: String,
-    /// Where it listens unless the configuration says.
+    /// The default listen port.
     pub port: u16,
     pub role: Role,
     pub cluster: String,
@@ -28,12 +28,14 @@ pub struct Service {
 }
 
 impl<M: Machine> Group<M> {
-    /// Starts the member that the section describes, on its own disk.
+    /// Starts the member that `raft` describes, with on-disk storage.
     ///
-    /// Errors: as [`start`](Self::start); [`StartError::Setting`] names the key.
+    /// # Errors
+    ///
+    /// As [`start`](Self::start). [`StartError::Setting`] names the config key.
     pub async fn join<N: NetIo + std::fmt::Debug>(
         net: N,
-        home: Home,
+        home: Placement,
         raft: &RaftConfig,
         service: Service,
         machine: M,
@@ -54,23 +56,23 @@ impl<M: Machine> Group<M> {
 }
 
 /// A member of a service's Raft group that is starting.
-pub type Joining = Pin<Box<dyn Future<Output = Result<Group<Facts>, StartError>> + Send>>;
+pub type Joining = Pin<Box<dyn Future<Output = Result<Group<KvState>, StartError>> + Send>>;
 
 /// [`join_over`] or [`join_over_tcp`].
-pub type JoinFn<N> = fn(N, Home, RaftConfig, Service) -> Joining;
+pub type JoinFn<N> = fn(N, Placement, RaftConfig, Service) -> Joining;
 
 /// Starts a member of a service's Raft group: [`Group::join`] with an empty state.
 pub fn join_over<N: NetIo + std::fmt::Debug>(
     net: N,
-    home: Home,
+    home: Placement,
     raft: RaftConfig,
     service: Service,
 ) -> Joining {
-    Box::pin(async move { Group::join(net, home, &raft, service, Facts::default()).await })
+    Box::pin(async move { Group::join(net, home, &raft, service, KvState::default()).await })
 }
 
 /// [`join_over`] for TCP. It is not generic, so openraft is compiled once, here, and not in every service.
 #[inline(never)]
-pub fn join_over_tcp(net: Tcp, home: Home, raft: RaftConfig, service: Service) -> Joining {
+pub fn join_over_tcp(net: Tcp, home: Placement, raft: RaftConfig, service: Service) -> Joining {
     join_over(net, home, raft, service)
 }

@@ -1,4 +1,4 @@
-//! One member of a group: it starts from what it has kept, talks to the others, and has its machine follow the log.
+//! One member of a Raft group: recovers from disk, replicates the log and applies it to the state machine.
 
 mod change;
 mod config;
@@ -21,9 +21,9 @@ use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
+use crate::disk_space::DiskSpace;
 use crate::election::LEASE;
 use crate::machine::{Machine, Replica};
-use crate::room::Room;
 use crate::transport::View;
 use crate::types::{Member, Types};
 use change::Dialler;
@@ -33,9 +33,9 @@ pub use config::{Config, Env, Storage};
 pub use error::{Error, StartError};
 pub use health::Health;
 pub use join::{JoinFn, Joining, Service, join_over, join_over_tcp};
-pub use status::{Part, Seen, Status};
+pub use status::{MemberStatus, RaftRole, Status};
 
-/// A member that runs. A clone is the same; [`stop`](Self::stop) ends it.
+/// A cloneable handle to a running member. [`stop`](Self::stop) ends it.
 pub struct Group<M: Machine>(Arc<Inner<M>>);
 
 struct Inner<M: Machine> {
@@ -44,11 +44,11 @@ struct Inner<M: Machine> {
     view: View,
     me: Member,
     config: Config,
-    room: Room,
+    room: DiskSpace,
     proposals: mpsc::Sender<Proposal<M::Output>>,
-    /// Only one change of members or leaders goes on at a time.
+    /// Serializes membership changes and leadership transfers.
     changes: tokio::sync::Mutex<()>,
-    /// The lead is being handed over: whatever would be said to the others now would bind their votes anew.
+    /// Set during a leadership transfer, when any message to the followers would renew their leases.
     silent: AtomicBool,
     dialler: Arc<dyn Dialler>,
     stop: CancellationToken,
@@ -68,10 +68,12 @@ impl<M: Machine> std::fmt::Debug for Group<M> {
 }
 
 impl<M: Machine> Group<M> {
-    /// Opens what the member has kept, all of which it reads and checks, and starts it. Its work is done on a thread of its
-    /// own, or, under [`Home::Here`](node::Home::Here), in the caller's `LocalSet`.
+    /// Opens and verifies the member's storage and starts it, on its own thread or, under
+    /// [`Placement::Here`](node::Home::Here), in the caller's `LocalSet`.
     ///
-    /// Errors: damage is named with its place, and nothing of it is used.
+    /// # Errors
+    ///
+    /// Corruption is reported with its location, and none of the data is used.
     pub async fn start<N: NetIo + std::fmt::Debug>(
         config: Config,
         env: Env<N>,
@@ -80,22 +82,24 @@ impl<M: Machine> Group<M> {
         start::start(config, env, machine).await
     }
 
-    /// Has the command applied by all members, and waits for what the machine answers. Many at once cost as much as one.
+    /// Replicates `command` and returns the state machine's output. Concurrent proposals are batched.
     ///
-    /// Errors: [`Error::NotLeader`], [`Error::NoQuorum`], [`Error::Busy`], [`Error::TooLarge`] and [`Error::NoRoom`]: nothing
-    /// was done. [`Error::Unknown`] and [`Error::Stopped`]: it may have been done, or may still be. Dropping the future does
-    /// not take the command back.
+    /// # Errors
+    ///
+    /// [`Error::NotLeader`], [`Error::NoQuorum`], [`Error::Busy`], [`Error::TooLarge`] and [`Error::NoRoom`]:
+    /// nothing was done. [`Error::Unknown`] and [`Error::Stopped`]: it may have been committed, or may still
+    /// be. Dropping the future does not cancel the command.
     pub async fn propose(&self, command: Bytes) -> Result<M::Output, Error> {
         let inner = &*self.0;
         let (bytes, bytes_max) = (command.len(), inner.config.entry_bytes_max);
         if bytes > bytes_max {
             return Err(Error::TooLarge { bytes, bytes_max });
         }
-        // Who was just elected may propose: what no majority takes is not answered.
+        // A newly elected leader may propose: no output is returned without a quorum.
         self.heard()?;
-        self.speaks()?;
+        self.check_not_transferring()?;
         let (outcome, answer) = oneshot::channel();
-        let stopped = || Error::Stopped("it was told to".to_owned());
+        let stopped = || Error::Stopped("shutdown was requested".to_owned());
         match inner.proposals.try_send(Proposal { command, outcome }) {
             Ok(()) => {}
             Err(TrySendError::Full(_)) => return Err(Error::Busy),
@@ -108,21 +112,23 @@ impl<M: Machine> Group<M> {
         }
     }
 
-    /// The bytes that one command may have.
+    /// Maximum size of one command, in bytes.
     pub fn command_bytes_max(&self) -> usize {
         self.0.config.entry_bytes_max
     }
 
-    /// Whether this member leads and a majority has said so within a lease: what it then says is what the group says, as far
-    /// as clocks run alike. What must not depend on clocks asks [`read`](Self::read).
+    /// Checks that this member holds the leader lease. This assumes bounded clock drift; [`read`](Self::read)
+    /// does not.
     ///
-    /// Errors: [`Error::NotLeader`], [`Error::NoQuorum`], [`Error::Stopped`].
+    /// # Errors
+    ///
+    /// [`Error::NotLeader`], [`Error::NoQuorum`], [`Error::Stopped`].
     pub fn leads(&self) -> Result<(), Error> {
-        // Who was elected and has not been heard since has nothing to rely on yet, for a moment or for ever.
+        // A new leader has no lease before its first quorum acknowledgement, which may never come.
         if self.heard()? { Ok(()) } else { Err(Error::NoQuorum) }
     }
 
-    /// Whether a majority has said within a lease that this member leads; false: it was elected, and has said nothing since.
+    /// True if a quorum acknowledged this leader within the lease; false if none has since its election.
     fn heard(&self) -> Result<bool, Error> {
         let metrics = self.0.raft.metrics();
         let metrics = metrics.borrow();
@@ -139,39 +145,45 @@ impl<M: Machine> Group<M> {
         }
     }
 
-    /// Looks at the state when everything that was committed before this call is in it: a majority is asked whether this
-    /// member still leads. Waits at most as long as a proposal does.
+    /// Linearizable read: confirms leadership with a quorum and waits for all earlier commits to be applied.
+    /// Has the same timeout as a proposal.
     ///
-    /// Errors: [`Error::NotLeader`], [`Error::NoQuorum`], [`Error::Busy`], [`Error::Stopped`].
+    /// # Errors
+    ///
+    /// [`Error::NotLeader`], [`Error::NoQuorum`], [`Error::Busy`], [`Error::Stopped`].
     pub async fn read<T>(&self, look: impl FnOnce(&M) -> T) -> Result<T, Error> {
-        self.speaks()?;
-        // It knows of all that was committed in this term, since no term outlasts its leader's process.
+        self.check_not_transferring()?;
+        // The leader knows every commit of its term, since a term never survives its leader's process.
         let current = self.0.raft.ensure_linearizable();
         tokio::time::timeout(self.0.config.patience, current).await.map_err(|_| Error::NoQuorum)??;
         Ok(self.0.replica.look(look))
     }
 
-    fn speaks(&self) -> Result<(), Error> {
+    fn check_not_transferring(&self) -> Result<(), Error> {
         if self.0.silent.load(Ordering::Acquire) { Err(Error::Busy) } else { Ok(()) }
     }
 
-    /// Looks at the state as far as it has come to this member, which may be old.
+    /// Reads the local state, which may be stale.
     pub fn look<T>(&self, look: impl FnOnce(&M) -> T) -> T {
         self.0.replica.look(look)
     }
 
-    /// The time of the log.
+    /// The log's logical time.
     pub fn now(&self) -> base::Mono {
         self.0.replica.now()
     }
 
-    /// What this member knows of the group.
+    /// Returns this member's view of the group.
     pub fn status(&self) -> Status {
         let metrics = self.0.raft.metrics();
         Status::of(&self.0.view, &self.0.me.node, &metrics.borrow())
     }
 
-    /// Waits until `is` holds of what this member knows, looking whenever that changes. Errors: the time is over.
+    /// Waits until the status satisfies `is`.
+    ///
+    /// # Errors
+    ///
+    /// The latest status, on timeout.
     pub async fn wait(&self, timeout: Duration, is: impl Fn(&Status) -> bool) -> Result<Status, Status> {
         let mut metrics = self.0.raft.metrics();
         let waited = tokio::time::timeout(timeout, async {
@@ -189,12 +201,16 @@ impl<M: Machine> Group<M> {
         }
     }
 
-    /// Makes a snapshot now; it is there when [`Status::snapshot`] says so. Errors: [`Error::Stopped`].
+    /// Triggers a snapshot. [`Status::snapshot`] shows when it is complete.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Stopped`].
     pub async fn snapshot(&self) -> Result<(), Error> {
         Ok(self.0.raft.trigger().snapshot().await?)
     }
 
-    /// Ends it, and returns when nothing of it runs any more. The others elect somebody else; may be called again.
+    /// Stops the member and waits for its tasks to end. The others elect a new leader. Idempotent.
     pub async fn stop(&self) {
         self.0.stop.cancel();
         self.0.ended.cancelled().await;

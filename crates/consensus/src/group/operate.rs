@@ -1,4 +1,4 @@
-//! What an operator may ask of a member.
+//! Operator commands for a member.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use crate::types::Member;
 const SNAPSHOT: Duration = Duration::from_secs(120);
 
 impl<M: Machine> Group<M> {
-    /// What `/status` of its node shows of it.
+    /// The member's section of its node's `/status`.
     pub fn json(&self) -> Value {
         let mut shown = self.status().json();
         shown["snapshot_file"] = json!(self.0.replica.snapshot_path());
@@ -24,7 +24,7 @@ impl<M: Machine> Group<M> {
         shown
     }
 
-    /// Does what an operator asks, and says what the member then knows.
+    /// Executes an operator command and returns the new status.
     pub async fn operate(&self, change: Change) -> Result<Value, OperateError> {
         let done = match change {
             Change::Add { node, address } => self.add(Member { node: node.to_string(), address }).await,

@@ -1,4 +1,4 @@
-//! One write at a time: what is proposed while it is under way goes into the next entry together.
+//! Group commit: one write is in flight at a time, and proposals made meanwhile share the next entry.
 
 use std::time::Duration;
 
@@ -9,10 +9,10 @@ use tokio::time::Instant;
 
 use super::config::Config;
 use super::error::Error;
-use crate::room::Room;
+use crate::disk_space::DiskSpace;
 use crate::types::{Ballot, Commands, Outputs, Types};
 
-/// A command that waits, and who waits for its outcome.
+/// A queued command and the channel for its outcome.
 pub(super) struct Proposal<O> {
     pub command: Bytes,
     pub outcome: oneshot::Sender<Result<O, Error>>,
@@ -21,11 +21,11 @@ pub(super) struct Proposal<O> {
 pub(super) struct Proposer<O> {
     raft: Raft<Types>,
     proposals: mpsc::Receiver<Proposal<O>>,
-    room: Room,
+    room: DiskSpace,
     commands_max: usize,
     bytes_max: usize,
     patience: Duration,
-    /// One that did not fit into the entry before.
+    /// A proposal that did not fit into the previous entry.
     left: Option<Proposal<O>>,
     /// Under which vote the last entry was proposed, and when.
     last: Option<(Ballot, Instant)>,
@@ -35,7 +35,7 @@ impl<O: Send + Sync + 'static> Proposer<O> {
     pub fn new(
         raft: Raft<Types>,
         proposals: mpsc::Receiver<Proposal<O>>,
-        room: Room,
+        room: DiskSpace,
         config: &Config,
     ) -> Self {
         let (commands_max, bytes_max) = (config.commands_max.max(1), config.entry_bytes_max);
@@ -43,25 +43,25 @@ impl<O: Send + Sync + 'static> Proposer<O> {
         Self { raft, proposals, room, commands_max, bytes_max, patience, left: None, last: None }
     }
 
-    /// Until nobody can propose any more.
+    /// Runs until all senders are dropped.
     pub async fn run(mut self) {
         while let Some(group) = self.gather().await {
             if self.room.is_short() {
-                tell(group, Err(Error::NoRoom(self.room.text())));
+                notify(group, Err(Error::NoRoom(self.room.text())));
                 continue;
             }
             let commands = group.iter().map(|proposal| proposal.command.clone()).collect();
             let commands = Commands { elapsed_ms: self.elapsed_ms(), commands };
-            // openraft never answers for an entry that a snapshot of the next leader has replaced.
+            // openraft never responds for an entry that the next leader's snapshot replaced.
             let outcome = match tokio::time::timeout(self.patience, self.raft.client_write(commands)).await {
                 Ok(written) => written.map(|written| written.data).map_err(Error::from),
                 Err(_) => Err(Error::Unknown),
             };
-            tell(group, outcome);
+            notify(group, outcome);
         }
     }
 
-    /// What waits, as far as one entry takes it. Who has given up is left out.
+    /// Collects queued proposals for one entry, skipping cancelled ones.
     async fn gather(&mut self) -> Option<Vec<Proposal<O>>> {
         let first = match self.left.take() {
             Some(left) => left,
@@ -83,8 +83,8 @@ impl<O: Send + Sync + 'static> Proposer<O> {
         Some(group)
     }
 
-    /// Milliseconds since this leader's entry before; a new leader's first is said to come at once. The parts of milliseconds
-    /// are not lost: the next entry counts from where this one was said to be.
+    /// Milliseconds since this leader's previous entry, or 0 for its first. Fractions carry over to the next
+    /// entry.
     fn elapsed_ms(&mut self) -> u64 {
         let (vote, now) = (self.raft.metrics().borrow().vote, Instant::now());
         let (elapsed_ms, at) = match self.last {
@@ -100,8 +100,8 @@ impl<O: Send + Sync + 'static> Proposer<O> {
     }
 }
 
-/// Each hears the outcome of its own command. Whoever has gone does not.
-fn tell<O: 'static>(group: Vec<Proposal<O>>, written: Result<Outputs, Error>) {
+/// Sends each proposer the outcome of its command.
+fn notify<O: 'static>(group: Vec<Proposal<O>>, written: Result<Outputs, Error>) {
     let outputs = written.map(|outputs| match outputs.0.map(|outputs| outputs.downcast::<Vec<O>>()) {
         Some(Ok(outputs)) => *outputs,
         // Only another machine's outputs would be of another type, and a group has one.

@@ -1,4 +1,4 @@
-//! Starting a member: what it has kept is opened and compared, then openraft, the ways in and out and the proposer begin.
+//! Member startup: opens and cross-checks the storage, then starts openraft, the transport and the proposer.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -6,8 +6,8 @@ use std::sync::atomic::AtomicBool;
 
 use base::{Epoch, NodeId};
 use net::NetIo;
-use net::hello::Ours;
-use node::Home;
+use net::hello::LocalIdentity;
+use node::Placement;
 use openraft::Raft;
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
@@ -16,8 +16,8 @@ use super::proposer::Proposer;
 use super::{Config, Env, Group, Inner, StartError, health};
 use crate::election::Campaign;
 use crate::log::{Log, Owner};
-use crate::machine::{Machine, Replica, Shelf};
-use crate::transport::{Clients, Lines, Receiver, Server, View, ahead, bind};
+use crate::machine::{Machine, Replica, SnapshotStore};
+use crate::transport::{Clients, PeerConnections, Receiver, Server, View, ahead, bind};
 use crate::types::{Member, Types, member_id};
 
 pub(super) async fn start<M: Machine, N: NetIo + std::fmt::Debug>(
@@ -28,38 +28,38 @@ pub(super) async fn start<M: Machine, N: NetIo + std::fmt::Debug>(
     if !env.security.may_listen(env.listen) {
         return Err(StartError::NotLoopback(env.listen));
     }
-    let (told, started) = oneshot::channel();
+    let (started_tx, started) = oneshot::channel();
     let ended = CancellationToken::new();
     let (over, home) = (ended.clone(), env.home);
     let after = ended.drop_guard();
-    let work = move || run(config, env, machine, over, told);
+    let work = move || run(config, env, machine, over, started_tx);
     home.run("linkstead-raft", work, move |()| drop(after))
         .map_err(|error| StartError::Thread(error.to_string()))?;
-    started.await.map_err(|_| StartError::Thread("it ended at once".to_owned()))?
+    started.await.map_err(|_| StartError::Thread("the thread exited immediately".to_owned()))?
 }
 
-/// The member, from its start to its end. `told` hears of the start.
+/// Runs the member until it stops. `started_tx` receives the startup result.
 async fn run<M: Machine, N: NetIo + std::fmt::Debug>(
     config: Config,
     env: Env<N>,
     machine: M,
     ended: CancellationToken,
-    told: oneshot::Sender<Result<Group<M>, StartError>>,
+    started_tx: oneshot::Sender<Result<Group<M>, StartError>>,
 ) {
     let (net, home) = (env.net.clone(), env.home);
     let (group, campaign, listener) = match begin(config, env, machine, ended).await {
         Ok(begun) => begun,
-        // Whoever asked may be gone; then nobody is told.
-        Err(error) => return drop(told.send(Err(error))),
+        // The caller may be gone.
+        Err(error) => return drop(started_tx.send(Err(error))),
     };
     let (stop, raft) = (group.0.stop.clone(), group.0.raft.clone());
     let mut metrics = raft.metrics();
     tokio::spawn(stop.clone().run_until_cancelled_owned(health::report(Arc::downgrade(&group.0))));
-    if told.send(Ok(group)).is_err() {
+    if started_tx.send(Ok(group)).is_err() {
         stop.cancel();
     }
     let serving = tokio::spawn(campaign.server.clone().run(net, listener, stop.clone()));
-    let (lines, mut campaigning) = (&campaign.lines, Box::pin(campaign.run()));
+    let (peer_conns, mut campaigning) = (&campaign.peer_conns, Box::pin(campaign.run()));
     loop {
         tokio::select! {
             biased;
@@ -70,17 +70,17 @@ async fn run<M: Machine, N: NetIo + std::fmt::Debug>(
                     (metrics.membership_config.clone(), metrics.running_state.clone().err())
                 };
                 if let Some(failed) = failed {
-                    tracing::error!(%failed, "a member of a group has stopped");
+                    tracing::error!(%failed, "Raft member stopped on a fatal error");
                     break;
                 }
                 if changed.is_err() {
                     break;
                 }
-                // Who is no member any more is not dialled any more. One that knows of no members is asking the founders.
-                lines.retain(|id| members.log_id().is_none() || members.membership().get_node(&id).is_some());
+                // Stop dialling removed members. A member without a membership is still polling the founders.
+                peer_conns.retain(|id| members.log_id().is_none() || members.membership().get_node(&id).is_some());
             }
             Err(failed) = &mut campaigning => {
-                tracing::error!(%failed, "a member of a group has stopped");
+                tracing::error!(%failed, "Raft member stopped on a fatal error");
                 break;
             }
         }
@@ -88,11 +88,11 @@ async fn run<M: Machine, N: NetIo + std::fmt::Debug>(
     stop.cancel();
     let down = raft.shutdown().await;
     if let Err(error) = down {
-        tracing::error!(%error, "a member of a group ended with a panic");
+        tracing::error!(%error, "Raft member panicked");
     }
-    lines.retain(|_| false);
-    if home == Home::Threads && serving.await.is_err() {
-        tracing::error!("what serves the members of a group panicked");
+    peer_conns.retain(|_| false);
+    if home == Placement::Threads && serving.await.is_err() {
+        tracing::error!("Raft peer listener panicked");
     }
 }
 
@@ -107,13 +107,13 @@ async fn begin<M: Machine, N: NetIo + std::fmt::Debug>(
     let id = member_id(&env.node);
     let owner = Owner { group: config.group.clone(), node: env.node.to_string() };
     let storage = &env.storage;
-    let shelf = Shelf::open(storage.files.clone(), config.snapshot_bytes_max)?;
+    let snapshots = SnapshotStore::open(storage.files.clone(), config.snapshot_bytes_max)?;
     let mut log = Log::open(storage.store.clone(), &storage.path, &owner, env.home)?;
-    one_piece(&log, &shelf, &env)?;
-    log.purge_behind(&shelf);
-    let replica = Replica::open(machine, shelf.clone(), id, env.home)?;
+    check_no_gap(&log, &snapshots, &env)?;
+    log.purge_behind(&snapshots);
+    let replica = Replica::open(machine, snapshots.clone(), id, env.home)?;
     let (listener, addr) = bind(&env.net, env.listen).await.map_err(|e| StartError::Listen(e.to_string()))?;
-    let ours = Ours {
+    let ours = LocalIdentity {
         cluster: env.cluster.clone(),
         node: env.node.clone(),
         role: env.role,
@@ -121,34 +121,35 @@ async fn begin<M: Machine, N: NetIo + std::fmt::Debug>(
         worker: 0,
     };
     let view = View::new(&config.group, id);
-    let lines = Lines::new(env.net.clone(), env.security.clone(), ours.clone());
+    let peer_conns = PeerConnections::new(env.net.clone(), env.security.clone(), ours.clone());
     let founders = founders(&env)?;
     let settings = config.raft().map_err(StartError::Setting)?;
-    let clients = Clients { lines: lines.clone(), view: view.clone() };
+    let clients = Clients { peer_conns: peer_conns.clone(), view: view.clone() };
     let demoted = ahead::end_former_lead(&mut log, id).await;
     demoted.map_err(|error| StartError::Raft(error.to_string()))?;
     tokio::spawn(ahead::run(clients.clone(), log.unwritten(id)));
     let raft = Raft::<Types>::new(id, Arc::new(settings), clients, log.clone(), replica.clone());
     let raft = raft.await.map_err(|error| StartError::Raft(error.to_string()))?;
     view.see(raft.metrics());
-    let receiver = Receiver::new(shelf, env.home);
+    let receiver = Receiver::new(snapshots, env.home);
     let room = env.storage.room.clone();
     let server = Server::new(raft.clone(), log, view.clone(), env.security, ours, room.clone(), receiver);
     let (proposals, waiting) = mpsc::channel(config.waiting_max.max(1));
     tokio::spawn(Proposer::new(raft.clone(), waiting, room.clone(), &config).run());
-    tracing::info!(group = %config.group, node = %env.node, %addr, "a member of a group has started");
+    tracing::info!(group = %config.group, node = %env.node, %addr, "Raft member started");
     let (changes, stop) = (tokio::sync::Mutex::new(()), CancellationToken::new());
     let silent = AtomicBool::new(false);
     let me = Member { node: env.node.to_string(), address: addr.to_string() };
-    let dialler = Arc::new(lines.clone());
+    let dialler = Arc::new(peer_conns.clone());
     let inner =
         Inner { raft, replica, view, me, config, room, proposals, changes, silent, dialler, stop, ended };
-    Ok((Group(Arc::new(inner)), Campaign { server, lines, founders }, listener))
+    Ok((Group(Arc::new(inner)), Campaign { server, peer_conns, founders }, listener))
 }
 
-/// The log goes on where the newest snapshot ends, or before. openraft would take a hole between them for an empty state.
-fn one_piece<N: NetIo>(log: &Log, shelf: &Shelf, env: &Env<N>) -> Result<(), StartError> {
-    let snapshot = shelf.newest().and_then(|kept| kept.meta.last_log_id);
+/// Checks that there is no gap between the newest snapshot and the log. openraft would treat one as an empty
+/// state.
+fn check_no_gap<N: NetIo>(log: &Log, snapshots: &SnapshotStore, env: &Env<N>) -> Result<(), StartError> {
+    let snapshot = snapshots.newest().and_then(|kept| kept.meta.last_log_id);
     match log.purged() {
         Some(purged) if snapshot.is_none_or(|snapshot| snapshot.index < purged.index) => {
             Err(StartError::Hole {
@@ -161,13 +162,16 @@ fn one_piece<N: NetIo>(log: &Log, shelf: &Shelf, env: &Env<N>) -> Result<(), Sta
     }
 }
 
-/// By their numbers, of which no two are the same, and this one is among them if there are any.
+/// The founders by member ID. IDs must be unique, and a non-empty list must include this node.
 fn founders<N: NetIo>(env: &Env<N>) -> Result<BTreeMap<u64, Member>, StartError> {
     let mut founders = BTreeMap::new();
     for member in &env.founders {
         let node = NodeId::new(&member.node).map_err(|error| StartError::Setting(error.to_string()))?;
         if let Some(other) = founders.insert(member_id(&node), member.clone()) {
-            let text = format!("the members {} and {} have one number; rename one", member.node, other.node);
+            let text = format!(
+                "the members {} and {} hash to the same member ID; rename one",
+                member.node, other.node
+            );
             return Err(StartError::Setting(text));
         }
     }

@@ -1,4 +1,4 @@
-//! What a member knows of its group, for operators.
+//! A member's view of its group, for operators.
 
 use openraft::{RaftMetrics, ServerState};
 use serde_json::{Value, json};
@@ -6,43 +6,43 @@ use serde_json::{Value, json};
 use crate::transport::View;
 use crate::types::Member;
 
-/// What a member is at the moment.
+/// A member's current Raft role.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Part {
+pub enum RaftRole {
     Leader,
     Follower,
-    /// It stands for election.
+    /// Running for election.
     Candidate,
-    /// It has no vote: it is being added, or was removed, or knows of no members yet.
+    /// Not a voter: it is being added, was removed, or has no membership yet.
     Learner,
     Stopped,
 }
 
 /// One member, as seen from another.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Seen {
+pub struct MemberStatus {
     pub member: Member,
     pub voter: bool,
-    /// The last entry that it is known to have; only whoever leads knows.
+    /// Leader only: the member's match index.
     pub matched: Option<u64>,
 }
 
-/// See the module.
+/// A member's view of its group.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Status {
     pub group: String,
     pub node: String,
-    pub part: Part,
+    pub part: RaftRole,
     pub term: u64,
-    /// `None` also when the last one has fallen silent.
+    /// Also `None` if the last leader is unresponsive.
     pub leader: Option<Member>,
     pub last_entry: Option<u64>,
     pub applied: Option<u64>,
     pub snapshot: Option<u64>,
     pub purged: Option<u64>,
-    /// Since a majority last answered whoever leads, in milliseconds; only that one knows.
+    /// Leader only: milliseconds since the last quorum acknowledgement.
     pub millis_since_quorum_ack: Option<u64>,
-    pub members: Vec<Seen>,
+    pub members: Vec<MemberStatus>,
     /// Why it has stopped.
     pub failed: Option<String>,
 }
@@ -51,19 +51,19 @@ impl Status {
     pub(super) fn of(view: &View, node: &str, metrics: &RaftMetrics<u64, Member>) -> Self {
         let membership = metrics.membership_config.membership();
         let voters: Vec<u64> = membership.voter_ids().collect();
-        let seen = |(id, member): (&u64, &Member)| Seen {
+        let seen = |(id, member): (&u64, &Member)| MemberStatus {
             member: member.clone(),
             voter: voters.contains(id),
             matched: metrics.replication.as_ref().and_then(|all| all.get(id)?.map(|id| id.index)),
         };
         let failed = metrics.running_state.as_ref().err().map(ToString::to_string);
         let part = match metrics.state {
-            _ if failed.is_some() => Part::Stopped,
-            ServerState::Leader => Part::Leader,
-            ServerState::Follower => Part::Follower,
-            ServerState::Candidate => Part::Candidate,
-            ServerState::Learner => Part::Learner,
-            ServerState::Shutdown => Part::Stopped,
+            _ if failed.is_some() => RaftRole::Stopped,
+            ServerState::Leader => RaftRole::Leader,
+            ServerState::Follower => RaftRole::Follower,
+            ServerState::Candidate => RaftRole::Candidate,
+            ServerState::Learner => RaftRole::Learner,
+            ServerState::Shutdown => RaftRole::Stopped,
         };
         Self {
             group: view.group.to_string(),
@@ -81,9 +81,9 @@ impl Status {
         }
     }
 
-    /// As operators see it. Terms are texts, since readers of JSON round large numbers.
+    /// The status as JSON. Terms are strings, since JSON parsers round large numbers.
     pub fn json(&self) -> Value {
-        let member = |seen: &Seen| {
+        let member = |seen: &MemberStatus| {
             json!({
                 "node": seen.member.node,
                 "address": seen.member.address,
@@ -91,7 +91,7 @@ impl Status {
                 "matched": seen.matched,
             })
         };
-        let mut members: Vec<&Seen> = self.members.iter().collect();
+        let mut members: Vec<&MemberStatus> = self.members.iter().collect();
         members.sort_by_key(|seen| &seen.member.node);
         json!({
             "group": self.group,

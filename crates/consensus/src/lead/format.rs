@@ -1,4 +1,5 @@
-//! Commands and snapshots of facts as bytes, little-endian. They are in logs, and neighbours in version read them.
+//! Little-endian encoding of key-value commands and snapshots. It is persisted, and adjacent releases must
+//! read it.
 //!
 //! ```text
 //! take      01, least epoch u64, place
@@ -17,12 +18,12 @@ const TAKE: u8 = 1;
 const SAVE: u8 = 2;
 /// The version of a snapshot.
 const SNAPSHOT: u8 = 1;
-/// Stands for the length of a value that is removed.
+/// The value length that marks a removal.
 const REMOVED: u32 = u32::MAX;
 const HEAD_BYTES: usize = 1 + 8;
 const CHANGE_BYTES: usize = 2 + 4;
 
-/// A change that was read: `None`: the key is removed.
+/// A decoded change. `None` removes the key.
 pub(super) type Pair<'a> = (&'a [u8], Option<&'a [u8]>);
 
 pub(super) enum Command<'a> {
@@ -73,7 +74,7 @@ pub(super) fn change(out: &mut Vec<u8>, key: &[u8], value: Option<&[u8]>) {
     out.extend_from_slice(value.unwrap_or_default());
 }
 
-/// `None`: it is no command of this version, and none of it is done.
+/// Decodes a command. `None` if it is invalid in this version; then none of it is applied.
 pub(super) fn read(command: &[u8]) -> Option<Command<'_>> {
     let (tag, rest) = command.split_first()?;
     let (number, mut rest) = rest.split_first_chunk()?;
@@ -116,19 +117,20 @@ pub(super) fn read_head(from: &mut dyn Read) -> io::Result<(Epoch, String)> {
     from.read_exact(&mut len)?;
     let [version, epoch @ ..] = head;
     if version != SNAPSHOT {
-        return Err(odd(format!("facts of version {version}; this release reads {SNAPSHOT}")));
+        return Err(invalid(format!("unsupported state version {version}; this release reads {SNAPSHOT}")));
     }
     let mut place = vec![0; usize::from(u16::from_le_bytes(len))];
     from.read_exact(&mut place)?;
-    let place = String::from_utf8(place).map_err(|_| odd("the place of a lead is no text".to_owned()))?;
+    let place =
+        String::from_utf8(place).map_err(|_| invalid("the leader address is not UTF-8".to_owned()))?;
     Ok((Epoch(u64::from_le_bytes(epoch)), place))
 }
 
-fn odd(what: String) -> io::Error {
+fn invalid(what: String) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, what)
 }
 
-/// One fact of a snapshot.
+/// One key-value pair of a snapshot.
 #[derive(Debug, Default)]
 pub(super) struct Piece {
     pub key: Vec<u8>,
@@ -136,7 +138,7 @@ pub(super) struct Piece {
 }
 
 impl Piece {
-    /// The next one; false: there is none.
+    /// Reads the next pair. Returns false at the end.
     pub fn read(&mut self, from: &mut dyn Read, key_max: usize, value_max: usize) -> io::Result<bool> {
         let mut head = [0; CHANGE_BYTES];
         if from.read(&mut head[..1])? == 0 {
@@ -146,7 +148,7 @@ impl Piece {
         let [k0, k1, value @ ..] = head;
         let (key, value) = (usize::from(u16::from_le_bytes([k0, k1])), u32::from_le_bytes(value) as usize);
         if key > key_max || value > value_max {
-            return Err(odd(format!("a fact of {key} and {value} bytes")));
+            return Err(invalid(format!("oversized entry: key of {key} bytes, value of {value} bytes")));
         }
         self.key.resize(key, 0);
         from.read_exact(&mut self.key)?;

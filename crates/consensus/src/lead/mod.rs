@@ -1,14 +1,14 @@
-//! A service whose state survives the loss of any minority: who leads the group runs it alone, in memory, and has the others
-//! write down what must not be lost, as facts: keys and values. Nobody hears of anything before its facts are saved, so that
-//! the next one, who begins with the facts, contradicts nothing that was heard.
+//! Replication of a service's state. Only the leader runs the service, in memory, and it replicates the state
+//! that must survive a failover as keys and values. No decision is sent out before its state is committed, so
+//! the next leader never contradicts one.
 //!
-//! Each lead has an [`Epoch`]. What an earlier one still says changes nothing, so one that was deposed without a word can
-//! neither save nor [`confirm`](Lead::confirm).
+//! Each leadership has an [`Epoch`]. Commands from earlier epochs are ignored, so a leader that was deposed
+//! without noticing can neither save nor [`confirm`](Lead::confirm).
 
-mod facts;
+mod address;
 mod format;
-mod place;
 mod restore;
+mod state;
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -17,122 +17,127 @@ use base::{Blame, Epoch, Retry};
 use store::{Batch, Each};
 
 use crate::election::ELECTION;
-use crate::group::{Error, Group, Part};
-pub use facts::{Facts, Said};
+use crate::group::{Error, Group, RaftRole};
 pub use restore::{RestoreError, restore};
+pub use state::{Applied, KvState};
 
-/// How long a lead waits before it tries again what its own member had no room for.
-const AGAIN: Duration = Duration::from_millis(20);
-/// And how long in all, before somebody else had better lead.
-const PATIENCE: Duration = Duration::from_secs(2);
+/// Delay before retrying an operation that the local member rejected.
+const RETRY_DELAY: Duration = Duration::from_millis(20);
+/// Total retry time before giving up leadership.
+const RETRY_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The right to say what is saved, until somebody else takes it. See the module.
+/// The exclusive right to write the replicated state, until another member takes it.
 #[derive(Debug, Clone)]
-pub struct Lead {
-    group: Group<Facts>,
+pub struct Leadership {
+    group: Group<KvState>,
     epoch: Epoch,
 }
 
-/// The lead is over, or can't be known to go on. What was to be saved may be saved or not; whoever leads next knows. Nothing
-/// that depends on it may be said.
+/// Leadership is lost or cannot be confirmed. A pending save may or may not be committed, and nothing that
+/// depends on it may be sent.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Lost {
-    #[error("somebody else has taken the lead")]
+pub enum LeadershipLost {
+    #[error("another member has become the leader")]
     Taken,
     #[error(transparent)]
     Group(#[from] Error),
 }
 
-impl Lost {
+impl LeadershipLost {
     pub fn blame(&self) -> Blame {
         match self {
-            Lost::Taken => Blame::Peer,
-            Lost::Group(error) => error.blame(),
+            LeadershipLost::Taken => Blame::Peer,
+            LeadershipLost::Group(error) => error.blame(),
         }
     }
 
     pub fn retry(&self) -> Retry {
         match self {
-            Lost::Taken => Retry::Never,
-            Lost::Group(error) => error.retry(),
+            LeadershipLost::Taken => Retry::Never,
+            LeadershipLost::Group(error) => error.retry(),
         }
     }
 }
 
-impl Lead {
-    /// Waits until this member leads its group, and takes the lead. Its epoch is larger than that of every earlier one, and
-    /// at least `least`. `serves`: where it listens, which is where followers send whoever asks them.
+impl Leadership {
+    /// Waits until this member is the leader and starts a new epoch, greater than all earlier ones and at
+    /// least `least`. `serves` is the address to which followers redirect clients.
     ///
-    /// Errors: [`Error::Stopped`]; all others are waited out.
-    pub async fn take(group: &Group<Facts>, least: Epoch, serves: SocketAddr) -> Result<Self, Error> {
+    /// # Errors
+    ///
+    /// [`Error::Stopped`]. All other errors are retried.
+    pub async fn take(group: &Group<KvState>, least: Epoch, serves: SocketAddr) -> Result<Self, Error> {
         loop {
-            // Every change wakes it; the time is only how long it takes to look again.
-            let led =
-                group.wait(PATIENCE, |status| matches!(status.part, Part::Leader | Part::Stopped)).await;
+            // Every status change wakes this; the timeout only restarts the wait.
+            let led = group
+                .wait(RETRY_TIMEOUT, |status| matches!(status.part, RaftRole::Leader | RaftRole::Stopped))
+                .await;
             if led.is_err() {
                 continue;
             }
-            match group.propose(format::take(least, &place::of(&group.status(), serves))).await {
-                Ok(said) => return Ok(Self { group: group.clone(), epoch: said.epoch }),
+            match group.propose(format::take(least, &address::of(&group.status(), serves))).await {
+                Ok(applied) => return Ok(Self { group: group.clone(), epoch: applied.epoch }),
                 Err(Error::Stopped(why)) => return Err(Error::Stopped(why)),
-                Err(_) => tokio::time::sleep(AGAIN).await,
+                Err(_) => tokio::time::sleep(RETRY_DELAY).await,
             }
         }
     }
 
-    /// Larger for each lead of the group.
+    /// Increases with each leadership of the group.
     pub fn epoch(&self) -> Epoch {
         self.epoch
     }
 
-    /// Looks at every fact whose key begins with `prefix`, in order, until `each` breaks. Before the first
-    /// [`save`](Self::save) these are all that earlier leads have saved.
+    /// Visits the entries whose key starts with `prefix`, in order, until `each` breaks. Before the first
+    /// [`save`](Self::save), these are what earlier leaders saved.
     pub fn facts(&self, prefix: &[u8], each: &mut Each<'_>) {
         self.group.look(|facts| facts.range(prefix, each));
     }
 
-    /// Returns when a majority has written the changes down, in their order. What does not fit into one entry of the log is
-    /// saved piece by piece: a crash may take the later ones.
-    pub async fn save(&self, batch: &Batch) -> Result<(), Lost> {
+    /// Returns once a majority has persisted the changes, in order. A batch larger than one log entry is
+    /// split, and a crash may lose its later parts.
+    pub async fn save(&self, batch: &Batch) -> Result<(), LeadershipLost> {
         for command in format::save(self.epoch, batch, self.group.command_bytes_max()) {
-            self.insist(|| async { Ok(self.group.propose(command.clone()).await?.epoch) }).await?;
+            self.retry(|| async { Ok(self.group.propose(command.clone()).await?.epoch) }).await?;
         }
         Ok(())
     }
 
-    /// Returns when a majority has said that nobody else had the lead when this was called. It does not go by clocks.
-    pub async fn confirm(&self) -> Result<(), Lost> {
-        self.insist(|| self.group.read(Facts::epoch)).await
+    /// Confirms with a quorum that there was no other leader at the time of the call. Does not rely on
+    /// clocks.
+    pub async fn confirm(&self) -> Result<(), LeadershipLost> {
+        self.retry(|| self.group.read(KvState::epoch)).await
     }
 
-    /// Asks for something whose answer names the newest lead; again, for a while, if nothing was done.
-    async fn insist<F: Future<Output = Result<Epoch, Error>>>(
+    /// Runs an operation that returns the newest epoch, retrying for a while on errors that had no effect.
+    async fn retry<F: Future<Output = Result<Epoch, Error>>>(
         &self,
         ask: impl Fn() -> F,
-    ) -> Result<(), Lost> {
+    ) -> Result<(), LeadershipLost> {
         let began = tokio::time::Instant::now();
         loop {
             match ask().await {
                 Ok(epoch) if epoch == self.epoch => return Ok(()),
-                Ok(_) => return Err(Lost::Taken),
-                Err(Error::Busy | Error::NoRoom(_)) if began.elapsed() < PATIENCE => {}
-                // A disk of another member may stall. Nobody else leads so soon, so to send everybody away would gain nothing.
+                Ok(_) => return Err(LeadershipLost::Taken),
+                Err(Error::Busy | Error::NoRoom(_)) if began.elapsed() < RETRY_TIMEOUT => {}
+                // A peer's disk may stall. No other leader can exist this soon, so disconnecting clients
+                // would gain nothing.
                 Err(Error::NoQuorum) if began.elapsed() < ELECTION => {}
                 Err(error) => return Err(error.into()),
             }
-            tokio::time::sleep(AGAIN).await;
+            tokio::time::sleep(RETRY_DELAY).await;
         }
     }
 
-    /// Returns when this member has heard that it leads no more. One that is cut off hears it late: that is what
-    /// [`confirm`](Self::confirm) is for.
+    /// Returns once this member learns that it was deposed. A partitioned member learns late; use
+    /// [`confirm`](Self::confirm) for that.
     pub async fn over(&self) {
-        let deposed = |status: &crate::Status| status.part != Part::Leader;
+        let deposed = |status: &crate::Status| status.part != RaftRole::Leader;
         while self.group.wait(Duration::from_secs(3_600), deposed).await.is_err() {}
     }
 
-    /// Of all facts, their keys included.
+    /// Total size of all keys and values.
     pub fn size_bytes(&self) -> usize {
-        self.group.look(Facts::bytes)
+        self.group.look(KvState::bytes)
     }
 }

@@ -1,4 +1,4 @@
-//! Why a log did not do what it was asked.
+//! Errors of the write-ahead log.
 
 use std::path::PathBuf;
 
@@ -6,33 +6,39 @@ use base::{Blame, Retry};
 use openraft::{AnyError, ErrorSubject, ErrorVerb, StorageError, StorageIOError};
 use store::StoreError;
 
-/// Cheap to clone: one failed write fails everybody who waited for it.
+/// Cheap to clone, since one failed write fails all its waiters.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum LogError {
-    /// The operator's: what the disk holds is not what was written.
+    /// The data on disk is corrupt. Needs an operator.
     #[error(
-        "the log in {path} is damaged at the record {key}: {what}; nothing of it is used. Take the directory away and \
-             let the node be added anew, or import an export"
+        "the Raft log in {path} is damaged at the record {key}: {what}; none of it is used. Remove \
+             the data directory and add the node again, or import an export"
     )]
     Damaged { path: PathBuf, key: String, what: String },
-    /// The operator's.
-    #[error("the log in {path} is of {found}, this is {wanted}; name the directory of this node and group")]
+    /// The log belongs to another node or group. Needs an operator.
+    #[error(
+        "the Raft log in {path} belongs to {found}, not {wanted}; specify the data directory of this node \
+         and group"
+    )]
     Other { path: PathBuf, found: String, wanted: String },
-    /// A disk without room. What waited is not written; what was acknowledged is there.
-    #[error("no room for the log in {path}; make room and start again: what was acknowledged is kept")]
+    /// The disk is full. Pending writes are lost; acknowledged ones are intact.
+    #[error(
+        "failed to write the Raft log in {path}: disk full; free space and restart (acknowledged entries \
+         are intact)"
+    )]
     Full { path: PathBuf },
-    /// The caller's: nothing was written.
-    #[error("an entry of {bytes} bytes is larger than a log takes")]
+    /// Caller error. Nothing was written.
+    #[error("an entry of {bytes} bytes is too large for the Raft log")]
     TooLarge { bytes: usize },
-    /// openraft's, or ours: nothing was written.
-    #[error("entry {found} was to be written where {wanted} belongs")]
+    /// A bug in openraft or this crate. Nothing was written.
+    #[error("failed to append entry {found}: expected entry {wanted}")]
     Gap { found: u64, wanted: u64 },
-    #[error("the log can't be used further: {0}")]
+    #[error("the Raft log is unusable: {0}")]
     Store(StoreError),
-    /// It failed before, with this.
-    #[error("the log has failed and must be opened again: {0}")]
+    /// An earlier operation failed with this error.
+    #[error("the Raft log has failed and must be reopened: {0}")]
     Failed(String),
-    #[error("the system gives no thread to write the log: {0}")]
+    #[error("failed to spawn the Raft log writer thread: {0}")]
     Thread(String),
 }
 

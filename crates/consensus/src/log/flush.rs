@@ -1,5 +1,5 @@
-//! Who writes: one flusher, which takes everything that waits, makes it durable with one write, and then tells everybody in
-//! the order in which they came. After an error it writes nothing more: what came later would stand behind a hole.
+//! The log writer. It makes all queued jobs durable with one write (group commit) and acknowledges them in
+//! order. After an error it writes nothing more, since later entries would follow a gap.
 
 use std::io;
 use std::ops::{Bound, ControlFlow};
@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use node::Home;
+use node::Placement;
 use openraft::storage::LogFlushed;
 use parking_lot::Mutex;
 use store::{Batch, Durability, Store, StoreError};
@@ -17,14 +17,14 @@ use super::LogError;
 use super::records::{COMMITTED, ENTRIES, PURGED, key, put};
 use crate::types::{Id, Types, write_id};
 
-/// Jobs that wait; whoever comes then waits for room. openraft itself has hardly ever more than two.
+/// Queue capacity; further senders wait. openraft rarely has more than two jobs pending.
 const WAITING_MAX: usize = 256;
-/// Jobs and bytes that one write takes together.
+/// Maximum jobs and bytes per write.
 const GROUP_MAX: usize = 256;
 const GROUP_BYTES_MAX: usize = 4 << 20;
-/// Records that are removed with one write.
+/// Maximum records removed per write.
 const REMOVED_MAX: usize = 4_096;
-/// What a write takes under simulated time: a crash falls between its beginning and its end.
+/// Duration of a write in simulation, so that a crash can interrupt it.
 const SIMULATED: Duration = Duration::from_millis(1);
 
 pub(super) enum Job {
@@ -40,19 +40,19 @@ pub(super) enum Done {
     Waiter(oneshot::Sender<Result<(), LogError>>),
 }
 
-/// What the flusher shares with the log.
+/// State shared between the flusher and the log.
 #[derive(Debug, Default)]
 pub(super) struct Progress {
-    /// The last entry known to be committed that is not written yet. It goes with the next write: should it be lost, it is learnt
-    /// again from whoever leads.
+    /// The commit index, if not yet persisted. It goes out with the next write; if lost, the leader sends it
+    /// again.
     pub committed: Mutex<Option<Id>>,
     /// Entries before this one are durable.
     pub durable_below: Mutex<u64>,
-    /// Why nothing is written any more.
+    /// The error that stopped the writer.
     pub failed: Mutex<Option<LogError>>,
 }
 
-/// The sending half. Dropping it waits until what it was given is written.
+/// The handle to the writer. Dropping it waits for queued jobs.
 #[derive(Debug)]
 pub(super) struct Flusher {
     jobs: Option<mpsc::Sender<Job>>,
@@ -60,11 +60,11 @@ pub(super) struct Flusher {
 }
 
 impl Flusher {
-    pub fn start(home: Home, store: Arc<dyn Store>, progress: Arc<Progress>) -> io::Result<Self> {
+    pub fn start(home: Placement, store: Arc<dyn Store>, progress: Arc<Progress>) -> io::Result<Self> {
         let (jobs, mut receiver) = mpsc::channel(WAITING_MAX);
         let mut work = Work { store, progress };
         let thread = match home {
-            Home::Here => {
+            Placement::Here => {
                 tokio::spawn(async move {
                     while let Some(first) = receiver.recv().await {
                         tokio::time::sleep(SIMULATED).await;
@@ -73,7 +73,7 @@ impl Flusher {
                 });
                 None
             }
-            Home::Threads => {
+            Placement::Threads => {
                 let run = move || {
                     while let Some(first) = receiver.blocking_recv() {
                         work.write(first, &mut receiver);
@@ -85,9 +85,9 @@ impl Flusher {
         Ok(Self { jobs: Some(jobs), thread })
     }
 
-    /// Waits for room.
+    /// Queues a job, waiting if the queue is full.
     pub async fn give(&self, job: Job) -> Result<(), LogError> {
-        let over = || LogError::Failed("its writer has ended".to_owned());
+        let over = || LogError::Failed("the writer has stopped".to_owned());
         self.jobs.as_ref().ok_or_else(over)?.send(job).await.map_err(|_| over())
     }
 }
@@ -98,7 +98,7 @@ impl Drop for Flusher {
         if let Some(thread) = self.thread.take()
             && thread.join().is_err()
         {
-            tracing::error!("the writer of a raft log panicked");
+            tracing::error!("Raft log writer panicked");
         }
     }
 }
@@ -109,7 +109,7 @@ struct Work {
 }
 
 impl Work {
-    /// Does this job and what waits behind it.
+    /// Runs `first` and the jobs queued behind it.
     fn write(&mut self, first: Job, waiting: &mut mpsc::Receiver<Job>) {
         let (mut batch, mut done) = (Batch::default(), Vec::new());
         let mut next = Some(first);
@@ -119,16 +119,16 @@ impl Work {
                     batch.append(changes);
                     done.push(waiter);
                 }
-                // What is removed is looked up in the store, so what came before is written first.
+                // Removal looks keys up in the store, so flush earlier writes first.
                 Job::Truncate(from, waiter) => {
                     self.flush(std::mem::take(&mut batch), std::mem::take(&mut done));
                     let removed = self.attempt(|store| truncate(store, from));
-                    self.tell(removed, vec![waiter]);
+                    self.notify(removed, vec![waiter]);
                 }
                 Job::Purge(upto, waiter) => {
                     self.flush(std::mem::take(&mut batch), std::mem::take(&mut done));
                     let removed = self.attempt(|store| purge(store, upto));
-                    self.tell(removed, vec![waiter]);
+                    self.notify(removed, vec![waiter]);
                 }
             }
             let full = done.len() >= GROUP_MAX || batch.bytes() >= GROUP_BYTES_MAX;
@@ -148,11 +148,11 @@ impl Work {
         let began = Instant::now();
         let written = self.attempt(|store| store.write(&batch, Durability::Durable));
         let took = began.elapsed();
-        self.tell(written, done);
+        self.notify(written, done);
         metrics::histogram!("linkstead_raft_write_seconds").record(took.as_secs_f64());
     }
 
-    /// The first error is the last thing that is tried.
+    /// Runs `work` unless an earlier write has failed.
     fn attempt(&mut self, work: impl FnOnce(&dyn Store) -> Result<(), StoreError>) -> Result<(), LogError> {
         if let Some(failed) = &*self.progress.failed.lock() {
             return Err(LogError::Failed(failed.to_string()));
@@ -161,12 +161,12 @@ impl Work {
             Ok(()) => return Ok(()),
             Err(error) => LogError::from(error),
         };
-        tracing::error!(%error, "a raft log can't be written any more");
+        tracing::error!(%error, "failed to write the Raft log; no further writes are attempted");
         *self.progress.failed.lock() = Some(error.clone());
         Err(error)
     }
 
-    fn tell(&self, written: Result<(), LogError>, done: Vec<Done>) {
+    fn notify(&self, written: Result<(), LogError>, done: Vec<Done>) {
         for done in done {
             match done {
                 Done::Flushed { upto, callback } => {
@@ -176,7 +176,7 @@ impl Work {
                     let written = written.as_ref().map_err(|error| io::Error::other(error.to_string()));
                     callback.log_io_completed(written.copied());
                 }
-                // Whoever asked may have been stopped meanwhile.
+                // The waiter may be gone.
                 Done::Waiter(waiter) => drop(waiter.send(written.clone())),
             }
         }
@@ -196,7 +196,7 @@ fn keys(store: &dyn Store, from: &[u8], to: Bound<&[u8]>, max: usize) -> Result<
     Ok(keys)
 }
 
-/// Removes the tail from `from` on, at once: a part of it would be a hole.
+/// Removes the entries from `from` on atomically, since a partial removal would leave a gap.
 fn truncate(store: &dyn Store, from: u64) -> Result<(), StoreError> {
     let mut batch = Batch::default();
     for key in keys(store, &key(from, 0), Bound::Unbounded, usize::MAX)? {
@@ -205,7 +205,7 @@ fn truncate(store: &dyn Store, from: u64) -> Result<(), StoreError> {
     store.write(&batch, Durability::Durable)
 }
 
-/// First it is known that the entries are gone, then they go: what a crash leaves of them is removed at the next start.
+/// Persists the purge point, then removes the entries. The next start finishes an interrupted purge.
 fn purge(store: &dyn Store, upto: Id) -> Result<(), StoreError> {
     let mut batch = Batch::default();
     put(&mut batch, PURGED, &prost::Message::encode_to_vec(&write_id(&upto)));

@@ -1,7 +1,7 @@
-//! The log of one member, and its vote: what openraft is told to be written is on the disk, in the order in which it was
-//! given, before openraft hears of it. A log that is not exactly what was written does not open.
+//! The write-ahead log and vote of one member. Writes are durable, in order, before they are acknowledged to
+//! openraft. A corrupt log fails to open.
 //!
-//! It never blocks who asks: a flusher writes (`flush`), and reads that memory can't answer go to a thread for blocking work.
+//! Callers never block: a flusher writes (`flush`), and reads that miss the cache run on a blocking thread.
 
 mod error;
 mod flush;
@@ -14,7 +14,7 @@ use std::ops::{ControlFlow, RangeBounds};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
-use node::Home;
+use node::Placement;
 use openraft::storage::{LogFlushed, RaftLogStorage};
 use openraft::{EntryPayload, ErrorSubject, ErrorVerb, LogState, OptionalSend, RaftLogReader, StorageError};
 use parking_lot::Mutex;
@@ -22,7 +22,7 @@ use prost::Message;
 use store::{Batch, Store};
 use tokio::sync::{oneshot, watch};
 
-use crate::machine::Shelf;
+use crate::machine::SnapshotStore;
 use crate::types::{Ballot, Entry, Id, Types, weight, write_id, write_vote};
 use flush::{Done, Flusher, Job, Progress};
 use read::Recent;
@@ -30,19 +30,20 @@ use read::Recent;
 pub use error::LogError;
 pub(crate) use records::begun_behind;
 
-/// Bytes of entries after which a read for a follower ends: what one message carries.
+/// Byte limit of a read for a follower, which is the size of one message.
 pub const READ_BYTES_MAX: usize = 512 * 1024;
-/// A larger entry is no [`Unwritten`]: sent ahead it would cross the network twice, and many commands share its wait.
+/// Larger entries are not sent early as [`Unwritten`]: they would cross the network twice, and many commands
+/// share their latency anyway.
 const UNWRITTEN_BYTES_MAX: usize = 4 << 10;
 
-/// Whose log it is.
+/// The group and node that a log belongs to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Owner {
     pub group: String,
     pub node: String,
 }
 
-/// Commands that the log's member has taken as the leader under `vote`, and has begun to write.
+/// An entry that this member, as leader under `vote`, has started to write.
 #[derive(Debug)]
 pub(crate) struct Unwritten {
     pub vote: Ballot,
@@ -50,33 +51,33 @@ pub(crate) struct Unwritten {
     pub entry: Entry,
 }
 
-/// See the module. A clone is the same log.
+/// A cloneable handle to a write-ahead log.
 #[derive(Debug, Clone)]
 pub struct Log(Arc<Inner>);
 
 #[derive(Debug)]
 struct Inner {
     store: Arc<dyn Store>,
-    /// What messages call it.
+    /// The path shown in messages.
     path: PathBuf,
-    home: Home,
+    home: Placement,
     starts: u64,
     state: Mutex<State>,
     progress: Arc<Progress>,
     flusher: Flusher,
-    shelf: OnceLock<Shelf>,
-    /// The number of its member, and who hears of that one's own entries.
-    herald: OnceLock<(u64, watch::Sender<Option<Unwritten>>)>,
+    snapshots: OnceLock<SnapshotStore>,
+    /// This member's ID, and the channel that publishes its own entries.
+    unwritten_tx: OnceLock<(u64, watch::Sender<Option<Unwritten>>)>,
 }
 
-/// What is known without reading.
+/// State cached in memory.
 #[derive(Debug, Default)]
 struct State {
     vote: Option<Ballot>,
     committed: Option<Id>,
     purged: Option<Id>,
     owed: Option<Id>,
-    /// The last entry that was given, also when it is not durable yet.
+    /// The last appended entry, durable or not.
     last: Option<Id>,
     recent: Recent,
 }
@@ -88,65 +89,82 @@ impl State {
 }
 
 impl Log {
-    /// Opens the log that `store` holds, all of which it reads and checks: this blocks. `path` is for messages. Under
-    /// [`Home::Here`] it is called within a tokio runtime, whose task writes.
+    /// Opens and verifies the whole log in `store`. Blocks. `path` is for messages. Under [`Placement::Here`],
+    /// call it inside a tokio runtime, which runs the writer.
     ///
-    /// Errors: [`LogError::Damaged`] when a record is not what was written or one is missing, [`LogError::Other`] when it is
-    /// not `owner`'s, and what the store says.
-    pub fn open(store: Arc<dyn Store>, path: &Path, owner: &Owner, home: Home) -> Result<Self, LogError> {
+    /// # Errors
+    ///
+    /// [`LogError::Damaged`] if a record is corrupt or missing, [`LogError::Other`] if the log is not
+    /// `owner`'s, and store errors.
+    pub fn open(
+        store: Arc<dyn Store>,
+        path: &Path,
+        owner: &Owner,
+        home: Placement,
+    ) -> Result<Self, LogError> {
         let (state, starts) = open::open(&*store, path, owner)?;
         let progress = Arc::new(Progress::default());
         *progress.durable_below.lock() = state.last().map_or(0, |id| id.index + 1);
         let flusher = Flusher::start(home, store.clone(), progress.clone());
         let flusher = flusher.map_err(|error| LogError::Thread(error.to_string()))?;
-        let (path, state, shelf) = (path.to_owned(), Mutex::new(state), OnceLock::new());
-        let herald = OnceLock::new();
-        Ok(Self(Arc::new(Inner { store, path, home, starts, state, progress, flusher, shelf, herald })))
+        let (path, state, snapshots) = (path.to_owned(), Mutex::new(state), OnceLock::new());
+        let unwritten_tx = OnceLock::new();
+        Ok(Self(Arc::new(Inner {
+            store,
+            path,
+            home,
+            starts,
+            state,
+            progress,
+            flusher,
+            snapshots,
+            unwritten_tx,
+        })))
     }
 
-    /// From now on no entry is given up before a snapshot on this shelf contains it. openraft asks for that while it is still
-    /// installing the snapshot, and a crash then would leave neither.
-    pub(crate) fn purge_behind(&self, shelf: &Shelf) {
-        self.0.shelf.get_or_init(|| shelf.clone());
+    /// Delays each purge until a stored snapshot covers it. openraft purges while it is still installing the
+    /// snapshot, and a crash then would leave neither.
+    pub(crate) fn purge_behind(&self, snapshots: &SnapshotStore) {
+        self.0.snapshots.get_or_init(|| snapshots.clone());
     }
 
-    /// Tells from now on what `member`, whose log this is, has last begun to write as the leader.
+    /// Subscribes to the latest entry that `member`, the log's owner, has started to write as leader.
     pub(crate) fn unwritten(&self, member: u64) -> watch::Receiver<Option<Unwritten>> {
-        self.0.herald.get_or_init(|| (member, watch::Sender::new(None))).1.subscribe()
+        self.0.unwritten_tx.get_or_init(|| (member, watch::Sender::new(None))).1.subscribe()
     }
 
-    /// Why nothing is written any more; `None`: it works.
+    /// The error that stopped the writer, if any.
     pub fn failed(&self) -> Option<LogError> {
         self.0.progress.failed.lock().clone()
     }
 
-    /// How often it was opened, with this time: this start's number, larger each time.
+    /// How often the log has been opened, including this time.
     pub fn starts(&self) -> u64 {
         self.0.starts
     }
 
-    /// The last entry that was given up, if one was.
+    /// The last purged entry.
     pub(crate) fn purged(&self) -> Option<Id> {
         self.0.state.lock().purged
     }
 
-    /// The last entry, also when it is not durable yet or was given up.
+    /// The last entry, even if it is purged or not yet durable.
     pub(crate) fn last(&self) -> Option<Id> {
         self.0.state.lock().last()
     }
 
-    /// It has neither a vote in any election nor an entry: its member is new, or has lost its disk.
+    /// Whether the log has no vote and no entry: the member is new or has lost its disk.
     pub(crate) fn is_blank(&self) -> bool {
         let state = self.0.state.lock();
         state.vote.is_none_or(|vote| vote.leader_id.term == 0) && state.last().is_none()
     }
 
-    /// The last entry that its member may have had on a disk that it lost.
+    /// The last entry that this member may have acknowledged before losing its disk.
     pub(crate) fn owed(&self) -> Option<Id> {
         self.0.state.lock().owed
     }
 
-    /// Writes down what [`owed`](Self::owed) answers from now on.
+    /// Persists the value of [`owed`](Self::owed).
     pub(crate) async fn owe(&self, last: Id) -> Result<(), LogError> {
         let mut batch = Batch::default();
         records::put(&mut batch, records::OWED, &write_id(&last).encode_to_vec());
@@ -155,19 +173,23 @@ impl Log {
         Ok(())
     }
 
-    /// What it takes of the disk, in bytes. Errors: the store's.
+    /// Size on disk in bytes.
+    ///
+    /// # Errors
+    ///
+    /// Store errors.
     pub fn size_bytes(&self) -> Result<u64, LogError> {
         Ok(self.0.store.size_bytes()?)
     }
 
-    /// Has it done, and waits for that.
+    /// Queues a job and waits for its completion.
     async fn have(&self, job: impl FnOnce(Done) -> Job) -> Result<(), LogError> {
         let (sender, done) = oneshot::channel();
         self.0.flusher.give(job(Done::Waiter(sender))).await?;
-        done.await.unwrap_or_else(|_| Err(LogError::Failed("its writer has ended".to_owned())))
+        done.await.unwrap_or_else(|_| Err(LogError::Failed("the writer has stopped".to_owned())))
     }
 
-    /// Takes entries into memory, from where they can be read at once, and writes down what is to be stored.
+    /// Caches entries, which makes them readable at once, and returns the batch to persist.
     fn take(&self, entries: impl Iterator<Item = Entry>) -> Result<(Batch, u64), LogError> {
         let mut batch = Batch::default();
         let mut state = self.0.state.lock();
@@ -193,20 +215,20 @@ impl Log {
         Ok((batch, upto))
     }
 
-    /// Tells of the entry that comes next, if it is an [`Unwritten`].
+    /// Publishes the next entry if it qualifies as [`Unwritten`].
     fn announce(&self, state: &State, entry: &Entry) {
-        if let (Some((member, herald)), Some(vote), Some(previous)) =
-            (self.0.herald.get(), state.vote, state.last())
+        if let (Some((member, unwritten_tx)), Some(vote), Some(previous)) =
+            (self.0.unwritten_tx.get(), state.vote, state.last())
             && vote == Ballot::new_committed(entry.log_id.leader_id.term, *member)
             && matches!(entry.payload, EntryPayload::Normal(_))
             && weight(entry) <= UNWRITTEN_BYTES_MAX
         {
-            herald.send_replace(Some(Unwritten { vote, previous, entry: entry.clone() }));
+            unwritten_tx.send_replace(Some(Unwritten { vote, previous, entry: entry.clone() }));
         }
     }
 }
 
-/// Hands the entries from `start` on to `each`, in order, until it breaks, of a log that nobody writes to.
+/// Visits the entries of an idle log from `start` on, in order, until `each` breaks.
 pub(crate) fn entries(
     store: &dyn Store,
     path: &Path,
@@ -231,7 +253,7 @@ impl RaftLogReader<Types> for Log {
         end: u64,
     ) -> Result<Vec<Entry>, StorageError<u64>> {
         let purged = self.0.state.lock().purged.is_some_and(|purged| purged.index >= start);
-        // The follower gets a snapshot then; an answer with a hole in front would be an error that ends the leader.
+        // The follower then gets a snapshot. A result with a gap at its start would be fatal to the leader.
         if purged {
             return Ok(Vec::new());
         }
@@ -292,14 +314,16 @@ impl RaftLogStorage<Types> for Log {
     }
 
     async fn purge(&mut self, log_id: Id) -> Result<(), StorageError<u64>> {
-        if let Some(shelf) = self.0.shelf.get()
-            && !shelf.covers(log_id.index).await
+        if let Some(snapshots) = self.0.snapshots.get()
+            && !snapshots.covers(log_id.index).await
         {
-            let error = LogError::Failed("the snapshot that was to replace it can't be taken".to_owned());
+            let error = LogError::Failed(
+                "failed to install the snapshot that replaces the purged entries".to_owned(),
+            );
             return Err(error.of(ErrorSubject::Log(log_id), ErrorVerb::Delete));
         }
         {
-            // Before it is gone: whoever reads meanwhile is told so.
+            // Update the state first, so that concurrent readers see the purge.
             let mut state = self.0.state.lock();
             state.purged = state.purged.max(Some(log_id));
             state.recent.drop_upto(log_id.index);

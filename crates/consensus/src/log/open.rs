@@ -1,5 +1,5 @@
-//! Opening a log: every record is read and judged before any is believed. One that is not what was written, or that is
-//! missing, is said with its key; nothing is ever passed over.
+//! Opens a log and verifies every record. A corrupt or missing record is reported with its key and never
+//! skipped.
 
 use std::ops::ControlFlow;
 use std::path::Path;
@@ -13,7 +13,7 @@ use super::records::{self, COMMITTED, Damage, OWED, OWNER, PURGED, STARTS, VOTE}
 use super::{LogError, Owner, State, flush};
 use crate::types::{BadMessage, Id, read_id, read_vote};
 
-/// What is known of it, and how often it was opened.
+/// Returns the log's state and how often it has been opened.
 pub(super) fn open(store: &dyn Store, path: &Path, owner: &Owner) -> Result<(State, u64), LogError> {
     own(store, path, owner)?;
     let before = marked(store, path, STARTS, |starts: message::LogId| Ok(starts.index))?;
@@ -21,18 +21,19 @@ pub(super) fn open(store: &dyn Store, path: &Path, owner: &Owner) -> Result<(Sta
     let committed = marked(store, path, COMMITTED, |id| read_id(&id))?;
     let purged = marked(store, path, PURGED, |id| read_id(&id))?;
     let owed = marked(store, path, OWED, |id| read_id(&id))?;
-    // What a crash has left of a purge.
+    // Finish an interrupted purge.
     if let Some(purged) = &purged {
         flush::sweep(store, purged.index)?;
     }
     let last = scan(store, purged).map_err(|error| error.at(path))?;
     let end = last.or(purged).map(|id| id.index);
-    // What is committed was durable before that was written.
+    // Entries are durable before their commit index is written.
     if committed.is_some_and(|committed| end.is_none_or(|end| end < committed.index)) {
-        let what = format!("entry {} was committed, and the log ends with {end:?}", index(committed));
+        let end = end.map_or("is empty".to_owned(), |end| format!("ends at entry {end}"));
+        let what = format!("entry {} was committed, but the log {end}", index(committed));
         return Err(damaged(path, Damage::new(COMMITTED, what)));
     }
-    // Durable before anybody hears of this start, and only when it comes about.
+    // Count only successful opens, and persist the count before any peer sees it.
     let starts = before.unwrap_or_default() + 1;
     let mut batch = Batch::default();
     let count = message::LogId { index: starts, ..message::LogId::default() };
@@ -45,7 +46,7 @@ fn index(id: Option<Id>) -> u64 {
     id.map_or(0, |id| id.index)
 }
 
-/// A log that has no owner yet becomes this one's.
+/// Checks the log's owner, or sets it if there is none.
 fn own(store: &dyn Store, path: &Path, owner: &Owner) -> Result<(), LogError> {
     let name = |owner: &Owner| format!("node {:?} in group {:?}", owner.node, owner.group);
     let wanted = name(owner);
@@ -65,7 +66,7 @@ fn own(store: &dyn Store, path: &Path, owner: &Owner) -> Result<(), LogError> {
     }
 }
 
-/// What stands under `key`, if something does.
+/// Decodes the value under `key`, if any.
 fn marked<M: Message + Default, T>(
     store: &dyn Store,
     path: &Path,
@@ -78,7 +79,7 @@ fn marked<M: Message + Default, T>(
     read.map(Some).map_err(|damage| damaged(path, damage))
 }
 
-/// Reads all entries; the last one's id.
+/// Verifies all entries and returns the ID of the last.
 fn scan(store: &dyn Store, purged: Option<Id>) -> Result<Option<Id>, ReadError> {
     let (mut last, mut damage) = (purged, None);
     each(store, 0, u64::MAX, |entry, key| {
@@ -86,11 +87,11 @@ fn scan(store: &dyn Store, purged: Option<Id>) -> Result<Option<Id>, ReadError> 
         let id = entry.log_id;
         if id.index != wanted {
             let key = records::key(wanted, 0);
-            damage = Some(Damage::new(&key, format!("entry {wanted} is missing, {} is there", id.index)));
+            damage = Some(Damage::new(&key, format!("entry {wanted} is missing, found {}", id.index)));
             return ControlFlow::Break(());
         }
         if last.is_some_and(|last| last.leader_id > id.leader_id) {
-            damage = Some(Damage::new(key, format!("entry {id} is of an earlier term than the one before")));
+            damage = Some(Damage::new(key, format!("entry {id} has a lower term than its predecessor")));
             return ControlFlow::Break(());
         }
         last = Some(id);

@@ -1,17 +1,17 @@
-//! Reading the log: its newest entries from memory, older ones from the store, on a thread for blocking work.
+//! Log reads: recent entries come from memory, older ones from the store on a blocking thread.
 
 use std::collections::VecDeque;
 use std::ops::{Bound, ControlFlow, RangeBounds};
 use std::path::Path;
 
-use node::Home;
+use node::Placement;
 use store::{Store, StoreError};
 
 use super::records::{self, Assembler, Damage};
 use super::{Log, LogError};
 use crate::types::{Entry, weight};
 
-/// Bytes of durable entries that stay in memory; those that are not durable stay in any case.
+/// Cache size for durable entries. Entries that are not yet durable are always cached.
 const RECENT_BYTES_MAX: usize = 8 << 20;
 
 /// The newest entries, without a gap.
@@ -31,7 +31,7 @@ impl Recent {
         self.entries.front().map(|entry| entry.log_id.index)
     }
 
-    /// Lets the oldest go that are durable, while there are too many.
+    /// Evicts the oldest durable entries while the cache is too large.
     pub fn trim(&mut self, durable_below: u64) {
         while self.bytes > RECENT_BYTES_MAX && self.first().is_some_and(|first| first < durable_below) {
             self.pop_front();
@@ -62,7 +62,7 @@ impl Recent {
         self.entries.back()
     }
 
-    /// Those from `start` on and before `end`, until they have so many bytes; one at least.
+    /// The entries in `start..end`, up to `bytes_max` but at least one.
     fn read(&self, start: u64, end: u64, bytes_max: usize) -> Vec<Entry> {
         let Some(first) = self.first() else { return Vec::new() };
         let skip = usize::try_from(start.saturating_sub(first)).unwrap_or(usize::MAX);
@@ -76,7 +76,7 @@ impl Recent {
     }
 }
 
-/// First and one beyond the last.
+/// Converts `range` to a half-open interval.
 pub(super) fn bounds(range: &impl RangeBounds<u64>) -> (u64, u64) {
     let start = match range.start_bound() {
         Bound::Included(start) => *start,
@@ -92,7 +92,7 @@ pub(super) fn bounds(range: &impl RangeBounds<u64>) -> (u64, u64) {
 }
 
 impl Log {
-    /// Entries from `start` on and before `end`, as far as they are there, until they have `bytes_max` bytes; one at least.
+    /// The existing entries in `start..end`, up to `bytes_max` but at least one.
     pub(super) async fn read(&self, start: u64, end: u64, bytes_max: usize) -> Result<Vec<Entry>, LogError> {
         let (stored_end, start) = {
             let state = self.0.state.lock();
@@ -105,7 +105,7 @@ impl Log {
         let mut entries = Vec::new();
         if start < stored_end {
             entries = match self.stored(start, stored_end, bytes_max).await {
-                // Pieces were swept away under the reader.
+                // A concurrent purge removed chunks.
                 Err(_) if self.purged().is_some_and(|purged| purged.index >= start) => return Ok(Vec::new()),
                 read => read?,
             };
@@ -118,13 +118,13 @@ impl Log {
         self.contiguous(start, entries)
     }
 
-    /// What is missing in front was purged meanwhile, and then nothing is given; a hole anywhere is an error.
+    /// Returns nothing if `start` was purged meanwhile, and an error for any other gap.
     fn contiguous(&self, start: u64, entries: Vec<Entry>) -> Result<Vec<Entry>, LogError> {
         let purged = self.0.state.lock().purged.is_some_and(|purged| purged.index >= start);
         if purged {
             return Ok(Vec::new());
         }
-        // Where a log begins that was never purged, this reader does not judge; its opening has.
+        // The first index was already verified when the log was opened.
         let first = entries.first().map_or(start, |entry| entry.log_id.index);
         let hole = (first..).zip(&entries).find(|(wanted, entry)| entry.log_id.index != *wanted);
         if let Some((wanted, _)) = hole {
@@ -138,15 +138,15 @@ impl Log {
         let (store, path) = (self.0.store.clone(), self.0.path.clone());
         let work = move || stored(&*store, start, end, bytes_max).map_err(|error| error.at(&path));
         match self.0.home {
-            Home::Here => work(),
-            Home::Threads => {
+            Placement::Here => work(),
+            Placement::Threads => {
                 let ended = |error: tokio::task::JoinError| Err(LogError::Failed(error.to_string()));
                 tokio::task::spawn_blocking(work).await.unwrap_or_else(ended)
             }
         }
     }
 
-    /// After a truncation: what was given from `index` on is no more, and the last entry is the one before.
+    /// Updates the cached state after the entries from `index` on were truncated.
     pub(super) async fn forget_from(&self, index: u64) -> Result<(), LogError> {
         let before = index.checked_sub(1);
         let (known, purged) = {
@@ -168,7 +168,7 @@ impl Log {
     }
 }
 
-/// Why nothing was read.
+/// Why a read failed.
 pub(super) enum ReadError {
     Store(StoreError),
     Damage(Damage),
@@ -199,7 +199,7 @@ fn stored(store: &dyn Store, start: u64, end: u64, bytes_max: usize) -> Result<V
     Ok(entries)
 }
 
-/// Hands the stored entries from `start` on and before `end` to `each`, in order, until it breaks.
+/// Visits the stored entries in `start..end`, in order, until `each` breaks.
 pub(super) fn each(
     store: &dyn Store,
     start: u64,

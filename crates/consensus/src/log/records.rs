@@ -1,16 +1,16 @@
-//! How a log stands in a store: its keys, and entries cut into pieces that sled keeps among its other records.
+//! Storage layout of a log. Entries are split into chunks small enough for sled to store inline.
 //!
 //! | key | value |
 //! |---|---|
-//! | `raft/i` | whose log it is: group and node |
+//! | `raft/i` | the owner: group and node |
 //! | `raft/s` | how often it was opened, as the index of a `LogId` |
 //! | `raft/v` | the vote |
 //! | `raft/c` | the last entry known to be committed |
-//! | `raft/p` | the last entry that was purged |
-//! | `raft/o` | the last entry that its member may have had on a disk that it lost |
-//! | `raft/l`, index u64 BE, piece u16 BE | a piece of an entry; the first begins with the count of pieces, u16 LE |
+//! | `raft/p` | the last purged entry |
+//! | `raft/o` | the last entry that the member may have had on a lost disk |
+//! | `raft/l`, index u64 BE, chunk u16 BE | a chunk of an entry; the first starts with the chunk count, u16 LE |
 //!
-//! Each value stands behind a checksum over key and value, whatever the store below does by itself.
+//! Each value is prefixed with a checksum of key and value, independent of the store's own checks.
 
 use bytes::{Bytes, BytesMut};
 use prost::Message;
@@ -31,7 +31,7 @@ pub(super) const ENTRIES: &[u8] = b"raft/l";
 const PIECE_BYTES: usize = 7 * 1024;
 const KEY_BYTES: usize = ENTRIES.len() + 8 + 2;
 
-/// What is wrong with a record, by its key.
+/// A corrupt record and its key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Damage {
     pub key: Vec<u8>,
@@ -52,7 +52,7 @@ pub(super) fn key(index: u64, piece: u16) -> Vec<u8> {
     key
 }
 
-/// The index and piece that a key names.
+/// Parses the entry index and chunk number from a key.
 pub(super) fn place(key: &[u8]) -> Option<(u64, u16)> {
     let rest = key.strip_prefix(ENTRIES)?;
     let (index, piece) = rest.split_first_chunk::<8>()?;
@@ -65,7 +65,7 @@ pub(super) fn put(batch: &mut Batch, key: impl Into<Vec<u8>>, value: &[u8]) {
     batch.put(key, sealed);
 }
 
-/// A log of which all entries up to `last` were given up, and whose member may stand for election in the next term.
+/// The records of a log that is purged up to `last`, whose member may be a candidate in the next term.
 pub(crate) fn begun_behind(last: &Id, member: u64) -> Batch {
     let mut batch = Batch::default();
     put(&mut batch, PURGED, &write_id(last).encode_to_vec());
@@ -74,17 +74,17 @@ pub(crate) fn begun_behind(last: &Id, member: u64) -> Batch {
     batch
 }
 
-/// The value of a record, if its checksum says so.
+/// Verifies a record's checksum and returns its value.
 pub(super) fn open<'a>(key: &[u8], sealed: &'a [u8]) -> Result<&'a [u8], Damage> {
-    unseal(key, sealed).ok_or_else(|| Damage::new(key, "its checksum is wrong"))
+    unseal(key, sealed).ok_or_else(|| Damage::new(key, "checksum mismatch"))
 }
 
-/// Reads a message that stands under one key.
+/// Decodes a message stored under one key.
 pub(super) fn message<M: Message + Default>(key: &[u8], sealed: &[u8]) -> Result<M, Damage> {
     M::decode(open(key, sealed)?).map_err(|error| Damage::new(key, error))
 }
 
-/// Adds the pieces of an entry. False: it is larger than any entry may be, and nothing was added.
+/// Adds the chunks of an entry. Returns false, adding nothing, if it is too large.
 pub(super) fn put_entry(batch: &mut Batch, entry: &Entry) -> bool {
     let bytes = write_entry(entry).encode_to_vec();
     let Ok(count) = u16::try_from(bytes.len().div_ceil(PIECE_BYTES).max(1)) else { return false };
@@ -97,20 +97,20 @@ pub(super) fn put_entry(batch: &mut Batch, entry: &Entry) -> bool {
     true
 }
 
-/// Puts entries together again from their records, which come in order.
+/// Reassembles entries from their records, in key order.
 #[derive(Debug, Default)]
 pub(super) struct Assembler {
     index: u64,
-    /// Pieces that are still to come.
+    /// Chunks still expected.
     missing: u16,
     next: u16,
     bytes: BytesMut,
 }
 
 impl Assembler {
-    /// The next record. `Some`: it was the last one of this entry, which is so large.
+    /// Consumes a record. Returns the entry and its size after its last chunk.
     pub fn take(&mut self, key: &[u8], sealed: &[u8]) -> Result<Option<(Entry, usize)>, Damage> {
-        let (index, piece) = place(key).ok_or_else(|| Damage::new(key, "it is no key of a log"))?;
+        let (index, piece) = place(key).ok_or_else(|| Damage::new(key, "not a log key"))?;
         let value = open(key, sealed)?;
         if self.missing == 0 {
             if piece != 0 {
@@ -118,10 +118,10 @@ impl Assembler {
                 return Err(self.incomplete());
             }
             let (count, value) =
-                value.split_first_chunk().ok_or_else(|| Damage::new(key, "it is too short"))?;
+                value.split_first_chunk().ok_or_else(|| Damage::new(key, "record too short"))?;
             let count = u16::from_le_bytes(*count);
             if count == 0 {
-                return Err(Damage::new(key, format!("entry {index} has no pieces")));
+                return Err(Damage::new(key, format!("entry {index} has no chunks")));
             }
             (self.index, self.missing, self.next) = (index, count, 0);
             self.bytes.extend_from_slice(value);
@@ -140,20 +140,20 @@ impl Assembler {
         entry(index, bytes).map(|entry| Some((entry, size))).map_err(|error| Damage::new(key, error))
     }
 
-    /// After the last record. Errors: pieces of the last entry are missing.
+    /// Checks, after the last record, that the last entry is complete.
     pub fn end(&self) -> Result<(), Damage> {
         if self.missing == 0 { Ok(()) } else { Err(self.incomplete()) }
     }
 
     fn incomplete(&self) -> Damage {
-        Damage::new(&key(self.index, self.next), format!("this piece of entry {} is missing", self.index))
+        Damage::new(&key(self.index, self.next), format!("this chunk of entry {} is missing", self.index))
     }
 }
 
 fn entry(index: u64, bytes: Bytes) -> Result<Entry, BadMessage> {
     let entry = read_entry(wire::raft::Entry::decode(bytes)?)?;
     if entry.log_id.index != index {
-        return Err(BadMessage::Decode(format!("it says that it is entry {}", entry.log_id.index)));
+        return Err(BadMessage::Decode(format!("the record contains entry {}", entry.log_id.index)));
     }
     Ok(entry)
 }
@@ -190,9 +190,9 @@ mod tests {
         assembler.end().map(|()| entries)
     }
 
-    /// No record is one that sled would give a file of its own.
+    /// Every record stays below sled's inline limit.
     #[test]
-    fn entries_of_any_size_come_back_whole_from_small_records() {
+    fn entries_of_any_size_round_trip() {
         let entries: Vec<_> = [0, 1, PIECE_BYTES, 3 * PIECE_BYTES, 1 << 20]
             .into_iter()
             .zip(4..)
@@ -204,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn a_missing_piece_and_a_flipped_bit_are_named() {
+    fn missing_chunk_and_flipped_bit_are_reported() {
         let all = records(&[large(4, 3 * PIECE_BYTES), large(5, 1)]);
         for missing in 0..all.len() - 1 {
             let mut records = all.clone();
@@ -216,7 +216,7 @@ mod tests {
             let mut records = all.clone();
             let middle = records[at].1.len() / 2;
             records[at].1[middle] ^= 1;
-            assert_eq!(assemble(&records), Err(Damage::new(&all[at].0, "its checksum is wrong")));
+            assert_eq!(assemble(&records), Err(Damage::new(&all[at].0, "checksum mismatch")));
         }
     }
 }

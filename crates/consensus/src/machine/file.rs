@@ -1,4 +1,4 @@
-//! A snapshot that is being written, received, read or sent. While it is a draft, dropping it removes it.
+//! An open snapshot file. Dropping a draft deletes it.
 
 use std::io::{self, SeekFrom};
 use std::pin::Pin;
@@ -9,17 +9,17 @@ use tokio::io::{AsyncRead, AsyncSeek, AsyncWrite, ReadBuf};
 
 use super::files::{Files, Medium};
 
-/// The end of the names of drafts, which a start removes.
+/// File name suffix of drafts, which are removed at startup.
 pub(super) const DRAFT: &str = ".part";
 
-/// See the module. Its reads and writes are of at most a megabyte and meet memory of the system, so that they are done where
-/// they are asked for; what waits for the disk is done elsewhere, when it is published.
+/// An open snapshot file. Reads and writes are at most a megabyte and hit the page cache, so they run inline.
+/// The fsync happens on another thread, when the file is published.
 pub struct SnapshotFile {
     medium: Box<dyn Medium>,
     files: Arc<dyn Files>,
     name: String,
     draft: bool,
-    /// A draft takes no more.
+    /// Size limit of a draft.
     bytes_max: u64,
     at: u64,
 }
@@ -42,12 +42,12 @@ impl SnapshotFile {
         Ok(Self { medium, files, name: name.to_owned(), draft: false, bytes_max: 0, at: 0 })
     }
 
-    /// Whether it is a draft on the shelf of `files`.
+    /// Whether this is a draft in `files`.
     pub(super) fn is_draft_of(&self, files: &Arc<dyn Files>) -> bool {
         self.draft && Arc::ptr_eq(&self.files, files)
     }
 
-    /// From its beginning.
+    /// Rewinds the file and returns it.
     pub(super) fn medium(&mut self) -> io::Result<&mut dyn Medium> {
         self.medium.seek(SeekFrom::Start(0))?;
         Ok(&mut *self.medium)
@@ -64,10 +64,10 @@ impl SnapshotFile {
         Ok(())
     }
 
-    /// Takes more bytes, as far as it may.
+    /// Appends bytes, within the size limit.
     pub(crate) fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
         if self.at + bytes.len() as u64 > self.bytes_max {
-            let text = format!("a snapshot may have {} bytes, and this one has more", self.bytes_max);
+            let text = format!("the snapshot exceeds the limit of {} bytes", self.bytes_max);
             return Err(io::Error::new(io::ErrorKind::FileTooLarge, text));
         }
         self.medium.write_all(bytes)?;
@@ -81,7 +81,7 @@ impl Drop for SnapshotFile {
         if self.draft
             && let Err(error) = self.files.remove(&self.name)
         {
-            tracing::warn!(%error, path = %self.path().display(), "a draft of a snapshot can't be removed");
+            tracing::warn!(%error, path = %self.path().display(), "failed to remove a snapshot draft");
         }
     }
 }

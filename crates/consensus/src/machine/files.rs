@@ -1,4 +1,4 @@
-//! Where snapshots are kept: a folder, or memory under simulated time, of which a crash takes what was not published.
+//! Snapshot storage backends: a directory, or memory for simulations, where a crash loses unpublished files.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -9,32 +9,36 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-/// What can be read, written and sought in.
+/// A readable, writable and seekable file.
 pub trait Medium: Read + Write + Seek + Send + Sync {}
 
 impl<T: Read + Write + Seek + Send + Sync> Medium for T {}
 
 /// A flat set of files. Every call may block on the disk.
 pub trait Files: Debug + Send + Sync {
-    /// The names of all, in order.
+    /// All file names, sorted.
     fn list(&self) -> io::Result<Vec<String>>;
-    /// A new file; one of this name is replaced. It need not outlive a crash.
+    /// Creates or replaces a file. It need not survive a crash.
     fn create(&self, name: &str) -> io::Result<Box<dyn Medium>>;
     fn open(&self, name: &str) -> io::Result<Box<dyn Medium>>;
-    /// From now on the file of the first name has the second, whole and whatever happens.
+    /// Renames a file atomically and durably.
     fn publish(&self, from: &str, to: &str) -> io::Result<()>;
-    /// It is no error when there is none.
+    /// Removes a file if it exists.
     fn remove(&self, name: &str) -> io::Result<()>;
-    /// What messages call it.
+    /// The path shown in messages.
     fn path(&self, name: &str) -> PathBuf;
 }
 
-/// Files in a folder of the disk.
+/// Files in a directory on disk.
 #[derive(Debug, Clone)]
 pub struct Folder(PathBuf);
 
 impl Folder {
-    /// Makes the folder if it is not there. Errors: the disk's.
+    /// Creates the directory if needed.
+    ///
+    /// # Errors
+    ///
+    /// I/O errors.
     pub fn new(path: impl Into<PathBuf>) -> io::Result<Self> {
         let path = path.into();
         fs::create_dir_all(&path)?;
@@ -63,7 +67,7 @@ impl Files for Folder {
     fn publish(&self, from: &str, to: &str) -> io::Result<()> {
         File::open(self.path(from))?.sync_all()?;
         fs::rename(self.path(from), self.path(to))?;
-        // A rename is durable when the folder is.
+        // A rename is durable once the directory is synced.
         File::open(&self.0)?.sync_all()
     }
 
@@ -81,27 +85,27 @@ impl Files for Folder {
 
 type Content = Arc<Mutex<Cursor<Vec<u8>>>>;
 
-/// Files that a process takes with it. For tests it can be cut off like a machine.
+/// In-memory files, with simulated power loss for tests.
 #[derive(Debug, Clone, Default)]
-pub struct MemoryFiles(Arc<Mutex<Shelf>>);
+pub struct MemoryFiles(Arc<Mutex<Contents>>);
 
 #[derive(Debug, Default)]
-struct Shelf {
+struct Contents {
     now: BTreeMap<String, Content>,
     published: BTreeMap<String, Vec<u8>>,
 }
 
 impl MemoryFiles {
-    /// The power goes and comes back: what was not published is gone.
+    /// Simulates a power loss: unpublished files are lost.
     pub fn crash(&self) {
-        let Shelf { now, published } = &mut *self.0.lock();
+        let Contents { now, published } = &mut *self.0.lock();
         let content = |bytes: &Vec<u8>| Arc::new(Mutex::new(Cursor::new(bytes.clone())));
         *now = published.iter().map(|(name, bytes)| (name.clone(), content(bytes))).collect();
     }
 }
 
 fn missing(name: &str) -> io::Error {
-    io::Error::new(io::ErrorKind::NotFound, format!("there is no {name}"))
+    io::Error::new(io::ErrorKind::NotFound, format!("no such file: {name}"))
 }
 
 impl Files for MemoryFiles {
@@ -112,16 +116,16 @@ impl Files for MemoryFiles {
     fn create(&self, name: &str) -> io::Result<Box<dyn Medium>> {
         let content = Content::default();
         self.0.lock().now.insert(name.to_owned(), content.clone());
-        Ok(Box::new(Shared { content, at: 0 }))
+        Ok(Box::new(MemoryHandle { content, at: 0 }))
     }
 
     fn open(&self, name: &str) -> io::Result<Box<dyn Medium>> {
         let content = self.0.lock().now.get(name).cloned().ok_or_else(|| missing(name))?;
-        Ok(Box::new(Shared { content, at: 0 }))
+        Ok(Box::new(MemoryHandle { content, at: 0 }))
     }
 
     fn publish(&self, from: &str, to: &str) -> io::Result<()> {
-        let Shelf { now, published } = &mut *self.0.lock();
+        let Contents { now, published } = &mut *self.0.lock();
         let content = now.remove(from).ok_or_else(|| missing(from))?;
         published.insert(to.to_owned(), content.lock().get_ref().clone());
         now.insert(to.to_owned(), content);
@@ -129,7 +133,7 @@ impl Files for MemoryFiles {
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
-        let Shelf { now, published } = &mut *self.0.lock();
+        let Contents { now, published } = &mut *self.0.lock();
         now.remove(name);
         published.remove(name);
         Ok(())
@@ -140,13 +144,13 @@ impl Files for MemoryFiles {
     }
 }
 
-/// One opening of a file in memory.
-struct Shared {
+/// A handle to an in-memory file.
+struct MemoryHandle {
     content: Content,
     at: u64,
 }
 
-impl Shared {
+impl MemoryHandle {
     fn with<T>(&mut self, work: impl FnOnce(&mut Cursor<Vec<u8>>) -> io::Result<T>) -> io::Result<T> {
         let mut content = self.content.lock();
         content.set_position(self.at);
@@ -156,13 +160,13 @@ impl Shared {
     }
 }
 
-impl Read for Shared {
+impl Read for MemoryHandle {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         self.with(|content| content.read(buffer))
     }
 }
 
-impl Write for Shared {
+impl Write for MemoryHandle {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.with(|content| content.write(bytes))
     }
@@ -172,7 +176,7 @@ impl Write for Shared {
     }
 }
 
-impl Seek for Shared {
+impl Seek for MemoryHandle {
     fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
         self.with(|content| content.seek(to))
     }

@@ -1,8 +1,9 @@
-//! A snapshot as bytes: checked piece by piece while it is read, so that nothing of a damaged or cut one is believed.
+//! The snapshot file format. Each chunk is verified as it is read, so corrupt or truncated data is never
+//! used.
 //!
-//! Layout, little endian: `LSRAFT01`; per piece its length u32, checksum u128, bytes; the first piece is
-//! `wire::raft::SnapshotMeta`, those after it are the machine's; a piece without bytes is the end. The checksum is over the
-//! number of the piece and its bytes.
+//! Layout, little endian: `LSRAFT01`, then for each chunk its length u32, checksum u128 and bytes. The first
+//! chunk is `wire::raft::SnapshotMeta`, the rest belong to the state machine, and an empty chunk marks the
+//! end. The checksum covers the chunk's number and bytes.
 
 use std::io::{self, Read, Write};
 
@@ -13,15 +14,15 @@ use wire::raft::SnapshotMeta;
 const MAGIC: &[u8; 8] = b"LSRAFT01";
 const HEAD_BYTES: usize = 4 + 16;
 const PIECE_BYTES: usize = 64 * 1024;
-/// The description has a list of members and is small.
+/// The metadata is little more than a member list.
 const META_BYTES_MAX: usize = 1 << 20;
 const NUMBER_BYTES: usize = 8;
 
-/// Writes pieces. What is not closed with [`end`](Self::end) is not a snapshot.
+/// Writes chunks. The snapshot is valid only after [`end`](Self::end).
 pub struct Writer<W: Write> {
     out: W,
     number: u64,
-    /// The number of the piece, then its bytes.
+    /// The chunk number, then its bytes.
     piece: Vec<u8>,
 }
 
@@ -76,7 +77,7 @@ impl<W: Write> Write for Writer<W> {
     }
 }
 
-/// What is wrong with a snapshot, and where.
+/// Corruption in a snapshot, and its offset.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("at byte {offset}: {what}")]
 pub struct Damage {
@@ -84,11 +85,11 @@ pub struct Damage {
     pub what: String,
 }
 
-/// Reads what a [`Writer`] has written; as a [`Read`], the machine's bytes.
+/// Reads a [`Writer`]'s output. As a [`Read`], it yields the state machine's bytes.
 pub struct Reader<R: Read> {
     from: R,
     number: u64,
-    /// Of the piece that is read.
+    /// Offset of the current chunk.
     offset: u64,
     piece: Vec<u8>,
     used: usize,
@@ -103,7 +104,7 @@ impl<R: Read> Reader<R> {
         let mut magic = [0; MAGIC.len()];
         reader.fill(&mut magic)?;
         if &magic != MAGIC {
-            return Err(reader.damage("it does not begin as a snapshot of this release does"));
+            return Err(reader.damage("not a snapshot in this release's format"));
         }
         reader.offset = MAGIC.len() as u64;
         reader.next(META_BYTES_MAX)?;
@@ -113,7 +114,7 @@ impl<R: Read> Reader<R> {
         Ok((reader, meta))
     }
 
-    /// Reads to the end, whatever of it was read already.
+    /// Verifies the rest of the snapshot.
     pub fn check(&mut self) -> Result<(), Damage> {
         while !self.ended {
             self.next(PIECE_BYTES)?;
@@ -127,7 +128,7 @@ impl<R: Read> Reader<R> {
 
     fn fill(&mut self, buffer: &mut [u8]) -> Result<(), Damage> {
         self.from.read_exact(buffer).map_err(|error| match error.kind() {
-            io::ErrorKind::UnexpectedEof => self.damage("it ends early"),
+            io::ErrorKind::UnexpectedEof => self.damage("unexpected end of file"),
             _ => self.damage(&error.to_string()),
         })
     }
@@ -138,7 +139,7 @@ impl<R: Read> Reader<R> {
         let [l0, l1, l2, l3, sum @ ..] = head;
         let len = u32::from_le_bytes([l0, l1, l2, l3]) as usize;
         if len > bytes_max {
-            return Err(self.damage("a piece is longer than any is"));
+            return Err(self.damage("chunk too long"));
         }
         let mut piece = std::mem::take(&mut self.piece);
         piece.clear();
@@ -148,7 +149,7 @@ impl<R: Read> Reader<R> {
         let right = hash::wide(&piece) == u128::from_le_bytes(sum);
         self.piece = piece;
         if !right {
-            return Err(self.damage("the checksum of a piece is wrong"));
+            return Err(self.damage("chunk checksum mismatch"));
         }
         if len == 0 {
             self.close()?;
@@ -162,12 +163,12 @@ impl<R: Read> Reader<R> {
         self.ended = true;
         match self.from.read(&mut [0]) {
             Ok(0) => Ok(()),
-            Ok(_) => Err(self.damage("something stands behind its end")),
+            Ok(_) => Err(self.damage("trailing data after the end marker")),
             Err(error) => Err(self.damage(&error.to_string())),
         }
     }
 
-    /// What was wrong, if something was: a [`Read`] can only say so as text.
+    /// The corruption found, if any. [`Read`] can only report it as text.
     pub fn found(&self) -> Option<&Damage> {
         self.damage.as_ref()
     }
@@ -217,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_written_is_read() {
+    fn snapshot_round_trips() {
         for len in [0, 1, PIECE_BYTES - 1, PIECE_BYTES, PIECE_BYTES + 1, 3 * PIECE_BYTES] {
             let content: Vec<u8> = (0..len).map(|n| (n / 3) as u8).collect();
             assert_eq!(read(&written(&content)), Ok(content), "{len}");
@@ -226,11 +227,11 @@ mod tests {
 
     /// Holds: BI-099.
     #[test]
-    fn cut_anywhere_flipped_anywhere_or_followed_by_something_it_is_no_snapshot() {
+    fn truncated_flipped_or_extended_file_is_rejected() {
         let whole = written(b"the state");
         for cut in 0..whole.len() {
             let damage = read(&whole[..cut]).unwrap_err();
-            assert_eq!(damage.what, "it ends early");
+            assert_eq!(damage.what, "unexpected end of file");
         }
         for bit in 0..whole.len() * 8 {
             let mut flipped = whole.clone();
@@ -241,9 +242,9 @@ mod tests {
         assert!(read(&[&whole[..], b"x"].concat()).is_err());
     }
 
-    /// A piece says which one it is: none is left out, doubled or exchanged unseen.
+    /// The checksum includes the chunk number.
     #[test]
-    fn pieces_do_not_change_places() {
+    fn reordered_or_missing_chunks_are_detected() {
         let content: Vec<u8> = (0..3 * PIECE_BYTES).map(|n| (n / PIECE_BYTES) as u8).collect();
         let whole = written(&content);
         let piece = HEAD_BYTES + PIECE_BYTES;

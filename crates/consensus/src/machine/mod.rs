@@ -1,17 +1,17 @@
-//! The state that a group holds, and its snapshots. The state is in memory; a snapshot and the log after it are what a
-//! start makes it from again.
+//! The replicated state machine and its snapshots. The state lives in memory, and is rebuilt at startup from
+//! a snapshot and the log after it.
 //!
-//! | module | is |
+//! | item | purpose |
 //! |---|---|
-//! | [`Machine`] | what a user of this crate brings |
-//! | [`Replica`] | one member's machine, how far it is, and its newest snapshot |
-//! | [`files`] | where snapshots are kept |
+//! | [`Machine`] | the trait that users of this crate implement |
+//! | [`Replica`] | one member's state machine, applied index and newest snapshot |
+//! | [`files`] | snapshot storage backends |
 
 mod file;
 pub mod files;
 pub mod format;
 mod replica;
-mod shelf;
+mod snapshots;
 
 use std::io::{self, Read, Write};
 
@@ -20,26 +20,33 @@ use bytes::Bytes;
 
 pub use file::SnapshotFile;
 pub use replica::Replica;
-pub(crate) use shelf::verify;
-pub use shelf::{Shelf, SnapshotError};
+pub(crate) use snapshots::verify;
+pub use snapshots::{SnapshotError, SnapshotStore};
 
-/// A state that changes by commands alone: the same commands in the same order make the same state on every member. So it
-/// asks nothing of the outside, throws no dice and reads no clock but the `now` that it is given.
+/// A deterministic state machine: the same commands in the same order give the same state on every member. It
+/// must use no I/O, no randomness and no clock other than `now`.
 pub trait Machine: Sized + Send + 'static {
-    /// What is told to whoever proposed a command.
+    /// The result returned to a command's proposer.
     type Output: Send + Sync + 'static;
 
-    /// Does what a command says. `now` is the time of the log, the same on every member: it stands still while nothing is
-    /// proposed and never goes back. A command that it can't read changes nothing, on every member alike; it never panics.
+    /// Applies a command. `now` is the log's time, equal on all members: it advances only with proposals and
+    /// never goes back. An unreadable command must change nothing. Must not panic.
     fn apply(&mut self, now: Mono, command: Bytes) -> Self::Output;
 
-    /// The state as it is now, to be written on another thread while this one goes on.
+    /// Captures the current state, to be written on another thread.
     fn snapshot(&self) -> View;
 
-    /// The state that a [`View`] has written; this one is kept until the new one is whole. Errors: the bytes are not such a
-    /// state.
+    /// Reads a state that a [`View`] wrote, leaving `self` unchanged.
+    ///
+    /// # Errors
+    ///
+    /// The bytes are not a valid state.
     fn restored(&self, from: &mut dyn Read) -> io::Result<Self>;
 }
 
 /// Writes a state.
 pub type View = Box<dyn FnOnce(&mut dyn Write) -> io::Result<()> + Send>;
+
+#[deprecated(note = "renamed to `SnapshotStore`")]
+#[doc(hidden)]
+pub type Shelf = SnapshotStore;

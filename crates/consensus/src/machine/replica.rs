@@ -1,4 +1,4 @@
-//! One member's machine: what is committed is applied to it in order, and its snapshots stand in for the log before them.
+//! One member's state machine: applies committed entries in order, and builds and installs snapshots.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use base::{Mono, Span};
 use bytes::Bytes;
-use node::Home;
+use node::Placement;
 use openraft::storage::RaftStateMachine;
 use openraft::{
     AnyError, EntryPayload, ErrorSubject, ErrorVerb, OptionalSend, RaftSnapshotBuilder, Snapshot,
@@ -16,23 +16,23 @@ use openraft::{
 use parking_lot::Mutex;
 
 use super::file::SnapshotFile;
-use super::shelf::{Shelf, SnapshotError, restore, verify};
+use super::snapshots::{SnapshotError, SnapshotStore, restore, verify};
 use super::{Machine, View};
 use crate::types::{Entry, Id, Members, Meta, Outputs, Types};
 
-/// See the module. A clone is the same replica.
+/// A cloneable handle to a member's state machine.
 pub struct Replica<M>(Arc<Inner<M>>);
 
 struct Inner<M> {
-    held: Mutex<Held<M>>,
-    shelf: Shelf,
-    home: Home,
-    /// What tells snapshots of this member from those of others and from each other.
+    held: Mutex<AppliedState<M>>,
+    snapshots: SnapshotStore,
+    home: Placement,
+    /// `member` and `built` make snapshot IDs unique.
     member: u64,
     built: AtomicU64,
 }
 
-struct Held<M> {
+struct AppliedState<M> {
     machine: M,
     applied: Option<Id>,
     membership: Members,
@@ -54,28 +54,35 @@ impl<M> fmt::Debug for Replica<M> {
 }
 
 impl<M: Machine> Replica<M> {
-    /// Restores the newest snapshot of `shelf`, if there is one; else it begins with `machine`. This blocks. `member`: the
-    /// number of this one.
+    /// Restores the newest snapshot in `snapshots`, or starts with `machine` if there is none. Blocks. `member`
+    /// is this member's ID.
     ///
-    /// Errors: [`SnapshotError::Damaged`].
-    pub fn open(machine: M, shelf: Shelf, member: u64, home: Home) -> Result<Self, SnapshotError> {
-        let mut held = Held { machine, applied: None, membership: Members::default(), log_ms: 0 };
-        let current = shelf.newest().zip(shelf.current()?);
+    /// # Errors
+    ///
+    /// [`SnapshotError::Damaged`].
+    pub fn open(
+        machine: M,
+        snapshots: SnapshotStore,
+        member: u64,
+        home: Placement,
+    ) -> Result<Self, SnapshotError> {
+        let mut held = AppliedState { machine, applied: None, membership: Members::default(), log_ms: 0 };
+        let current = snapshots.newest().zip(snapshots.current()?);
         if let Some((kept, (meta, mut file))) = current {
             held.machine = restore(&mut file, &held.machine)?;
             (held.applied, held.membership) = (meta.last_log_id, meta.last_membership);
             held.log_ms = kept.log_ms;
         }
         let (held, built) = (Mutex::new(held), AtomicU64::new(0));
-        Ok(Self(Arc::new(Inner { held, shelf, home, member, built })))
+        Ok(Self(Arc::new(Inner { held, snapshots, home, member, built })))
     }
 
-    /// Looks at the state as far as it is applied here.
+    /// Reads the locally applied state.
     pub fn look<T>(&self, look: impl FnOnce(&M) -> T) -> T {
         look(&self.0.held.lock().machine)
     }
 
-    /// Applies the next entry of a log that nobody writes to.
+    /// Applies the next entry of an idle log.
     pub(crate) fn take(&self, entry: Entry) {
         drop(self.0.held.lock().apply(entry));
     }
@@ -89,31 +96,31 @@ impl<M: Machine> Replica<M> {
         self.applied().map_or(0, |id| id.index + 1)
     }
 
-    /// Where the newest snapshot is.
+    /// Path of the newest snapshot.
     pub(crate) fn snapshot_path(&self) -> Option<PathBuf> {
-        self.0.shelf.path()
+        self.0.snapshots.path()
     }
 
-    /// The time of the log after what is applied here.
+    /// The log's time at the last applied entry.
     pub fn now(&self) -> Mono {
         now(self.0.held.lock().log_ms)
     }
 }
 
-/// Does what waits for the disk where that holds up nobody.
+/// Runs disk I/O on a blocking thread.
 async fn blocking<T: Send + 'static>(
-    home: Home,
+    home: Placement,
     work: impl FnOnce() -> Result<T, SnapshotError> + Send + 'static,
     verb: ErrorVerb,
 ) -> Result<T, StorageError<u64>> {
     let done = match home {
-        Home::Here => work(),
-        Home::Threads => tokio::task::spawn_blocking(work)
+        Placement::Here => work(),
+        Placement::Threads => tokio::task::spawn_blocking(work)
             .await
             .map_err(|error| StorageIOError::new(ErrorSubject::StateMachine, verb, AnyError::new(&error)))?,
     };
     done.map_err(|error| {
-        tracing::error!(%error, "a snapshot failed");
+        tracing::error!(%error, "snapshot operation failed");
         error.of(verb)
     })
 }
@@ -122,7 +129,7 @@ fn now(log_ms: u64) -> Mono {
     Mono::ZERO + Span::millis(log_ms)
 }
 
-impl<M: Machine> Held<M> {
+impl<M: Machine> AppliedState<M> {
     fn apply(&mut self, entry: Entry) -> Outputs {
         self.applied = Some(entry.log_id);
         match entry.payload {
@@ -172,16 +179,16 @@ impl<M: Machine> RaftStateMachine<Types> for Replica<M> {
             meta: held.meta(format!("{index}-{:x}-{count}", inner.member)),
             log_ms: held.log_ms,
             view: Mutex::new(Some(held.machine.snapshot())),
-            shelf: inner.shelf.clone(),
+            snapshots: inner.snapshots.clone(),
             home: inner.home,
         }
     }
 
     async fn begin_receiving_snapshot(&mut self) -> Result<Box<SnapshotFile>, StorageError<u64>> {
-        self.0.shelf.draft().map(Box::new).map_err(|error| error.of(ErrorVerb::Write))
+        self.0.snapshots.draft().map(Box::new).map_err(|error| error.of(ErrorVerb::Write))
     }
 
-    /// Whoever receives one has verified it before; what is found here ends the member, whose state is kept.
+    /// The receiver has already verified the snapshot. An error here stops the member and keeps its state.
     async fn install_snapshot(
         &mut self,
         meta: &Meta,
@@ -190,13 +197,13 @@ impl<M: Machine> RaftStateMachine<Types> for Replica<M> {
         let (replica, wanted) = (self.clone(), meta.clone());
         let work = move || replica.install(&wanted, *snapshot);
         blocking(self.0.home, work, ErrorVerb::Write).await.inspect_err(|error| {
-            tracing::error!(%error, "a snapshot that was sent can't be taken");
-            self.0.shelf.fail();
+            tracing::error!(%error, "failed to install a received snapshot; stopping the Raft member");
+            self.0.snapshots.fail();
         })
     }
 
     async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot<Types>>, StorageError<u64>> {
-        let current = self.0.shelf.current().map_err(|error| error.of(ErrorVerb::Read))?;
+        let current = self.0.snapshots.current().map_err(|error| error.of(ErrorVerb::Read))?;
         Ok(current.map(|(meta, file)| Snapshot { meta, snapshot: Box::new(file) }))
     }
 }
@@ -204,19 +211,20 @@ impl<M: Machine> RaftStateMachine<Types> for Replica<M> {
 impl<M: Machine> Replica<M> {
     fn install(&self, wanted: &Meta, file: SnapshotFile) -> Result<(), SnapshotError> {
         let inner = &*self.0;
-        let mut file = inner.shelf.take(file)?;
+        let mut file = inner.snapshots.take(file)?;
         let (meta, log_ms) = verify(&mut file)?;
         if meta != *wanted {
-            let what = "it is another snapshot than was announced".to_owned();
+            let what = "the snapshot does not match its announced metadata".to_owned();
             let damage = super::format::Damage { offset: 0, what };
             return Err(SnapshotError::Damaged { path: file.path(), damage });
         }
-        // Nobody applies meanwhile: openraft's worker waits for this. Readers see the old state until the new one is whole.
+        // Nothing is applied meanwhile, since openraft's worker waits. Readers see the old state until the
+        // new one is complete.
         let machine = {
             let held = inner.held.lock();
             restore(&mut file, &held.machine)?
         };
-        inner.shelf.publish(file, &meta, log_ms)?;
+        inner.snapshots.publish(file, &meta, log_ms)?;
         let mut held = inner.held.lock();
         (held.machine, held.log_ms) = (machine, log_ms);
         (held.applied, held.membership) = (meta.last_log_id, meta.last_membership);
@@ -224,14 +232,14 @@ impl<M: Machine> Replica<M> {
     }
 }
 
-/// Writes the snapshot of one moment.
+/// Writes a point-in-time snapshot.
 pub struct Builder {
     meta: Meta,
     log_ms: u64,
-    /// Taken when it is written; the lock is only there because openraft wants to share what a view need not bear.
+    /// Taken when written. The lock exists only because openraft requires `Sync`.
     view: Mutex<Option<View>>,
-    shelf: Shelf,
-    home: Home,
+    snapshots: SnapshotStore,
+    home: Placement,
 }
 
 impl fmt::Debug for Builder {
@@ -242,19 +250,22 @@ impl fmt::Debug for Builder {
 
 impl RaftSnapshotBuilder<Types> for Builder {
     async fn build_snapshot(&mut self) -> Result<Snapshot<Types>, StorageError<u64>> {
-        let Builder { meta, log_ms, view, shelf, home } = self;
-        let (view, shelf) = (view.get_mut().take(), shelf.clone());
+        let Builder { meta, log_ms, view, snapshots, home } = self;
+        let (view, snapshots) = (view.get_mut().take(), snapshots.clone());
         let (wanted, log_ms) = (meta.clone(), *log_ms);
         let work = move || {
             if let Some(view) = view {
-                shelf.write(&wanted, log_ms, view)?;
+                snapshots.write(&wanted, log_ms, view)?;
             }
-            shelf.current()
+            snapshots.current()
         };
         let current = blocking(*home, work, ErrorVerb::Write).await?;
-        // One that was installed meanwhile may be newer; the older one is then of no use to anybody.
+        // A newer snapshot may have been installed meanwhile; return that one.
         let (meta, file) = current.ok_or_else(|| {
-            StorageIOError::read_snapshot(None, AnyError::error("the snapshot is gone that was just written"))
+            StorageIOError::read_snapshot(
+                None,
+                AnyError::error("the snapshot that was just written is missing"),
+            )
         })?;
         Ok(Snapshot { meta, snapshot: Box::new(file) })
     }

@@ -1,9 +1,9 @@
-//! Whose messages are taken: those of members, who speak for themselves. Pure.
+//! Authorization of Raft messages: only members are accepted, and only under their own identity. No I/O.
 //!
-//! A member may not have heard yet of another one that the group has taken in meanwhile, and must not shut it out: its vote
-//! may be the one that is missing. So every sender says where the membership that it knows stands in the log. Who is not in
-//! ours, and knows no newer one, is no member, or none any more. Only a member that knows no membership yet, since it is
-//! about to be added, believes whoever has a certificate of this cluster and role.
+//! A member must not reject a newly added peer that it does not know yet, whose vote may be needed. So each
+//! sender includes the log ID of its membership, and is rejected only if it is absent from ours and has no
+//! newer one. A member without any membership is about to be added, and accepts any node with a certificate
+//! for this cluster and role.
 
 use base::NodeId;
 use wire::code::{self, Code};
@@ -11,27 +11,29 @@ use wire::raft::Sender;
 
 use crate::types::{Ballot, Members, member_id, read_id_if};
 
-/// What a member knows when it judges.
+/// The state that authorization is based on.
 pub(super) struct Known<'a> {
     pub group: &'a str,
     pub membership: &'a Members,
-    /// Who leads as far as it knows. A leader that has removed itself still says so to the others.
+    /// The current leader. A leader that has removed itself must still replicate that change.
     pub following: Option<u64>,
 }
 
-/// Why a message is refused: with which code, and a text for people.
+/// The error code and text of a rejection.
 pub(super) type Refused = (&'static Code, String);
 
 impl Known<'_> {
-    /// Whether a message of `sender` with this vote is taken from `peer`, who has proved to be that node.
+    /// Checks a message with this `sender` and `vote` from the authenticated node `peer`.
     pub fn admit(&self, peer: &NodeId, sender: &Sender, vote: &Ballot) -> Result<(), Refused> {
         if sender.group != self.group {
-            let text = format!("it is for the group {:?}, and this is {:?}", sender.group, self.group);
+            let text =
+                format!("the message is for Raft group {:?}, but this is {:?}", sender.group, self.group);
             return Err((&code::NOT_MEMBER, text));
         }
         let id = member_id(peer);
         if sender.member != id || vote.leader_id.node_id != id {
-            let text = format!("node {peer} speaks for member {:x} and another's vote", sender.member);
+            let text =
+                format!("node {peer} sent a member ID ({:x}) or a vote that is not its own", sender.member);
             return Err((&code::IDENTITY_MISMATCH, text));
         }
         let theirs =
@@ -41,7 +43,7 @@ impl Known<'_> {
         if ours.is_none() || in_it || theirs > *ours || self.following == Some(id) {
             return Ok(());
         }
-        Err((&code::NOT_MEMBER, format!("node {peer} is no member of the group {:?}", self.group)))
+        Err((&code::NOT_MEMBER, format!("node {peer} is not a member of Raft group {:?}", self.group)))
     }
 }
 
@@ -75,44 +77,44 @@ mod tests {
         (node(name), Sender { group: "g".into(), member, membership }, Vote::new(3, member))
     }
 
-    fn judge(membership: &Members, following: Option<&str>, said: &(NodeId, Sender, Ballot)) -> i32 {
+    fn admit_code(membership: &Members, following: Option<&str>, said: &(NodeId, Sender, Ballot)) -> i32 {
         let following = following.map(|name| member_id(&node(name)));
-        let judged = Known { group: "g", membership, following }.admit(&said.0, &said.1, &said.2);
-        judged.map_or_else(|(code, _)| code.number, |()| 0)
+        let admitted = Known { group: "g", membership, following }.admit(&said.0, &said.1, &said.2);
+        admitted.map_or_else(|(code, _)| code.number, |()| 0)
     }
 
     /// Holds: BI-097.
     #[test]
-    fn strangers_former_members_and_other_groups_are_refused() {
+    fn non_members_and_other_groups_are_rejected() {
         let ours = members(&["a", "b"]);
-        assert_eq!(judge(&ours, None, &says("a", Some(5))), 0);
-        // What a member knows may be old.
-        assert_eq!(judge(&ours, None, &says("a", None)), 0);
-        assert_eq!(judge(&ours, None, &says("c", None)), code::NOT_MEMBER.number);
-        assert_eq!(judge(&ours, None, &says("c", Some(4))), code::NOT_MEMBER.number);
-        assert_eq!(judge(&ours, None, &says("c", Some(5))), code::NOT_MEMBER.number);
+        assert_eq!(admit_code(&ours, None, &says("a", Some(5))), 0);
+        // A member's membership may be outdated.
+        assert_eq!(admit_code(&ours, None, &says("a", None)), 0);
+        assert_eq!(admit_code(&ours, None, &says("c", None)), code::NOT_MEMBER.number);
+        assert_eq!(admit_code(&ours, None, &says("c", Some(4))), code::NOT_MEMBER.number);
+        assert_eq!(admit_code(&ours, None, &says("c", Some(5))), code::NOT_MEMBER.number);
         let mut other = says("a", Some(5));
         other.1.group = "h".into();
-        assert_eq!(judge(&ours, None, &other), code::NOT_MEMBER.number);
+        assert_eq!(admit_code(&ours, None, &other), code::NOT_MEMBER.number);
     }
 
-    /// It was taken in after what is known here; and a leader that has left still tells that.
+    /// The sender has a newer membership, or is a leader that has removed itself.
     #[test]
-    fn members_that_are_not_known_yet_are_heard() {
+    fn members_not_known_yet_are_accepted() {
         let ours = members(&["a", "b"]);
-        assert_eq!(judge(&ours, None, &says("c", Some(6))), 0);
-        assert_eq!(judge(&ours, Some("c"), &says("c", Some(5))), 0);
-        assert_eq!(judge(&Members::default(), None, &says("c", None)), 0);
+        assert_eq!(admit_code(&ours, None, &says("c", Some(6))), 0);
+        assert_eq!(admit_code(&ours, Some("c"), &says("c", Some(5))), 0);
+        assert_eq!(admit_code(&Members::default(), None, &says("c", None)), 0);
     }
 
     #[test]
-    fn nobody_speaks_for_another() {
+    fn impersonation_is_rejected() {
         let ours = members(&["a", "b"]);
         let mut lie = says("a", Some(5));
         lie.1.member = member_id(&node("b"));
-        assert_eq!(judge(&ours, None, &lie), code::IDENTITY_MISMATCH.number);
+        assert_eq!(admit_code(&ours, None, &lie), code::IDENTITY_MISMATCH.number);
         let mut lie = says("a", Some(5));
         lie.2 = Vote::new(3, member_id(&node("b")));
-        assert_eq!(judge(&ours, None, &lie), code::IDENTITY_MISMATCH.number);
+        assert_eq!(admit_code(&ours, None, &lie), code::IDENTITY_MISMATCH.number);
     }
 }

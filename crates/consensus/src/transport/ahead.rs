@@ -1,11 +1,11 @@
-//! A leader's small entry goes to the followers while it is still being written here, so that the disks work side by side
-//! (Ongaro's dissertation, 10.2.1).
+//! Sends a leader's small entries to the followers while the local write is in progress, so that the disks
+//! work in parallel (Ongaro's dissertation, 10.2.1).
 //!
-//! openraft 0.9 writes first and sends then, and is left to do so. What goes ahead is one more copy of its message, whose answer
-//! counts for nothing: the follower that gets openraft's own finds the entry written, and answers at once.
+//! openraft 0.9 still writes first and sends afterwards. The early message is an extra copy whose response is
+//! ignored: when openraft's own arrives, the follower already has the entry and responds at once.
 //!
-//! The price is that a leader can die without an entry that others have. It must never give that entry's id to another, so its
-//! term ends with it: [`end_former_lead`].
+//! A leader can therefore crash without an entry that followers have. It must never reuse that entry's ID, so
+//! a restart ends its term: [`end_former_lead`].
 
 use bytes::Bytes;
 use net::NetIo;
@@ -29,7 +29,10 @@ pub(crate) async fn run<N: NetIo>(clients: Clients<N>, mut unwritten: watch::Rec
     }
 }
 
-fn send<N: NetIo>(Clients { lines, view }: &Clients<N>, Unwritten { vote, previous, entry }: &Unwritten) {
+fn send<N: NetIo>(
+    Clients { peer_conns, view }: &Clients<N>,
+    Unwritten { vote, previous, entry }: &Unwritten,
+) {
     let append = message::Append {
         sender: Some(view.sender()),
         vote: Some(write_vote(vote)),
@@ -39,20 +42,23 @@ fn send<N: NetIo>(Clients { lines, view }: &Clients<N>, Unwritten { vote, previo
     };
     let body = Bytes::from(append.encode_to_vec());
     for (id, member) in voters(&view.membership()) {
-        // Who is behind could not take it; so no more than one copy is under way to who does not answer.
+        // A lagging follower could not append it. This also limits an unresponsive one to one copy in flight.
         if id != view.member && view.matched(id) == Some(*previous) {
-            let (line, body) = (lines.to(id, &member), body.clone());
-            // Whatever goes wrong with it, openraft's own call meets and reports.
+            let (peer_conn, body) = (peer_conns.to(id, &member), body.clone());
+            // openraft's own call will hit and report any error.
             tokio::spawn(async move {
-                line.call::<message::AppendAnswer>(message::APPEND, &[], &body, CALL).await
+                peer_conn.call::<message::AppendAnswer>(message::APPEND, &[], &body, CALL).await
             });
         }
     }
 }
 
-/// Ends the term that `member` led when it died, if it did. Called before openraft starts, which would go on in that term.
+/// Ends the term in which `member` was leader when it crashed, if any. Must run before openraft starts, which
+/// would resume that term.
 ///
-/// Errors: the log can't be written.
+/// # Errors
+///
+/// The log write failed.
 pub(crate) async fn end_former_lead(log: &mut Log, member: u64) -> Result<(), StorageError<u64>> {
     let led = log.read_vote().await?.filter(|vote| vote.committed && vote.leader_id.node_id == member);
     match led {

@@ -1,4 +1,4 @@
-//! The calls that openraft makes of other members.
+//! Outgoing Raft RPCs.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,18 +18,18 @@ use prost::Message;
 use wire::node::Kind;
 use wire::raft as message;
 
-use super::line::{Line, Lines};
+use super::connection::{PeerConnection, PeerConnections};
 use super::view::View;
 use crate::types::{BadMessage, Member, Types, read_id_if, read_vote, write_entry, write_id, write_vote};
 
-/// How long a member that refuses, or whose connection breaks, is left alone. openraft has a pause of its own for those that
-/// can't be reached, which it leaves by chance when something else comes at that moment; a simulated run would not repeat.
-const REST: Duration = Duration::from_millis(200);
+/// Backoff after a rejected call or a broken connection. openraft's own backoff ends early at random when
+/// another event arrives, which would make simulations nondeterministic.
+const BACKOFF: Duration = Duration::from_millis(200);
 
-/// See the module.
+/// Creates openraft's client for each peer.
 #[derive(Debug, Clone)]
 pub(crate) struct Clients<N> {
-    pub lines: Lines<N>,
+    pub peer_conns: PeerConnections<N>,
     pub view: View,
 }
 
@@ -37,7 +37,7 @@ impl<N: NetIo + std::fmt::Debug> RaftNetworkFactory<Types> for Clients<N> {
     type Network = Client;
 
     async fn new_client(&mut self, target: u64, node: &Member) -> Client {
-        Client { id: target, line: self.lines.to(target, node), view: self.view.clone() }
+        Client { id: target, peer_conn: self.peer_conns.to(target, node), view: self.view.clone() }
     }
 }
 
@@ -45,14 +45,14 @@ impl<N: NetIo + std::fmt::Debug> RaftNetworkFactory<Types> for Clients<N> {
 #[derive(Debug)]
 pub(crate) struct Client {
     id: u64,
-    line: Arc<Line>,
+    peer_conn: Arc<PeerConnection>,
     view: View,
 }
 
 type Failed<E = openraft::error::Infallible> = RPCError<u64, Member, RaftError<u64, E>>;
 
 impl Client {
-    /// Calls, and rests when that fails at once. Whoever called waits only as long as it said.
+    /// Calls the peer, and backs off after any failure but a timeout. openraft's own timeout still applies.
     async fn call<A: Message + Default, E: std::error::Error>(
         &self,
         kind: Kind,
@@ -60,26 +60,26 @@ impl Client {
         body: &[u8],
         option: &RPCOption,
     ) -> Result<A, Failed<E>> {
-        let error = match self.line.call(kind, head, body, option.hard_ttl()).await {
+        let error = match self.peer_conn.call(kind, head, body, option.hard_ttl()).await {
             Ok(answer) => return Ok(answer),
             Err(error) => error,
         };
         if error != CallError::Timeout {
-            tokio::time::sleep(REST).await;
+            tokio::time::sleep(BACKOFF).await;
         }
-        let text = format!("{}: {error}", self.line.node());
+        let text = format!("{}: {error}", self.peer_conn.node());
         Err(RPCError::Network(NetworkError::new(&AnyError::error(text))))
     }
 
-    /// The same of an answer that can't be believed.
-    async fn believe<A, E: std::error::Error>(&self, read: Result<A, BadMessage>) -> Result<A, Failed<E>> {
+    /// Logs an invalid response and backs off.
+    async fn validated<A, E: std::error::Error>(&self, read: Result<A, BadMessage>) -> Result<A, Failed<E>> {
         let error = match read {
             Ok(answer) => return Ok(answer),
             Err(error) => error,
         };
-        tracing::error!(node = self.line.node(), %error, "a member answers what can't be believed");
-        tokio::time::sleep(REST).await;
-        let text = format!("{} answers what can't be believed: {error}", self.line.node());
+        tracing::error!(node = self.peer_conn.node(), %error, "invalid response from a Raft member");
+        tokio::time::sleep(BACKOFF).await;
+        let text = format!("invalid response from {}: {error}", self.peer_conn.node());
         Err(RPCError::Network(NetworkError::new(&AnyError::error(text))))
     }
 }
@@ -91,7 +91,8 @@ impl RaftNetwork<Types> for Client {
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<u64>, Failed> {
         if rpc.entries.is_empty() {
-            // News of a commit is in no hurry; to apply the entry and to answer who proposed it is, and shares this thread.
+            // Let this thread apply the entry and respond to its proposer first; the commit notification is
+            // less urgent.
             tokio::task::yield_now().await;
             tokio::task::yield_now().await;
         }
@@ -105,7 +106,7 @@ impl RaftNetwork<Types> for Client {
         };
         let body = append.encode_to_vec();
         let answer = self.call(message::APPEND, &[], &body, &option).await?;
-        self.believe(read_answer(answer, &rpc)).await
+        self.validated(read_answer(answer, &rpc)).await
     }
 
     async fn install_snapshot(
@@ -116,7 +117,7 @@ impl RaftNetwork<Types> for Client {
         let install = message::Install {
             sender: Some(self.view.sender()),
             vote: Some(write_vote(&rpc.vote)),
-            // The file says when it is; the receiver looks there.
+            // The receiver reads the log time from the file.
             meta: Some(crate::types::write_meta(&rpc.meta, 0)),
             offset: rpc.offset,
             done: rpc.done,
@@ -130,7 +131,7 @@ impl RaftNetwork<Types> for Client {
             let error = RaftError::APIError(InstallSnapshotError::SnapshotMismatch(mismatch));
             return Err(RPCError::RemoteError(RemoteError::new(self.id, error)));
         }
-        let vote = self.believe(read_vote(&answer.vote)).await?;
+        let vote = self.validated(read_vote(&answer.vote)).await?;
         Ok(InstallSnapshotResponse { vote })
     }
 
@@ -143,33 +144,36 @@ impl RaftNetwork<Types> for Client {
         let body = request.encode_to_vec();
         let answer: message::VoteAnswer = self.call(message::VOTE, &[], &body, &option).await?;
         let read = || Ok((read_vote(&answer.vote)?, read_id_if(&answer.last)?));
-        let (vote, last) = self.believe(read()).await?;
+        let (vote, last) = self.validated(read()).await?;
         Ok(VoteResponse { vote, vote_granted: answer.granted, last_log_id: last })
     }
 }
 
-/// openraft believes what it is told here, so it is judged: who is higher is higher, and no part is more than was sent.
+/// Validates the response, since openraft trusts it: a higher vote must be higher, and a partial success must
+/// lie within the sent entries.
 fn read_answer(
     answer: message::AppendAnswer,
     asked: &AppendEntriesRequest<Types>,
 ) -> Result<AppendEntriesResponse<u64>, BadMessage> {
     use message::append_answer::Outcome;
-    let lie = |what: &str| BadMessage::Decode(format!("it says {what}, which can't be"));
+    let lie = |what: &str| BadMessage::Decode(format!("impossible response: {what}"));
     Ok(match answer.outcome.ok_or(BadMessage::Missing("outcome"))? {
         Outcome::Done(_) => AppendEntriesResponse::Success,
         Outcome::Part(part) => {
             let (upto, sent) = (read_id_if(&part.upto)?, asked.entries.iter().map(|entry| entry.log_id));
             if upto != asked.prev_log_id && !sent.map(Some).any(|sent| sent == upto) {
-                return Err(lie("that it has entries which were not sent"));
+                return Err(lie("it acknowledges entries that were not sent"));
             }
             AppendEntriesResponse::PartialSuccess(upto)
         }
-        Outcome::Conflict(_) if asked.prev_log_id.is_none() => return Err(lie("that nothing conflicts")),
+        Outcome::Conflict(_) if asked.prev_log_id.is_none() => {
+            return Err(lie("a conflict without a previous entry"));
+        }
         Outcome::Conflict(_) => AppendEntriesResponse::Conflict,
         Outcome::Higher(vote) => {
             let vote = read_vote(&Some(vote))?;
             if vote.partial_cmp(&asked.vote) != Some(std::cmp::Ordering::Greater) {
-                return Err(lie("that a lower vote is higher"));
+                return Err(lie("a lower vote reported as higher"));
             }
             AppendEntriesResponse::HigherVote(vote)
         }

@@ -1,17 +1,17 @@
-//! How members talk: one connection to each other one, dialled, kept, and proved to be who they say; calls of votes, entries
-//! and pieces of snapshots on it. What they say is judged before openraft hears of it.
+//! The Raft transport: an authenticated connection to each other member carries votes, entries and snapshot
+//! chunks. Messages are validated before openraft sees them.
 
 mod admit;
 pub(crate) mod ahead;
-mod answer;
 mod client;
-mod line;
+mod connection;
+mod handlers;
 mod receive;
 mod serve;
 mod view;
 
 pub(crate) use client::Clients;
-pub(crate) use line::{Line, Lines};
+pub(crate) use connection::{PeerConnection, PeerConnections};
 pub(crate) use receive::Receiver;
 pub(crate) use serve::{Server, bind};
 pub(crate) use view::View;

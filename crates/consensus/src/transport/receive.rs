@@ -1,21 +1,21 @@
-//! A snapshot on its way here, one at a time: pieces in order, bounded, and nothing is done with it before it was read whole
-//! and found right. Whatever is given up is removed with its file.
+//! Receives one snapshot at a time, in order and within a size limit, and verifies it before use. An
+//! abandoned transfer's file is removed.
 
 use std::time::Duration;
 
-use node::Home;
+use node::Placement;
 use tokio::time::Instant;
 use wire::code::{self, Code};
 
-use crate::machine::{Shelf, SnapshotError, SnapshotFile, verify};
+use crate::machine::{SnapshotError, SnapshotFile, SnapshotStore, verify};
 use crate::types::{Ballot, Meta};
 
-/// A snapshot of which no piece came for so long is given up.
+/// A transfer is abandoned after this long without a chunk.
 const IDLE: Duration = Duration::from_secs(30);
 
-/// One that has begun.
+/// A transfer in progress.
 #[derive(Debug)]
-struct Coming {
+struct Transfer {
     vote: Ballot,
     id: String,
     at: u64,
@@ -23,33 +23,33 @@ struct Coming {
     heard: Instant,
 }
 
-/// See the module.
+/// Assembles incoming snapshots.
 #[derive(Debug)]
 pub(crate) struct Receiver {
-    shelf: Shelf,
-    home: Home,
-    coming: Option<Coming>,
+    snapshots: SnapshotStore,
+    home: Placement,
+    transfer: Option<Transfer>,
 }
 
-/// What is to be done after a piece.
+/// The outcome of receiving a chunk.
 #[derive(Debug)]
 pub(crate) enum Step {
     /// Wait for the next.
     More,
-    /// This piece does not follow the one before.
+    /// The chunk is out of sequence.
     Restart,
-    /// It is whole and right.
+    /// The snapshot is complete and verified.
     Whole(SnapshotFile),
 }
 
-/// Why a snapshot was given up.
+/// Why a snapshot was rejected.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Rejected {
     #[error(transparent)]
     Snapshot(#[from] SnapshotError),
-    #[error("the disk fails: {0}")]
+    #[error("failed to write the snapshot: {0}")]
     Io(#[from] std::io::Error),
-    #[error("it is another snapshot than was announced")]
+    #[error("the snapshot does not match its announced metadata")]
     Other,
 }
 
@@ -67,11 +67,11 @@ impl Rejected {
 }
 
 impl Receiver {
-    pub fn new(shelf: Shelf, home: Home) -> Self {
-        Self { shelf, home, coming: None }
+    pub fn new(snapshots: SnapshotStore, home: Placement) -> Self {
+        Self { snapshots, home, transfer: None }
     }
 
-    /// Takes a piece of the snapshot that `meta` describes, from who has this vote.
+    /// Receives a chunk of the snapshot `meta` from the leader with `vote`.
     pub async fn piece(
         &mut self,
         vote: Ballot,
@@ -82,29 +82,32 @@ impl Receiver {
     ) -> Result<Step, Rejected> {
         let (id, heard) = (&meta.snapshot_id, Instant::now());
         if offset == 0 {
-            // What was coming is removed first: two are never there at once.
-            self.coming = None;
-            let draft = self.shelf.draft()?;
-            self.coming = Some(Coming { vote, id: id.clone(), at: 0, draft, heard });
+            // Remove the previous draft first, so that two never coexist.
+            self.transfer = None;
+            let draft = self.snapshots.draft()?;
+            self.transfer = Some(Transfer { vote, id: id.clone(), at: 0, draft, heard });
         }
-        let follows = |coming: &&mut Coming| coming.vote == vote && coming.id == *id && coming.at == offset;
-        let Some(coming) = self.coming.as_mut().filter(follows) else {
-            self.coming = None;
+        let follows =
+            |transfer: &&mut Transfer| transfer.vote == vote && transfer.id == *id && transfer.at == offset;
+        let Some(transfer) = self.transfer.as_mut().filter(follows) else {
+            self.transfer = None;
             return Ok(Step::Restart);
         };
-        if let Err(error) = coming.draft.append(bytes) {
-            self.coming = None;
+        if let Err(error) = transfer.draft.append(bytes) {
+            self.transfer = None;
             return Err(error.into());
         }
-        (coming.at, coming.heard) = (offset + bytes.len() as u64, heard);
+        (transfer.at, transfer.heard) = (offset + bytes.len() as u64, heard);
         if !done {
             return Ok(Step::More);
         }
-        let Some(Coming { mut draft, .. }) = self.coming.take() else { return Ok(Step::Restart) };
+        let Some(Transfer { mut draft, .. }) = self.transfer.take() else { return Ok(Step::Restart) };
         let check = move || verify(&mut draft).map(|(meta, _)| (meta, draft));
         let (found, draft) = match self.home {
-            Home::Here => check()?,
-            Home::Threads => tokio::task::spawn_blocking(check).await.map_err(std::io::Error::other)??,
+            Placement::Here => check()?,
+            Placement::Threads => {
+                tokio::task::spawn_blocking(check).await.map_err(std::io::Error::other)??
+            }
         };
         if found != *meta {
             return Err(Rejected::Other);
@@ -112,11 +115,11 @@ impl Receiver {
         Ok(Step::Whole(draft))
     }
 
-    /// Gives up what nobody goes on with.
+    /// Abandons an idle transfer.
     pub fn tick(&mut self) {
-        if self.coming.as_ref().is_some_and(|coming| coming.heard.elapsed() >= IDLE) {
-            tracing::warn!("a snapshot that was coming has stopped; it is given up");
-            self.coming = None;
+        if self.transfer.as_ref().is_some_and(|transfer| transfer.heard.elapsed() >= IDLE) {
+            tracing::warn!("incoming snapshot transfer timed out; discarding it");
+            self.transfer = None;
         }
     }
 }

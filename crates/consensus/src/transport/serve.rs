@@ -1,4 +1,4 @@
-//! The connections that other members dial: who they are is proved, what they say is judged and given to openraft.
+//! Incoming connections: authenticates peers, and validates their calls before passing them to openraft.
 
 use std::io;
 use std::net::SocketAddr;
@@ -8,11 +8,11 @@ use std::time::Duration;
 
 use base::Generation;
 use bytes::Bytes;
-use net::hello::{self, HELLO_TIMEOUT, HelloError, Ours};
+use net::admission::{HandshakeLimit, HandshakeSlot};
+use net::hello::{self, HELLO_TIMEOUT, HelloError, LocalIdentity};
 use net::inbox::SCRATCH_BYTES;
 use net::io::is_transient;
 use net::link::{Closed, Handler, Link};
-use net::strangers::{Place, Strangers};
 use net::tls::HANDSHAKE_TIMEOUT;
 use net::{NetIo, Peer, Secured, Security};
 use openraft::Raft;
@@ -30,29 +30,29 @@ use super::admit::{Known, Refused};
 use super::answer;
 use super::receive::Receiver;
 use super::view::View;
-use crate::election::Standing;
+use crate::disk_space::DiskSpace;
+use crate::election::ElectionState;
 use crate::log::Log;
-use crate::room::Room;
 use crate::types::{Ballot, Types};
 
-/// Connections that have not said yet who they are, in all and from one address.
-const STRANGERS_MAX: usize = 64;
-const STRANGERS_PER_ADDRESS_MAX: usize = 16;
-/// Calls of one connection that are worked on; more are refused. A member has two or three.
+/// Maximum pending handshakes, in total and per address.
+const HANDSHAKES_MAX: usize = 64;
+const HANDSHAKES_PER_ADDRESS_MAX: usize = 16;
+/// Maximum concurrent calls per connection. A member normally has two or three.
 const RUNNING_MAX: usize = 16;
-/// How long accepting rests when the system has no room for another connection.
-const REST: Duration = Duration::from_millis(50);
-/// How often what has stopped coming is looked for.
+/// Backoff after an accept error.
+const BACKOFF: Duration = Duration::from_millis(50);
+/// Interval of the check for idle snapshot transfers.
 const TICK: Duration = Duration::from_secs(5);
 
-/// What all connections share.
+/// State shared by all connections.
 pub(crate) struct Server {
     pub raft: Raft<Types>,
     pub log: Log,
     pub view: View,
     pub security: Security,
-    pub ours: Ours,
-    pub room: Room,
+    pub ours: LocalIdentity,
+    pub room: DiskSpace,
     pub(super) receiver: Mutex<Receiver>,
     connections: AtomicU64,
 }
@@ -63,21 +63,21 @@ impl Server {
         log: Log,
         view: View,
         security: Security,
-        ours: Ours,
-        room: Room,
+        ours: LocalIdentity,
+        room: DiskSpace,
         receiver: Receiver,
     ) -> Arc<Self> {
         let (receiver, connections) = (Mutex::new(receiver), AtomicU64::new(1));
         Arc::new(Self { raft, log, view, security, ours, room, receiver, connections })
     }
 
-    /// Where the member stands now. Errors: it has stopped.
-    pub async fn standing(&self) -> Result<Standing, Fatal<u64>> {
+    /// Returns the member's election state, or an error if it has stopped.
+    pub async fn election_state(&self) -> Result<ElectionState, Fatal<u64>> {
         let looked = self.raft.with_raft_state(|state| {
             (*state.vote_ref(), state.vote_last_modified(), state.server_state.is_leader())
         });
         let (vote, heard, leads) = looked.await?;
-        Ok(Standing {
+        Ok(ElectionState {
             member: self.view.member,
             vote,
             quiet: heard.map_or(Duration::MAX, |heard| heard.elapsed()),
@@ -90,14 +90,14 @@ impl Server {
         })
     }
 
-    /// Whether what `peer` says is taken.
+    /// Authorizes a message from `peer`.
     pub(super) fn admit(
         &self,
         peer: &Peer,
         sender: &Option<message::Sender>,
         vote: &Ballot,
     ) -> Result<(), Refused> {
-        let missing = || (&code::BAD_MESSAGE, "a message does not say who sent it".to_owned());
+        let missing = || (&code::BAD_MESSAGE, "the message has no sender".to_owned());
         let sender = sender.as_ref().ok_or_else(missing)?;
         let membership = self.view.membership();
         let known =
@@ -105,10 +105,10 @@ impl Server {
         known.admit(&peer.node, sender, vote)
     }
 
-    /// Takes connections until it is stopped.
+    /// Accepts connections until stopped.
     pub async fn run<N: NetIo>(self: Arc<Self>, net: N, listener: N::Listener, stop: CancellationToken) {
         let mut connections = JoinSet::new();
-        let strangers = Strangers::new(STRANGERS_MAX, STRANGERS_PER_ADDRESS_MAX);
+        let strangers = HandshakeLimit::new(HANDSHAKES_MAX, HANDSHAKES_PER_ADDRESS_MAX);
         let mut tick = tokio::time::interval(TICK);
         loop {
             tokio::select! {
@@ -117,26 +117,26 @@ impl Server {
                 _ = tick.tick() => self.receiver.lock().await.tick(),
                 Some(joined) = connections.join_next(), if !connections.is_empty() => {
                     if let Err(error) = joined {
-                        tracing::error!(%error, "a member's connection panicked");
+                        tracing::error!(%error, "Raft connection task panicked");
                     }
                 }
                 accepted = net.accept(&listener) => match accepted {
                     Ok((stream, addr)) => match strangers.enter(addr.ip()) {
                         Ok(place) => drop(connections.spawn(self.clone().serve(stream, addr, place))),
-                        Err(full) => tracing::debug!(%addr, cause = full.label(), "a connection was refused"),
+                        Err(full) => tracing::debug!(%addr, cause = full.label(), "rejected a Raft connection"),
                     },
                     Err(error) => {
                         if !is_transient(&error) {
-                            tracing::error!(%error, "accepting fails");
+                            tracing::error!(%error, "failed to accept a Raft connection; retrying");
                         }
-                        tokio::time::sleep(REST).await;
+                        tokio::time::sleep(BACKOFF).await;
                     }
                 },
             }
         }
     }
 
-    async fn serve<S>(self: Arc<Self>, stream: S, addr: SocketAddr, place: Place)
+    async fn serve<S>(self: Arc<Self>, stream: S, addr: SocketAddr, place: HandshakeSlot)
     where
         S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
     {
@@ -147,7 +147,7 @@ impl Server {
             Ok(greeted) => greeted,
             Err(error) => {
                 if let Some(not_logged) = log.turn() {
-                    tracing::warn!(%addr, %error, not_logged, "a node was not let into the group");
+                    tracing::warn!(%addr, %error, not_logged, "rejected a Raft peer: handshake failed");
                 }
                 return;
             }
@@ -158,15 +158,15 @@ impl Server {
         let mut handler = Member { server: self, link: link.clone(), running: Arc::default() };
         let mut scratch = vec![0; SCRATCH_BYTES];
         let closed = net::link::serve(&link, &mut read, &mut scratch, &mut handler).await;
-        tracing::debug!(node = %link.peer.node, %closed, "a connection from a member is over");
+        tracing::debug!(node = %link.peer.node, %closed, "Raft connection closed");
     }
 
-    /// TLS and hello. The place among the strangers is free when it ends.
+    /// Runs TLS and hello, then frees the handshake slot.
     async fn greet<S>(
         &self,
         stream: S,
         addr: SocketAddr,
-        _place: Place,
+        _place: HandshakeSlot,
     ) -> Result<(Secured<S>, Peer), HelloError>
     where
         S: AsyncRead + AsyncWrite + Unpin,
@@ -178,14 +178,14 @@ impl Server {
     }
 }
 
-/// One connection of a member, or of who would like to be one.
+/// The handler of one incoming connection.
 struct Member {
     server: Arc<Server>,
     link: Link,
     running: Arc<AtomicUsize>,
 }
 
-/// One more call that is worked on, until it is dropped.
+/// Counts a call in progress until dropped.
 struct Running(Arc<AtomicUsize>);
 
 impl Drop for Running {
@@ -198,44 +198,44 @@ impl Handler for Member {
     fn frame(&mut self, frame: Frame<'_>) -> Result<(), Closed> {
         let (kind, call) = (frame.meta.kind, frame.meta.call);
         if !(message::VOTE..=message::POLL).contains(&kind) {
-            let text = format!("kind {} is not said to a member of a group", kind.0);
+            let text = format!("unexpected message kind {} on a Raft connection", kind.0);
             return Err(Closed::Refused { code: &code::BAD_MESSAGE, text });
         }
         let running = Running(self.running.clone());
         if running.0.fetch_add(1, Ordering::Relaxed) >= RUNNING_MAX {
-            // A full outbox of refusals is no use to anybody; the caller's deadline ends the call.
-            let _ = self.link.refuse(call, &code::BUSY, "too many calls are worked on");
+            // If the send buffer is full, the caller times out.
+            let _ = self.link.refuse(call, &code::BUSY, "too many concurrent calls");
             return Ok(());
         }
         let (head, body) = (Bytes::copy_from_slice(frame.head), Bytes::copy_from_slice(frame.body));
         let (server, link) = (self.server.clone(), self.link.clone());
         tokio::spawn(async move {
             let _running = running;
-            let answered = answer::answer(&server, &link.peer, kind, head, body).await;
+            let answered = handlers::answer(&server, &link.peer, kind, head, body).await;
             let queued = match answered {
                 Ok(answer) => link.reply_bytes(call, &answer),
                 Err((code, text)) => {
-                    tracing::debug!(node = %link.peer.node, code = code.name, text, "a message was refused");
+                    tracing::debug!(node = %link.peer.node, code = code.name, text, "rejected a Raft message");
                     link.refuse(call, code, text)
                 }
             };
             if queued.is_err() {
-                // The caller learns it by its deadline.
-                tracing::debug!(node = %link.peer.node, "an answer could not be queued");
+                // The caller will time out.
+                tracing::debug!(node = %link.peer.node, "failed to queue a Raft response");
             }
         });
         Ok(())
     }
 }
 
-/// Binds where the group listens. Errors: the system's, with the address.
+/// Binds the Raft listener and returns its address.
 pub(crate) async fn bind<N: NetIo>(net: &N, addr: SocketAddr) -> io::Result<(N::Listener, SocketAddr)> {
     let listener = net.bind(addr).await?;
     let addr = net.local_addr(&listener)?;
     Ok((listener, addr))
 }
 
-/// As bytes, whichever it is.
+/// Encodes any message.
 pub(super) fn encode(message: &impl Message) -> Vec<u8> {
     message.encode_to_vec()
 }

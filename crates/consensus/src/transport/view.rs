@@ -1,5 +1,4 @@
-//! What the ways in and out know of the member: whom it counts as members and whom it follows. There is nothing to know
-//! before it runs.
+//! The transport's view of the member: its membership and leader. Empty until openraft runs.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -9,19 +8,19 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use wire::raft::Sender;
 
-use crate::election::Waits;
+use crate::election::JoinBlocked;
 use crate::types::{Ballot, Id, Member, Members, write_id};
 
 type Metrics = RaftMetrics<u64, Member>;
 
-/// See the module. A clone is the same view.
+/// A cloneable view of a member's Raft state.
 #[derive(Debug, Clone)]
 pub(crate) struct View {
     pub group: Arc<str>,
     pub member: u64,
     metrics: Arc<OnceLock<watch::Receiver<Metrics>>>,
     mute: Arc<AtomicBool>,
-    waits: Arc<Mutex<Option<Waits>>>,
+    waits: Arc<Mutex<Option<JoinBlocked>>>,
     lapsed: Arc<Mutex<Option<Ballot>>>,
 }
 
@@ -37,9 +36,9 @@ impl View {
         }
     }
 
-    /// From now on it sees.
+    /// Attaches openraft's metrics.
     pub fn see(&self, metrics: watch::Receiver<Metrics>) {
-        // It is told once, by the only one who starts the member.
+        // Set only once, at startup.
         let _ = self.metrics.set(metrics);
     }
 
@@ -51,30 +50,31 @@ impl View {
         self.metrics.get()?.borrow().current_leader
     }
 
-    /// Says under which vote a leader has fallen silent, if one has.
+    /// Records the vote whose leader has become unresponsive, if any.
     pub fn lapse(&self, vote: Option<Ballot>) {
         *self.lapsed.lock() = vote;
     }
 
-    /// Who leads, as others are told. openraft names the last one until the term changes, which without a majority is never.
+    /// The leader to report. openraft names the last one until the term changes, which never happens without
+    /// a quorum.
     pub fn leader(&self, metrics: &Metrics) -> Option<Member> {
         let lapsed = *self.lapsed.lock() == Some(metrics.vote);
         let leader = metrics.current_leader.filter(|_| !lapsed)?;
         metrics.membership_config.membership().get_node(&leader).cloned()
     }
 
-    /// Whether `member` is known to be one without a vote, and not known to have any entry.
+    /// Whether `member` is a learner with no replicated entry yet.
     pub fn is_newcomer(&self, member: u64) -> bool {
         self.membership().membership().learner_ids().any(|learner| learner == member)
             && self.matched(member).is_none()
     }
 
-    /// The last entry that `member` is known to have; only whoever leads knows.
+    /// Leader only: the last entry replicated to `member`.
     pub fn matched(&self, member: u64) -> Option<Id> {
         *self.metrics.get()?.borrow().replication.as_ref()?.get(&member)?
     }
 
-    /// While it is mute it does not say that it leads.
+    /// Suspends or resumes heartbeats.
     pub fn mute(&self, mute: bool) {
         self.mute.store(mute, Ordering::Release);
     }
@@ -83,23 +83,23 @@ impl View {
         self.mute.load(Ordering::Acquire)
     }
 
-    /// Why it takes no part yet, for operators.
-    pub fn waits(&self) -> Option<Waits> {
+    /// Why the member has not joined yet, for operators.
+    pub fn waits(&self) -> Option<JoinBlocked> {
         self.waits.lock().clone()
     }
 
-    /// Says what [`waits`](Self::waits) answers; each new reason is logged.
-    pub fn wait_for(&self, why: Option<Waits>) {
+    /// Sets [`waits`](Self::waits), and logs each new reason.
+    pub fn wait_for(&self, why: Option<JoinBlocked>) {
         let mut waits = self.waits.lock();
         if *waits != why
             && let Some(why) = &why
         {
-            tracing::info!(group = &*self.group, %why, "this member takes no part yet");
+            tracing::info!(group = &*self.group, %why, "waiting to join the Raft group");
         }
         *waits = why;
     }
 
-    /// How this member introduces what it says.
+    /// The sender header of this member's messages.
     pub fn sender(&self) -> Sender {
         Sender {
             group: self.group.to_string(),

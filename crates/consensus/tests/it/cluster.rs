@@ -1,4 +1,4 @@
-//! Members as production runs them: threads, sockets on loopback, sled.
+//! Helpers that run members as in production: threads, loopback sockets and sled.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -8,10 +8,10 @@ use std::time::Duration;
 use base::NodeId;
 use bytes::Bytes;
 use consensus::machine::files::Folder;
-use consensus::{Config, Env, Error, Group, LogError, Member, Room, StartError, Status, Storage};
+use consensus::{Config, DiskSpace, Env, Error, Group, LogError, Member, StartError, Status, Storage};
 use net::hello::Role;
 use net::{Security, Tcp};
-use node::Home;
+use node::Placement;
 use store::{Kind, Options};
 use tempfile::TempDir;
 
@@ -19,46 +19,50 @@ use crate::ledger::Ledger;
 
 pub const SOON: Duration = Duration::from_secs(20);
 
-/// One member's place.
-pub struct Place {
+/// A member's identity, data directory and address.
+pub struct MemberSetup {
     pub member: Member,
     pub dir: PathBuf,
     pub listen: SocketAddr,
 }
 
-/// Places of members of these names, on free ports.
-pub fn places(dir: &TempDir, names: &[&str]) -> Vec<Place> {
+/// Allocates a directory and a free port for each name.
+pub fn places(dir: &TempDir, names: &[&str]) -> Vec<MemberSetup> {
     let place = |name: &&str| {
         let listen = net::port::reserve().unwrap();
         let member = Member { node: (*name).to_owned(), address: listen.to_string() };
-        Place { member, dir: dir.path().join(name), listen }
+        MemberSetup { member, dir: dir.path().join(name), listen }
     };
     names.iter().map(place).collect()
 }
 
-pub fn members(places: &[Place]) -> Vec<Member> {
+pub fn members(places: &[MemberSetup]) -> Vec<Member> {
     places.iter().map(|place| place.member.clone()).collect()
 }
 
-fn storage(dir: &Path, room: Room) -> Result<Storage, LogError> {
+fn storage(dir: &Path, room: DiskSpace) -> Result<Storage, LogError> {
     let opened = store::open(&dir.join("log"), Kind::Sled, &Options::default())?;
     let files = Arc::new(Folder::new(dir.join("snapshots")).unwrap());
     Ok(Storage { store: opened.store, files, room, path: dir.to_owned() })
 }
 
-pub async fn start(place: &Place, founders: &[Member], config: Config) -> Result<Group<Ledger>, StartError> {
-    start_in(place, founders, config, Room::endless()).await
+pub async fn start(
+    place: &MemberSetup,
+    founders: &[Member],
+    config: Config,
+) -> Result<Group<Ledger>, StartError> {
+    start_in(place, founders, config, DiskSpace::endless()).await
 }
 
 pub async fn start_in(
-    place: &Place,
+    place: &MemberSetup,
     founders: &[Member],
     config: Config,
-    room: Room,
+    room: DiskSpace,
 ) -> Result<Group<Ledger>, StartError> {
     let env = Env {
         net: Tcp,
-        home: Home::Threads,
+        home: Placement::Threads,
         cluster: "c".into(),
         node: NodeId::new(&place.member.node).unwrap(),
         role: Role::Arbiter,
@@ -70,18 +74,18 @@ pub async fn start_in(
     Group::start(config, env, Ledger::default()).await
 }
 
-/// Waits until one of them leads.
+/// Waits for a leader.
 pub async fn leader(groups: &[Group<Ledger>]) -> Group<Ledger> {
     let leads = |status: &Status| status.leader.is_some();
     let status = groups[0].wait(SOON, leads).await.unwrap();
     let leader = status.leader.unwrap().node;
     let group = groups.iter().find(|group| group.status().node == leader).unwrap();
-    // It may have heard later than the others that it was elected.
+    // The leader may learn of its election later than the followers.
     group.wait(SOON, |status| status.leader.as_ref().is_some_and(|l| l.node == leader)).await.unwrap();
     group.clone()
 }
 
-/// Has it done by whoever leads; what was certainly not done is asked for again.
+/// Proposes on the leader, retrying errors that had no effect.
 pub async fn propose(groups: &[Group<Ledger>], command: &Bytes) -> u64 {
     loop {
         let group = leader(groups).await;
@@ -89,7 +93,7 @@ pub async fn propose(groups: &[Group<Ledger>], command: &Bytes) -> u64 {
             Ok(sum) => return sum,
             Err(Error::NotLeader { .. } | Error::NoQuorum | Error::Busy) => {
                 let known = group.status();
-                // Until it knows more.
+                // Wait for its status to change.
                 drop(group.wait(Duration::from_millis(500), |status| *status != known).await);
             }
             Err(error) => panic!("{error}"),

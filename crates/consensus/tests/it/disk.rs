@@ -1,4 +1,4 @@
-//! A disk that does what a test says: waits to be let, fails, is full, loses what was not flushed.
+//! A mock disk that can block, fail, fill up and lose unflushed writes.
 
 use std::ops::Bound;
 use std::sync::Arc;
@@ -7,66 +7,66 @@ use bytes::Bytes;
 use parking_lot::{Condvar, Mutex};
 use store::{Batch, Durability, Each, Memory, Store, StoreError};
 
-/// What the next writes meet.
+/// How the next writes behave.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Mood {
-    Well,
-    /// Waits for another mood.
+pub enum DiskMode {
+    Healthy,
+    /// Blocks until the mode changes.
     Stuck,
     Broken,
     Full,
 }
 
-/// What becomes of the write in which a machine dies.
+/// The fate of the write during which the machine crashes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Trap {
+pub enum CrashPoint {
     Lost,
-    /// It is on the disk, and nobody has heard.
+    /// Persisted but not acknowledged.
     Kept,
-    /// Somebody may have heard.
+    /// Persisted and possibly acknowledged.
     Told,
 }
 
 #[derive(Debug, Default)]
-struct Traps {
-    /// Durable writes until the trap is sprung.
+struct CrashPlan {
+    /// Durable writes left until the crash.
     left: u64,
-    trap: Option<Trap>,
+    trap: Option<CrashPoint>,
     sprung: bool,
 }
 
 #[derive(Debug)]
 pub struct Disk {
-    traps: Mutex<Traps>,
+    traps: Mutex<CrashPlan>,
     pub memory: Memory,
-    mood: Mutex<Mood>,
+    mode: Mutex<DiskMode>,
     changed: Condvar,
-    /// How durable each write was, and its changes.
+    /// Durability and change count of each write.
     writes: Mutex<Vec<(Durability, usize)>>,
 }
 
 impl Disk {
-    pub fn new(mood: Mood) -> Arc<Self> {
-        let (memory, mood) = (Memory::default(), Mutex::new(mood));
+    pub fn new(mode: DiskMode) -> Arc<Self> {
+        let (memory, mode) = (Memory::default(), Mutex::new(mode));
         Arc::new(Self {
             traps: Mutex::default(),
             memory,
-            mood,
+            mode,
             changed: Condvar::new(),
             writes: Mutex::default(),
         })
     }
 
-    /// Of the machine that is started again, too.
-    pub fn set(&self, mood: Mood) {
+    /// Sets the mode and disarms the crash point, as on a restart.
+    pub fn set(&self, mode: DiskMode) {
         self.traps.lock().trap = None;
-        *self.mood.lock() = mood;
+        *self.mode.lock() = mode;
         self.changed.notify_all();
     }
 
-    /// The durable write of this number, from now on, is the last one.
-    pub fn trap(&self, number: u64, trap: Trap) {
-        *self.traps.lock() = Traps { left: number, trap: Some(trap), sprung: false };
+    /// Crashes during the `number`th durable write from now.
+    pub fn trap(&self, number: u64, trap: CrashPoint) {
+        *self.traps.lock() = CrashPlan { left: number, trap: Some(trap), sprung: false };
     }
 
     pub fn sprung(&self) -> bool {
@@ -74,7 +74,7 @@ impl Disk {
     }
 
     /// Whether the machine dies in this write.
-    fn dies(&self, durability: Durability) -> Option<Trap> {
+    fn dies(&self, durability: Durability) -> Option<CrashPoint> {
         let mut traps = self.traps.lock();
         traps.trap?;
         if durability == Durability::Durable {
@@ -87,13 +87,13 @@ impl Disk {
         traps.trap
     }
 
-    /// Durable writes so far, by their numbers of changes.
+    /// The change count of each durable write so far.
     pub fn durable(&self) -> Vec<usize> {
         let writes = self.writes.lock();
         writes.iter().filter(|(durability, _)| *durability == Durability::Durable).map(|(_, n)| *n).collect()
     }
 
-    /// All records, as they stand.
+    /// All current records.
     pub fn records(&self) -> Vec<(Vec<u8>, Vec<u8>)> {
         let mut records = Vec::new();
         store::range_prefix(&self.memory, b"", |key, value| records.push((key.to_vec(), value.to_vec())))
@@ -103,7 +103,7 @@ impl Disk {
 
     /// A disk with exactly these records.
     pub fn with(records: &[(Vec<u8>, Vec<u8>)]) -> Arc<Self> {
-        let disk = Self::new(Mood::Well);
+        let disk = Self::new(DiskMode::Healthy);
         let mut batch = Batch::default();
         for (key, value) in records {
             batch.put(key.clone(), value.clone());
@@ -123,21 +123,21 @@ impl Store for Disk {
     }
 
     fn write(&self, batch: &Batch, durability: Durability) -> Result<(), StoreError> {
-        let mut mood = self.mood.lock();
-        self.changed.wait_while(&mut mood, |mood| *mood == Mood::Stuck);
+        let mut mode = self.mode.lock();
+        self.changed.wait_while(&mut mode, |mode| *mode == DiskMode::Stuck);
         let path = "/disk".into();
-        match *mood {
-            Mood::Broken => Err(StoreError::Io { path, text: "it is broken".into() }),
-            Mood::Full => Err(StoreError::Full { path }),
-            Mood::Well | Mood::Stuck => {
+        match *mode {
+            DiskMode::Broken => Err(StoreError::Io { path, text: "it is broken".into() }),
+            DiskMode::Full => Err(StoreError::Full { path }),
+            DiskMode::Healthy | DiskMode::Stuck => {
                 let dies = self.dies(durability);
                 let dead = || StoreError::Io { path: "/disk".into(), text: "the power went".into() };
-                if dies == Some(Trap::Lost) {
+                if dies == Some(CrashPoint::Lost) {
                     return Err(dead());
                 }
                 self.writes.lock().push((durability, batch.len()));
                 self.memory.write(batch, durability)?;
-                if dies == Some(Trap::Kept) { Err(dead()) } else { Ok(()) }
+                if dies == Some(CrashPoint::Kept) { Err(dead()) } else { Ok(()) }
             }
         }
     }

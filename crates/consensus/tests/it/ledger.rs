@@ -1,4 +1,4 @@
-//! A machine for tests: accounts to which numbers are added, and the order in which that was done.
+//! A test state machine: counters per account, and a hash of the command order.
 
 use std::collections::BTreeMap;
 use std::io::{self, Read};
@@ -7,11 +7,11 @@ use base::{Mono, hash};
 use bytes::Bytes;
 use consensus::{Machine, View};
 
-/// See the module.
+/// Counters per account.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Ledger {
     pub sums: BTreeMap<String, u64>,
-    /// Of all commands so far: equal when they were the same in the same order at the same times.
+    /// Hash of all commands, their order and their times.
     pub order: u64,
     pub count: u64,
 }
@@ -43,7 +43,7 @@ impl Machine for Ledger {
     fn restored(&self, from: &mut dyn Read) -> io::Result<Self> {
         let mut text = String::new();
         from.read_to_string(&mut text)?;
-        let bad = || io::Error::new(io::ErrorKind::InvalidData, "it is no ledger");
+        let bad = || io::Error::new(io::ErrorKind::InvalidData, "not a ledger");
         let mut lines = text.lines().map(|line| line.split_once(' ').ok_or_else(bad));
         let number = |text: &str| text.parse::<u64>().map_err(|_| bad());
         let (order, count) = lines.next().ok_or_else(bad)??;

@@ -1,23 +1,23 @@
-//! The log over a disk that waits, fails, fills up, forgets and is damaged.
+//! Tests of the log on a disk that blocks, fails, fills up, loses writes or is corrupt.
 
 use std::path::Path;
 use std::sync::Arc;
 
 use consensus::log::READ_BYTES_MAX;
 use consensus::{Commands, Log, LogError, Owner, Types};
-use node::Home;
+use node::Placement;
 use openraft::storage::{RaftLogStorage, RaftLogStorageExt};
 use openraft::{CommittedLeaderId, Entry, EntryPayload, LogId, RaftLogReader, Vote};
 use store::{Batch, Durability, Kind, Options};
 
-use crate::disk::{Disk, Mood};
+use crate::disk::{Disk, DiskMode};
 
 fn owner() -> Owner {
     Owner { group: "g".into(), node: "n".into() }
 }
 
 fn open(disk: &Arc<Disk>) -> Result<Log, LogError> {
-    Log::open(disk.clone(), Path::new("/log"), &owner(), Home::Threads)
+    Log::open(disk.clone(), Path::new("/log"), &owner(), Placement::Threads)
 }
 
 fn id(index: u64) -> LogId<u64> {
@@ -44,8 +44,8 @@ async fn indexes(log: &mut Log) -> Vec<u64> {
 
 /// Holds: A67.
 #[tokio::test]
-async fn what_is_said_to_be_written_survives_a_power_cut() {
-    let disk = Disk::new(Mood::Well);
+async fn acknowledged_writes_survive_power_loss() {
+    let disk = Disk::new(DiskMode::Healthy);
     let mut log = open(&disk).unwrap();
     append(&log, 0..3).await.unwrap();
     log.save_vote(&Vote::new(3, 9)).await.unwrap();
@@ -57,13 +57,13 @@ async fn what_is_said_to_be_written_survives_a_power_cut() {
     assert_eq!(log.try_get_log_entries(1..).await.unwrap(), [entry(1, 10), entry(2, 10)]);
 }
 
-/// While the disk is busy, what comes waits, and goes out with one write, in order. A vote is one of them.
+/// Entries and votes queued while the disk is busy share one write.
 #[tokio::test]
-async fn what_waits_is_written_at_once_and_told_in_order() {
-    let disk = Disk::new(Mood::Well);
+async fn queued_writes_are_batched_and_acked_in_order() {
+    let disk = Disk::new(DiskMode::Healthy);
     let log = open(&disk).unwrap();
     let before = disk.durable().len();
-    disk.set(Mood::Stuck);
+    disk.set(DiskMode::Stuck);
     let (told, mut tell) = tokio::sync::mpsc::channel(10);
     for n in 0..5 {
         let (mut log, told) = (log.clone(), told.clone());
@@ -74,12 +74,12 @@ async fn what_waits_is_written_at_once_and_told_in_order() {
             }
             told.send(n).await.unwrap();
         });
-        // Its turn to be queued.
+        // Let the task queue its write.
         tokio::task::yield_now().await;
     }
     let early = tell.try_recv();
-    disk.set(Mood::Well);
-    assert!(early.is_err(), "told before it was written");
+    disk.set(DiskMode::Healthy);
+    assert!(early.is_err(), "acknowledged before it was written");
     for n in 0..5 {
         assert_eq!(tell.recv().await, Some(n));
     }
@@ -91,31 +91,30 @@ async fn what_waits_is_written_at_once_and_told_in_order() {
 
 #[tokio::test]
 async fn entries_can_be_read_before_they_are_durable() {
-    let disk = Disk::new(Mood::Well);
+    let disk = Disk::new(DiskMode::Healthy);
     let mut log = open(&disk).unwrap();
-    disk.set(Mood::Stuck);
+    disk.set(DiskMode::Stuck);
     let writing = tokio::spawn({
         let log = log.clone();
         async move { append(&log, 0..2).await }
     });
     tokio::task::yield_now().await;
     assert_eq!(indexes(&mut log).await, [0, 1]);
-    disk.set(Mood::Well);
+    disk.set(DiskMode::Healthy);
     writing.await.unwrap().unwrap();
 }
 
-/// After an error of the disk nothing more is acknowledged, also when the disk is well again; what was acknowledged before is
-/// there at the next start.
+/// This holds even if the disk recovers. Earlier acknowledged writes survive.
 #[tokio::test]
-async fn after_an_error_nothing_is_acknowledged_until_it_is_opened_again() {
-    for (mood, full) in [(Mood::Broken, false), (Mood::Full, true)] {
-        let disk = Disk::new(Mood::Well);
+async fn write_error_fails_the_log_until_reopened() {
+    for (mode, full) in [(DiskMode::Broken, false), (DiskMode::Full, true)] {
+        let disk = Disk::new(DiskMode::Healthy);
         let mut log = open(&disk).unwrap();
         append(&log, 0..2).await.unwrap();
-        disk.set(mood);
+        disk.set(mode);
         append(&log, 2..3).await.unwrap_err();
         assert_eq!(matches!(log.failed(), Some(LogError::Full { .. })), full);
-        disk.set(Mood::Well);
+        disk.set(DiskMode::Healthy);
         append(&log, 3..4).await.unwrap_err();
         log.save_vote(&Vote::new(3, 9)).await.unwrap_err();
         log.purge(id(0)).await.unwrap_err();
@@ -128,8 +127,8 @@ async fn after_an_error_nothing_is_acknowledged_until_it_is_opened_again() {
 
 /// Holds: D57.
 #[tokio::test]
-async fn a_flipped_byte_or_a_missing_record_refuses_to_open_and_is_named() {
-    let disk = Disk::new(Mood::Well);
+async fn corrupt_or_missing_record_fails_open() {
+    let disk = Disk::new(DiskMode::Healthy);
     let mut log = open(&disk).unwrap();
     append(&log, 0..3).await.unwrap();
     log.clone().blocking_append([entry(3, 20_000)]).await.unwrap();
@@ -169,10 +168,10 @@ async fn a_flipped_byte_or_a_missing_record_refuses_to_open_and_is_named() {
     assert!(open(&Disk::with(&records)).is_ok());
 }
 
-/// From memory and from the disk: a read for a follower ends at half a megabyte, and gives one entry at least.
+/// Cached or not, a read for a follower stops at 512 KiB but returns at least one entry.
 #[tokio::test]
-async fn reads_end_by_bytes() {
-    let disk = Disk::new(Mood::Well);
+async fn reads_are_limited_by_bytes() {
+    let disk = Disk::new(DiskMode::Healthy);
     let log = open(&disk).unwrap();
     log.clone().blocking_append((0..20).map(|index| entry(index, 100_000))).await.unwrap();
     log.clone().blocking_append([entry(20, 2 * READ_BYTES_MAX), entry(21, 1)]).await.unwrap();
@@ -189,8 +188,8 @@ async fn reads_end_by_bytes() {
 }
 
 #[tokio::test]
-async fn a_tail_is_replaced_also_by_shorter_entries() {
-    let disk = Disk::new(Mood::Well);
+async fn truncated_tail_is_replaced_by_shorter_entries() {
+    let disk = Disk::new(DiskMode::Healthy);
     let mut log = open(&disk).unwrap();
     append(&log, 0..2).await.unwrap();
     log.clone().blocking_append([entry(2, 30_000), entry(3, 30_000)]).await.unwrap();
@@ -199,7 +198,7 @@ async fn a_tail_is_replaced_also_by_shorter_entries() {
     append(&log, 2..4).await.unwrap();
     drop(log);
     let mut log = open(&disk).unwrap();
-    // The entry before is known from the disk alone.
+    // The previous entry is only on disk.
     log.truncate(id(3)).await.unwrap();
     assert_eq!(state(&mut log).await, (None, Some(id(2))));
     append(&log, 3..4).await.unwrap();
@@ -208,10 +207,9 @@ async fn a_tail_is_replaced_also_by_shorter_entries() {
     assert_eq!(state(&mut log).await, (None, None));
 }
 
-/// Compacted, killed and started again a hundred times, it knows what it has given up and goes on behind it.
 #[tokio::test]
-async fn what_was_purged_is_known_after_every_restart() {
-    let disk = Disk::new(Mood::Well);
+async fn purge_point_survives_restarts() {
+    let disk = Disk::new(DiskMode::Healthy);
     for round in 0..100 {
         let mut log = open(&disk).unwrap();
         let next = round * 3;
@@ -227,10 +225,10 @@ async fn what_was_purged_is_known_after_every_restart() {
     }
 }
 
-/// A crash between what says that entries are gone and their going leaves records that the next start removes.
+/// The crash falls between persisting the purge point and removing the entries.
 #[tokio::test]
-async fn what_a_crash_leaves_of_a_purge_is_removed() {
-    let disk = Disk::new(Mood::Well);
+async fn interrupted_purge_is_finished_on_open() {
+    let disk = Disk::new(DiskMode::Healthy);
     let mut log = open(&disk).unwrap();
     append(&log, 0..5).await.unwrap();
     let before = disk.records();
@@ -245,8 +243,8 @@ async fn what_a_crash_leaves_of_a_purge_is_removed() {
 }
 
 #[tokio::test]
-async fn what_is_committed_is_written_with_the_next_entry() {
-    let disk = Disk::new(Mood::Well);
+async fn commit_index_is_written_with_next_entry() {
+    let disk = Disk::new(DiskMode::Healthy);
     let mut log = open(&disk).unwrap();
     append(&log, 0..3).await.unwrap();
     log.save_committed(Some(id(1))).await.unwrap();
@@ -260,23 +258,22 @@ async fn what_is_committed_is_written_with_the_next_entry() {
 
 #[tokio::test]
 async fn another_nodes_log_and_a_gap_are_refused() {
-    let disk = Disk::new(Mood::Well);
+    let disk = Disk::new(DiskMode::Healthy);
     let log = open(&disk).unwrap();
     append(&log, 0..1).await.unwrap();
     let gap = log.clone().blocking_append([entry(2, 1)]).await.unwrap_err();
-    assert!(gap.to_string().contains("entry 2 was to be written where 1 belongs"), "{gap}");
+    assert!(gap.to_string().contains("failed to append entry 2: expected entry 1"), "{gap}");
     let other = Owner { node: "m".into(), ..owner() };
-    let refused = Log::open(disk.clone(), Path::new("/log"), &other, Home::Threads).unwrap_err();
+    let refused = Log::open(disk.clone(), Path::new("/log"), &other, Placement::Threads).unwrap_err();
     assert!(matches!(refused, LogError::Other { .. }), "{refused}");
 }
 
-/// On a real store the log opens again with what it holds, and one byte that rots is found.
 #[tokio::test]
-async fn on_sled_it_is_found_again() {
+async fn sled_log_reopens_and_detects_corruption() {
     let dir = tempfile::tempdir().unwrap();
     let open = || {
         let opened = store::open(dir.path(), Kind::Sled, &Options::default()).unwrap();
-        Log::open(opened.store, dir.path(), &owner(), Home::Threads)
+        Log::open(opened.store, dir.path(), &owner(), Placement::Threads)
     };
     let log = open().unwrap();
     append(&log, 0..50).await.unwrap();

@@ -1,4 +1,4 @@
-//! A replica and its snapshots in a folder: whole ones count, all others are refused and removed.
+//! Tests of a replica and its snapshot files.
 
 use std::fs;
 use std::path::Path;
@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use base::{Mono, Span};
 use consensus::machine::files::Folder;
-use consensus::{Commands, Replica, Shelf, SnapshotError, Types};
-use node::Home;
+use consensus::{Commands, Replica, SnapshotError, SnapshotStore, Types};
+use node::Placement;
 use openraft::storage::{RaftStateMachine, Snapshot};
 use openraft::{CommittedLeaderId, Entry, EntryPayload, LogId, RaftSnapshotBuilder};
 use tokio::io::AsyncWriteExt;
@@ -16,12 +16,12 @@ use crate::ledger::{Ledger, add};
 
 const BYTES_MAX: u64 = 1 << 20;
 
-fn shelf(dir: &Path) -> Result<Shelf, SnapshotError> {
-    Shelf::open(Arc::new(Folder::new(dir).unwrap()), BYTES_MAX)
+fn snapshots(dir: &Path) -> Result<SnapshotStore, SnapshotError> {
+    SnapshotStore::open(Arc::new(Folder::new(dir).unwrap()), BYTES_MAX)
 }
 
 fn open(dir: &Path) -> Result<Replica<Ledger>, SnapshotError> {
-    Replica::open(Ledger::default(), shelf(dir)?, 1, Home::Threads)
+    Replica::open(Ledger::default(), snapshots(dir)?, 1, Placement::Threads)
 }
 
 fn entry(index: u64, commands: &[&str]) -> Entry<Types> {
@@ -42,7 +42,7 @@ fn names(dir: &Path) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn a_start_goes_on_from_the_newest_snapshot_and_older_ones_are_removed() {
+async fn start_uses_newest_snapshot_and_removes_older() {
     let dir = tempfile::tempdir().unwrap();
     let mut replica = open(dir.path()).unwrap();
     replica.apply([entry(0, &["a", "b"]), entry(1, &["a"])]).await.unwrap();
@@ -56,9 +56,9 @@ async fn a_start_goes_on_from_the_newest_snapshot_and_older_ones_are_removed() {
     assert_eq!((again.now(), again.look(|ledger| ledger.sums["a"])), (Mono::ZERO + Span::millis(15), 2));
 }
 
-/// What is applied while a snapshot is written is not in it.
+/// Entries applied while a snapshot is written are not in it.
 #[tokio::test]
-async fn a_snapshot_is_of_one_moment() {
+async fn snapshot_is_point_in_time() {
     let dir = tempfile::tempdir().unwrap();
     let mut replica = open(dir.path()).unwrap();
     replica.apply([entry(0, &["a"])]).await.unwrap();
@@ -84,7 +84,7 @@ async fn the_newest_snapshot_stays_the_newest() {
 
 /// Holds: D57.
 #[tokio::test]
-async fn a_damaged_snapshot_refuses_the_start_and_names_file_and_byte() {
+async fn damaged_snapshot_fails_start_with_offset() {
     let dir = tempfile::tempdir().unwrap();
     let mut replica = open(dir.path()).unwrap();
     replica.apply([entry(0, &["a", "b"])]).await.unwrap();
@@ -101,18 +101,18 @@ async fn a_damaged_snapshot_refuses_the_start_and_names_file_and_byte() {
             }
             other => panic!("byte {byte}: {other:?}"),
         }
-        // It is kept for whoever wants to look at it.
+        // The file is retained for inspection.
         assert_eq!(names(dir.path()).len(), 1);
     }
     fs::write(&path, &whole[..whole.len() - 1]).unwrap();
-    assert!(open(dir.path()).unwrap_err().to_string().contains("it ends early"));
+    assert!(open(dir.path()).unwrap_err().to_string().contains("unexpected end of file"));
     fs::write(&path, &whole).unwrap();
     open(dir.path()).unwrap();
 }
 
 /// Holds: BI-099.
 #[tokio::test]
-async fn a_bad_snapshot_is_not_installed_and_leaves_the_old_state_and_no_file() {
+async fn bad_snapshot_leaves_old_state_and_no_file() {
     let (near, far) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let mut leader = open(far.path()).unwrap();
     leader.apply([entry(0, &["x"]), entry(1, &["x"])]).await.unwrap();
@@ -132,7 +132,7 @@ async fn a_bad_snapshot_is_not_installed_and_leaves_the_old_state_and_no_file() 
         replica.install_snapshot(&meta, draft).await.unwrap_err();
         assert_eq!((replica.look(Ledger::clone), names(near.path())), (old.clone(), vec![]));
     }
-    // One that never ends is refused at the bound.
+    // An endless snapshot is rejected at the size limit.
     let mut draft = replica.begin_receiving_snapshot().await.unwrap();
     let piece = vec![0; 64 * 1024];
     let refused = loop {
@@ -147,16 +147,15 @@ async fn a_bad_snapshot_is_not_installed_and_leaves_the_old_state_and_no_file() 
     draft.write_all(&whole).await.unwrap();
     replica.install_snapshot(&meta, draft).await.unwrap();
     assert_eq!((replica.look(Ledger::clone), names(near.path()).len()), (leader.look(Ledger::clone), 1));
-    // What it says of itself must be what was announced.
+    // Its metadata must match the announcement.
     let mut draft = replica.begin_receiving_snapshot().await.unwrap();
     draft.write_all(&whole).await.unwrap();
     let other = openraft::SnapshotMeta { snapshot_id: "other".into(), ..meta };
     replica.install_snapshot(&other, draft).await.unwrap_err();
 }
 
-/// What a crash has left of one that was written or received is removed at the start.
 #[tokio::test]
-async fn drafts_of_before_are_removed() {
+async fn leftover_drafts_are_removed_at_start() {
     let dir = tempfile::tempdir().unwrap();
     fs::write(dir.path().join("draft-3.part"), b"half").unwrap();
     open(dir.path()).unwrap();

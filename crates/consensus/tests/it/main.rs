@@ -1,4 +1,4 @@
-//! The log, the state and the group of one crate, as whoever uses them sees them.
+//! Integration tests of the log, the state machine and the Raft group.
 
 // A failed unwrap is a failed test.
 #![allow(clippy::unwrap_used)]
@@ -11,5 +11,5 @@ mod machine;
 mod members;
 mod processes;
 mod sim;
-mod stranger;
 mod suite;
+mod validation;

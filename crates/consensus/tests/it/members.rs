@@ -1,12 +1,11 @@
-//! A group as production runs it: it goes on through restarts and changes of its members, and refuses to start from what is
-//! not whole.
+//! Tests of a real group: restarts, membership changes and incomplete storage.
 
 use std::fs;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use base::{NodeId, Retry};
-use consensus::{Config, Error, Group, Part, Room, StartError};
+use consensus::{Config, DiskSpace, Error, Group, RaftRole, StartError};
 
 use crate::cluster::{SOON, leader, members, places, propose, start, start_in};
 use crate::ledger::{Ledger, add};
@@ -24,9 +23,9 @@ async fn same(groups: &[Group<Ledger>], last: u64) {
     assert!(states.iter().all(|state| *state == states[0]), "members hold different states");
 }
 
-/// Z-62's everyday: what was answered is at all members, is there after all have stopped, and members come and go.
+/// Acknowledged commands reach all members and survive a full restart.
 #[tokio::test]
-async fn a_group_goes_on_through_restarts_and_changes_of_members() {
+async fn group_survives_restarts_and_member_changes() {
     let dir = tempfile::tempdir().unwrap();
     let places = places(&dir, &["a", "b", "c", "d"]);
     let founders = members(&places[..3]);
@@ -37,7 +36,7 @@ async fn a_group_goes_on_through_restarts_and_changes_of_members() {
     }
     propose(&groups, &add("first")).await;
     let before = groups[0].status().last_entry.unwrap();
-    // Many at once go into few entries.
+    // Concurrent proposals are batched.
     let propose_one = |n: u64| {
         let groups = groups.clone();
         tokio::spawn(async move { propose(&groups, &add(&format!("account-{}", n % 10))).await })
@@ -55,10 +54,10 @@ async fn a_group_goes_on_through_restarts_and_changes_of_members() {
         Err(Error::NotLeader { leader: Some(leader) }) => assert_eq!(leader.node, first.status().node),
         other => panic!("{other:?}"),
     }
-    // All stop, and all start.
+    // Restart all members.
     for group in groups.drain(..) {
         group.stop().await;
-        assert_eq!(group.status().part, Part::Stopped);
+        assert_eq!(group.status().part, RaftRole::Stopped);
     }
     drop(first);
     for place in &places[..3] {
@@ -66,7 +65,7 @@ async fn a_group_goes_on_through_restarts_and_changes_of_members() {
     }
     assert_eq!(propose(&groups, &add("account-3")).await, 51);
     let second = leader(&groups).await;
-    // One comes, gets the lead, and one goes.
+    // Add a member, transfer leadership to it, and remove another.
     groups.push(start(&places[3], &[], config.clone()).await.unwrap());
     second.add(places[3].member.clone()).await.unwrap();
     second.transfer(&node("d")).await.unwrap();
@@ -83,9 +82,9 @@ async fn a_group_goes_on_through_restarts_and_changes_of_members() {
     }
 }
 
-/// A log whose beginning was given up, without the snapshot that stands for it, is no state to start from.
+/// A purged log is unusable without its snapshot.
 #[tokio::test]
-async fn a_start_without_its_snapshot_or_with_a_damaged_one_is_refused() {
+async fn missing_or_damaged_snapshot_fails_start() {
     let dir = tempfile::tempdir().unwrap();
     let places = places(&dir, &["a"]);
     let founders = members(&places);
@@ -119,14 +118,13 @@ async fn a_start_without_its_snapshot_or_with_a_damaged_one_is_refused() {
     group.stop().await;
 }
 
-/// While there is little room nothing is taken, and it goes on by itself when there is some.
 #[tokio::test]
-async fn with_little_room_commands_are_refused_until_there_is_more() {
+async fn low_disk_space_rejects_commands_until_freed() {
     let dir = tempfile::tempdir().unwrap();
     let places = places(&dir, &["a"]);
     let free = Arc::new(AtomicU64::new(1_000));
     let told = free.clone();
-    let room = Room::told(move || Some(told.load(Ordering::Relaxed)), 500);
+    let room = DiskSpace::told(move || Some(told.load(Ordering::Relaxed)), 500);
     let group = start_in(&places[0], &members(&places), Config::new("g"), room).await.unwrap();
     let group = leader(&[group]).await;
     assert_eq!(group.propose(add("x")).await.unwrap(), 1);
@@ -141,24 +139,24 @@ async fn with_little_room_commands_are_refused_until_there_is_more() {
 }
 
 #[tokio::test]
-async fn founders_that_can_not_be_are_refused() {
+async fn invalid_founders_are_rejected() {
     let dir = tempfile::tempdir().unwrap();
     let places = places(&dir, &["a", "b"]);
     let refused = start(&places[0], &members(&places[1..]), Config::new("g")).await.unwrap_err();
     assert!(refused.to_string().contains("a is not among the members"), "{refused}");
     let twice = [places[0].member.clone(), places[0].member.clone()];
     let refused = start(&places[0], &twice, Config::new("g")).await.unwrap_err();
-    assert!(refused.to_string().contains("have one number"), "{refused}");
+    assert!(refused.to_string().contains("hash to the same member ID"), "{refused}");
 }
 
-/// Its disk is full, so it would be waited for for ten minutes.
+/// The learner's disk is full, so `add` would wait ten minutes.
 #[tokio::test]
-async fn who_does_not_catch_up_holds_up_no_other_change() {
+async fn lagging_learner_blocks_no_other_change() {
     let dir = tempfile::tempdir().unwrap();
     let places = places(&dir, &["a", "full", "c"]);
     let first = leader(&[start(&places[0], &members(&places[..1]), Config::new("g")).await.unwrap()]).await;
     first.propose(add("x")).await.unwrap();
-    let _full = start_in(&places[1], &[], Config::new("g"), Room::told(|| Some(0), 500)).await.unwrap();
+    let _full = start_in(&places[1], &[], Config::new("g"), DiskSpace::told(|| Some(0), 500)).await.unwrap();
     let _third = start(&places[2], &[], Config::new("g")).await.unwrap();
     let meanwhile = async {
         first.wait(SOON, |status| status.members.len() == 2).await.unwrap();
@@ -171,10 +169,10 @@ async fn who_does_not_catch_up_holds_up_no_other_change() {
     assert_eq!(first.status().members.iter().map(|seen| seen.voter).collect::<Vec<_>>(), [true, true]);
 }
 
-/// A folder stands where the snapshot is to be, so it never gets there: as after a crash at that moment.
+/// A directory blocks the snapshot's path, which has the effect of a crash before publishing.
 /// Holds: D55.
 #[tokio::test]
-async fn no_log_is_given_up_for_a_snapshot_that_is_not_on_the_disk() {
+async fn log_is_not_purged_before_snapshot_is_durable() {
     let dir = tempfile::tempdir().unwrap();
     let places = places(&dir, &["a", "b"]);
     let config = Config { kept_after_snapshot: 0, ..Config::new("g") };
@@ -188,7 +186,7 @@ async fn no_log_is_given_up_for_a_snapshot_that_is_not_on_the_disk() {
     fs::create_dir(&obstacle).unwrap();
     tokio::select! {
         biased;
-        stopped = second.wait(SOON, |status| status.part == Part::Stopped) => drop(stopped.unwrap()),
+        stopped = second.wait(SOON, |status| status.part == RaftRole::Stopped) => drop(stopped.unwrap()),
         added = first.add(places[1].member.clone()) => panic!("{added:?}"),
     }
     second.stop().await;

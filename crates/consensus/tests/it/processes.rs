@@ -5,8 +5,8 @@ use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use consensus::{Commands, Config, Error, Log, Owner, Room, Storage, Types};
-use node::Home;
+use consensus::{Commands, Config, DiskSpace, Error, Log, Owner, Storage, Types};
+use node::Placement;
 use openraft::storage::{RaftLogStorage, RaftLogStorageExt};
 use openraft::{CommittedLeaderId, Entry, EntryPayload, LogId, RaftLogReader, Vote};
 use store::{Kind, Options, StoreError};
@@ -14,9 +14,9 @@ use store::{Kind, Options, StoreError};
 use crate::cluster::{leader, members, places, propose, start_in};
 use crate::ledger::{Ledger, add};
 
-/// Tells a child of this test where to write; without it the child's test does nothing.
+/// The child's data directory. Without it the child test does nothing.
 const DIR: &str = "LINKSTEAD_RAFT_TEST_DIR";
-/// How often the log is killed: 50 times in the test command, more when it is asked for.
+/// Overrides the number of rounds (50 for the kill test).
 const ROUNDS: &str = "LINKSTEAD_KILL_ROUNDS";
 
 fn rounds(usual: u64) -> u64 {
@@ -26,18 +26,18 @@ fn rounds(usual: u64) -> u64 {
 fn open(dir: &Path) -> Log {
     let opened = store::open(dir, Kind::Sled, &Options::default()).unwrap();
     let owner = Owner { group: "g".into(), node: "n".into() };
-    Log::open(opened.store, dir, &owner, Home::Threads).unwrap()
+    Log::open(opened.store, dir, &owner, Placement::Threads).unwrap()
 }
 
 fn entry(index: u64) -> Entry<Types> {
-    // Now and then one of several pieces.
+    // Some entries span several chunks.
     let bytes = if index.is_multiple_of(16) { 20_000 } else { 50 };
     let commands = Commands { elapsed_ms: index, commands: vec![vec![index as u8; bytes].into()] };
     let log_id = LogId::new(CommittedLeaderId::new(1, 7), index);
     Entry { log_id, payload: EntryPayload::Normal(commands) }
 }
 
-/// What a log says of itself: up to where it is purged, its end, and the term it has voted in.
+/// The log's purge point, end and voted term.
 async fn found(log: &mut Log) -> (u64, u64, u64) {
     let state = log.get_log_state().await.unwrap();
     let next = |id: Option<LogId<u64>>| id.map_or(0, |id| id.index + 1);
@@ -45,7 +45,7 @@ async fn found(log: &mut Log) -> (u64, u64, u64) {
     (next(state.last_purged_log_id), next(state.last_log_id), vote)
 }
 
-/// Not a test by itself: what the next one kills.
+/// The child process that the next test kills.
 #[tokio::test]
 async fn child() {
     let Ok(dir) = std::env::var(DIR) else { return };
@@ -71,8 +71,8 @@ async fn child() {
     }
 }
 
-/// The largest of each number that was said.
-fn heard(lines: impl Iterator<Item = String>, mut most: [u64; 3]) -> [u64; 3] {
+/// The maximum of each acknowledged number.
+fn max_acknowledged(lines: impl Iterator<Item = String>, mut most: [u64; 3]) -> [u64; 3] {
     for line in lines {
         let Some((_, numbers)) = line.split_once("acknowledged ") else { continue };
         // The last line may be cut off in the middle of a number.
@@ -84,8 +84,8 @@ fn heard(lines: impl Iterator<Item = String>, mut most: [u64; 3]) -> [u64; 3] {
     most
 }
 
-/// Entries, votes and what was given up: whatever was said to be written is there after each kill, and no entry is there by
-/// half. Holds: Z-62.
+/// Acknowledged entries, votes and purges survive each kill, and no entry is partial.
+/// Holds: Z-62.
 #[tokio::test]
 async fn what_a_log_acknowledged_survives_kill_9() {
     let dir = tempfile::tempdir().unwrap();
@@ -102,9 +102,9 @@ async fn what_a_log_acknowledged_survives_kill_9() {
         // A different moment each round.
         let first =
             lines.by_ref().filter(|line| line.contains("acknowledged ")).take(3 + round as usize % 17);
-        most = heard(first, most);
+        most = max_acknowledged(first, most);
         child.kill().unwrap();
-        most = heard(lines, most);
+        most = max_acknowledged(lines, most);
         child.wait().unwrap();
         let mut log = open(dir.path());
         let (purged, next, vote) = found(&mut log).await;
@@ -118,7 +118,7 @@ async fn what_a_log_acknowledged_survives_kill_9() {
     assert!(most[0] > 100, "the rounds wrote nothing");
 }
 
-/// A small disk of its own, in memory, for as long as this lives.
+/// A small tmpfs, unmounted on drop.
 struct SmallDisk(tempfile::TempDir);
 
 impl SmallDisk {
@@ -126,7 +126,7 @@ impl SmallDisk {
         let dir = tempfile::tempdir().unwrap();
         let mut mount = Command::new("mount");
         mount.args(["-t", "tmpfs", "-o", &format!("size={size}"), "tmpfs"]).arg(dir.path());
-        assert!(mount.status().unwrap().success(), "a disk of its own needs the right to mount one");
+        assert!(mount.status().unwrap().success(), "mounting a tmpfs needs the mount privilege");
         Self(dir)
     }
 
@@ -154,7 +154,7 @@ impl Drop for SmallDisk {
     }
 }
 
-/// A disk that fills up and gets room again, while nothing is restarted: commands are refused while it has little room.
+/// Commands are rejected while space is low and accepted again afterwards, without a restart.
 #[tokio::test]
 async fn a_disk_that_fills_up_refuses_commands_and_takes_them_again_needs_mount() {
     let disk = SmallDisk::new("48m");
@@ -163,7 +163,7 @@ async fn a_disk_that_fills_up_refuses_commands_and_takes_them_again_needs_mount(
     places[0].dir = disk.path().join("a");
     fs::create_dir_all(&places[0].dir).unwrap();
     let config = Config { snapshot_after: 200, kept_after_snapshot: 20, ..Config::new("g") };
-    let room = Room::of(disk.path(), 8 << 20);
+    let room = DiskSpace::of(disk.path(), 8 << 20);
     let group = start_in(&places[0], &members(&places), config, room).await.unwrap();
     let groups = [group];
     let mut done = 0;
@@ -180,11 +180,10 @@ async fn a_disk_that_fills_up_refuses_commands_and_takes_them_again_needs_mount(
     groups[0].stop().await;
 }
 
-/// A disk that is full to the last byte ends the member, which says so, and acknowledges nothing more; with room it starts
-/// again with all that it had answered.
+/// A completely full disk stops the member. With space freed, it restarts with every acknowledged command.
 #[tokio::test]
 async fn a_full_disk_ends_a_member_which_loses_nothing_that_it_answered_needs_mount() {
-    // More than an opening asks for, or that would be refused on an empty one too.
+    // Larger than the free space that opening requires.
     let disk = SmallDisk::new("64m");
     let dir = tempfile::tempdir().unwrap();
     let mut places = places(&dir, &["a"]);
@@ -193,10 +192,11 @@ async fn a_full_disk_ends_a_member_which_loses_nothing_that_it_answered_needs_mo
     let mut answered = 0;
     for round in 0..rounds(5) {
         let config = Config { snapshot_after: 200, kept_after_snapshot: 20, ..Config::new("g") };
-        let group = start_in(&places[0], &members(&places), config.clone(), Room::endless()).await.unwrap();
+        let group =
+            start_in(&places[0], &members(&places), config.clone(), DiskSpace::endless()).await.unwrap();
         let group = leader(&[group]).await;
         let before = group.read(|ledger: &Ledger| ledger.count).await.unwrap();
-        assert!(before >= answered, "round {round}: {answered} were answered, and {before} are there");
+        assert!(before >= answered, "round {round}: {answered} were acknowledged, but {before} are stored");
         answered = before;
         disk.fill(0);
         let error = loop {
@@ -211,10 +211,10 @@ async fn a_full_disk_ends_a_member_which_loses_nothing_that_it_answered_needs_mo
         assert!(matches!(group.propose(add("x")).await, Err(Error::Stopped(_))));
         group.stop().await;
         drop(group);
-        // Without room nothing of it is touched.
+        // Opening fails before anything is modified.
         let refused = Storage::open(&places[0].dir, Kind::Sled, &Options::default()).unwrap_err();
         assert!(matches!(refused, StoreError::Full { .. }), "round {round}: {refused}");
         disk.make_room();
     }
-    assert!(answered > 0, "nothing was ever answered");
+    assert!(answered > 0, "nothing was acknowledged");
 }

@@ -1,11 +1,11 @@
-//! What openraft asks of every log and every state machine, by its own suite.
+//! Runs openraft's storage conformance suite.
 
 use std::path::Path;
 use std::sync::Arc;
 
 use consensus::machine::files::{Folder, MemoryFiles};
-use consensus::{Log, Owner, Replica, Shelf, Types};
-use node::Home;
+use consensus::{Log, Owner, Replica, SnapshotStore, Types};
+use node::Placement;
 use openraft::StorageError;
 use openraft::testing::{StoreBuilder, Suite};
 use store::{Kind, Memory, Options};
@@ -24,9 +24,10 @@ struct InMemory;
 
 impl StoreBuilder<Types, Log, Replica<Ledger>, ()> for InMemory {
     async fn build(&self) -> Result<Parts<()>, StorageError<u64>> {
-        let log = Log::open(Arc::new(Memory::default()), Path::new("/log"), &owner(), Home::Here).unwrap();
-        let shelf = Shelf::open(Arc::new(MemoryFiles::default()), 1 << 20).unwrap();
-        Ok(((), log, Replica::open(Ledger::default(), shelf, 1, Home::Here).unwrap()))
+        let log =
+            Log::open(Arc::new(Memory::default()), Path::new("/log"), &owner(), Placement::Here).unwrap();
+        let snapshots = SnapshotStore::open(Arc::new(MemoryFiles::default()), 1 << 20).unwrap();
+        Ok(((), log, Replica::open(Ledger::default(), snapshots, 1, Placement::Here).unwrap()))
     }
 }
 
@@ -38,24 +39,24 @@ impl StoreBuilder<Types, Log, Replica<Ledger>, TempDir> for OnDisk {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("log");
         let opened = store::open(&path, self.0, &Options::default()).unwrap();
-        let log = Log::open(opened.store, &path, &owner(), Home::Threads).unwrap();
+        let log = Log::open(opened.store, &path, &owner(), Placement::Threads).unwrap();
         let folder = Folder::new(dir.path().join("snapshots")).unwrap();
-        let shelf = Shelf::open(Arc::new(folder), 1 << 20).unwrap();
-        Ok((dir, log, Replica::open(Ledger::default(), shelf, 1, Home::Threads).unwrap()))
+        let snapshots = SnapshotStore::open(Arc::new(folder), 1 << 20).unwrap();
+        Ok((dir, log, Replica::open(Ledger::default(), snapshots, 1, Placement::Threads).unwrap()))
     }
 }
 
 #[test]
-fn in_memory_it_is_what_openraft_asks_for() {
+fn memory_passes_openraft_suite() {
     Suite::test_all(InMemory).unwrap();
 }
 
 #[test]
-fn on_sled_it_is_what_openraft_asks_for() {
+fn sled_passes_openraft_suite() {
     Suite::test_all(OnDisk(Kind::Sled)).unwrap();
 }
 
 #[test]
-fn on_redb_it_is_what_openraft_asks_for() {
+fn redb_passes_openraft_suite() {
     Suite::test_all(OnDisk(Kind::Redb)).unwrap();
 }

@@ -1,10 +1,11 @@
-//! Who leads when members are lost, come back, forget or can't write: soon somebody, and nobody who lacks what was answered.
+//! Leader election under crashes, partitions, lost disks and full disks. A leader is elected soon, and it has
+//! all acknowledged entries.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use base::NodeId;
-use consensus::{Config, Error, Part};
+use consensus::{Config, Error, RaftRole};
 
 use super::runs::{all, config, twice};
 use super::world::{World, eager, member};
@@ -12,7 +13,7 @@ use crate::ledger::add;
 
 pub(super) const SECOND: Duration = Duration::from_secs(1);
 
-/// After a second of work: who leads, and then the others.
+/// Runs for a second, then returns the members with the leader first.
 pub(super) fn cast<const N: usize>(world: &mut World) -> [String; N] {
     world.pass(SECOND);
     let (leader, mut names) = (world.leader(), all(N));
@@ -20,17 +21,17 @@ pub(super) fn cast<const N: usize>(world: &mut World) -> [String; N] {
     names.try_into().unwrap()
 }
 
-/// How long it takes until more is answered than may have been under way.
+/// Time until a new command, not one in flight, is acknowledged.
 pub(super) fn pause(world: &mut World) -> Duration {
     let (began, before) = (world.sim.elapsed(), world.acknowledged());
-    world.until("something is answered", |shared| shared.acknowledged.lock().len() > before + 1);
+    world.until("a command is acknowledged", |shared| shared.acknowledged.lock().len() > before + 1);
     world.sim.elapsed() - began
 }
 
-/// Also when the first to stand has the shorter log, and whatever earlier elections were like.
+/// Also when the first candidate has the shorter log, and regardless of earlier elections.
 /// Holds: D45.
 #[test]
-fn a_lost_leader_is_followed_within_a_second_every_time() {
+fn failover_takes_less_than_a_second() {
     let mut world = World::new(1, 3, 3, config());
     for round in 0..6 {
         let names: [String; 3] = cast(&mut world);
@@ -51,7 +52,7 @@ fn a_lost_leader_is_followed_within_a_second_every_time() {
 
 /// Holds: A66.
 #[test]
-fn a_member_that_was_cut_off_deposes_nobody() {
+fn rejoining_member_does_not_depose_leader() {
     let mut world = World::new(2, 3, 3, config());
     let [leader, away, _] = cast(&mut world);
     let term = world.shared.status(&leader).unwrap().term;
@@ -62,10 +63,10 @@ fn a_member_that_was_cut_off_deposes_nobody() {
     assert_eq!(world.shared.status(&leader).unwrap().term, term);
 }
 
-/// The one follower that still hears it would vote for nobody else, and without that one the others are too few.
+/// The one reachable follower would otherwise deny its vote, which the others need.
 /// Holds: A9, D46.
 #[test]
-fn a_leader_that_reaches_a_minority_lets_go_of_it() {
+fn leader_without_quorum_steps_down() {
     let mut world = World::new(3, 5, 5, config());
     let [leader, loyal, dead, _, _] = cast(&mut world);
     world.crash(&dead);
@@ -74,25 +75,25 @@ fn a_leader_that_reaches_a_minority_lets_go_of_it() {
     }
     let took = pause(&mut world);
     assert!(took < 3 * SECOND, "{took:?}");
-    assert_ne!(world.shared.status(&leader).unwrap().part, Part::Leader);
+    assert_ne!(world.shared.status(&leader).unwrap().part, RaftRole::Leader);
 }
 
 /// Holds: D46, D49.
 #[test]
-fn when_each_is_alone_nothing_is_answered_and_nothing_is_lost() {
+fn full_partition_commits_and_loses_nothing() {
     let mut world = World::new(4, 3, 3, config());
     let names: [String; 3] = cast(&mut world);
     names.iter().for_each(|name| world.cut(name));
     let before = world.acknowledged();
     world.pass(4 * SECOND);
-    assert!(world.acknowledged() <= before + 1, "more than what was under way");
+    assert!(world.acknowledged() <= before + 1, "more than the command in flight");
     names.iter().for_each(|name| world.heal(name));
     pause(&mut world);
     world.settle(&all(3));
 }
 
 #[test]
-fn a_leader_whose_disk_is_full_lets_another_lead() {
+fn leader_with_full_disk_steps_down() {
     let mut world = World::new(5, 3, 3, config());
     let [leader, _, _] = cast(&mut world);
     world.kept[&leader].full.store(true, Ordering::Relaxed);
@@ -105,18 +106,18 @@ fn a_leader_whose_disk_is_full_lets_another_lead() {
 
 /// Each message takes 50 ms, as between continents or with a slow disk.
 #[test]
-fn members_that_are_far_apart_agree() {
+fn group_commits_with_high_latency() {
     let mut world = World::new(6, 3, 3, config());
     for (one, other) in [("n0", "n1"), ("n0", "n2"), ("n1", "n2")] {
         world.sim.set_link_latency(one, other, Duration::from_millis(50));
     }
-    world.until("much is answered", |shared| shared.acknowledged.lock().len() > 20);
+    world.until("many commands are acknowledged", |shared| shared.acknowledged.lock().len() > 20);
     world.settle(&all(3));
 }
 
 /// Leader or follower, from the log or from a snapshot.
 #[test]
-fn a_member_that_lost_its_disk_learns_everything_again() {
+fn member_with_lost_disk_recovers() {
     twice(10..14, |seed| {
         let mut world = World::new(seed, 3, 3, if seed < 12 { config() } else { eager(config()) });
         world.pass(SECOND);
@@ -129,11 +130,11 @@ fn a_member_that_lost_its_disk_learns_everything_again() {
     });
 }
 
-/// What only the leader and it had would be lost if it voted for the third. That holds before it has heard the leader again,
-/// and after that until it has the entries, also across a restart.
+/// Entries that only it and the leader had would be lost if it voted for the third member. This holds until
+/// it has caught up, across restarts.
 /// Holds: Z-62.
 #[test]
-fn a_member_that_lost_its_disk_elects_nobody_who_knows_less() {
+fn wiped_member_does_not_elect_shorter_log() {
     for has_asked in [false, true] {
         let mut world = World::new(7, 3, 3, config());
         let [leader, victim, behind] = cast(&mut world);
@@ -159,10 +160,10 @@ fn a_member_that_lost_its_disk_elects_nobody_who_knows_less() {
     }
 }
 
-/// What it proposed last was never answered; the log that held it is gone.
+/// Its last proposal never completed, and the log that held it is gone.
 /// Holds: S7, A28, A68.
 #[test]
-fn who_led_before_and_was_sent_a_snapshot_can_lead_again() {
+fn former_leader_can_lead_after_snapshot_install() {
     let mut world = World::new(8, 3, 3, eager(config()));
     let [old, _, _] = cast(&mut world);
     world.cut(&old);
@@ -176,9 +177,9 @@ fn who_led_before_and_was_sent_a_snapshot_can_lead_again() {
     world.settle(&all(3));
 }
 
-/// With a vote for it, one member that is alone would never have a majority again.
+/// A single member would lose its quorum for good.
 #[test]
-fn who_is_not_there_is_not_added() {
+fn unreachable_node_is_not_added() {
     let mut world = World::new(9, 2, 1, config());
     world.crash("n1");
     world.operate(|group| async move {
@@ -194,9 +195,9 @@ fn who_is_not_there_is_not_added() {
     pause(&mut world);
 }
 
-/// Its first entries say that it is the only voter, and its leader is lost before it has the later ones.
+/// Its first entries make it the only voter, and it is partitioned before it receives the later ones.
 #[test]
-fn a_founder_that_is_added_anew_does_not_lead_by_what_was_once_true() {
+fn readded_founder_ignores_outdated_membership() {
     let mut world = World::new(15, 2, 1, config());
     // More than one message carries.
     world.until("the log is long", |shared| shared.acknowledged.lock().len() > 320);
@@ -214,18 +215,18 @@ fn a_founder_that_is_added_anew_does_not_lead_by_what_was_once_true() {
         drop(group.add(member("n0")).await);
         Ok(())
     });
-    world.until("it has begun to learn", |shared| {
+    world.until("it has started to catch up", |shared| {
         shared.status("n0").is_some_and(|status| status.last_entry.is_some())
     });
     world.cut("n0");
     world.pass(2 * SECOND);
     let status = world.shared.status("n0").unwrap();
-    assert_eq!((status.members.len(), status.part), (1, Part::Follower));
+    assert_eq!((status.members.len(), status.part), (1, RaftRole::Follower));
 }
 
-/// Neither when it is asked to, nor by completing a removal that a leader before it had begun.
+/// Neither on request, nor by completing a removal that an earlier leader began.
 #[test]
-fn a_leader_does_not_write_itself_out() {
+fn leader_does_not_remove_itself() {
     let mut world = World::new(17, 3, 3, config());
     let [first, leaving, _] = cast(&mut world);
     let id = |node: &str| NodeId::new(node).unwrap();
@@ -240,19 +241,19 @@ fn a_leader_does_not_write_itself_out() {
     refuses(&mut world, id(&first));
     let node = id(&leaving);
     world.operate(|group| async move {
-        // Broken off between its two entries.
+        // Interrupt the change between its two entries.
         tokio::time::timeout(Duration::from_millis(1), group.remove(&node)).await.unwrap_err();
         group.propose(add("after the first entry")).await?;
         group.transfer(&node).await
     });
-    world.until("who was to leave leads", |shared| shared.leader().as_ref() == Some(&leaving));
+    world.until("the leaving member is the leader", |shared| shared.leader().as_ref() == Some(&leaving));
     refuses(&mut world, id(&first));
     world.settle(&all(3));
 }
 
 /// Among five, a member that has the entry can be elected even then.
 #[test]
-fn an_entry_that_the_next_leader_cuts_off_has_an_unknown_outcome() {
+fn truncated_entry_has_unknown_outcome() {
     let mut world = World::new(18, 3, 3, Config { patience: 60 * SECOND, ..config() });
     let [old, _, _] = cast(&mut world);
     world.shared.quiet.store(true, Ordering::Relaxed);
@@ -265,5 +266,5 @@ fn an_entry_that_the_next_leader_cuts_off_has_an_unknown_outcome() {
     world.pass(2 * SECOND);
     world.heal(&old);
     world.sim.run().unwrap();
-    assert!(world.sim.elapsed() < 30 * SECOND, "it only ran out of patience");
+    assert!(world.sim.elapsed() < 30 * SECOND, "the proposal merely timed out");
 }

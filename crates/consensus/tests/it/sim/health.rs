@@ -1,4 +1,4 @@
-//! What members tell operators of a group that has lost some of them.
+//! Health reports of a degraded group.
 
 use std::sync::atomic::Ordering;
 
@@ -12,9 +12,9 @@ fn health(world: &World, node: &str) -> Health {
     world.shared.groups.lock()[node].health()
 }
 
-/// It has the last entry, as far as its leader knows, and everything is answered.
+/// The lost member has no replication lag.
 #[test]
-fn a_member_that_is_lost_while_nothing_happens_is_missed() {
+fn lost_member_is_reported_in_idle_group() {
     let mut world = World::new(20, 3, 3, config());
     let [leader, lost, third] = cast(&mut world);
     world.shared.quiet.store(true, Ordering::Relaxed);
@@ -31,7 +31,7 @@ fn a_member_that_is_lost_while_nothing_happens_is_missed() {
 }
 
 #[test]
-fn a_member_whose_disk_is_full_says_so_and_is_seen_to_fall_behind() {
+fn full_disk_and_lag_are_reported() {
     let mut world = World::new(21, 3, 3, config());
     let [leader, full, _] = cast(&mut world);
     world.kept[&full].full.store(true, Ordering::Relaxed);
@@ -40,9 +40,9 @@ fn a_member_whose_disk_is_full_says_so_and_is_seen_to_fall_behind() {
     assert!(health(&world, &leader).entries_behind > 20, "{:?}", health(&world, &leader));
 }
 
-/// No term is raised without a majority, so no election tells it.
+/// Without a majority the term does not change, so no election clears the leader.
 #[test]
-fn who_hears_no_leader_names_none_until_it_hears_it_again() {
+fn partitioned_member_reports_no_leader() {
     let mut world = World::new(22, 3, 3, config());
     let [leader, away, _] = cast(&mut world);
     let named = |world: &World| world.shared.status(&away).unwrap().leader.map(|member| member.node);

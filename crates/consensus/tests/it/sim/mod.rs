@@ -1,4 +1,4 @@
-//! Groups under simulated time, on a simulated network, with disks that forget what was not flushed.
+//! Raft groups with simulated time, network and disks that lose unflushed writes.
 
 mod elections;
 mod health;

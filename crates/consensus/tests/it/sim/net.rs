@@ -1,4 +1,4 @@
-//! The simulated network, as a group sees any network. Each call belongs to the host that runs it.
+//! `NetIo` for the simulated network. Each call belongs to the host that runs it.
 
 use std::io;
 use std::net::SocketAddr;
@@ -24,8 +24,9 @@ type Slot = Mutex<Option<TcpStream>>;
 pub struct Socket(Arc<Slot>);
 
 impl Simulated {
-    /// The machine loses its power: its connections are gone, and nobody is told. To be said outside of the simulation, before
-    /// the host's tasks end, which they do in an order that does not repeat; each would say goodbye.
+    /// Simulates a power loss: drops all connections without notifying the peers. Call it outside the
+    /// simulation, before the host's tasks are dropped, since they would close their connections in a
+    /// nondeterministic order.
     pub fn cut_off(&self) {
         for slot in self.0.lock().drain(..).filter_map(|slot| slot.upgrade()) {
             slot.lock().take();
@@ -46,7 +47,7 @@ impl Simulated {
 impl NetIo for Simulated {
     type Stream = Socket;
     type Listener = TcpListener;
-    /// All of a host is one runtime, so a stream never leaves it.
+    /// A host has one runtime, so streams never move.
     type Detached = Socket;
 
     async fn bind(&self, addr: SocketAddr) -> io::Result<TcpListener> {

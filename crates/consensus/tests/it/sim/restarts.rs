@@ -1,4 +1,4 @@
-//! A leader that is back before the others have missed it.
+//! A leader that restarts before the followers' election timeout.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -8,18 +8,18 @@ use consensus::Error;
 use super::elections::{SECOND, cast, pause};
 use super::runs::{all, config, twice};
 use super::world::World;
-use crate::disk::Trap;
+use crate::disk::CrashPoint;
 
-/// In its old term it would give the same id to another entry, and the followers would take theirs for that one.
+/// In its old term it would reuse the entry's ID, and the followers would treat the two entries as equal.
 /// Holds: Z-62, A67.
 #[test]
-fn a_leader_that_lost_what_it_sent_ahead_learns_it_from_the_others() {
+fn restarted_leader_recovers_entry_sent_ahead() {
     twice(0..3, |seed| {
         let mut world = World::new(seed, 3, 3, config());
         let [leader, follower, _] = cast(&mut world);
         pause(&mut world);
         let written = world.shared.status(&leader).unwrap().last_entry;
-        world.kept[&leader].disk.trap(1, Trap::Lost);
+        world.kept[&leader].disk.trap(1, CrashPoint::Lost);
         world.pass(Duration::from_millis(60));
         assert!(world.kept[&leader].disk.sprung());
         assert!(world.shared.status(&follower).unwrap().last_entry > written, "nothing went ahead");
@@ -31,10 +31,11 @@ fn a_leader_that_lost_what_it_sent_ahead_learns_it_from_the_others() {
     });
 }
 
-/// It has forgotten that its last entry was committed, and the one follower that is left lacks that entry and would confirm its old term.
+/// It has lost its last commit index, and the remaining follower lacks that entry and would confirm the old
+/// term.
 /// Holds: Z-62.
 #[test]
-fn a_leader_that_restarts_reads_nothing_older_than_it_has_answered() {
+fn restarted_leader_serves_no_stale_read() {
     let mut world = World::new(16, 3, 3, config());
     let [leader, full, gone] = cast(&mut world);
     world.kept[&full].full.store(true, Ordering::Relaxed);
@@ -49,7 +50,7 @@ fn a_leader_that_restarts_reads_nothing_older_than_it_has_answered() {
     let answered = world.acknowledged() as u64;
     world.sim.client("reader", async move {
         let read = group.read(|ledger| ledger.count).await;
-        assert!(matches!(read, Err(Error::NoQuorum)), "{read:?}, and {answered} were answered");
+        assert!(matches!(read, Err(Error::NoQuorum)), "{read:?}, and {answered} were acknowledged");
         Ok(())
     });
     world.pass(6 * SECOND);

@@ -1,11 +1,11 @@
-//! What goes wrong, and what must hold then: nothing that was answered is ever lost, and all members hold the same.
+//! Fault scenarios. No acknowledged command may be lost, and all members must converge.
 
 use std::time::Duration;
 
 use consensus::Config;
 
 use super::world::{World, eager, member, name};
-use crate::disk::Trap;
+use crate::disk::CrashPoint;
 
 pub(super) fn config() -> Config {
     Config::new("g")
@@ -15,7 +15,7 @@ pub(super) fn all(members: usize) -> Vec<String> {
     (0..members).map(name).collect()
 }
 
-/// Each seed twice, with the same outcome at the same times.
+/// Runs each seed twice and requires identical traces.
 pub(super) fn twice(seeds: std::ops::Range<u64>, run: impl Fn(u64) -> String) {
     for seed in seeds {
         let (first, second) = (run(seed), run(seed));
@@ -26,33 +26,31 @@ pub(super) fn twice(seeds: std::ops::Range<u64>, run: impl Fn(u64) -> String) {
     }
 }
 
-/// Whoever is cut off answers nothing that the others do not know, the others go on, and it comes back.
 /// Holds: Z-62, Z-63.
 #[test]
-fn a_leader_that_is_cut_off_is_replaced_and_comes_back() {
+fn partitioned_leader_is_replaced_and_rejoins() {
     twice(0..6, |seed| {
         let mut world = World::new(seed, 3, 3, config());
         let old = world.leader();
         world.pass(Duration::from_secs(1));
         world.cut(&old);
         let cut = world.acknowledged();
-        // Its lease is over, and the others have elected.
+        // Its lease expires and the others elect a leader.
         world.pass(Duration::from_secs(4));
         let new = world.leader();
         assert_ne!(new, old);
         let went_on = world.acknowledged() - cut;
-        assert!(went_on > 50, "seed {seed}: {went_on} answers while one of three was cut off");
-        assert!(world.shared.groups.lock()[&old].leads().is_err(), "it believes that it leads");
+        assert!(went_on > 50, "seed {seed}: {went_on} acknowledgements while one of three was partitioned");
+        assert!(world.shared.groups.lock()[&old].leads().is_err(), "the old leader still holds its lease");
         world.heal(&old);
         world.pass(Duration::from_secs(2));
         world.settle(&all(3))
     });
 }
 
-/// A minority answers nothing at all.
 /// Holds: Z-62.
 #[test]
-fn who_is_alone_answers_nothing() {
+fn minority_commits_nothing() {
     let mut world = World::new(7, 3, 3, config());
     let leader = world.leader();
     world.pass(Duration::from_secs(1));
@@ -69,9 +67,8 @@ fn who_is_alone_answers_nothing() {
     world.settle(&all(3));
 }
 
-/// The connection is dialled anew: what a network has forgotten is not waited for.
 #[test]
-fn a_connection_that_answers_nothing_is_dialled_anew() {
+fn unresponsive_connection_is_redialled() {
     let mut world = World::new(3, 3, 3, config());
     let leader = world.leader();
     let follower = all(3).into_iter().find(|name| *name != leader).unwrap();
@@ -81,7 +78,7 @@ fn a_connection_that_answers_nothing_is_dialled_anew() {
     world.heal(&follower);
     let leader = world.leader();
     let (had, began) = (world.shared.status(&leader).unwrap().last_entry, world.sim.elapsed());
-    world.until("it hears the others again", move |shared| {
+    world.until("it has caught up", move |shared| {
         shared.status(&follower).is_some_and(|status| status.applied >= had)
     });
     let took = world.sim.elapsed() - began;
@@ -89,18 +86,17 @@ fn a_connection_that_answers_nothing_is_dialled_anew() {
     world.settle(&all(3));
 }
 
-/// A machine dies in the middle of each of its first durable writes: before it, after it and before anybody heard, and
-/// after that.
+/// Crashes at each of the first durable writes: before it, before its acknowledgement, and after that.
 /// Holds: A67.
 #[test]
-fn a_crash_at_any_durable_step_loses_nothing_that_was_answered() {
-    for trap in [Trap::Lost, Trap::Kept, Trap::Told] {
+fn crash_at_any_durable_write_loses_nothing() {
+    for trap in [CrashPoint::Lost, CrashPoint::Kept, CrashPoint::Told] {
         for step in 1..=24 {
             let mut world = World::new(step, 3, 3, eager(config()));
             let victim = name(step as usize % 3);
             world.kept[&victim].disk.trap(step, trap);
             let disk = world.kept[&victim].disk.clone();
-            world.until("the trap is sprung", move |_| disk.sprung());
+            world.until("the crash point is reached", move |_| disk.sprung());
             world.crash(&victim);
             world.pass(Duration::from_millis(300));
             world.restart(&victim);
@@ -110,9 +106,9 @@ fn a_crash_at_any_durable_step_loses_nothing_that_was_answered() {
     }
 }
 
-/// All machines lose their power again and again, also all at once.
+/// Repeated power losses, including of all machines at once.
 #[test]
-fn crashes_of_any_machines_lose_nothing_that_was_answered() {
+fn repeated_crashes_lose_nothing() {
     twice(20..24, |seed| {
         let mut world = World::new(seed, 3, 3, eager(config()));
         for round in 0..8 {
@@ -130,17 +126,17 @@ fn crashes_of_any_machines_lose_nothing_that_was_answered() {
     });
 }
 
-/// A member is taken in while snapshots are made, and whoever leads dies in the middle of it.
+/// The leader crashes while a member is added and snapshots are built.
 /// Holds: D54.
 #[test]
-fn members_change_while_snapshots_are_made_and_the_leader_dies() {
+fn member_change_survives_snapshot_and_crash() {
     twice(40..44, |seed| {
         let mut world = World::new(seed, 4, 3, eager(config()));
         world.leader();
         world.pass(Duration::from_secs(2));
         let leader = world.operate(move |group| async move {
             group.snapshot().await?;
-            // Whoever leads dies before this has an end, or after it.
+            // The leader may crash before this completes.
             drop(group.add(member("n3")).await);
             Ok(())
         });
@@ -168,7 +164,7 @@ fn members_change_while_snapshots_are_made_and_the_leader_dies() {
     });
 }
 
-/// A member that comes back after the others have compacted their logs gets a snapshot, while they go on compacting.
+/// The others have compacted their logs, and continue to do so.
 /// Holds: D55.
 #[test]
 fn a_member_that_was_away_gets_a_snapshot() {
@@ -187,7 +183,7 @@ fn a_member_that_was_away_gets_a_snapshot() {
             let away = away.clone();
             move |shared| shared.status(&away).is_some_and(|status| status.purged > had)
         });
-        // It starts again from what it was sent.
+        // Restart from the received snapshot.
         world.crash(&away);
         world.restart(&away);
         world.pass(Duration::from_secs(2));
@@ -195,15 +191,14 @@ fn a_member_that_was_away_gets_a_snapshot() {
     });
 }
 
-/// A member that was removed disturbs nobody any more, and does not lead.
 /// Holds: BI-097.
 #[test]
-fn who_was_removed_is_not_heard() {
+fn removed_member_causes_no_election() {
     let mut world = World::new(60, 4, 4, config());
     let leader = world.leader();
     let gone = all(4).into_iter().find(|name| *name != leader).unwrap();
     world.pass(Duration::from_secs(1));
-    // It does not hear that it is removed.
+    // It never learns of its removal.
     world.cut(&gone);
     let node = base::NodeId::new(&gone).unwrap();
     world.operate(move |group| async move { group.remove(&node).await });
@@ -214,14 +209,13 @@ fn who_was_removed_is_not_heard() {
     world.heal(&gone);
     world.pass(Duration::from_secs(5));
     let leader = world.leader();
-    assert_eq!(world.shared.status(&leader).unwrap().term, term, "it has brought about an election");
+    assert_eq!(world.shared.status(&leader).unwrap().term, term, "it caused an election");
     let left: Vec<String> = all(4).into_iter().filter(|name| *name != gone).collect();
     world.settle(&left);
 }
 
-/// The lead goes where an operator wants it, without a time in which nobody could lead for long.
 #[test]
-fn the_lead_is_handed_over() {
+fn leadership_transfer_is_quick() {
     twice(70..72, |seed| {
         let mut world = World::new(seed, 3, 3, config());
         let old = world.leader();
@@ -240,10 +234,9 @@ fn the_lead_is_handed_over() {
     });
 }
 
-/// Compacted, killed and started again a hundred times.
 /// Holds: D56.
 #[test]
-fn a_member_starts_again_after_every_compaction() {
+fn member_restarts_after_every_compaction() {
     let mut world = World::new(80, 1, 1, eager(config()));
     for round in 0..100 {
         world.leader();

@@ -1,5 +1,5 @@
-//! Members of a group on simulated machines, of which each may lose its power, its line, or what it had not flushed. Whoever
-//! leads proposes all the time, and what was answered is written down outside.
+//! A Raft group on simulated machines that can crash, be partitioned or lose unflushed writes. The leader
+//! proposes continuously, and acknowledged commands are recorded outside the machines.
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -9,31 +9,31 @@ use std::time::Duration;
 
 use base::NodeId;
 use consensus::machine::files::{Files, MemoryFiles};
-use consensus::{Config, Env, Error, Group, Member, Part, Room, Status, Storage};
+use consensus::{Config, DiskSpace, Env, Error, Group, Member, RaftRole, Status, Storage};
 use net::Security;
 use net::hello::Role;
-use node::Home;
+use node::Placement;
 use parking_lot::Mutex;
 use store::{Batch, Durability, Store};
 use turmoil::Sim;
 
 use super::history;
 use super::net::Simulated;
-use crate::disk::{Disk, Mood};
+use crate::disk::{Disk, DiskMode};
 use crate::ledger::{Ledger, add};
 
 const PORT: u16 = 7_000;
-/// How often each member tries to have something done.
+/// Interval between proposals.
 const PACE: Duration = Duration::from_millis(20);
 
-/// What the machines and the test share.
+/// State shared by the machines and the test.
 #[derive(Default)]
 pub struct Shared {
     pub groups: Mutex<BTreeMap<String, Group<Ledger>>>,
-    /// Which commands were answered, and when.
+    /// Acknowledged commands and their times.
     pub acknowledged: Mutex<Vec<(u64, String)>>,
     pub quiet: AtomicBool,
-    /// Why members did not start.
+    /// Startup errors.
     pub refused: Mutex<Vec<String>>,
 }
 
@@ -62,7 +62,7 @@ pub fn member(node: &str) -> Member {
     Member { node: node.to_owned(), address: format!("{node}:{PORT}") }
 }
 
-/// Snapshots often, and little is kept behind them.
+/// Snapshots often and retains few entries.
 pub fn eager(config: Config) -> Config {
     Config { snapshot_after: 40, kept_after_snapshot: 10, ..config }
 }
@@ -78,12 +78,12 @@ async fn run(
     let storage = Storage {
         store: kept.disk.clone(),
         files: Arc::new(kept.files.clone()),
-        room: Room::told(move || Some(if full.load(Ordering::Relaxed) { 0 } else { 2 }), 1),
+        room: DiskSpace::told(move || Some(if full.load(Ordering::Relaxed) { 0 } else { 2 }), 1),
         path: "/simulated".into(),
     };
     let env = Env {
         net: kept.net.clone(),
-        home: Home::Here,
+        home: Placement::Here,
         cluster: "c".into(),
         node: NodeId::new(&node)?,
         role: Role::Arbiter,
@@ -107,7 +107,7 @@ async fn run(
             continue;
         }
         let now = || turmoil::sim_elapsed().unwrap_or_default().as_millis() as u64;
-        // Of all starts of all machines no two are equal.
+        // Unique across machines and restarts.
         let command = format!("{node}-{}-{count}", now());
         match group.propose(add(&command)).await {
             Ok(sum) => {
@@ -122,7 +122,7 @@ async fn run(
 }
 
 impl World {
-    /// Machines of these numbers, of which the first `founders` found the group; the others wait to be added.
+    /// The first `founders` machines bootstrap the group; the others wait to be added.
     pub fn new(seed: u64, machines: usize, founders: usize, config: Config) -> Self {
         let sim = turmoil::Builder::new()
             .rng_seed(seed)
@@ -136,7 +136,7 @@ impl World {
         let found: Vec<Member> = (0..founders).map(|n| member(&name(n))).collect();
         for n in 0..machines {
             let kept = Kept {
-                disk: Disk::new(Mood::Well),
+                disk: Disk::new(DiskMode::Healthy),
                 files: MemoryFiles::default(),
                 net: Simulated::default(),
                 full: Arc::default(),
@@ -163,7 +163,7 @@ impl World {
         }
     }
 
-    /// Goes on until it is so.
+    /// Runs until `is` holds.
     pub fn until(&mut self, what: &str, is: impl Fn(&Shared) -> bool) {
         let until = self.sim.elapsed() + Duration::from_secs(30);
         while !is(&self.shared) {
@@ -172,17 +172,17 @@ impl World {
         }
     }
 
-    /// The power of a machine goes: what it had not flushed is gone.
+    /// Simulates a power loss, which drops unflushed writes.
     pub fn crash(&mut self, node: &str) {
         self.kept[node].net.cut_off();
         self.sim.crash(node);
         self.shared.groups.lock().remove(node);
-        // A machine that dies while it starts says so, and starts again.
+        // A crash during startup is not a startup failure.
         let of_it = format!("{node}: ");
         self.shared.refused.lock().retain(|refused| !refused.starts_with(&of_it));
         self.kept[node].disk.memory.crash();
         self.kept[node].files.crash();
-        self.kept[node].disk.set(Mood::Well);
+        self.kept[node].disk.set(DiskMode::Healthy);
     }
 
     /// A machine dies, and gets a new disk.
@@ -202,7 +202,7 @@ impl World {
         self.sim.bounce(node);
     }
 
-    /// Cuts a machine off from all others.
+    /// Partitions a machine from all others.
     pub fn cut(&mut self, node: &str) {
         let others: Vec<String> = self.kept.keys().filter(|other| *other != node).cloned().collect();
         others.iter().for_each(|other| self.sim.partition(node, other.as_str()));
@@ -213,13 +213,13 @@ impl World {
         others.iter().for_each(|other| self.sim.repair(node, other.as_str()));
     }
 
-    /// Waits until somebody leads with a majority.
+    /// Waits for a leader with a quorum.
     pub fn leader(&mut self) -> String {
-        self.until("somebody leads", |shared| shared.leader().is_some());
+        self.until("a leader is elected", |shared| shared.leader().is_some());
         self.shared.leader().unwrap()
     }
 
-    /// Has what an operator asks for done by whoever leads, and waits for its end.
+    /// Starts an operator command on the leader.
     pub fn operate<F>(&mut self, work: impl FnOnce(Group<Ledger>) -> F + 'static) -> String
     where
         F: Future<Output = Result<(), Error>> + 'static,
@@ -234,7 +234,7 @@ impl World {
         leader
     }
 
-    /// All that was answered is there, once, and all members hold the same. Ends all proposing.
+    /// Stops proposing, and checks that all members converge with each acknowledged command applied once.
     pub fn settle(&mut self, members: &[String]) -> String {
         self.shared.quiet.store(true, Ordering::Relaxed);
         let names = members.to_vec();
@@ -242,7 +242,7 @@ impl World {
             let groups = shared.groups.lock();
             let all: Vec<Status> =
                 names.iter().filter_map(|name| groups.get(name)).map(Group::status).collect();
-            let led = all.iter().any(|status| status.part == Part::Leader);
+            let led = all.iter().any(|status| status.part == RaftRole::Leader);
             let same = |status: &Status| {
                 status.applied == all[0].last_entry && status.last_entry == all[0].last_entry
             };

@@ -1,7 +1,7 @@
-//! Core: what a member does next about the lead, by where it stands.
+//! Core: decides a member's next step in leader election.
 //!
-//! Nobody raises its term before a majority has said that it would vote (pre-vote; Ongaro's dissertation, 9.6), and who leads
-//! gives up when it reaches no majority (check-quorum; there, 6.2). Each needs the other.
+//! A member raises its term only after a majority has agreed to vote for it (pre-vote; Ongaro's dissertation,
+//! 9.6), and a leader steps down when it reaches no majority (check-quorum; 6.2). Each needs the other.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -9,60 +9,62 @@ use std::time::Duration;
 
 use crate::types::{Ballot, Id, Members};
 
-/// How often who leads says so.
+/// The leader's heartbeat interval.
 pub(crate) const HEARTBEAT: Duration = Duration::from_millis(100);
-/// How long a member has to answer, its disk included.
+/// Timeout of a call to a member, including its disk write.
 pub(crate) const CALL: Duration = Duration::from_millis(300);
-/// How long who has heard of a leader votes for nobody else: all of them, so that whoever leads knows what it may rely on.
+/// How long a follower refuses other candidates after a heartbeat. Equal on all members, so the leader can
+/// rely on it.
 pub(crate) const LEASE: Duration = Duration::from_millis(400);
-/// After so long a silence of the leader the first member stands, and each further one a [`SLOT`] later.
+/// Election timeout of the first voter. Each further voter waits one more [`SLOT`].
 pub(crate) const ELECTION: Duration = Duration::from_millis(600);
 const SLOT: Duration = Duration::from_millis(50);
-/// The number of no member.
+/// An ID that no member has.
 pub(super) const NOBODY: u64 = 0;
 
-/// What a member knows of itself at one moment.
+/// A member's election state at one instant.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Standing {
+pub(crate) struct ElectionState {
     pub member: u64,
     pub vote: Ballot,
-    /// Since it last voted or heard of whom it voted for.
+    /// Time since it last voted or received a message from the member it voted for.
     pub quiet: Duration,
     pub last: Option<Id>,
-    /// It may have had entries up to this one on a disk that it lost.
+    /// It may have acknowledged entries up to this one before losing its disk.
     pub owed: Option<Id>,
     pub membership: Arc<Members>,
     pub leads: bool,
-    /// Of who leads: since a majority last answered. `None`: none has yet.
+    /// Leader only: time since the last quorum acknowledgement, if there was one.
     pub unanswered: Option<Duration>,
-    /// Its disk takes no entries.
+    /// Its disk is too full for new entries.
     pub full: bool,
 }
 
-/// What is to be done.
+/// The next election step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Next {
-    /// Nothing, for so long.
+    /// Wait this long.
     Wait(Duration),
-    /// Ask who would vote, and stand if a majority would.
-    Stand,
-    /// Say that it leads.
-    Beat,
-    /// Ask who is there, and resign unless a majority is. One that takes a long snapshot answers no beats, and is there.
-    Doubt,
-    /// Let somebody else lead.
-    Resign,
+    /// Run a pre-vote, and become a candidate if it succeeds.
+    Campaign,
+    /// Send a heartbeat.
+    Heartbeat,
+    /// Poll the members, and step down unless a majority responds. A member installing a large snapshot is
+    /// alive but acknowledges no heartbeats.
+    CheckQuorum,
+    /// Step down.
+    StepDown,
 }
 
-impl Standing {
+impl ElectionState {
     pub(super) fn next(&self) -> Next {
         let alone = self.is_majority(&BTreeSet::new());
         if self.leads {
             return match self.unanswered.unwrap_or(self.quiet) {
-                _ if alone => Next::Beat,
-                _ if self.full => Next::Resign,
-                unanswered if unanswered >= 2 * ELECTION => Next::Doubt,
-                _ => Next::Beat,
+                _ if alone => Next::Heartbeat,
+                _ if self.full => Next::StepDown,
+                unanswered if unanswered >= 2 * ELECTION => Next::CheckQuorum,
+                _ => Next::Heartbeat,
             };
         }
         let slot = self.membership.voter_ids().position(|voter| voter == self.member);
@@ -71,14 +73,14 @@ impl Standing {
         let patience = match self.vote {
             Ballot { committed: true, .. } => ELECTION,
             Ballot { leader_id, .. } if leader_id.node_id == NOBODY => CALL,
-            // Three writes to disks lie between a vote and the winner's first word.
+            // Three disk writes lie between a vote and the winner's first heartbeat.
             Ballot { .. } => 3 * CALL,
         };
         let due = patience + SLOT * slot as u32;
-        if alone || self.quiet >= due { Next::Stand } else { Next::Wait(HEARTBEAT.min(due - self.quiet)) }
+        if alone || self.quiet >= due { Next::Campaign } else { Next::Wait(HEARTBEAT.min(due - self.quiet)) }
     }
 
-    /// Its vote, if it has not heard of whom that makes the leader for as long as it takes to elect another.
+    /// Its vote, if that leader has sent nothing for an election timeout.
     pub(super) fn lapsed_vote(&self) -> Option<Ballot> {
         Some(self.vote).filter(|_| !self.leads && self.quiet >= ELECTION)
     }
@@ -91,8 +93,8 @@ impl Standing {
         !follows && !is_followed && known.is_some() && last >= known
     }
 
-    /// Whether this member and these others are a majority; while members change, of the old ones and of the new ones. The
-    /// first election takes all: a founder that has written nothing down yet could not replace a leader that is lost.
+    /// Whether this member and `others` are a majority (of both configurations during joint consensus). The
+    /// first election needs all founders: one that has persisted nothing could not replace a lost leader.
     pub(super) fn is_majority(&self, others: &BTreeSet<u64>) -> bool {
         let with_us = |voter: &&u64| **voter == self.member || others.contains(voter);
         let configs = self.membership.membership().get_joint_config();
@@ -102,7 +104,7 @@ impl Standing {
     }
 }
 
-/// A vote that ends every lead up to that of `vote`, and yields to whoever stands next.
+/// A vote that ends every term up to that of `vote` and yields to the next candidate.
 pub(crate) fn for_nobody_after(vote: &Ballot) -> Ballot {
     Ballot::new(vote.leader_id.term + 1, NOBODY)
 }
@@ -127,68 +129,69 @@ pub(super) mod tests {
         Arc::new(Members::new(entry(0), Membership::new(configs, nodes)))
     }
 
-    fn follower(member: u64, quiet_ms: u64) -> Standing {
+    fn follower(member: u64, quiet_ms: u64) -> ElectionState {
         let (vote, quiet) = (Ballot::new_committed(2, 1), Duration::from_millis(quiet_ms));
-        Standing {
+        ElectionState {
             member,
             vote,
             quiet,
             last: entry(9),
             membership: members(&[&[1, 2, 3]]),
-            ..Standing::default()
+            ..ElectionState::default()
         }
     }
 
     /// Holds: A65.
     #[test]
-    fn members_stand_one_after_another_and_only_after_several_missed_beats() {
-        let stands = |member| (0..5_000).find(|ms| follower(member, *ms).next() == Next::Stand);
+    fn election_timeouts_are_staggered() {
+        let stands = |member| (0..5_000).find(|ms| follower(member, *ms).next() == Next::Campaign);
         assert_eq!([1, 2, 3, 4].map(stands), [Some(600), Some(650), Some(700), None]);
         assert!(ELECTION > LEASE && LEASE > 3 * HEARTBEAT);
     }
 
     #[test]
-    fn who_could_not_lead_does_not_stand() {
-        assert_eq!(Standing { full: true, ..follower(2, 900) }.next(), Next::Wait(HEARTBEAT));
-        assert_eq!(Standing { owed: entry(10), ..follower(2, 900) }.next(), Next::Wait(HEARTBEAT));
-        assert_eq!(Standing { owed: entry(9), ..follower(2, 900) }.next(), Next::Stand);
+    fn full_or_lagging_member_is_no_candidate() {
+        assert_eq!(ElectionState { full: true, ..follower(2, 900) }.next(), Next::Wait(HEARTBEAT));
+        assert_eq!(ElectionState { owed: entry(10), ..follower(2, 900) }.next(), Next::Wait(HEARTBEAT));
+        assert_eq!(ElectionState { owed: entry(9), ..follower(2, 900) }.next(), Next::Campaign);
     }
 
     #[test]
-    fn nobody_would_vote_who_has_a_leader_or_knows_more() {
+    fn pre_vote_is_denied_with_leader_or_longer_log() {
         assert!(follower(2, 401).would_vote(entry(9)));
         assert!(!follower(2, 400).would_vote(entry(9)));
         assert!(!follower(2, 401).would_vote(entry(8)));
-        assert!(!Standing { owed: entry(10), ..follower(2, 401) }.would_vote(entry(9)));
+        assert!(!ElectionState { owed: entry(10), ..follower(2, 401) }.would_vote(entry(9)));
         assert!(
-            !Standing { leads: true, unanswered: Some(HEARTBEAT), ..follower(1, 900) }.would_vote(entry(9))
+            !ElectionState { leads: true, unanswered: Some(HEARTBEAT), ..follower(1, 900) }
+                .would_vote(entry(9))
         );
-        assert!(!Standing::default().would_vote(entry(9)), "it has forgotten everything");
+        assert!(!ElectionState::default().would_vote(entry(9)), "its log is empty");
     }
 
     #[test]
-    fn an_election_under_way_is_given_time_for_slow_disks() {
-        let voted = |ms| Standing { vote: Ballot::new(3, 2), ..follower(1, ms) }.next();
-        assert_eq!((voted(800), voted(900)), (Next::Wait(HEARTBEAT), Next::Stand));
+    fn running_election_allows_for_slow_disks() {
+        let voted = |ms| ElectionState { vote: Ballot::new(3, 2), ..follower(1, ms) }.next();
+        assert_eq!((voted(800), voted(900)), (Next::Wait(HEARTBEAT), Next::Campaign));
     }
 
     #[test]
-    fn a_leader_that_is_not_answered_doubts() {
-        let next = |ms| Standing { leads: true, ..follower(1, ms) }.next();
-        assert_eq!((next(1_199), next(1_200)), (Next::Beat, Next::Doubt));
+    fn unacknowledged_leader_checks_quorum() {
+        let next = |ms| ElectionState { leads: true, ..follower(1, ms) }.next();
+        assert_eq!((next(1_199), next(1_200)), (Next::Heartbeat, Next::CheckQuorum));
     }
 
     #[test]
-    fn the_first_election_takes_all_founders() {
-        let founder = Standing { last: entry(0), ..follower(1, 900) };
+    fn first_election_needs_all_founders() {
+        let founder = ElectionState { last: entry(0), ..follower(1, 900) };
         assert!(!founder.is_majority(&[2].into()) && founder.is_majority(&[2, 3].into()));
     }
 
     /// Holds: A63.
     #[test]
-    fn a_majority_is_more_than_half_of_the_old_and_of_the_new() {
+    fn joint_consensus_needs_both_majorities() {
         let is = |configs: &[&[u64]], others: &[u64]| {
-            Standing { membership: members(configs), ..follower(1, 0) }
+            ElectionState { membership: members(configs), ..follower(1, 0) }
                 .is_majority(&others.iter().copied().collect())
         };
         assert!(is(&[&[1]], &[]) && is(&[&[1, 2, 3]], &[3]) && is(&[&[1, 2, 3], &[1, 2, 3, 4]], &[2, 4]));

@@ -1,4 +1,4 @@
-//! What is answered to a member's call: read, judged, and asked of openraft.
+//! Handlers of Raft RPCs: decode, validate and pass to openraft.
 
 use bytes::Bytes;
 use net::Peer;
@@ -12,7 +12,7 @@ use wire::raft as message;
 use super::admit::Refused;
 use super::receive::Step;
 use super::serve::{Server, encode};
-use crate::election::{Answer, Waits};
+use crate::election::{Answer, JoinBlocked};
 use crate::types::{
     BadMessage, member_id, read_entry, read_id_if, read_meta, read_vote, write_id, write_vote,
 };
@@ -21,32 +21,34 @@ fn bad(error: impl Into<BadMessage>) -> Refused {
     (&code::BAD_MESSAGE, error.into().to_string())
 }
 
-/// This member has stopped.
+/// The rejection of a stopped member.
 fn over(error: impl ToString) -> Refused {
     (&code::UNAVAILABLE, format!("this member has stopped: {}", error.to_string()))
 }
 
-/// A member with an empty disk promises nothing before it knows what it has promised before.
-fn remembers(server: &Server) -> Result<(), Refused> {
+/// Rejects the call if the log is empty: the member must first recover its earlier votes and entries.
+fn require_state(server: &Server) -> Result<(), Refused> {
     match server.log.is_blank() {
-        true => {
-            Err((&code::UNAVAILABLE, "this member has an empty folder, and takes no part yet".to_owned()))
-        }
+        true => Err((
+            &code::UNAVAILABLE,
+            "this member has an empty data directory and has not joined yet".to_owned(),
+        )),
         false => Ok(()),
     }
 }
 
-/// As [`remembers`], unless both sides know that it is new to the group. Writes to the disk, so the message is judged first.
+/// Like [`require_state`], but accepts a member that both sides know to be new. Writes to disk, so validate the
+/// message first.
 async fn may_learn(server: &Server, newcomer: bool, sender: &Option<message::Sender>) -> Result<(), Refused> {
-    if !(newcomer && server.log.is_blank() && server.view.waits() == Some(Waits::Stranger)) {
-        return remembers(server);
+    if !(newcomer && server.log.is_blank() && server.view.waits() == Some(JoinBlocked::NotMember)) {
+        return require_state(server);
     }
-    // Earlier entries may name a former self of it as a voter, even as the only one.
+    // Earlier entries may list a previous incarnation as a voter, even as the only one.
     let added = read_id_if(&sender.as_ref().and_then(|sender| sender.membership)).map_err(bad)?;
     server.log.owe(added.ok_or_else(|| bad(BadMessage::Missing("membership")))?).await.map_err(over)
 }
 
-/// The answer as bytes, or why there is none.
+/// Handles a call and returns the encoded response.
 pub(super) async fn answer(
     server: &Server,
     peer: &Peer,
@@ -68,12 +70,15 @@ async fn vote(server: &Server, peer: &Peer, body: Bytes) -> Result<Vec<u8>, Refu
     let vote = read_vote(&request.vote).map_err(bad)?;
     server.admit(peer, &request.sender, &vote)?;
     if vote.committed {
-        return Err(bad(BadMessage::Decode("who asks for votes leads already".to_owned())));
+        return Err(bad(BadMessage::Decode("the vote request carries a committed vote".to_owned())));
     }
     let last_log_id = read_id_if(&request.last).map_err(bad)?;
-    remembers(server)?;
+    require_state(server)?;
     if last_log_id < server.log.owed() {
-        return Err((&code::UNAVAILABLE, "this member may have had more entries than who asks".to_owned()));
+        return Err((
+            &code::UNAVAILABLE,
+            "this member may have had a longer log than the candidate".to_owned(),
+        ));
     }
     let answer = server.raft.vote(VoteRequest { vote, last_log_id }).await.map_err(over)?;
     Ok(encode(&message::VoteAnswer {
@@ -94,9 +99,9 @@ async fn append(server: &Server, peer: &Peer, body: Bytes) -> Result<Vec<u8>, Re
     let first = prev_log_id.map_or(0, |id| id.index + 1);
     let in_order = (first..).zip(&entries).all(|(index, entry)| entry.log_id.index == index);
     if !in_order || !vote.committed || entries.iter().any(|e| e.log_id.leader_id > vote.leader_id) {
-        return Err(bad(BadMessage::Decode("its entries can't be a leader's".to_owned())));
+        return Err(bad(BadMessage::Decode("the entries cannot come from a valid leader".to_owned())));
     }
-    // Heartbeats are taken: who leads stays known.
+    // Heartbeats are still accepted, so the leader stays known.
     if !entries.is_empty() && server.room.is_short() {
         return Err((&code::NO_ROOM, server.room.text()));
     }
@@ -120,7 +125,7 @@ async fn install(server: &Server, peer: &Peer, head: Bytes, body: Bytes) -> Resu
     let meta = read_meta(install.meta.as_ref().ok_or_else(|| bad(BadMessage::Missing("meta")))?);
     let meta = meta.map_err(bad)?;
     if !vote.committed || meta.last_log_id.is_some_and(|last| last.leader_id > vote.leader_id) {
-        return Err(bad(BadMessage::Decode("its snapshot can't be a leader's".to_owned())));
+        return Err(bad(BadMessage::Decode("the snapshot cannot come from a valid leader".to_owned())));
     }
     may_learn(server, install.to_learner, &install.sender).await?;
     let answer =
@@ -134,7 +139,7 @@ async fn install(server: &Server, peer: &Peer, head: Bytes, body: Bytes) -> Resu
         receiver.piece(vote, &meta, install.offset, &body, install.done).await
     };
     let step = step.map_err(|error| {
-        tracing::error!(node = %peer.node, %error, "a snapshot is not taken");
+        tracing::error!(node = %peer.node, %error, "failed to receive a snapshot");
         (error.code(), error.to_string())
     })?;
     match step {
@@ -148,7 +153,7 @@ async fn install(server: &Server, peer: &Peer, head: Bytes, body: Bytes) -> Resu
     }
 }
 
-/// Also who is no member is told where this one stands: else it might take the group for new, and found another.
+/// Responds to non-members too, which might otherwise assume that the group is new and bootstrap another.
 async fn poll(server: &Server, peer: &Peer, body: Bytes) -> Result<Vec<u8>, Refused> {
     let poll = message::Poll::decode(body).map_err(bad)?;
     let (asks, last) = (member_id(&peer.node), read_id_if(&poll.last).map_err(bad)?);
@@ -158,25 +163,25 @@ async fn poll(server: &Server, peer: &Peer, body: Bytes) -> Result<Vec<u8>, Refu
         Err(_) if poll.sender.as_ref().is_some_and(of_ours) => false,
         Err(refused) => return Err(refused),
     };
-    let standing = server.standing().await.map_err(over)?;
+    let election_state = server.election_state().await.map_err(over)?;
     let answer = Answer {
-        would_vote: is_member && standing.would_vote(last),
-        vote: standing.vote,
-        last: standing.last.max(standing.owed),
-        membership: standing.membership,
+        would_vote: is_member && election_state.would_vote(last),
+        vote: election_state.vote,
+        last: election_state.last.max(election_state.owed),
+        membership: election_state.membership,
         relies: server.view.matched(asks).is_some(),
     };
     Ok(encode(&answer.write()))
 }
 
-/// Stands for election, when who leads asks for it.
+/// Starts an election at the leader's request.
 async fn elect(server: &Server, peer: &Peer, body: Bytes) -> Result<Vec<u8>, Refused> {
     let elect = message::Elect::decode(body).map_err(bad)?;
     let vote = read_vote(&elect.vote).map_err(bad)?;
     server.admit(peer, &elect.sender, &vote)?;
     let ours = server.raft.with_raft_state(|state| *state.vote_ref()).await.map_err(over)?;
     if ours != vote {
-        return Err((&code::NOT_MEMBER, "it does not lead here".to_owned()));
+        return Err((&code::NOT_MEMBER, "the sender is not this member's leader".to_owned()));
     }
     server.raft.trigger().elect().await.map_err(over)?;
     Ok(encode(&message::ElectAnswer {}))

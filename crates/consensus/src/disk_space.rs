@@ -1,42 +1,42 @@
-//! Whether a disk has room for more. A log that meets a full disk has failed; so nothing new is taken while there is little
-//! room, and what keeps the group together, votes and what is known to be committed, still has some.
+//! Free disk space check. A full disk is fatal to the log, so new entries are rejected early, which leaves
+//! space for votes and the commit index.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// Bytes that are free, as far as that can be told.
+/// Returns the free bytes, if known.
 type Free = dyn Fn() -> Option<u64> + Send + Sync;
 
-/// See the module. A clone is the same room.
+/// A cloneable check of a disk's free space against a reserve.
 #[derive(Clone)]
-pub struct Room {
+pub struct DiskSpace {
     path: PathBuf,
     free: Arc<Free>,
     reserve_bytes: u64,
 }
 
-impl fmt::Debug for Room {
+impl fmt::Debug for DiskSpace {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Room").field("path", &self.path).field("reserve_bytes", &self.reserve_bytes).finish()
     }
 }
 
-impl Room {
-    /// Of the disk that `path` is on; `reserve_bytes` are kept free.
+impl DiskSpace {
+    /// Checks the disk that holds `path`, keeping `reserve_bytes` free.
     pub fn of(path: &Path, reserve_bytes: u64) -> Self {
         let asked = path.to_owned();
-        // A disk that does not say is found out by writing.
+        // If the query fails, a full disk shows up as a write error.
         let free = move || fs2::available_space(&asked).ok();
         Self { path: path.to_owned(), free: Arc::new(free), reserve_bytes }
     }
 
-    /// Of a disk about which `free` says how many bytes are free, if it can say.
+    /// Uses `free` to query the free bytes.
     pub fn told(free: impl Fn() -> Option<u64> + Send + Sync + 'static, reserve_bytes: u64) -> Self {
         Self { path: PathBuf::new(), free: Arc::new(free), reserve_bytes }
     }
 
-    /// Without end, as memory under simulated time has it.
+    /// Unlimited space, for in-memory storage.
     pub fn endless() -> Self {
         Self { path: PathBuf::new(), free: Arc::new(|| None), reserve_bytes: 0 }
     }
@@ -47,6 +47,6 @@ impl Room {
 
     pub(crate) fn text(&self) -> String {
         let (path, reserve) = (self.path.display(), self.reserve_bytes);
-        format!("the disk of {path} has less than {reserve} bytes left, which are kept; make room there")
+        format!("the disk of {path} has less than the reserved {reserve} bytes free; free space there")
     }
 }

@@ -1,4 +1,4 @@
-//! The snapshots of one member: one that counts, and drafts.
+//! A member's snapshot store: the current snapshot, and drafts.
 
 use std::io::{self, BufReader, BufWriter};
 use std::path::PathBuf;
@@ -16,22 +16,22 @@ use super::format::{Damage, Reader, Writer};
 use super::{Machine, View};
 use crate::types::{Meta, read_meta, write_meta};
 
-/// The end of the names of snapshots.
+/// File name suffix of snapshots.
 const SNAPSHOT: &str = ".snapshot";
 
-/// Why there is no snapshot, or none that is believed.
+/// Why a snapshot could not be read or written.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SnapshotError {
-    /// On the disk: the operator's. On its way here: the peer's, or the line's.
+    /// Corruption on disk (needs an operator) or in transit.
     #[error(
-        "the snapshot {path} is damaged {damage}; nothing of it is used. Of the member's own, take its directory away \
-             and let the node be added anew"
+        "the snapshot {path} is damaged {damage}; none of it is used. If it is this member's own, \
+             remove the data directory and add the node again"
     )]
     Damaged { path: PathBuf, damage: Damage },
-    /// The peer's, or the operator's, who set the bound.
+    /// The snapshot exceeds the configured size limit.
     #[error("{0}")]
     TooLarge(String),
-    #[error("the disk of {path} is full: {text}; make room, then it is tried again")]
+    #[error("the disk of {path} is full: {text}; free space, and the snapshot will be retried")]
     Full { path: PathBuf, text: String },
     #[error("{path}: {text}")]
     Io { path: PathBuf, text: String },
@@ -63,56 +63,58 @@ impl SnapshotError {
     }
 }
 
-/// A snapshot that is there whole.
+/// A complete, stored snapshot.
 #[derive(Debug, Clone)]
-pub(crate) struct Kept {
+pub(crate) struct StoredSnapshot {
     pub meta: Meta,
     pub log_ms: u64,
     name: String,
 }
 
-/// See the module. A clone is the same shelf.
+/// A cloneable handle to a member's snapshots.
 #[derive(Debug, Clone)]
-pub struct Shelf {
+pub struct SnapshotStore {
     files: Arc<dyn Files>,
     bytes_max: u64,
-    newest: Arc<Mutex<Option<Kept>>>,
-    /// Held while one is published: one that is made here and one that was sent may end at once.
+    newest: Arc<Mutex<Option<StoredSnapshot>>>,
+    /// Serializes publishing, since a local and a received snapshot may finish together.
     publishing: Arc<Mutex<()>>,
-    /// Whether one that was sent could not be taken; it also tells of each new one.
+    /// Whether installing a received snapshot failed. Also signals each new snapshot.
     failed: watch::Sender<bool>,
-    /// Counts drafts: the late end of one removes no other.
+    /// Numbers the drafts, so that dropping an old one cannot remove a newer one.
     drafts: Arc<AtomicU64>,
 }
 
-impl Shelf {
-    /// Finds the newest snapshot, reads it whole, and removes what is left of others. `bytes_max`: of each.
+impl SnapshotStore {
+    /// Finds and verifies the newest snapshot, and removes all others. `bytes_max` limits each snapshot.
     ///
-    /// Errors: [`SnapshotError::Damaged`] names file and offset; an older one is never taken instead, since the log goes on
-    /// where the newest ends.
+    /// # Errors
+    ///
+    /// [`SnapshotError::Damaged`], with file and offset. There is no fallback to an older snapshot, since the
+    /// log continues from the newest.
     pub fn open(files: Arc<dyn Files>, bytes_max: u64) -> Result<Self, SnapshotError> {
         let listed = files.list().map_err(|error| SnapshotError::io(files.path(""), &error))?;
-        let mut newest: Option<Kept> = None;
+        let mut newest: Option<StoredSnapshot> = None;
         for name in listed.iter().filter(|name| name.ends_with(SNAPSHOT)) {
             let mut file = SnapshotFile::open(files.clone(), name)
                 .map_err(|error| SnapshotError::io(files.path(name), &error))?;
             let (meta, log_ms) = verify(&mut file)?;
             if newest.as_ref().is_none_or(|newest| newest.meta.last_log_id < meta.last_log_id) {
-                newest = Some(Kept { meta, log_ms, name: name.clone() });
+                newest = Some(StoredSnapshot { meta, log_ms, name: name.clone() });
             }
         }
         let (newest, drafts) = (Arc::new(Mutex::new(newest)), Arc::default());
         let (publishing, failed) = (Arc::default(), watch::Sender::new(false));
-        let shelf = Self { files, bytes_max, newest, publishing, failed, drafts };
-        shelf.tidy(true);
-        Ok(shelf)
+        let snapshots = Self { files, bytes_max, newest, publishing, failed, drafts };
+        snapshots.tidy(true);
+        Ok(snapshots)
     }
 
-    pub(crate) fn newest(&self) -> Option<Kept> {
+    pub(crate) fn newest(&self) -> Option<StoredSnapshot> {
         self.newest.lock().clone()
     }
 
-    /// Waits until a snapshot on the disk contains the entry at `index`; false: none will.
+    /// Waits until a stored snapshot covers `index`. Returns false if none will.
     pub(crate) async fn covers(&self, index: u64) -> bool {
         let covers =
             || self.newest().and_then(|kept| kept.meta.last_log_id).is_some_and(|last| last.index >= index);
@@ -121,17 +123,17 @@ impl Shelf {
         covers()
     }
 
-    /// A snapshot that was sent could not be taken, which ends the member.
+    /// Records that installing a received snapshot failed, which stops the member.
     pub(super) fn fail(&self) {
         self.failed.send_replace(true);
     }
 
-    /// Where the newest snapshot is.
+    /// Path of the newest snapshot.
     pub(crate) fn path(&self) -> Option<PathBuf> {
         self.newest().map(|kept| self.files.path(&kept.name))
     }
 
-    /// The newest snapshot, to be read.
+    /// Opens the newest snapshot.
     pub(crate) fn current(&self) -> Result<Option<(Meta, SnapshotFile)>, SnapshotError> {
         let Some(kept) = self.newest() else { return Ok(None) };
         let file = SnapshotFile::open(self.files.clone(), &kept.name);
@@ -139,14 +141,14 @@ impl Shelf {
         Ok(Some((kept.meta, file)))
     }
 
-    /// A place for a snapshot that is to come.
+    /// Creates an empty draft.
     pub(crate) fn draft(&self) -> Result<SnapshotFile, SnapshotError> {
         let name = format!("draft-{}", self.drafts.fetch_add(1, Ordering::Relaxed));
         SnapshotFile::create(self.files.clone(), &name, self.bytes_max)
             .map_err(|error| SnapshotError::io(self.files.path(&name), &error))
     }
 
-    /// Writes what `view` writes, and makes it the newest.
+    /// Writes `view` as the newest snapshot.
     pub(crate) fn write(&self, meta: &Meta, log_ms: u64, view: View) -> Result<(), SnapshotError> {
         let mut draft = self.draft()?;
         let path = draft.path();
@@ -159,7 +161,7 @@ impl Shelf {
         self.publish(draft, meta, log_ms)
     }
 
-    /// Makes a whole draft the newest, unless there is a newer one.
+    /// Publishes a complete draft, unless a newer snapshot exists.
     pub(super) fn publish(&self, draft: SnapshotFile, meta: &Meta, log_ms: u64) -> Result<(), SnapshotError> {
         let _alone = self.publishing.lock();
         if self.newest().is_some_and(|newest| newest.meta.last_log_id > meta.last_log_id) {
@@ -169,13 +171,13 @@ impl Shelf {
         let name = format!("{index:020}-{}{SNAPSHOT}", base::hash::bytes(meta.snapshot_id.as_bytes()));
         let path = draft.path();
         draft.publish(&name).map_err(|error| SnapshotError::io(path, &error))?;
-        *self.newest.lock() = Some(Kept { meta: meta.clone(), log_ms, name });
+        *self.newest.lock() = Some(StoredSnapshot { meta: meta.clone(), log_ms, name });
         self.failed.send_modify(|_| {});
         self.tidy(false);
         Ok(())
     }
 
-    /// Takes a snapshot from wherever it is: a draft of ours becomes durable as it is, another one is copied first.
+    /// Returns `file` as a draft of this store, copying it if it is not one.
     pub(super) fn take(&self, mut file: SnapshotFile) -> Result<SnapshotFile, SnapshotError> {
         if file.is_draft_of(&self.files) {
             return Ok(file);
@@ -187,7 +189,8 @@ impl Shelf {
         Ok(draft)
     }
 
-    /// Removes all but the newest; at a start, drafts too. One that is being sent is read to its end by who has it open.
+    /// Removes superseded snapshots, and drafts if `drafts` is set. An open file can still be sent to its
+    /// end.
     fn tidy(&self, drafts: bool) {
         let keep = self.newest();
         let over = |name: &&String| {
@@ -197,13 +200,13 @@ impl Shelf {
         let Ok(listed) = self.files.list() else { return };
         for name in listed.iter().filter(over) {
             if let Err(error) = self.files.remove(name) {
-                tracing::warn!(%error, name, "an old snapshot can't be removed");
+                tracing::warn!(%error, name, "failed to remove an old snapshot");
             }
         }
     }
 }
 
-/// Reads a snapshot whole and says what it is. It is at its beginning afterwards.
+/// Verifies a snapshot, rewinds it and returns its metadata.
 pub(crate) fn verify(file: &mut SnapshotFile) -> Result<(Meta, u64), SnapshotError> {
     let path = file.path();
     let damaged = |damage| SnapshotError::Damaged { path: path.clone(), damage };
@@ -215,14 +218,14 @@ pub(crate) fn verify(file: &mut SnapshotFile) -> Result<(Meta, u64), SnapshotErr
     Ok((read, meta.log_ms))
 }
 
-/// The machine that a snapshot describes.
+/// Restores a state machine from a snapshot.
 pub(super) fn restore<M: Machine>(file: &mut SnapshotFile, like: &M) -> Result<M, SnapshotError> {
     let path = file.path();
     let damaged = |damage| SnapshotError::Damaged { path: path.clone(), damage };
     let medium = file.medium().map_err(|error| SnapshotError::io(path.clone(), &error))?;
     let (mut reader, _) = Reader::begin(BufReader::new(medium)).map_err(damaged)?;
     let machine = like.restored(&mut reader).map_err(|error| {
-        let unread = || Damage { offset: 0, what: format!("its machine can't read it: {error}") };
+        let unread = || Damage { offset: 0, what: format!("the state machine failed to read it: {error}") };
         damaged(reader.found().cloned().unwrap_or_else(unread))
     })?;
     reader.check().map_err(damaged)?;

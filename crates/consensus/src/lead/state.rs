@@ -1,4 +1,4 @@
-//! The machine under a [`Lead`](super::Lead): keys and values, which only the newest lead changes.
+//! The state machine behind a [`Leadership`](super::Lead): a key-value map that only the newest leader can change.
 
 use std::collections::BTreeMap;
 use std::io::{self, Read};
@@ -12,27 +12,27 @@ use store::{Each, KEY_BYTES_MAX, VALUE_BYTES_MAX};
 use super::format::{self, Command, Piece};
 use crate::machine::{Machine, View};
 
-/// The first bytes of the keys in one part.
+/// The key prefix that selects a partition.
 type Head = [u8; 2];
 type Part = BTreeMap<Box<[u8]>, Box<[u8]>>;
 
-/// See the module.
+/// The replicated key-value state.
 #[derive(Debug, Clone, Default)]
-pub struct Facts {
-    /// The newest lead.
+pub struct KvState {
+    /// The newest leader's epoch.
     pub(super) epoch: Epoch,
-    /// Where it serves, with its name: `NODE=HOST:PORT`.
+    /// That leader's name and service address: `NODE=HOST:PORT`.
     pub(super) place: String,
-    /// In parts, so that the first change of one while a snapshot is written copies that one alone.
+    /// Partitioned, so that a write during a snapshot copies only one partition.
     parts: BTreeMap<Head, Arc<Part>>,
     len: usize,
     bytes: usize,
 }
 
-/// What a command has come to.
+/// The result of applying a command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Said {
-    /// The newest lead. What another one asked for was not done.
+pub struct Applied {
+    /// The newest leader's epoch. A command from another epoch was ignored.
     pub epoch: Epoch,
 }
 
@@ -40,12 +40,12 @@ fn head(key: &[u8]) -> Head {
     [key.first().copied().unwrap_or_default(), key.get(1).copied().unwrap_or_default()]
 }
 
-impl Facts {
+impl KvState {
     pub fn epoch(&self) -> Epoch {
         self.epoch
     }
 
-    /// Whoever leads and where it serves, as `NODE=HOST:PORT`; empty: nobody ever led.
+    /// The leader's name and service address as `NODE=HOST:PORT`; empty if there never was one.
     pub fn place(&self) -> &str {
         &self.place
     }
@@ -58,12 +58,12 @@ impl Facts {
         self.len == 0
     }
 
-    /// Of all keys and values.
+    /// Total size of all keys and values.
     pub fn bytes(&self) -> usize {
         self.bytes
     }
 
-    /// Looks at every fact whose key begins with `prefix`, in order, until `each` breaks.
+    /// Visits the entries whose key starts with `prefix`, in order, until `each` breaks.
     pub fn range(&self, prefix: &[u8], each: &mut Each<'_>) {
         for part in self.parts.range(head(prefix)..).map(|(_, part)| part) {
             for (key, value) in part.range::<[u8], _>((Bound::Included(prefix), Bound::Unbounded)) {
@@ -85,7 +85,7 @@ impl Facts {
 
     pub(super) fn remove(&mut self, key: &[u8]) {
         let Some(part) = self.parts.get_mut(&head(key)) else { return };
-        // Looked up first: to remove nothing copies nothing.
+        // Look up first, so that removing an absent key copies nothing.
         if !part.contains_key(key) {
             return;
         }
@@ -104,10 +104,10 @@ impl Facts {
     }
 }
 
-impl Machine for Facts {
-    type Output = Said;
+impl Machine for KvState {
+    type Output = Applied;
 
-    fn apply(&mut self, _: Mono, command: Bytes) -> Said {
+    fn apply(&mut self, _: Mono, command: Bytes) -> Applied {
         match format::read(&command) {
             Some(Command::Take { least, place }) => {
                 self.epoch = self.epoch.next().max(least);
@@ -121,10 +121,10 @@ impl Machine for Facts {
                     }
                 }
             }
-            // What an earlier lead says, or what nobody of this version can say.
+            // From a deposed leader, or unknown to this version.
             Some(Command::Save { .. }) | None => {}
         }
-        Said { epoch: self.epoch }
+        Applied { epoch: self.epoch }
     }
 
     fn snapshot(&self) -> View {
@@ -158,7 +158,7 @@ mod tests {
 
     use super::*;
 
-    fn all(facts: &Facts, prefix: &str) -> Vec<(String, String)> {
+    fn all(facts: &KvState, prefix: &str) -> Vec<(String, String)> {
         let mut found = Vec::new();
         facts.range(prefix.as_bytes(), &mut |key, value| {
             let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).unwrap();
@@ -168,12 +168,12 @@ mod tests {
         found
     }
 
-    fn does(facts: &mut Facts, epoch: Epoch, batch: &Batch) -> Epoch {
-        let mut said = facts.epoch();
+    fn does(facts: &mut KvState, epoch: Epoch, batch: &Batch) -> Epoch {
+        let mut applied = facts.epoch();
         for command in format::save(epoch, batch, 64) {
-            said = facts.apply(Mono::ZERO, command).epoch;
+            applied = facts.apply(Mono::ZERO, command).epoch;
         }
-        said
+        applied
     }
 
     fn put(pairs: &[(&str, &str)]) -> Batch {
@@ -186,8 +186,8 @@ mod tests {
 
     /// Holds: Z-63.
     #[test]
-    fn what_an_earlier_lead_says_changes_nothing() {
-        let mut facts = Facts::default();
+    fn save_from_old_epoch_is_ignored() {
+        let mut facts = KvState::default();
         let first = facts.apply(Mono::ZERO, format::take(Epoch(5), "a:1")).epoch;
         assert_eq!((first, does(&mut facts, first, &put(&[("k", "1")]))), (Epoch(5), first));
         let second = facts.apply(Mono::ZERO, format::take(Epoch(2), "b:1")).epoch;
@@ -197,8 +197,8 @@ mod tests {
     }
 
     #[test]
-    fn facts_are_kept_in_order_and_counted() {
-        let mut facts = Facts::default();
+    fn entries_are_ordered_and_counted() {
+        let mut facts = KvState::default();
         let lead = facts.apply(Mono::ZERO, format::take(Epoch(1), "")).epoch;
         does(
             &mut facts,
@@ -215,10 +215,10 @@ mod tests {
         assert_eq!((facts.len(), facts.bytes(), all(&facts, "a")), (3, 4 + 1, Vec::new()));
     }
 
-    /// A snapshot is of its moment, whatever is saved while it is written, and is the same state again.
+    /// Writes made while a snapshot is serialized do not appear in it.
     #[test]
-    fn a_snapshot_is_the_state_of_its_moment() {
-        let mut facts = Facts::default();
+    fn snapshot_is_point_in_time() {
+        let mut facts = KvState::default();
         let lead = facts.apply(Mono::ZERO, format::take(Epoch(9), "here:1")).epoch;
         let pairs: Vec<(String, String)> = (0..500).map(|n| (format!("{n}"), format!("{}", n * n))).collect();
         let pairs: Vec<(&str, &str)> = pairs.iter().map(|(key, value)| (&**key, &**value)).collect();
@@ -235,21 +235,20 @@ mod tests {
         }
     }
 
-    impl Facts {
+    impl KvState {
         fn snapshot_bytes(&self) -> usize {
             all(self, "").iter().map(|(key, value)| key.len() + value.len()).sum()
         }
     }
 
-    /// Bytes that nobody has written are no command, and change nothing.
     #[test]
-    fn odd_commands_change_nothing() {
-        let mut facts = Facts::default();
+    fn malformed_commands_are_ignored() {
+        let mut facts = KvState::default();
         let lead = facts.apply(Mono::ZERO, format::take(Epoch(1), "")).epoch;
         let good = format::save(lead, &put(&[("key", "value")]), 1_000).remove(0);
         for cut in 0..good.len() {
             assert_eq!(facts.apply(Mono::ZERO, good.slice(..cut)).epoch, lead);
-            // Cut behind its head it saves nothing, which is what it then says.
+            // Truncated after its header, it is a valid empty save.
             assert!(facts.is_empty(), "cut at {cut}");
         }
         assert_eq!(facts.apply(Mono::ZERO, Bytes::from_static(&[77, 1, 2])).epoch, lead);

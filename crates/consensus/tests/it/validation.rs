@@ -1,4 +1,4 @@
-//! What a member answers to those who are none, who were one, who lie, and who send what can't be.
+//! A member's responses to non-members, impersonation and invalid messages.
 
 use std::fs;
 use std::sync::Arc;
@@ -6,10 +6,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use base::{Epoch, Generation, NodeId};
-use consensus::{Config, Group, Room, member_id};
+use consensus::{Config, DiskSpace, Group, member_id};
 use net::Tcp;
 use net::calls::CallError;
-use net::hello::{self, HelloError, Ours, Proof, Role};
+use net::hello::{self, HelloError, LocalIdentity, Proof, Role};
 use net::inbox::SCRATCH_BYTES;
 use net::link::{Closed, Handler, Link};
 use prost::Message;
@@ -24,12 +24,12 @@ use wire::raft::{
 use crate::cluster::{SOON, leader, members, places, propose, start, start_in};
 use crate::ledger::{Ledger, add};
 
-/// Two members of three; the third is whoever says so.
+/// Two members of three. The test plays the third.
 struct Pair {
     dir: TempDir,
     groups: Vec<Group<Ledger>>,
     address: String,
-    /// Of the first one.
+    /// Free disk space of the members.
     free: Arc<AtomicU64>,
 }
 
@@ -41,7 +41,7 @@ async fn pair() -> Pair {
     let mut groups = Vec::new();
     for place in &places {
         let told = free.clone();
-        let room = Room::told(move || Some(told.load(Ordering::Relaxed)), 500);
+        let room = DiskSpace::told(move || Some(told.load(Ordering::Relaxed)), 500);
         groups.push(start_in(place, &members(&places), config.clone(), room).await.unwrap());
     }
     propose(&groups, &add("x")).await;
@@ -56,19 +56,24 @@ async fn pair() -> Pair {
     Pair { dir, groups, address: places[0].member.address.clone(), free }
 }
 
-struct Deaf;
+struct ResponsesOnly;
 
-impl Handler for Deaf {
+impl Handler for ResponsesOnly {
     fn frame(&mut self, frame: Frame<'_>) -> Result<(), Closed> {
-        panic!("kind {} was said", frame.meta.kind.0);
+        panic!("unexpected message kind {}", frame.meta.kind.0);
     }
 }
 
 /// A node of this name, connected to the first member.
 async fn connect(address: &str, cluster: &str, name: &str, role: Role) -> Result<Link, HelloError> {
     let mut stream = Tcp::dial(address).await.unwrap();
-    let ours =
-        Ours { cluster: cluster.into(), node: NodeId::new(name).unwrap(), role, epoch: Epoch(1), worker: 0 };
+    let ours = LocalIdentity {
+        cluster: cluster.into(),
+        node: NodeId::new(name).unwrap(),
+        role,
+        epoch: Epoch(1),
+        worker: 0,
+    };
     let proof = Proof::Loopback("127.0.0.1:1".parse().unwrap());
     let peer = hello::offer(&mut stream, &proof, &ours, &[Role::Arbiter]).await?;
     let (mut read, write) = tokio::io::split(stream);
@@ -76,7 +81,7 @@ async fn connect(address: &str, cluster: &str, name: &str, role: Role) -> Result
     let serving = link.clone();
     tokio::spawn(async move {
         let mut scratch = vec![0; SCRATCH_BYTES];
-        net::link::serve(&serving, &mut read, &mut scratch, &mut Deaf).await
+        net::link::serve(&serving, &mut read, &mut scratch, &mut ResponsesOnly).await
     });
     Ok(link)
 }
@@ -119,7 +124,7 @@ fn code<A: std::fmt::Debug>(answer: Result<A, CallError>) -> i32 {
     }
 }
 
-/// The members are as they were, and go on.
+/// Checks that the group is unchanged and still commits.
 async fn unharmed(pair: &Pair) {
     propose(&pair.groups, &add("x")).await;
     let leader = leader(&pair.groups).await;
@@ -130,7 +135,7 @@ async fn unharmed(pair: &Pair) {
 
 /// Holds: BI-097.
 #[tokio::test]
-async fn nobody_but_members_is_heard() {
+async fn non_members_are_rejected() {
     let pair = pair().await;
     for (cluster, role) in [("other", Role::Arbiter), ("c", Role::Provider)] {
         match connect(&pair.address, cluster, "third", role).await {
@@ -141,17 +146,18 @@ async fn nobody_but_members_is_heard() {
         }
     }
     let stranger = connect(&pair.address, "c", "stranger", Role::Arbiter).await.unwrap();
-    let asks = VoteRequest { sender: sender("stranger"), vote: vote("stranger", 50, false), last: None };
-    assert_eq!(code(elect(&stranger, &asks).await), code::NOT_MEMBER.number);
-    let says = Append { sender: sender("stranger"), vote: vote("stranger", 50, true), ..Append::default() };
-    assert_eq!(code(append(&stranger, &says).await), code::NOT_MEMBER.number);
+    let request = VoteRequest { sender: sender("stranger"), vote: vote("stranger", 50, false), last: None };
+    assert_eq!(code(elect(&stranger, &request).await), code::NOT_MEMBER.number);
+    let request =
+        Append { sender: sender("stranger"), vote: vote("stranger", 50, true), ..Append::default() };
+    assert_eq!(code(append(&stranger, &request).await), code::NOT_MEMBER.number);
     let head = Install { sender: sender("stranger"), vote: vote("stranger", 50, true), ..Install::default() };
     let head = Install { meta: Some(meta()), ..head };
     assert_eq!(
         code(ask::<InstallAnswer>(&stranger, wire::raft::INSTALL, &head, b"x").await),
         code::NOT_MEMBER.number
     );
-    // One who says that he is a member, and is another node.
+    // A node that claims another member's ID.
     let lies = VoteRequest { sender: sender("third"), vote: vote("third", 50, false), last: None };
     assert_eq!(code(elect(&stranger, &lies).await), code::IDENTITY_MISMATCH.number);
     let third = connect(&pair.address, "c", "third", Role::Arbiter).await.unwrap();
@@ -163,7 +169,7 @@ async fn nobody_but_members_is_heard() {
     unharmed(&pair).await;
 }
 
-/// To ask where a member stands changes nothing, whoever asks and whatever he claims to have.
+/// Regardless of the sender and its claimed log.
 /// Holds: BI-097, BI-098.
 #[tokio::test]
 async fn polls_change_nothing() {
@@ -183,43 +189,42 @@ async fn polls_change_nothing() {
     unharmed(&pair).await;
 }
 
-/// Also a member is not believed everything.
 /// Holds: BI-098.
 #[tokio::test]
 async fn absurd_terms_and_entries_of_a_member_are_refused() {
     let pair = pair().await;
     let third = connect(&pair.address, "c", "third", Role::Arbiter).await.unwrap();
     for absurd in [1 << 63, u64::MAX, TERM_MAX + 1] {
-        let asks = VoteRequest { sender: sender("third"), vote: vote("third", absurd, false), last: None };
-        assert_eq!(code(elect(&third, &asks).await), code::BAD_MESSAGE.number);
-        let says = Append { sender: sender("third"), vote: vote("third", absurd, true), ..Append::default() };
-        assert_eq!(code(append(&third, &says).await), code::BAD_MESSAGE.number);
+        let request = VoteRequest { sender: sender("third"), vote: vote("third", absurd, false), last: None };
+        assert_eq!(code(elect(&third, &request).await), code::BAD_MESSAGE.number);
+        let request =
+            Append { sender: sender("third"), vote: vote("third", absurd, true), ..Append::default() };
+        assert_eq!(code(append(&third, &request).await), code::BAD_MESSAGE.number);
         let entry = Entry { id: Some(LogId { term: absurd, member: 1, index: 0 }), payload: None };
-        let says = Append { sender: sender("third"), vote: vote("third", 1, true), ..Append::default() };
-        let says = Append { entries: vec![entry], ..says };
-        assert_eq!(code(append(&third, &says).await), code::BAD_MESSAGE.number);
+        let request = Append { sender: sender("third"), vote: vote("third", 1, true), ..Append::default() };
+        let request = Append { entries: vec![entry], ..request };
+        assert_eq!(code(append(&third, &request).await), code::BAD_MESSAGE.number);
     }
     // Entries that leave one out, and bytes that are nothing.
     let entry = Entry { id: Some(LogId { term: 1, member: 1, index: 7 }), payload: None };
-    let says = Append { sender: sender("third"), vote: vote("third", 50, true), ..Append::default() };
-    let says = Append { entries: vec![entry], ..says };
-    assert_eq!(code(append(&third, &says).await), code::BAD_MESSAGE.number);
+    let request = Append { sender: sender("third"), vote: vote("third", 50, true), ..Append::default() };
+    let request = Append { entries: vec![entry], ..request };
+    assert_eq!(code(append(&third, &request).await), code::BAD_MESSAGE.number);
     let junk: Result<VoteAnswer, _> =
         third.call_with(Meta::notice(wire::raft::VOTE), &[], b"\xff\xff", Duration::from_secs(5)).await;
     assert_eq!(code(junk), code::BAD_MESSAGE.number);
     unharmed(&pair).await;
 }
 
-/// The largest term that is taken is counted on from without harm.
 #[tokio::test]
 async fn a_very_large_term_is_survived() {
     let pair = pair().await;
     let third = connect(&pair.address, "c", "third", Role::Arbiter).await.unwrap();
     let term = TERM_MAX - 10;
-    let says = Append { sender: sender("third"), vote: vote("third", term, true), ..Append::default() };
-    let answer = append(&third, &says).await.unwrap();
+    let request = Append { sender: sender("third"), vote: vote("third", term, true), ..Append::default() };
+    let answer = append(&third, &request).await.unwrap();
     assert!(matches!(answer.outcome, Some(append_answer::Outcome::Done(_))), "{answer:?}");
-    // Nobody leads there really, so the others elect.
+    // That leader does not exist, so the others elect one.
     let leads = |status: &consensus::Status| status.term > term && status.leader.is_some();
     for group in &pair.groups {
         group.wait(SOON, leads).await.unwrap();
@@ -238,10 +243,10 @@ fn meta() -> SnapshotMeta {
     }
 }
 
-/// Snapshots that are none, are other ones, stop in the middle, or never end: refused, their files removed, the state kept.
+/// Invalid, mismatched, truncated and endless snapshots.
 /// Holds: BI-099.
 #[tokio::test]
-async fn snapshots_that_are_none_leave_the_state_and_no_file() {
+async fn invalid_snapshots_leave_state_and_no_file() {
     let pair = pair().await;
     let third = connect(&pair.address, "c", "third", Role::Arbiter).await.unwrap();
     let piece = async |offset, bytes: &[u8], done| {
@@ -264,11 +269,11 @@ async fn snapshots_that_are_none_leave_the_state_and_no_file() {
     other = meta();
     let bytes = whole(&other);
     assert_eq!(code(piece(0, &bytes[..bytes.len() - 1], true).await), code::BAD_MESSAGE.number);
-    // A piece that is left out, and one of which nobody has heard the beginning.
+    // A skipped chunk, and a chunk without a transfer.
     assert!(!piece(0, &bytes[..10], false).await.unwrap().restart);
     assert!(piece(11, &bytes[11..], true).await.unwrap().restart);
     assert!(piece(10, &bytes[10..], true).await.unwrap().restart);
-    // One without an end.
+    // An endless snapshot.
     let zeros = vec![0; 60_000];
     let mut offset = 0;
     let refused = loop {
@@ -283,26 +288,26 @@ async fn snapshots_that_are_none_leave_the_state_and_no_file() {
     unharmed(&pair).await;
 }
 
-/// A follower whose disk has little room takes no entries, and says so; it stays a follower that hears its leader.
+/// It remains a follower and accepts heartbeats.
 #[tokio::test]
-async fn with_little_room_a_follower_takes_no_entries() {
+async fn follower_with_low_disk_space_rejects_entries() {
     let pair = pair().await;
     let third = connect(&pair.address, "c", "third", Role::Arbiter).await.unwrap();
     pair.free.store(0, Ordering::Relaxed);
     let commands = Commands { elapsed_ms: 0, commands: vec!["y".into()] };
     let id = Some(LogId { term: 50, member: id("third"), index: 0 });
     let entry = Entry { id, payload: Some(entry::Payload::Commands(commands)) };
-    let says = Append { sender: sender("third"), vote: vote("third", 50, true), ..Append::default() };
-    let says = Append { entries: vec![entry], ..says };
-    assert_eq!(code(append(&third, &says).await), code::NO_ROOM.number);
+    let request = Append { sender: sender("third"), vote: vote("third", 50, true), ..Append::default() };
+    let request = Append { entries: vec![entry], ..request };
+    assert_eq!(code(append(&third, &request).await), code::NO_ROOM.number);
     pair.free.store(1_000, Ordering::Relaxed);
     unharmed(&pair).await;
 }
 
-/// Had it taken any of these for its first lesson, it would answer for entries that nobody has.
+/// Otherwise it would wait for entries that no member has.
 /// Holds: BI-098, BI-099.
 #[tokio::test]
-async fn a_newcomer_keeps_nothing_of_what_no_leader_can_have_said() {
+async fn new_learner_persists_nothing_from_invalid_calls() {
     let dir = tempfile::tempdir().unwrap();
     let place = places(&dir, &["new"]).remove(0);
     let group = start(&place, &[], Config::new("g")).await.unwrap();
@@ -316,8 +321,8 @@ async fn a_newcomer_keeps_nothing_of_what_no_leader_can_have_said() {
         }
     };
     tokio::time::timeout(SOON, waits).await.unwrap();
-    let says = |vote| Append { sender: sender.clone(), vote, to_learner: true, ..Append::default() };
-    assert_eq!(code(append(&third, &says(vote("third", 50, false))).await), code::BAD_MESSAGE.number);
+    let request = |vote| Append { sender: sender.clone(), vote, to_learner: true, ..Append::default() };
+    assert_eq!(code(append(&third, &request(vote("third", 50, false))).await), code::BAD_MESSAGE.number);
     for (term, elected, meta) in [(50, true, None), (50, false, Some(meta())), (48, true, Some(meta()))] {
         let (sender, vote) = (sender.clone(), vote("third", term, elected));
         let head = Install { sender, vote, meta, to_learner: true, ..Install::default() };
@@ -325,6 +330,6 @@ async fn a_newcomer_keeps_nothing_of_what_no_leader_can_have_said() {
         assert_eq!(code(answer), code::BAD_MESSAGE.number);
     }
     assert_eq!(owed().await, None);
-    append(&third, &says(vote("third", 50, true))).await.unwrap();
+    append(&third, &request(vote("third", 50, true))).await.unwrap();
     assert_eq!(owed().await, meta().last);
 }

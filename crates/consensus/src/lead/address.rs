@@ -1,12 +1,12 @@
-//! Where whoever leads serves, which the others tell whoever asks them.
+//! The leader's service address, to which followers redirect clients.
 
 use std::net::SocketAddr;
 
-use super::Facts;
+use super::KvState;
 use crate::group::{Group, Status};
 
-/// This member and where it is found, as `NODE=HOST:PORT`: on its own address, or, if that is every address of its machine,
-/// where the other members find it.
+/// This member as `NODE=HOST:PORT`. For a wildcard listen address, the host is the one that its Raft peers
+/// use.
 pub(super) fn of(status: &Status, serves: SocketAddr) -> String {
     let us = status.members.iter().find(|seen| seen.member.node == status.node);
     let address = match us.and_then(|us| us.member.address.rsplit_once(':')) {
@@ -16,9 +16,8 @@ pub(super) fn of(status: &Status, serves: SocketAddr) -> String {
     format!("{}={address}", status.node)
 }
 
-impl Group<Facts> {
-    /// Where whoever leads serves, as far as this member knows. Empty: it knows of nobody, or of one that has not taken the lead
-    /// yet.
+impl Group<KvState> {
+    /// The leader's service address. Empty if no leader is known or it has not started its epoch yet.
     pub fn leads_at(&self) -> String {
         let status = self.status();
         let leader = status.leader.filter(|leader| leader.node != status.node);
@@ -28,7 +27,7 @@ impl Group<Facts> {
     }
 }
 
-/// The address in `place` if it is that node's: an earlier leader may be gone with its machine.
+/// The address in `place` if it belongs to `leader`. An earlier leader's machine may be gone.
 fn found<'a>(place: &'a str, leader: &str) -> &'a str {
     let (node, address) = place.split_once('=').unwrap_or_default();
     if node == leader { address } else { "" }
@@ -37,16 +36,16 @@ fn found<'a>(place: &'a str, leader: &str) -> &'a str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::group::{Part, Seen};
+    use crate::group::{MemberStatus, RaftRole};
     use crate::types::Member;
 
     #[test]
-    fn a_member_is_found_where_it_listens_or_where_the_others_find_it() {
+    fn wildcard_address_uses_raft_host() {
         let member = Member { node: "b".to_owned(), address: "db-2.example:7731".to_owned() };
         let status = Status {
             group: "arbiter".to_owned(),
             node: "b".to_owned(),
-            part: Part::Leader,
+            part: RaftRole::Leader,
             term: 1,
             leader: Some(member.clone()),
             last_entry: None,
@@ -54,7 +53,7 @@ mod tests {
             snapshot: None,
             purged: None,
             millis_since_quorum_ack: None,
-            members: vec![Seen { member, voter: true, matched: None }],
+            members: vec![MemberStatus { member, voter: true, matched: None }],
             failed: None,
         };
         assert_eq!(of(&status, ([10, 0, 0, 2], 7730).into()), "b=10.0.0.2:7730");
@@ -62,7 +61,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_is_sent_to_an_earlier_leader() {
+    fn earlier_leader_address_is_not_returned() {
         assert_eq!(found("b=h:1", "b"), "h:1");
         assert_eq!((found("b=h:1", "c"), found("", "c")), ("", ""));
     }
