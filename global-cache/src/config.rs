@@ -11,62 +11,70 @@ use serde::{Deserialize, Serialize};
 use crate::arbiter::{Saves, Settings};
 use crate::slots::FIRST;
 
-/// Where the arbiter listens when nothing else is said.
+/// The default port for providers.
 pub const PORT: u16 = 7730;
-/// Where one of several takes the messages of the others when nothing else is said.
+/// The default port for Raft peers.
 pub const RAFT_PORT: u16 = 7731;
-/// Where its ops HTTP listens when nothing else is said.
+/// The default port of the ops HTTP server.
 pub const OPS_PORT: u16 = 7701;
 
-/// What the built-in profile `dev` changes: nobody waits for a grace that nobody needs.
+/// The built-in `dev` profile skips the grace period.
 pub const PRESETS: &[Preset] = &[Preset { profile: "dev", values: "[global_cache]\ngrace = \"0s\"\n" }];
 
-/// The arbiter: which provider may hold which record.
+/// The global cache: the lock manager that grants records to providers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Config {
-    /// Where providers find the arbiter.
+    /// The address that providers connect to.
     pub listen: SocketAddr,
-    /// `memory`: one arbiter; after a restart it grants nothing for as long as `grace`. `raft`: several, of which any minority
-    /// may be lost; see `[global_cache.raft]`.
+    /// `memory`: a single node, which grants nothing for `grace` after a restart. `raft`: a Raft group that
+    /// survives the loss of any minority; see `[global_cache.raft]`.
     pub mode: Mode,
-    /// With `raft`, what outlives whoever leads. `replicated`: each grant, once a majority has it on disk. `reclaim`: who may
-    /// hold anything; they say again what they hold, and grants cost no more than in `memory`.
+    /// With `raft`, what survives a failover. `replicated`: every grant, persisted by a majority before it is
+    /// sent. `reclaim`: only the sessions; providers reassert their grants, and a grant costs no more than
+    /// with `memory`.
     pub grants: Grants,
-    /// The group of arbiters, with `mode = "raft"`.
+    /// The Raft group, with `mode = "raft"`.
     pub raft: RaftConfig,
-    /// The name of that group. The one named `arbiter` keeps the sessions of all providers and every record that was never
-    /// moved; others are given slots of the records with `linkstead slots move`.
+    /// The name of this shard (Raft group). The first shard, named `arbiter`, owns all provider sessions and
+    /// every slot that was never moved. Other shards get slots with `linkstead slots move`.
     pub group: String,
     /// How often providers renew their lease.
     pub renew: Time,
-    /// After this long without an answered renewal a provider commits nothing more.
+    /// A provider stops committing after this long without an acknowledged renewal. With `flush` and
+    /// `eviction`, this is Zeze's AchillesHeel timeout.
     pub self_release: Time,
-    /// How long after that it may still write what it committed before.
+    /// How long after `self_release` a provider may still flush earlier commits.
     pub flush: Time,
-    /// After this long without a renewal everything it held is free. A provider must have stopped well before, also by a
-    /// slow clock: (self_release + flush) x 1.25 + 2 x ping + 500ms < eviction.
+    /// A provider's grants are freed after this long without a renewal. It must have stopped well before,
+    /// even with a slow clock: (self_release + flush) x 1.25 + 2 x ping + 500ms < eviction.
     pub eviction: Time,
-    /// The longest way of a message and back that is reckoned with.
+    /// The maximum round-trip time to allow for.
     pub ping: Time,
-    /// After a start: how long nothing is granted, since others may still use what was granted before. Not set: as long
-    /// as `eviction`.
+    /// How long nothing is granted after a start, because earlier grants may still be in use. Defaults to
+    /// `eviction`.
     pub grace: Option<Time>,
-    /// Records that one provider may hold; more are denied with QUOTA.
+    /// Maximum records held by one provider; more are denied with QUOTA.
     pub held_max: usize,
-    /// Providers at once; more are refused with LIMIT.
+    /// Maximum provider sessions; more are refused with LIMIT.
     pub sessions_max: usize,
-    /// Requests that may wait for one record; more are denied with BUSY.
+    /// Maximum acquires waiting for one record; more are denied with BUSY.
     pub waiting_max: usize,
-    /// Records that may be waited for at once; more are denied with BUSY.
+    /// Maximum records with waiting acquires; more are denied with BUSY.
+    #[serde(alias = "contended_records_max")]
+    #[schemars(extend("x-alias" = "contended_records_max"))]
     pub waited_for_max: usize,
-    /// Connections that have not said yet who they are; more are closed.
+    /// Maximum connections with a pending handshake; more are closed.
+    #[serde(alias = "pending_handshakes_max")]
+    #[schemars(extend("x-alias" = "pending_handshakes_max"))]
     pub strangers_max: usize,
-    /// Of these, from one address.
+    /// Maximum pending handshakes from one address.
+    #[serde(alias = "pending_handshakes_per_address_max")]
+    #[schemars(extend("x-alias" = "pending_handshakes_per_address_max"))]
     pub strangers_per_address_max: usize,
 }
 
-/// Whether an arbiter is alone.
+/// Whether the global cache is replicated.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Mode {
@@ -75,7 +83,7 @@ pub enum Mode {
     Raft,
 }
 
-/// What outlives the leader of several arbiters.
+/// What survives a failover.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Grants {
@@ -84,7 +92,7 @@ pub enum Grants {
     Reclaim,
 }
 
-/// How long the arbiter may take to notice that a lease is over.
+/// The maximum delay in detecting an expired lease.
 const SCAN: Time = Time::millis(500);
 
 impl Default for Config {
@@ -113,7 +121,7 @@ impl Default for Config {
 }
 
 impl Config {
-    /// All that is wrong, at once.
+    /// Validates the settings and returns all errors.
     pub fn check(&self) -> Result<(), Vec<BadSetting>> {
         let mut bad = Vec::new();
         let mut complain = |key, why: String| bad.push(BadSetting::new("global_cache", key, why));
@@ -123,21 +131,28 @@ impl Config {
         if self.renew.0 * 3 > self.self_release.0 {
             complain(
                 "renew",
-                "two renewals may be lost before a provider stops: at most a third of self_release".into(),
+                "must be at most a third of self_release, so that a provider survives two lost renewals"
+                    .into(),
             );
         }
         let group = self.raft != RaftConfig::default();
         match (self.mode, self.raft.check()) {
             (Mode::Raft, Err((key, why))) => complain(key, why),
             (Mode::Memory, _) if group || self.grants != Grants::default() => {
-                complain("mode", "memory has no use for raft or grants; set it to raft".to_owned());
+                complain(
+                    "mode",
+                    "raft and grants have no effect with mode = \"memory\"; set mode to \"raft\"".to_owned(),
+                );
             }
             _ => {}
         }
         if let Err(error) = NodeId::new(&self.group) {
             complain("group", error.to_string());
         } else if self.is_further() && (self.mode, self.grants) != (Mode::Raft, Grants::Replicated) {
-            complain("group", format!("only {FIRST} can do without mode = \"raft\" and replicated grants"));
+            complain(
+                "group",
+                format!("a shard other than {FIRST} needs mode = \"raft\" and replicated grants"),
+            );
         }
         let least_one = [
             ("held_max", self.held_max),
@@ -156,7 +171,7 @@ impl Config {
         if bad.is_empty() { Ok(()) } else { Err(bad) }
     }
 
-    /// Whether it follows the sessions of the first group.
+    /// Whether this is an additional shard, which follows the first shard's sessions.
     pub fn is_further(&self) -> bool {
         self.group != FIRST
     }
@@ -186,6 +201,33 @@ impl Config {
                 (Mode::Raft, Grants::Replicated) => Saves::Grants,
             },
             follows: self.is_further(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use node::config::{Sources, load};
+
+    use super::*;
+
+    #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
+    #[serde(default)]
+    struct Root {
+        global_cache: Config,
+    }
+
+    #[test]
+    fn limits_are_accepted_under_both_names() {
+        for keys in [
+            ["waited_for_max", "strangers_max", "strangers_per_address_max"],
+            ["contended_records_max", "pending_handshakes_max", "pending_handshakes_per_address_max"],
+        ] {
+            let set =
+                keys.iter().zip(7..).map(|(key, value)| format!("global_cache.{key}={value}")).collect();
+            let config = load::<Root>(&Sources { set, ..Sources::default() }).unwrap().config.global_cache;
+            let limits = (config.waited_for_max, config.strangers_max, config.strangers_per_address_max);
+            assert_eq!(limits, (7, 8, 9), "{keys:?}");
         }
     }
 }

@@ -1,13 +1,13 @@
-//! Core: which records providers contend for. 1,024 counters over the last minute (space-saving, Metwally 2005): a record
-//! that is among the hottest is never missed, and what is shown of it is what was surely seen.
+//! Core: the most contended records of the last minute, in 1,024 counters (space-saving, Metwally 2005). A
+//! hot record is never missed, and the reported rate is a lower bound.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use base::{Mono, Span};
 
-/// Records that are counted at once.
+/// The number of records tracked at once.
 pub const COUNTERS: usize = 1_024;
-/// What is counted is forgotten slice by slice, so that the past minute is what counts.
+/// Counts expire one slice at a time, which gives a one-minute window.
 const SLICE: Span = Span::secs(10);
 const SLICES: usize = 6;
 
@@ -15,12 +15,12 @@ const SLICES: usize = 6;
 #[derive(Debug)]
 pub struct Hot {
     counters: Vec<Counter>,
-    /// Where the counter of a record stands.
+    /// The counter index of each record.
     places: BTreeMap<Box<[u8]>, usize>,
-    /// Counters by their weight, so that the least is found at once.
+    /// Counters ordered by weight, to find the smallest.
     order: BTreeSet<(u64, usize)>,
     began: Mono,
-    /// The slice that is counted in, from the beginning of time.
+    /// The current slice number.
     slice: u64,
 }
 
@@ -28,8 +28,8 @@ pub struct Hot {
 struct Counter {
     key: Box<[u8]>,
     seen: [u32; SLICES],
-    /// What it may owe to a record whose counter it took. It ends later than what it stands for, so that a record is never
-    /// thought colder than it is.
+    /// The count inherited from the replaced record. It expires later than the original, so a record is never
+    /// underestimated.
     others: [u32; SLICES],
 }
 
@@ -38,17 +38,17 @@ impl Counter {
         self.seen.iter().map(|count| u64::from(*count)).sum()
     }
 
-    /// The record was not contended more often.
+    /// An upper bound of the record's count.
     fn weight(&self) -> u64 {
         self.seen() + self.others.iter().map(|count| u64::from(*count)).sum::<u64>()
     }
 }
 
-/// One of the hottest.
+/// A contended record.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Hottest {
     pub key: Box<[u8]>,
-    /// Waits a second, over at most the last minute.
+    /// Waits per second over at most the last minute.
     pub per_second: f64,
 }
 
@@ -58,7 +58,7 @@ impl Hot {
         Self { counters, places, order, began: now, slice: slice_of(now) }
     }
 
-    /// A request for this record had to wait.
+    /// Counts an acquire that had to wait.
     pub fn contended(&mut self, now: Mono, key: &[u8]) {
         self.forget(now);
         let slice = (self.slice % SLICES as u64) as usize;
@@ -72,7 +72,7 @@ impl Hot {
         self.order.insert((counter.weight(), at));
     }
 
-    /// A counter for a record that has none: a new one, or the least of all.
+    /// Allocates a counter, replacing the smallest if all are in use.
     fn enter(&mut self, key: &[u8], slice: usize) -> usize {
         let mut new = Counter { key: key.into(), seen: [0; SLICES], others: [0; SLICES] };
         let full = self.counters.len() >= COUNTERS;
@@ -93,7 +93,7 @@ impl Hot {
         at
     }
 
-    /// The hottest first, at most `most`.
+    /// The `most` hottest records, hottest first.
     pub fn top(&mut self, now: Mono, most: usize) -> Vec<Hottest> {
         self.forget(now);
         let mut all: Vec<(u64, &Counter)> =
@@ -107,7 +107,7 @@ impl Hot {
         all.into_iter().take(most).map(hottest).collect()
     }
 
-    /// How much of the past the counters speak of.
+    /// The time span that the counters cover.
     fn covered(&self, now: Mono) -> Span {
         let oldest = self.slice.saturating_sub(SLICES as u64 - 1);
         let from = Mono::ZERO + Span::millis(oldest * SLICE.as_millis());
@@ -128,14 +128,14 @@ impl Hot {
             }
         }
         self.slice = slice;
-        // Who was not waited for within a minute has no counter.
+        // Drop counters without a wait in the last minute.
         self.counters.retain(|counter| counter.seen() > 0);
         let counters = || self.counters.iter().enumerate();
         self.places = counters().map(|(at, counter)| (counter.key.clone(), at)).collect();
         self.order = counters().map(|(at, counter)| (counter.weight(), at)).collect();
     }
 
-    /// What always holds between two steps.
+    /// Asserts the invariants.
     pub fn check(&self) {
         assert!(self.counters.len() <= COUNTERS, "counters are bounded");
         assert_eq!((self.places.len(), self.order.len()), (self.counters.len(), self.counters.len()));
@@ -162,9 +162,9 @@ mod tests {
         hot.top(now, most).iter().map(|hottest| String::from_utf8_lossy(&hottest.key).into_owned()).collect()
     }
 
-    /// A storm of records that are waited for once takes no place of one that is waited for all the time, and no memory.
+    /// A flood of one-off records neither displaces a hot record nor grows memory.
     #[test]
-    fn the_hottest_is_found_among_any_number_of_others() {
+    fn hot_record_is_found_among_many_cold_ones() {
         let mut hot = Hot::new(at(0));
         for n in 0..20_000_u64 {
             hot.contended(at(n), format!("once/{n}").as_bytes());
@@ -178,14 +178,14 @@ mod tests {
         hot.check();
         let top = hot.top(at(20_000), 2);
         assert_eq!(&*top[0].key, b"market");
-        // What it may owe to others is not shown.
+        // Inherited counts are not reported.
         assert!((45.0..=50.0).contains(&top[0].per_second), "{top:?}");
         assert!(top[1].per_second <= 0.1, "{top:?}");
         assert_eq!(hot.top(at(20_000), 3).len(), 3);
     }
 
     #[test]
-    fn what_was_hot_is_forgotten_within_a_minute() {
+    fn counts_expire_within_a_minute() {
         let mut hot = Hot::new(at(0));
         (0..100).for_each(|_| hot.contended(at(5_000), b"yesterday"));
         hot.contended(at(40_000), b"today");
@@ -196,9 +196,9 @@ mod tests {
         hot.check();
     }
 
-    /// From a young arbiter's first seconds on the figure is a rate, and one of the past minute later.
+    /// The rate is right from the first seconds on.
     #[test]
-    fn a_rate_is_by_the_second() {
+    fn rate_is_per_second() {
         let mut hot = Hot::new(at(1_000));
         for n in 0..10_000 {
             hot.contended(at(1_000 + n * 10), b"k");

@@ -1,12 +1,13 @@
-//! The arbiter of records: which provider may hold which record, to read or to change it.
+//! The global cache (Zeze's GlobalCacheManager): a distributed lock manager that grants records to providers
+//! in Share or Modify mode.
 //!
-//! | module | is |
+//! | module | contents |
 //! |---|---|
-//! | [`arbiter`] | the core, which decides; it knows time, sessions and keys, and no value of any record |
-//! | [`server`] | the shell: providers' connections in front of the core |
-//! | [`hot`] | which records are waited for most |
-//! | [`operator`], [`show`] | what an operator may ask and see |
-//! | [`slots`] | which group of arbiters decides over which records |
+//! | [`arbiter`] | the sans-I/O core, which tracks time, sessions and keys, but no record values |
+//! | [`server`] | the I/O shell: provider connections and replication |
+//! | [`hot`] | the most contended records |
+//! | [`operator`], [`show`] | operator commands and their output |
+//! | [`slots`] | the mapping of records to shards |
 //! | [`config`] | the `[global_cache]` section |
 
 pub mod arbiter;

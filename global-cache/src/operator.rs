@@ -1,4 +1,4 @@
-//! What an operator may ask of an arbiter.
+//! Operator commands of the global cache.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use crate::server::{Moved, NoAnswer, NotMoved, Server};
 use crate::show;
 use crate::slots::Slots;
 
-/// An arbiter as its ops port shows it.
+/// The global cache's handler for its ops port.
 #[derive(Debug)]
 pub struct Operator {
     pub node: NodeId,

@@ -1,4 +1,4 @@
-//! How operators see records: the table by its id, the key as text where it is text, and as bytes otherwise.
+//! Formats records for operators: the table ID, and the key as text or hex.
 
 use serde_json::{Value, json};
 
@@ -8,14 +8,14 @@ use crate::server::{Lock, Record};
 /// Bytes of a table's id before a record's key.
 const TABLE_BYTES: usize = 4;
 
-/// A record that is waited for often, and who has it now.
+/// A contended record and its holders.
 pub fn lock(lock: &Lock) -> Value {
     let mut value = record(&lock.key, &lock.record);
     value["per_second"] = json!((lock.per_second * 100.0).round() / 100.0);
     value
 }
 
-/// A record, who holds it and who waits for it. Numbers of grants are texts, since readers of JSON round large ones.
+/// A record with its holders and waiters. Grant numbers are strings, since JSON parsers round large numbers.
 pub fn record(key: &[u8], record: &Record) -> Value {
     let holders: Vec<_> = record
         .holders
@@ -47,7 +47,7 @@ fn word(mode: Mode) -> &'static str {
     }
 }
 
-/// The table's id and the key as people write it: text, or `0x` and bytes. `None`: too short to have a table.
+/// Splits a key into the table ID, if it is long enough, and the formatted rest.
 fn split(key: &[u8]) -> (Option<u32>, String) {
     match key.split_first_chunk::<TABLE_BYTES>() {
         Some((table, key)) => (Some(u32::from_be_bytes(*table)), written(key)),
@@ -55,7 +55,7 @@ fn split(key: &[u8]) -> (Option<u32>, String) {
     }
 }
 
-/// What begins like bytes is written as bytes, so that each form means one key.
+/// Text that starts with `0x` is shown as hex, so that the output is unambiguous.
 fn written(key: &[u8]) -> String {
     match std::str::from_utf8(key) {
         Ok(text)
@@ -77,7 +77,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_is_text_where_it_is_and_bytes_where_not() {
+    fn key_is_shown_as_text_or_hex() {
         for (key, table, text) in [
             (&b"\0\0\0\x07role/1"[..], Some(7), "role/1"),
             (b"\0\0\x01\0\0\0\0\0\0\0\0\x05", Some(256), "0x0000000000000005"),

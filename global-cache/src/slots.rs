@@ -1,18 +1,18 @@
-//! The space of records in 256 equal parts, the slots. Each is decided over by one group of arbiters and can be moved to
-//! another; who has which is told through the directory, as text.
+//! Records are hashed into 256 slots. Each slot is owned by one shard (a Raft group of global cache nodes)
+//! and can be moved. Ownership is published as text through the service manager.
 
 use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 use std::sync::Arc;
 
-/// How many there are.
+/// The number of slots.
 pub const SLOTS: usize = 256;
-/// The group that keeps the sessions of all providers, and every slot that was never moved.
+/// The first shard, which owns all provider sessions and every slot that was never moved.
 pub const FIRST: &str = "arbiter";
-/// The directory service under which whoever leads a group says which slots it has.
+/// The service under which a shard's leader publishes its slots.
 pub const SERVICE: &str = "cache/shards";
-/// Under this key of the service, and of each arbiter's own, its group's name stands, and under the other its slots.
+/// Service attributes: the shard name (also on each node's own service), and its slots.
 pub const EXTRA_GROUP: &str = "group";
 pub const EXTRA_SLOTS: &str = "slots";
 
@@ -21,14 +21,14 @@ pub fn of(record: u128) -> u8 {
     (record >> 120) as u8
 }
 
-/// The slots of one group, each with how often it was moved: of two groups that say to have one, the later move counts.
+/// A shard's slots with their move counts. If two shards claim a slot, the higher count wins.
 ///
 /// As text: `0-127@1,200@3`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Slots(pub BTreeMap<u8, u32>);
 
 impl Slots {
-    /// What the first group has before anything was moved.
+    /// The first shard's initial slots.
     pub fn all() -> Self {
         Self((0..=u8::MAX).map(|slot| (slot, 1)).collect())
     }
@@ -54,13 +54,13 @@ impl fmt::Display for Slots {
     }
 }
 
-/// A text that names no slots.
+/// An invalid slot list.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BadSlots(String);
 
 impl fmt::Display for BadSlots {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:?} is no list of slots such as 7 or 0-127", self.0)
+        write!(f, "{:?} is not a list of slots such as 7 or 0-127", self.0)
     }
 }
 
@@ -69,7 +69,7 @@ impl std::error::Error for BadSlots {}
 impl FromStr for Slots {
     type Err = BadSlots;
 
-    /// Also without the numbers of moves, as operators write them; they are 0 then.
+    /// Move counts are optional, for operators, and default to 0.
     fn from_str(text: &str) -> Result<Self, BadSlots> {
         let bad = || BadSlots(text.chars().take(80).collect());
         let mut slots = BTreeMap::new();
@@ -86,12 +86,12 @@ impl FromStr for Slots {
     }
 }
 
-/// Which group has which slot, as far as they have said. A slot of which nobody has spoken is the first group's.
+/// The known owner of each slot. Unclaimed slots belong to the first shard.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Routes(BTreeMap<u8, (u32, Arc<str>)>);
 
 impl Routes {
-    /// A group says what it has. What it had before and names no more stays its own until another one says to have it.
+    /// Records a shard's claims. A slot that it no longer lists stays with it until another shard claims it.
     pub fn learn(&mut self, group: &str, slots: &Slots) {
         let group: Arc<str> = group.into();
         for (&slot, &moves) in &slots.0 {
@@ -102,7 +102,7 @@ impl Routes {
         }
     }
 
-    /// The group that decides over a record.
+    /// The shard that owns a record.
     pub fn group(&self, record: u128) -> &str {
         self.0.get(&of(record)).map_or(FIRST, |(_, group)| group)
     }
@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn runs_of_one_age_are_written_as_one() {
+    fn ranges_with_equal_move_counts_are_merged() {
         let mut some = Slots::all();
         assert_eq!(some.to_string(), "0-255@1");
         some.0.remove(&7);
@@ -132,13 +132,13 @@ mod tests {
     }
 
     #[test]
-    fn the_later_move_counts() {
+    fn the_later_move_wins() {
         let (mut routes, record) = (Routes::default(), |slot: u8| u128::from(slot) << 120 | 5);
         assert_eq!(routes.group(record(200)), FIRST);
         routes.learn("b", &slots("200-255@2"));
         routes.learn(FIRST, &slots("0-255@1"));
         assert_eq!((routes.group(record(199)), routes.group(record(200))), (FIRST, "b"));
-        // Back again; what "b" said before comes late.
+        // The slot moves back, and an old claim of "b" arrives late.
         routes.learn(FIRST, &slots("200@3"));
         routes.learn("b", &slots("200-255@2"));
         assert_eq!((routes.group(record(200)), routes.group(record(201))), (FIRST, "b"));
@@ -146,15 +146,15 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_written_is_read(some in prop::collection::btree_map(any::<u8>(), 0..4_u32, 0..256)) {
+        fn slots_round_trip(some in prop::collection::btree_map(any::<u8>(), 0..4_u32, 0..256)) {
             let slots = Slots(some);
             prop_assert_eq!(slots.to_string().parse(), Ok(slots.clone()));
-            // What a directory takes of one service.
+            // The service manager's size limit for a service.
             prop_assert!(slots.to_string().len() < 4_000);
         }
 
         #[test]
-        fn any_text_is_answered(text: String) {
+        fn parsing_never_panics(text: String) {
             let _ = text.parse::<Slots>();
         }
     }

@@ -1,16 +1,22 @@
-//! Core: a record is asked for: granted at once, or after those who hold it have reduced.
+//! Core: Acquire. A record is granted at once, or after its conflicting holders have reduced.
 
 use std::collections::VecDeque;
 
 use base::{Mono, RequestId, Span};
 
-use super::event::{Action, Ask, Denied, Grant, Mode, Seq, SessionId};
+use super::event::{AcquireRequest, Action, Denied, Grant, Mode, Seq, SessionId};
 use super::holders::{Holder, Holders};
 use super::op::{Op, Target, Waiter};
-use super::{ACQUIRE, AGAIN, Arbiter, MOVED_AGAIN, REDUCE, REDUCE_AGAIN};
+use super::{ACQUIRE, Arbiter, MOVED_RETRY_DELAY, REDUCE, REDUCE_RESEND, RETRY_DELAY};
 
 impl Arbiter {
-    pub(super) fn acquire(&mut self, now: Mono, session: SessionId, ask: Ask, actions: &mut Vec<Action>) {
+    pub(super) fn acquire(
+        &mut self,
+        now: Mono,
+        session: SessionId,
+        ask: AcquireRequest,
+        actions: &mut Vec<Action>,
+    ) {
         if !self.sessions.is_living(session) {
             return actions.push(Action::Lost { session });
         }
@@ -18,11 +24,11 @@ impl Arbiter {
             return self.deny(session, ask.request, Denied::Mode, Span::ZERO, actions);
         }
         if !self.open {
-            let after = if self.waits_for_few() { AGAIN } else { self.opens.since(now) };
+            let after = if self.waits_for_few() { RETRY_DELAY } else { self.opens.since(now) };
             return self.deny(session, ask.request, Denied::Warming, after, actions);
         }
         if !self.slots.has(ask.key) {
-            return self.deny(session, ask.request, Denied::Moved, MOVED_AGAIN, actions);
+            return self.deny(session, ask.request, Denied::Moved, MOVED_RETRY_DELAY, actions);
         }
         let at = self.keys.enter(ask.key);
         let waiter = Waiter { session, ask, until: now + ACQUIRE };
@@ -31,8 +37,8 @@ impl Arbiter {
             return self.wait(op, waiter, actions);
         }
         self.prune(at, actions);
-        // Nobody need reduce for who may not have it.
-        if !self.has_room(at, session.slot) {
+        // Check the quota first, so that no holder reduces in vain.
+        if !self.within_quota(at, session.slot) {
             self.deny(session, ask.request, Denied::Quota, Span::ZERO, actions);
         } else if !self.serve(at, waiter, actions) {
             self.begin(at, waiter, actions);
@@ -40,7 +46,7 @@ impl Arbiter {
         self.forget_if_empty(at);
     }
 
-    /// Behind those who wait for the record already.
+    /// Queues a request behind the record's other waiters.
     fn wait(&mut self, name: u32, waiter: Waiter, actions: &mut Vec<Action>) {
         let waiting_max = self.settings.waiting_max;
         let Some(op) = self.ops.at_mut(name) else { return };
@@ -48,34 +54,34 @@ impl Arbiter {
         let same =
             op.waiters().find(|other| (other.session, other.ask.request) == (session, request)).copied();
         match same {
-            // Said again, since its answer is still to come.
+            // A retransmission of a pending request.
             Some(same) if same.ask == waiter.ask => {}
             Some(_) => self.deny(session, request, Denied::Conflict, Span::ZERO, actions),
             None if op.waiting.len() >= waiting_max => {
-                self.deny(session, request, Denied::Busy, AGAIN, actions);
+                self.deny(session, request, Denied::Busy, RETRY_DELAY, actions);
             }
             None => op.waiting.push_back(waiter),
         }
     }
 
-    /// Answers it if nobody stands in the way.
+    /// Responds to the request unless a holder conflicts with it. Returns whether it did.
     fn serve(&mut self, at: u32, waiter: Waiter, actions: &mut Vec<Action>) -> bool {
         let Waiter { session, ask, .. } = waiter;
         let slot = session.slot;
         let entry = self.keys.at(at);
         let holders = &entry.holders;
         let mine = holders.get(slot);
-        // Who could change it since may have removed it, and its versions then begin again.
+        // A Modify holder may have removed the record since, which restarts its versions.
         let outdated = holders.modifier().is_some();
         let version_min = if outdated { 0 } else { entry.flushed };
-        // A provider that does not know of its grant may have let go of it, by a word that was lost or is still on its way: the
-        // grant has another number then, so that this word is about one that is over.
+        // A provider that does not know its grant may have released it in a lost or delayed message. The
+        // grant then gets a new number, which makes that message stale.
         let known = |mine: Holder| {
             let same = ask.have == Some(mine.seq());
             same.then_some(mine.seq())
         };
         let (mode, seq) = match (ask.want, mine, holders) {
-            // What it has is enough.
+            // Its current mode suffices.
             (_, Some(mine), Holders::Modify(_)) => (Mode::Modify, known(mine)),
             (Mode::Share, Some(mine), _) => (Mode::Share, known(mine)),
             (Mode::Share, None, Holders::Modify(_)) => return false,
@@ -87,19 +93,19 @@ impl Arbiter {
             self.deny(session, ask.request, Denied::Quota, Span::ZERO, actions);
             return true;
         };
-        // A reader that was never asked to let go has what the storage has.
+        // A holder that was never reduced has the current value.
         let current = mine.is_some_and(|mine| ask.have == Some(mine.seq()));
         let must_reload = !current;
         self.counts.granted += 1;
-        let evicted = self.sessions.untold(slot);
+        let evicted = self.sessions.unreported_evictions(slot);
         let grant = Grant { key: ask.key, mode, seq, must_reload, version_min, evicted };
         actions.push(Action::Grant { session, request: ask.request, grant });
         true
     }
 
-    /// The session holds the record from now on, and nobody stands in its way; `None`: it holds as many as it may.
+    /// Records a grant, which must not conflict. `None` if the session is at its quota.
     pub(super) fn hold(&mut self, at: u32, slot: u16, mode: Mode, actions: &mut Vec<Action>) -> Option<Seq> {
-        if !self.has_room(at, slot) {
+        if !self.within_quota(at, slot) {
             return None;
         }
         let new = self.keys.at(at).holders.get(slot).is_none();
@@ -117,49 +123,48 @@ impl Arbiter {
         Some(seq)
     }
 
-    /// Whether the session may hold the record beside what it holds.
-    fn has_room(&self, at: u32, slot: u16) -> bool {
+    /// Whether the session's quota allows it to hold the record.
+    fn within_quota(&self, at: u32, slot: u16) -> bool {
         let held = self.sessions.living(slot).map_or(0, |session| session.held);
         held < self.settings.held_max || self.keys.at(at).holders.get(slot).is_some()
     }
 
-    /// Whom a request waits for, and what they are asked.
-    fn in_the_way(&self, at: u32, waiter: &Waiter) -> Vec<Target> {
+    /// The holders that conflict with a request, and the mode each must reduce to.
+    fn conflicting(&self, at: u32, waiter: &Waiter) -> Vec<Target> {
         let to = if waiter.ask.want == Mode::Share { Mode::Share } else { Mode::Invalid };
         let others = self.keys.at(at).holders.as_slice().iter();
         let others = others.filter(|holder| holder.slot() != waiter.session.slot);
-        let again = self.ask_again_at();
+        let again = self.resend_at();
         others.map(|&holder| Target { holder, to, again }).collect()
     }
 
-    /// Asks those in the way to reduce; the request waits for them.
+    /// Sends Reduce to the conflicting holders and parks the request.
     fn begin(&mut self, at: u32, serving: Waiter, actions: &mut Vec<Action>) {
         if self.ops.len() >= self.settings.ops_max {
-            return self.deny(serving.session, serving.ask.request, Denied::Busy, AGAIN, actions);
+            return self.deny(serving.session, serving.ask.request, Denied::Busy, RETRY_DELAY, actions);
         }
-        let targets = self.in_the_way(at, &serving);
+        let targets = self.conflicting(at, &serving);
         for target in &targets {
-            self.ask_to_reduce(at, *target, actions);
+            self.send_reduce(at, *target, actions);
         }
         let name = self.ops.begin(Op { entry: at, serving, targets, waiting: VecDeque::new() });
         self.keys.at_mut(at).op = name;
     }
 
-    /// When a holder is asked again that does not answer. Where slots move, its answer may have gone to the group that had the
-    /// record before; over one connection nothing is lost without its end.
-    pub(super) fn ask_again_at(&self) -> Option<Mono> {
-        self.slots.move_about().then(|| self.now + REDUCE_AGAIN)
+    /// When to resend an unanswered Reduce. Needed only once slots move, since the response may have gone to
+    /// the previous shard. Within one connection nothing is lost.
+    pub(super) fn resend_at(&self) -> Option<Mono> {
+        self.slots.move_about().then(|| self.now + REDUCE_RESEND)
     }
 
-    pub(super) fn ask_to_reduce(&mut self, at: u32, target: Target, actions: &mut Vec<Action>) {
+    pub(super) fn send_reduce(&mut self, at: u32, target: Target, actions: &mut Vec<Action>) {
         let Some(session) = self.sessions.id(target.holder.slot()) else { return };
         self.counts.reduces += 1;
         let (key, seq) = (self.keys.at(at).key(), target.holder.seq());
         actions.push(Action::Reduce { session, key, seq, to: target.to, within: REDUCE });
     }
 
-    /// Goes on with a record after its holders or its waiters have changed: serves in order whoever can be, until one must
-    /// wait for holders again or nobody waits.
+    /// After a record's holders or waiters change, serves the waiters in order until one conflicts.
     pub(super) fn advance(&mut self, at: u32, actions: &mut Vec<Action>) {
         let name = self.keys.at(at).op;
         let Some(mut op) = self.ops.end(name) else { return };
@@ -168,15 +173,15 @@ impl Arbiter {
             self.prune(at, actions);
             let there = self.sessions.is_living(op.serving.session);
             if there && !self.serve(at, op.serving, actions) {
-                // Those who were asked already are not asked again.
-                let targets = self.in_the_way(at, &op.serving);
+                // Do not repeat a Reduce that was already sent.
+                let targets = self.conflicting(at, &op.serving);
                 let asked =
                     |new: &Target| op.targets.iter().find(|old| (old.holder, old.to) == (new.holder, new.to));
                 let targets: Vec<Target> =
                     targets.into_iter().map(|new| asked(&new).copied().unwrap_or(new)).collect();
                 for target in &targets {
                     if asked(target).is_none() {
-                        self.ask_to_reduce(at, *target, actions);
+                        self.send_reduce(at, *target, actions);
                     }
                 }
                 op.targets = targets;
@@ -202,9 +207,9 @@ impl Arbiter {
         actions.push(Action::Deny { session, request, why, retry_after });
     }
 
-    /// Requests whose time is over are denied, and holders that could not reduce before are asked again.
+    /// Denies expired requests and resends the Reduces that are due.
     pub(super) fn wake(&mut self, now: Mono, actions: &mut Vec<Action>) {
-        let later = self.ask_again_at();
+        let later = self.resend_at();
         for name in self.ops.names() {
             let Some(op) = self.ops.at_mut(name) else { continue };
             let at = op.entry;
@@ -221,7 +226,7 @@ impl Arbiter {
             let late = |waiter: &&Waiter| waiter.until <= now;
             let late: Vec<Waiter> = op.waiters().filter(late).copied().collect();
             for target in again {
-                self.ask_to_reduce(at, target, actions);
+                self.send_reduce(at, target, actions);
             }
             if !late.is_empty() {
                 self.give_up(name, &late, actions);
@@ -229,15 +234,15 @@ impl Arbiter {
         }
     }
 
-    /// Denies these, who wait for the record, and goes on with the others.
+    /// Denies these waiters and serves the rest.
     fn give_up(&mut self, name: u32, late: &[Waiter], actions: &mut Vec<Action>) {
         for waiter in late {
-            self.deny(waiter.session, waiter.ask.request, Denied::Timeout, AGAIN, actions);
+            self.deny(waiter.session, waiter.ask.request, Denied::Timeout, RETRY_DELAY, actions);
         }
         self.leave(name, |waiter| late.iter().any(|late| is_same(late, waiter)), actions);
     }
 
-    /// Takes waiters out of an operation, and goes on with whoever is left.
+    /// Removes waiters from an operation and serves the rest.
     pub(super) fn leave(&mut self, name: u32, leaves: impl Fn(&Waiter) -> bool, actions: &mut Vec<Action>) {
         let Some(op) = self.ops.at_mut(name) else { return };
         let at = op.entry;

@@ -1,4 +1,4 @@
-//! Core: what happens to an arbiter, and what it has done about it.
+//! Core: the events and actions of the global cache.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -8,10 +8,10 @@ use wire::cache::mode;
 use wire::code::{self, Code};
 
 use super::save::Save;
-use super::slots::Parcel;
+use super::slots::SlotTransfer;
 
-/// A record, by a hash of its table and key that is wide enough to stand for them. Two records that should ever share one
-/// are arbitrated together, which costs time and nothing else.
+/// A record's identity: a 128-bit hash of its table and key. Colliding records share one lock, which only
+/// costs time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Key(pub u128);
 
@@ -21,8 +21,8 @@ impl fmt::Display for Key {
     }
 }
 
-/// The number of a grant: larger for each grant of an arbiter's life, so that a late word about an earlier one is known for
-/// what it is. It has 48 bits.
+/// A grant's 48-bit sequence number. It increases with each grant of an incarnation, which identifies stale
+/// messages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Seq(pub u64);
 
@@ -32,20 +32,20 @@ impl fmt::Display for Seq {
     }
 }
 
-/// How a provider may use a record.
+/// A provider's access to a record: Zeze's Invalid, Share and Modify states.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub enum Mode {
-    /// Not at all.
+    /// No access.
     #[default]
     Invalid,
-    /// Read it, as others may.
+    /// Shared read access.
     Share,
-    /// Change it; nobody else may even read it.
+    /// Exclusive write access.
     Modify,
 }
 
 impl Mode {
-    /// As it travels.
+    /// The wire encoding.
     pub const fn byte(self) -> u8 {
         match self {
             Self::Invalid => mode::INVALID,
@@ -54,7 +54,7 @@ impl Mode {
         }
     }
 
-    /// What a byte means; `None`: nothing.
+    /// Decodes the wire encoding.
     pub const fn of_byte(byte: u8) -> Option<Self> {
         match byte {
             mode::INVALID => Some(Self::Invalid),
@@ -65,25 +65,25 @@ impl Mode {
     }
 }
 
-/// A provider's session: where it is kept, and its number in the arbiter's life, which is part of its fence.
+/// A provider's session: its table slot, and its number, which is part of its fencing token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SessionId {
     pub slot: u16,
     pub number: u64,
 }
 
-/// One record that a provider asks for.
+/// A provider's request for one record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Ask {
+pub struct AcquireRequest {
     pub request: RequestId,
     pub key: Key,
-    /// [`Mode::Share`] or [`Mode::Modify`]; something else is refused.
+    /// [`Mode::Share`] or [`Mode::Modify`]. Any other mode is denied.
     pub want: Mode,
-    /// The grant under which it has the record in memory.
+    /// The grant under which the provider has the record cached.
     pub have: Option<Seq>,
 }
 
-/// A storage that only one process can open, by the name of its backend and the id written into it.
+/// A storage that only one process can open: its backend name and stored ID.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Storage {
     pub backend: String,
@@ -92,34 +92,34 @@ pub struct Storage {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Event {
-    /// A node begins its session, or comes back to it over another connection. The connection has proven who it is.
+    /// An authenticated node starts its session, or resumes it on a new connection.
     Login {
         conn: Generation,
         node: NodeId,
         epoch: Epoch,
         storages: Vec<Storage>,
     },
-    /// It is alive.
+    /// Renews the session's lease.
     Renew {
         session: SessionId,
     },
     Acquire {
         session: SessionId,
-        ask: Ask,
+        ask: AcquireRequest,
     },
-    /// Several at once, each answered by itself.
+    /// A batch of acquires, each with its own response.
     AcquireMany {
         session: SessionId,
-        asks: Vec<Ask>,
+        asks: Vec<AcquireRequest>,
     },
-    /// It uses the record no more. `flushed`: the version that is in the storage.
+    /// The provider gives up the record. `flushed` is the version in storage.
     Release {
         session: SessionId,
         key: Key,
         seq: Seq,
         flushed: u64,
     },
-    /// It has done what an [`Action::Reduce`] asked for, or did so by itself.
+    /// The provider has reduced, after an [`Action::Reduce`] or voluntarily.
     Reduced {
         session: SessionId,
         key: Key,
@@ -127,104 +127,104 @@ pub enum Event {
         to: Mode,
         flushed: u64,
     },
-    /// It can't reduce yet; ask again after `until`.
+    /// The provider cannot reduce yet; retry after `until`.
     Refused {
         session: SessionId,
         key: Key,
         seq: Seq,
         until: Span,
     },
-    /// It holds this from an earlier life of the arbiter, under a lease that did not end.
+    /// The provider reclaims a grant of an earlier incarnation, whose lease has not expired.
     Reassert {
         session: SessionId,
         key: Key,
         mode: Mode,
     },
-    /// It has said all that it holds from an earlier life of the arbiter.
+    /// The provider has reasserted all its grants.
     Settled {
         session: SessionId,
     },
-    /// It has written everything and leaves.
+    /// The provider has flushed everything and ends its session.
     Bye {
         session: SessionId,
     },
-    /// To a further group: a node comes under the session that the first group has given it.
+    /// Additional shards only: a node attaches with its session from the first shard.
     Join {
         conn: Generation,
         node: NodeId,
         epoch: Epoch,
         fence: Fence,
     },
-    /// To a further group: of all sessions up to the number `last`, these go on.
+    /// Additional shards only: of the sessions up to `last`, these are live.
     Living {
         last: u64,
         living: BTreeSet<u64>,
     },
-    /// A further group asks for that.
+    /// An additional shard requests the live sessions.
     AskLiving {
         conn: Generation,
     },
-    /// A slot is to go to the group of this name.
+    /// Starts moving a slot to the named shard.
     Give {
         slot: u8,
         to: String,
     },
-    /// That group has it, by the parcel of this number.
+    /// The target shard has acknowledged this move of the slot.
     Given {
         slot: u8,
         moves: u32,
     },
-    /// This group is to go on with a slot of another one.
-    Adopt(Box<Parcel>),
-    /// Time has passed.
+    /// Takes over a slot from another shard.
+    Adopt(Box<SlotTransfer>),
+    /// The periodic timer.
     Tick,
 }
 
-/// Whose late writes the storages must refuse from now on.
+/// An eviction: storages must reject this node's late writes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Evicted {
-    /// `None`: everybody's.
+    /// `None` means all nodes.
     pub node: Option<NodeId>,
-    /// Who writes under less is refused.
+    /// The minimum fencing token.
     pub below: Fence,
 }
 
-/// A permission.
+/// A permission to hold a record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Grant {
     pub key: Key,
     pub mode: Mode,
     pub seq: Seq,
-    /// What the provider has in memory may be old.
+    /// The provider's cached value may be stale.
     pub must_reload: bool,
-    /// What it loads has at least this version; less is an old copy of the storage. 0 when the arbiter can't know: nobody held
-    /// the record, or the last one who could change it has not said what it left, be it the one who asks.
+    /// The minimum version to load; anything lower comes from a stale copy of the storage. 0 if unknown: the
+    /// record had no holder, or its last Modify holder (possibly the requester) reported no version.
     pub version_min: u64,
-    /// Its storages are told of these before the first load under this grant.
+    /// Evictions to apply to the provider's storages before the first load under this grant.
     pub evicted: Vec<Evicted>,
 }
 
-/// Why nothing is granted.
+/// Why an acquire was denied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Denied {
-    /// The arbiter has just started, and others may still use what an earlier life granted. Ours; again later.
+    /// The global cache has just started, and earlier grants may still be in use. Retry later.
     Warming,
-    /// A holder did not answer in time. The peer's; again.
+    /// A holder did not reduce in time. Retry.
     Timeout,
-    /// Too many wait for the record, or too much waits at all. Ours; again later.
+    /// Too many requests are waiting, for this record or in total. Retry later.
     Busy,
-    /// The provider holds as many records as it may. The caller's: release some.
+    /// The provider holds its maximum number of records and must release some.
     Quota,
-    /// The request id is in use for something else. The caller's; never again.
+    /// The request ID is in use for a different request. Do not retry.
     Conflict,
-    /// Only Share and Modify can be asked for. The caller's; never again.
+    /// Only Share and Modify can be acquired. Do not retry.
     Mode,
-    /// Another group of arbiters decides over the record, or will in a moment. Nobody's; again there.
+    /// Another shard owns the record, or is about to. Retry there.
     Moved,
 }
 
 impl Denied {
-    /// The entry of the code registry that tells a provider of it.
+    /// The error code sent to the provider.
     pub const fn code(self) -> &'static Code {
         match self {
             Self::Warming => &code::WARMING,
@@ -238,25 +238,25 @@ impl Denied {
     }
 }
 
-/// Why a node gets no session.
+/// Why a node was refused a session.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Refused {
-    /// A later start of the node is here.
+    /// A newer incarnation of the node has a session.
     Stale { newest: Epoch },
-    /// Others keep their records in another storage of this name: they would not see each other's.
+    /// Other providers use a different storage with this name, so they would not see each other's records.
     Storage { backend: String },
-    /// No room for another session.
+    /// The session limit is reached.
     Sessions,
-    /// This group follows the sessions of the first one: log in there, and join this one.
+    /// This is an additional shard: log in at the first shard, then join this one.
     Follows,
-    /// This group keeps its own sessions: log in.
+    /// This is the first shard: log in instead of joining.
     Keeps,
-    /// This group's sessions can't be followed: it is a further one itself, or its grants are not replicated.
+    /// This shard's sessions cannot be followed: it is an additional shard, or its grants are not replicated.
     NotFirst,
 }
 
 impl Refused {
-    /// The entry of the code registry that tells a node of it.
+    /// The error code sent to the node.
     pub const fn code(&self) -> &'static Code {
         match self {
             Self::Stale { .. } => &code::STALE_EPOCH,
@@ -270,28 +270,27 @@ impl Refused {
 impl fmt::Display for Refused {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Stale { newest } => write!(f, "start {newest} of this node is here"),
+            Self::Stale { newest } => {
+                write!(f, "a newer incarnation of this node (epoch {newest}) has a session")
+            }
             Self::Storage { backend } => {
-                write!(f, "others keep their records in another storage named {backend}")
+                write!(f, "other providers use a different storage named {backend}")
             }
-            Self::Sessions => f.write_str("there are as many sessions as may be"),
+            Self::Sessions => f.write_str("the session limit is reached (global_cache.sessions_max)"),
             Self::Follows => {
-                f.write_str("log in at the first group of arbiters, whose sessions this one follows")
+                f.write_str("this is an additional global cache shard; log in at the first shard")
             }
-            Self::Keeps => f.write_str("this is the first group of arbiters: log in"),
-            Self::NotFirst => {
-                f.write_str("only the sessions of a first group whose grants are replicated can be followed")
-            }
+            Self::Keeps => f.write_str("this is the first global cache shard; log in instead of joining"),
+            Self::NotFirst => f.write_str("additional shards need a first shard with replicated grants"),
         }
     }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Action {
-    /// Nobody hears of what comes after it before this is saved.
+    /// State to persist before any later action is sent.
     Save(Save),
-    /// It has a session. `fresh`: a new one, in which it holds nothing; what it had in an earlier life of the arbiter it
-    /// may reassert until `opens`.
+    /// The login succeeded. A `fresh` session holds nothing, but may reassert earlier grants until `opens`.
     Welcome {
         conn: Generation,
         session: SessionId,
@@ -299,7 +298,7 @@ pub enum Action {
         fresh: bool,
         opens: Mono,
     },
-    /// It has none, and the connection ends.
+    /// The login failed, and the connection closes.
     Refuse {
         conn: Generation,
         why: Refused,
@@ -307,11 +306,11 @@ pub enum Action {
     Renewed {
         session: SessionId,
     },
-    /// This session is over, or never was: the provider drops everything and logs in anew.
+    /// The session has ended or is unknown. The provider drops its cache and logs in again.
     Lost {
         session: SessionId,
     },
-    /// The connection that a session had before has lost it.
+    /// Closes a connection that no longer has its session.
     Close {
         conn: Generation,
     },
@@ -326,7 +325,7 @@ pub enum Action {
         why: Denied,
         retry_after: Span,
     },
-    /// The provider is to use the record only like this; answered with [`Event::Reduced`] within `within`.
+    /// The provider must reduce to `to` and respond with [`Event::Reduced`] within `within`.
     Reduce {
         session: SessionId,
         key: Key,
@@ -334,21 +333,21 @@ pub enum Action {
         to: Mode,
         within: Span,
     },
-    /// `seq`: the new number under which it goes on holding the record; `None`: it does not hold it.
+    /// The response to a reassert: the new grant number, or `None` if it was rejected.
     Reasserted {
         session: SessionId,
         key: Key,
         seq: Option<Seq>,
     },
-    /// Answers [`Event::AskLiving`].
+    /// The response to [`Event::AskLiving`].
     Living {
         conn: Generation,
         last: u64,
         living: Vec<u64>,
     },
-    /// What the next group of a slot must know: answered with [`Event::Given`] when it has it.
-    Parcel(Box<Parcel>),
-    /// Answers [`Event::Adopt`], also when the slot had come before.
+    /// A slot's state for its next shard. [`Event::Given`] follows once it has arrived.
+    Parcel(Box<SlotTransfer>),
+    /// The response to [`Event::Adopt`], also for a duplicate.
     Adopted {
         slot: u8,
     },

@@ -1,5 +1,5 @@
-//! Core: a further group of arbiters, which keeps no leases. Providers come with the session that the first group has given them,
-//! and that group says which of them go on; until it says that one is over, what it holds is its own.
+//! Core: additional shards, which track no leases. Providers attach with their session from the first shard,
+//! and keep their grants until that shard reports the session as ended.
 
 use std::collections::BTreeSet;
 
@@ -7,10 +7,10 @@ use base::{Epoch, Fence, Generation, Mono, NodeId};
 
 use super::Arbiter;
 use super::event::{Action, Refused, SessionId};
-use super::save::{Known, Save, Saves};
+use super::save::{Save, Saves, SessionInfo};
 
 impl Arbiter {
-    /// A provider comes under a session of the first group, for the first time or again.
+    /// Attaches or reattaches a provider with its session from the first shard.
     pub(super) fn join(
         &mut self,
         now: Mono,
@@ -32,13 +32,14 @@ impl Arbiter {
                 let newest = session.epoch;
                 return actions.push(Action::Refuse { conn, why: Refused::Stale { newest } });
             }
-            // It has a later session: the earlier one is over, whoever says so first.
+            // A newer session implies that the older one has ended.
             self.evict(slot, actions);
         }
-        if self.sessions.is_shut_out(&node, fence) {
+        if self.sessions.is_fenced(&node, fence) {
             return actions.push(Action::Refuse { conn, why: Refused::Stale { newest: epoch } });
         }
-        let known = Known { number: fence.session, node, epoch, fence, storages: Vec::new(), silent: 0 };
+        let known =
+            SessionInfo { number: fence.session, node, epoch, fence, storages: Vec::new(), silent: 0 };
         let Some(slot) = self.sessions.restore(now, self.settings.terms.eviction, known.clone()) else {
             return actions.push(Action::Refuse { conn, why: Refused::Sessions });
         };
@@ -48,7 +49,7 @@ impl Arbiter {
         actions.push(Action::Welcome { conn, session, fence, fresh: true, opens });
     }
 
-    /// The first group says which sessions go on, of all up to the number `last`.
+    /// Evicts the sessions up to `last` that the first shard no longer lists.
     pub(super) fn living(&mut self, last: u64, living: &BTreeSet<u64>, actions: &mut Vec<Action>) {
         if !self.settings.follows {
             return;
@@ -56,20 +57,21 @@ impl Arbiter {
         for slot in self.sessions.slots() {
             let number = self.sessions.living(slot).map_or(0, |session| session.number);
             if number <= last && !living.contains(&number) {
-                // Whether it has left or was lost makes no difference to who comes next: its late writes are refused.
+                // Clean exit or not, its late writes are fenced.
                 self.evict(slot, actions);
             }
         }
     }
 
-    /// What a further group asks for. Its word must outlive whoever gives it, so that only a group can whose grants are saved.
-    pub(super) fn tell_living(&self, conn: Generation, actions: &mut Vec<Action>) {
+    /// Lists the live sessions for an additional shard. The list must survive a failover, so this needs
+    /// replicated grants.
+    pub(super) fn report_living(&self, conn: Generation, actions: &mut Vec<Action>) {
         if self.settings.follows || self.settings.saves != Saves::Grants {
             return actions.push(Action::Refuse { conn, why: Refused::NotFirst });
         }
         let living = self.sessions.slots().into_iter().filter_map(|slot| self.sessions.living(slot));
         let living = living.map(|session| session.number).collect();
-        // Of those who are still to come back nobody is over.
+        // During the grace period any session may still return.
         let last = if self.open { self.sessions.count() } else { 0 };
         actions.push(Action::Living { conn, last, living });
     }

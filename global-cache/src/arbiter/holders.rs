@@ -1,12 +1,12 @@
-//! Core: who holds one record. A holder is a session's slot and the number of its grant in one word; one or two need no
-//! memory of their own, which is nearly every record.
+//! Core: the holders of one record. A holder packs a session slot and a grant number into a `u64`. One or two
+//! holders, by far the usual case, need no allocation.
 
 use super::event::{Mode, Seq};
 
 const SEQ_BITS: u32 = 48;
 const SEQ_MASK: u64 = (1 << SEQ_BITS) - 1;
 
-/// One session's permission.
+/// One session's grant.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Holder(u64);
 
@@ -24,7 +24,7 @@ impl Holder {
     }
 }
 
-/// The holders of one record: nobody, one that may change it, or some that may read it.
+/// The holders of one record: none, one in Modify, or any number in Share.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) enum Holders {
     #[default]
@@ -58,7 +58,7 @@ impl Holders {
         self.as_slice().iter().copied().find(|holder| holder.slot() == slot)
     }
 
-    /// What the session in this slot may do.
+    /// The mode of the session in `slot`.
     pub fn mode(&self, slot: u16) -> Mode {
         match self {
             Self::Modify(one) if one.slot() == slot => Mode::Modify,
@@ -68,7 +68,7 @@ impl Holders {
         }
     }
 
-    /// Another reader, who is none yet. Not while somebody may change the record.
+    /// Adds a new Share holder. There must be no Modify holder.
     pub fn share(&mut self, new: Holder) {
         debug_assert!(self.modifier().is_none() && self.get(new.slot()).is_none());
         *self = match std::mem::take(self) {
@@ -82,14 +82,14 @@ impl Holders {
         };
     }
 
-    /// Who may change it goes on reading it.
+    /// Reduces a Modify holder to Share.
     pub fn downgrade(&mut self) {
         if let Self::Modify(one) = self {
             *self = Self::One(*one);
         }
     }
 
-    /// Drops those that `keep` does not want.
+    /// Removes the holders for which `keep` returns false.
     pub fn retain(&mut self, keep: impl Fn(Holder) -> bool) {
         if self.as_slice().iter().all(|holder| keep(*holder)) {
             return;
@@ -110,7 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_record_grows_and_shrinks_between_its_shapes() {
+    fn holders_grow_and_shrink() {
         let of = |slot| Holder::new(slot, Seq(u64::from(slot) + 100));
         let mut holders = Holders::default();
         for slot in 0..5 {
@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn the_largest_slot_and_number_fit() {
+    fn largest_slot_and_seq_fit() {
         let holder = Holder::new(u16::MAX, Seq(SEQ_MASK));
         assert_eq!((holder.slot(), holder.seq()), (u16::MAX, Seq(SEQ_MASK)));
         assert_eq!(size_of::<Holders>(), 24);

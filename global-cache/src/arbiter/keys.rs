@@ -1,19 +1,19 @@
-//! Core: every record that somebody holds or waits for. Entries stand in chunks that never move; beside them an index that
-//! is looked up and never iterated.
+//! Core: the table of held and awaited records. Entries live in chunks that never move, with a hash index for
+//! lookups.
 
 use hashbrown::HashTable;
 
 use super::event::Key;
 use super::holders::Holders;
 
-/// What is known of one record.
+/// The state of one record.
 #[derive(Debug, Default)]
 pub(super) struct Entry {
     key: [u64; 2],
     /// The newest version that is known to be in the storage.
     pub flushed: u64,
     pub holders: Holders,
-    /// The operation that is under way, one more than its place; 0: none.
+    /// The ID of the pending operation, or 0.
     pub op: u32,
     used: bool,
 }
@@ -26,30 +26,30 @@ impl Entry {
 
 /// Entries in a chunk.
 const CHUNK: usize = if cfg!(test) { 64 } else { 4_096 };
-/// The index in parts, one for each slot: each grows by itself, so that no step pays for all of it.
+/// The index has one partition per slot, so that no single step rehashes all of it.
 const PARTS: usize = crate::slots::SLOTS;
 
-/// Where an entry stands, with more bits of its key so that growing asks no entry.
+/// An entry's position and part of its key, so that rehashing reads no entries.
 #[derive(Debug, Clone, Copy)]
-struct Place {
+struct IndexEntry {
     at: u32,
     hash: u32,
 }
 
 #[derive(Debug)]
 pub(super) struct Keys {
-    parts: Vec<HashTable<Place>>,
+    parts: Vec<HashTable<IndexEntry>>,
     chunks: Vec<Box<[Entry]>>,
     free: Vec<u32>,
     len: usize,
 }
 
-/// A key is a hash already. Of its lower half the upper bits choose within a part, which the part's number leaves alone.
+/// A key is already a hash. These bits are independent of those that select the partition.
 fn hash_of(key: Key) -> u32 {
     (key.0 >> 32) as u32
 }
 
-/// What an index part takes for a hash: it uses the lowest and the highest bits.
+/// Spreads the hash over 64 bits, since the table uses the lowest and highest.
 fn spread(hash: u32) -> u64 {
     base::hash::mix(u64::from(hash))
 }
@@ -72,11 +72,11 @@ impl Keys {
 
     pub fn find(&self, key: Key) -> Option<u32> {
         let hash = hash_of(key);
-        let same = |place: &Place| place.hash == hash && self.at(place.at).key() == key;
+        let same = |place: &IndexEntry| place.hash == hash && self.at(place.at).key() == key;
         self.parts[Self::part(key)].find(spread(hash), same).map(|place| place.at)
     }
 
-    /// The entry of `key`, made if there is none.
+    /// Finds or creates the entry of `key`.
     pub fn enter(&mut self, key: Key) -> u32 {
         if let Some(at) = self.find(key) {
             return at;
@@ -90,7 +90,7 @@ impl Keys {
         let at = self.free.pop().unwrap_or_default();
         let hash = hash_of(key);
         self.parts[Self::part(key)]
-            .insert_unique(spread(hash), Place { at, hash }, |place| spread(place.hash));
+            .insert_unique(spread(hash), IndexEntry { at, hash }, |place| spread(place.hash));
         self.len += 1;
         let entry = self.at_mut(at);
         *entry = Entry { key: [(key.0 >> 64) as u64, key.0 as u64], used: true, ..Entry::default() };
@@ -105,7 +105,7 @@ impl Keys {
         &mut self.chunks[at as usize / CHUNK][at as usize % CHUNK]
     }
 
-    /// Forgets an entry that nobody holds or waits for.
+    /// Removes an entry without holders or waiters.
     pub fn forget(&mut self, at: u32) {
         let key = self.at(at).key();
         let hash = hash_of(key);
@@ -118,14 +118,14 @@ impl Keys {
         self.len -= 1;
     }
 
-    /// Where the records of a slot stand, in an order that is the same in every run.
+    /// The positions of a slot's records, in a deterministic order.
     pub fn of_slot(&self, slot: u8) -> Vec<u32> {
         let mut places: Vec<u32> = self.parts[usize::from(slot)].iter().map(|place| place.at).collect();
         places.sort_unstable();
         places
     }
 
-    /// Places to look through, one after another.
+    /// The number of positions, used or not.
     pub fn places(&self) -> u32 {
         (self.chunks.len() * CHUNK) as u32
     }
@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_entered_is_found_until_it_is_forgotten() {
+    fn entries_are_found_until_removed() {
         let mut keys = Keys::default();
         let at: Vec<u32> = (0..20_000).map(|n| keys.enter(key(n))).collect();
         assert_eq!((keys.len(), keys.enter(key(7))), (20_000, at[7]));
@@ -155,7 +155,7 @@ mod tests {
             assert_eq!(keys.find(key(n as u64)), (n % 2 == 1).then_some(*at));
         }
         assert_eq!(keys.len(), 10_000);
-        // What was freed is used again.
+        // Freed positions are reused.
         let places = keys.places();
         for n in 20_000..30_000 {
             keys.enter(key(n));
@@ -164,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn an_entry_takes_few_bytes() {
-        assert_eq!((size_of::<Entry>(), size_of::<Place>()), (56, 8));
+    fn entry_size_is_small() {
+        assert_eq!((size_of::<Entry>(), size_of::<IndexEntry>()), (56, 8));
     }
 }

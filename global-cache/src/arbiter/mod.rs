@@ -1,9 +1,9 @@
-//! Core: who may hold which record, to read or to change it.
+//! Core: the lock manager of the global cache (Zeze's GlobalCacheManager).
 //!
-//! A record has readers or one that may change it. Who asks for what others hold waits while they are asked to reduce what
-//! they hold; each grant has a number of its own, so that what is late, doubled or reordered changes nothing. A session that
-//! is not heard of for the eviction time loses everything at once; from then on each grant names it, so that storages refuse
-//! what it may still write.
+//! A record has Share holders or one Modify holder. A conflicting Acquire waits while the holders are sent
+//! Reduce. Each grant has a sequence number, so late, duplicated or reordered messages have no effect. A
+//! session whose lease is not renewed within the eviction time (Zeze's AchillesHeel) loses all its grants at
+//! once. Later grants report the eviction, so that storages fence its late writes.
 
 mod acquire;
 mod event;
@@ -19,46 +19,61 @@ mod slots;
 use base::lease::Terms;
 use base::{Epoch, Fence, Mono, Span};
 
-pub use event::{Action, Ask, Denied, Event, Evicted, Grant, Key, Mode, Refused, Seq, SessionId, Storage};
+pub use event::{
+    AcquireRequest, Action, Denied, Event, Evicted, Grant, Key, Mode, Refused, Seq, SessionId, Storage,
+};
 use holders::Holder;
 use keys::Keys;
 use op::Ops;
-use save::Taken;
-pub use save::{Known, Save, Saves};
+use save::Restored;
+pub use save::{Save, Saves, SessionInfo};
 use sessions::Sessions;
 use slots::Slots;
-pub use slots::{Parcel, Place};
+pub use slots::{SlotState, SlotTransfer};
 
-/// Within this a holder answers a Reduce.
+#[deprecated(note = "renamed to `SlotState`")]
+#[doc(hidden)]
+pub use SlotState as Place;
+#[deprecated(note = "renamed to `AcquireRequest`")]
+#[doc(hidden)]
+pub type Ask = AcquireRequest;
+#[deprecated(note = "renamed to `SessionInfo`")]
+#[doc(hidden)]
+pub type Known = SessionInfo;
+#[deprecated(note = "renamed to `SlotTransfer`")]
+#[doc(hidden)]
+pub type Parcel = SlotTransfer;
+
+/// The deadline for responding to a Reduce.
 pub const REDUCE: Span = Span::secs(2);
-/// Every Acquire is answered within this.
+/// The deadline for responding to an Acquire.
 pub const ACQUIRE: Span = Span::secs(3);
-/// When to ask again after a refusal that names no moment of its own.
-const AGAIN: Span = Span::millis(50);
-/// The same of a record that another group has, or will have in a moment.
-const MOVED_AGAIN: Span = Span::millis(10);
-/// When a holder is asked again whose answer may have gone elsewhere.
-const REDUCE_AGAIN: Span = Span::millis(250);
-/// Entries that a tick looks through for what the dead have held.
+/// The default retry delay after a denial.
+const RETRY_DELAY: Span = Span::millis(50);
+/// The retry delay for a record whose slot has moved or is moving.
+const MOVED_RETRY_DELAY: Span = Span::millis(10);
+/// The resend interval of a Reduce whose response may have gone to another shard.
+const REDUCE_RESEND: Span = Span::millis(250);
+/// Entries scanned per tick for grants of ended sessions.
 const SWEEP: u32 = 65_536;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Settings {
-    /// This start of the arbiter: the upper part of every fence, unless it goes on with the grants of an earlier one.
+    /// This incarnation's epoch: the high part of every fencing token, unless it continues replicated grants.
     pub epoch: Epoch,
     pub terms: Terms,
-    /// How long nothing is granted after a start: as long as somebody may use what an earlier life granted.
+    /// How long nothing is granted after a start, because earlier grants may still be in use.
     pub grace: Span,
-    /// Records that one session may hold.
+    /// Maximum records held by one session.
     pub held_max: usize,
-    /// Sessions, at most 65,535.
+    /// Maximum sessions, at most 65,535.
     pub sessions_max: usize,
-    /// Requests that may wait for one record.
+    /// Maximum waiters per record.
     pub waiting_max: usize,
-    /// Records that may be waited for.
+    /// Maximum records with waiters.
     pub ops_max: usize,
     pub saves: Saves,
-    /// It is of a further group, which follows the sessions of the first.
+    /// Whether this is an additional shard, which follows the first shard's sessions.
     pub follows: bool,
 }
 
@@ -78,34 +93,34 @@ impl Settings {
     }
 }
 
-/// What was done, since the start.
+/// Counters since the start.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Counts {
     pub granted: u64,
     pub denied: u64,
     pub reduces: u64,
-    /// Words about grants that were over.
+    /// Stale messages about ended grants.
     pub late: u64,
     pub evicted: u64,
 }
 
-/// The numbers of an arbiter.
+/// Statistics of the lock manager.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Status {
     pub sessions: usize,
     pub keys: usize,
     pub waited_for: usize,
     pub warming: bool,
-    /// How often the slots that it decides over have changed; 0: it decides over nothing.
+    /// A version counter of the owned slots; 0 on a node that is not serving.
     pub slots: u32,
     pub counts: Counts,
 }
 
-/// See the module.
+/// The lock manager's state machine.
 #[derive(Debug)]
 pub struct Arbiter {
     settings: Settings,
-    /// Of the present event.
+    /// The time of the current event.
     now: Mono,
     opens: Mono,
     open: bool,
@@ -114,7 +129,7 @@ pub struct Arbiter {
     sessions: Sessions,
     ops: Ops,
     counts: Counts,
-    taken: Taken,
+    restored: Restored,
     slots: Slots,
 }
 
@@ -123,10 +138,10 @@ impl Arbiter {
         let sessions = Sessions::new(settings.sessions_max.min(usize::from(u16::MAX)));
         let opens = now + settings.grace;
         let (keys, ops) = (Keys::default(), Ops::default());
-        let (counts, taken) = (Counts::default(), Taken::default());
+        let (counts, restored) = (Counts::default(), Restored::default());
         let slots = Slots::new(!settings.follows);
         let mut arbiter =
-            Self { settings, now, opens, open: false, seq: 0, keys, sessions, ops, counts, taken, slots };
+            Self { settings, now, opens, open: false, seq: 0, keys, sessions, ops, counts, restored, slots };
         if settings.saves == Saves::Nothing {
             arbiter.open(now, &mut Vec::new());
         }
@@ -164,7 +179,7 @@ impl Arbiter {
             Event::Bye { session } => self.bye(session, actions),
             Event::Join { conn, node, epoch, fence } => self.join(now, conn, node, (epoch, fence), actions),
             Event::Living { last, living } => self.living(last, &living, actions),
-            Event::AskLiving { conn } => self.tell_living(conn, actions),
+            Event::AskLiving { conn } => self.report_living(conn, actions),
             Event::Give { slot, to } => self.give(slot, &to, actions),
             Event::Given { slot, moves } => self.given(slot, moves, actions),
             Event::Adopt(parcel) => self.adopt(now, *parcel, actions),
@@ -172,8 +187,7 @@ impl Arbiter {
         }
     }
 
-    /// These are asked for next: looks where each stands. Changes nothing, but the looks wait for memory together, and the
-    /// steps, one after another, find it near.
+    /// Prefetches the entries of `keys`, so that their CPU cache misses overlap. Changes nothing.
     pub fn expect(&self, keys: &[Key]) {
         std::hint::black_box(keys.iter().filter(|key| self.keys.find(**key).is_some()).count());
     }
@@ -189,7 +203,7 @@ impl Arbiter {
         }
     }
 
-    /// Who holds a record, and how.
+    /// Returns a record's holders.
     pub fn lookup(&self, key: Key) -> Vec<(&base::NodeId, Mode, Seq)> {
         let Some(at) = self.keys.find(key) else { return Vec::new() };
         let holders = &self.keys.at(at).holders;
@@ -200,7 +214,7 @@ impl Arbiter {
         holders.as_slice().iter().filter_map(holder).collect()
     }
 
-    /// Who waits for a record, and for what; first who is served next.
+    /// Returns a record's waiters in queue order.
     pub fn waiting(&self, key: Key) -> Vec<(&base::NodeId, Mode)> {
         let op = self.keys.find(key).and_then(|at| self.ops.at(self.keys.at(at).op));
         let waiters = op.into_iter().flat_map(|op| op.waiters());
@@ -211,13 +225,12 @@ impl Arbiter {
         waiters.filter_map(waiter).collect()
     }
 
-    /// Until then nothing is granted.
+    /// The end of the grace period.
     pub fn opens(&self) -> Mono {
         self.opens
     }
 
-    /// Everything that decides what comes next, as text: the same for two arbiters that will do the same. For models that
-    /// look at every order of events. Looks at every record.
+    /// The full state as text, for model checkers: equal images behave alike. Scans every record.
     #[doc(hidden)]
     pub fn image(&self) -> String {
         let used = (0..self.keys.places()).filter(|at| self.keys.is_used(*at));
@@ -225,11 +238,11 @@ impl Arbiter {
         format!("{} {} {records:?} {:?} {:?}", self.open, self.seq, self.sessions, self.ops)
     }
 
-    /// The grace is over: from now on nobody writes under what an earlier life of the arbiter granted.
+    /// Ends the grace period if it is due, and fences all grants of earlier incarnations.
     fn open(&mut self, now: Mono, actions: &mut Vec<Action>) {
-        // Nobody holds anything of a further group before it has a slot.
+        // An additional shard needs no grace period: it starts without slots.
         let first = !self.settings.follows;
-        if self.open || first && now < self.opens && !self.all_have_said() {
+        if self.open || first && now < self.opens && !self.all_reasserted() {
             return;
         }
         self.open = true;
@@ -242,13 +255,13 @@ impl Arbiter {
         self.save(Save::Opened { grants: self.settings.saves == Saves::Grants }, actions);
     }
 
-    /// Time has passed: leases run out, requests are answered late rather than never, and what the dead held is swept up.
+    /// Expires leases and requests, and sweeps the grants of ended sessions.
     fn tick(&mut self, now: Mono, actions: &mut Vec<Action>) {
         let expired = if self.settings.follows { Vec::new() } else { self.sessions.expired(now) };
         for slot in expired {
             self.evict(slot, actions);
         }
-        self.mark_the_silent(now, actions);
+        self.save_elapsed_leases(now, actions);
         self.give_up_formers(now, false, actions);
         self.wake(now, actions);
         for _ in 0..self.sweeps() {
@@ -261,7 +274,7 @@ impl Arbiter {
         self.tidy(actions);
     }
 
-    /// Drops holders whose sessions are over.
+    /// Removes holders whose sessions have ended.
     fn prune(&mut self, at: u32, actions: &mut Vec<Action>) {
         if self.settings.saves == Saves::Grants {
             let entry = self.keys.at(at);
@@ -275,7 +288,7 @@ impl Arbiter {
         let modifier = entry.holders.modifier();
         entry.holders.retain(|holder| sessions.living(holder.slot()).is_some());
         if modifier.is_some() && entry.holders.is_empty() {
-            // What it has written last nobody can say: perhaps it has removed the record, whose versions then begin again.
+            // Its last write is unknown. It may have removed the record, which restarts its versions.
             entry.flushed = 0;
         }
     }
@@ -287,7 +300,7 @@ impl Arbiter {
         }
     }
 
-    /// What always holds between two steps. Looks at every record.
+    /// Asserts the invariants. Scans every record.
     pub fn check(&self) {
         let mut used = 0;
         for at in (0..self.keys.places()).filter(|at| self.keys.is_used(*at)) {
@@ -296,7 +309,7 @@ impl Arbiter {
             assert_eq!(self.keys.find(entry.key()), Some(at), "a record is found by its key");
             assert!(
                 entry.op != 0 || !entry.holders.is_empty(),
-                "a record that nobody holds or waits for is kept"
+                "a record without holders or waiters was not removed"
             );
             if entry.op != 0 {
                 assert_eq!(
@@ -310,7 +323,7 @@ impl Arbiter {
             assert_eq!(slots.len(), entry.holders.as_slice().len(), "a session holds a record once");
             assert!(
                 entry.holders.as_slice().iter().all(|holder| holder.seq().0 <= self.seq),
-                "a number nobody gave"
+                "a grant number was never issued"
             );
         }
         assert_eq!(used, self.keys.len(), "records are counted");

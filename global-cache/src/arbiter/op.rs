@@ -1,31 +1,31 @@
-//! Core: records that somebody waits for, and what is done about it.
+//! Core: pending operations, one for each record with waiters.
 
 use std::collections::VecDeque;
 
 use base::Mono;
 
-use super::event::{Ask, Mode, SessionId};
+use super::event::{AcquireRequest, Mode, SessionId};
 use super::holders::Holder;
 
-/// A request that waits.
+/// A waiting acquire.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Waiter {
     pub session: SessionId,
-    pub ask: Ask,
-    /// It is denied then.
+    pub ask: AcquireRequest,
+    /// The deadline, after which it is denied.
     pub until: Mono,
 }
 
-/// A holder that was asked to reduce.
+/// A holder that was sent Reduce.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Target {
     pub holder: Holder,
     pub to: Mode,
-    /// It could not yet, and is asked again then.
+    /// When to resend the Reduce.
     pub again: Option<Mono>,
 }
 
-/// One record's: the request that is being served, whom it waits for, and who waits behind it, in order.
+/// One record's current request, the holders it waits for, and the queue behind it.
 #[derive(Debug)]
 pub(super) struct Op {
     pub entry: u32,
@@ -35,13 +35,13 @@ pub(super) struct Op {
 }
 
 impl Op {
-    /// Everybody who waits, first who is served.
+    /// All waiters, starting with the current request.
     pub fn waiters(&self) -> impl Iterator<Item = &Waiter> {
         std::iter::once(&self.serving).chain(&self.waiting)
     }
 }
 
-/// All of them. A name is one more than a place, so that 0 names none.
+/// All pending operations. An ID is the position plus one, so 0 means none.
 #[derive(Debug, Default)]
 pub(super) struct Ops {
     places: Vec<Option<Op>>,
@@ -77,14 +77,14 @@ impl Ops {
         Some(op)
     }
 
-    /// The names of all, in an order that is the same in every run.
+    /// All IDs, in a deterministic order.
     pub fn names(&self) -> Vec<u32> {
         (1..=self.places.len() as u32).filter(|name| self.at(*name).is_some()).collect()
     }
 
     pub fn check(&self) {
         for op in self.places.iter().flatten() {
-            assert!(!op.targets.is_empty(), "an operation waits for nobody");
+            assert!(!op.targets.is_empty(), "an operation has no holder to wait for");
             let mut asked: Vec<_> = op.waiters().map(|waiter| (waiter.session, waiter.ask.request)).collect();
             asked.sort_unstable();
             asked.dedup();

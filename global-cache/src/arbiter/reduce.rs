@@ -1,14 +1,13 @@
-//! Core: holders hold less: asked to, by themselves, or since their session is over. And, after a restart of the arbiter,
-//! what they go on holding.
+//! Core: Reduce and release, the end of a session's grants, and reasserting grants after a restart.
 
 use base::{Mono, Span};
 
 use super::event::{Action, Key, Mode, Seq, SessionId};
 use super::holders::Holder;
-use super::{AGAIN, Arbiter, REDUCE};
+use super::{Arbiter, REDUCE, RETRY_DELAY};
 
 impl Arbiter {
-    /// A holder uses the record less now. Only for the grant that it names: a late word about an earlier one changes nothing.
+    /// A holder has reduced. Ignored unless `seq` is its current grant.
     pub(super) fn reduced(
         &mut self,
         session: SessionId,
@@ -19,7 +18,7 @@ impl Arbiter {
         if !self.sessions.is_living(session) {
             return actions.push(Action::Lost { session });
         }
-        // What leaves stays as it is: its next group asks again.
+        // A migrating slot is frozen; its next shard repeats the Reduce.
         let at = self.keys.find(key).filter(|_| self.slots.has(key));
         let current = at.and_then(|at| self.keys.at(at).holders.get(session.slot));
         let known = current.is_some_and(|holder| holder.seq() == seq);
@@ -34,7 +33,7 @@ impl Arbiter {
             return;
         }
         if before == Mode::Modify {
-            // Who alone could change it knows what is there; a record that was removed begins again at 0.
+            // The Modify holder knows the stored version. A removed record restarts at 0.
             entry.flushed = flushed;
         }
         match to {
@@ -52,7 +51,7 @@ impl Arbiter {
         }
     }
 
-    /// A holder can't reduce yet; it is asked again.
+    /// A holder cannot reduce yet; schedules a resend.
     pub(super) fn refused(
         &mut self,
         now: Mono,
@@ -69,13 +68,13 @@ impl Arbiter {
         let asked = Holder::new(session.slot, seq);
         let target = op.and_then(|op| op.targets.iter_mut().find(|target| target.holder == asked));
         match target {
-            // Not at once, not later than the requests wait.
-            Some(target) => target.again = Some(now + until.clamp(AGAIN, REDUCE)),
+            // Not immediately, but before the waiters time out.
+            Some(target) => target.again = Some(now + until.clamp(RETRY_DELAY, REDUCE)),
             None => self.counts.late += 1,
         }
     }
 
-    /// After a restart a provider goes on with what an earlier life granted, if nobody else does.
+    /// Restores a grant of an earlier incarnation, unless it conflicts.
     pub(super) fn reassert(&mut self, session: SessionId, key: Key, mode: Mode, actions: &mut Vec<Action>) {
         if !self.sessions.is_living(session) {
             return actions.push(Action::Lost { session });
@@ -87,7 +86,7 @@ impl Arbiter {
             self.prune(at, actions);
             let holders = &self.keys.at(at).holders;
             if holders.mode(slot) != Mode::Invalid {
-                // Said again, since its answer was lost.
+                // A retransmission after a lost response.
                 return (holders.mode(slot) == mode).then(|| holders.get(slot).map(Holder::seq)).flatten();
             }
             let free = holders.is_empty() || (mode == Mode::Share && holders.modifier().is_none());
@@ -99,9 +98,9 @@ impl Arbiter {
         actions.push(Action::Reasserted { session, key, seq });
     }
 
-    /// Asks a holder again that may have lost what it was asked: its connection is new.
-    pub(super) fn remind(&mut self, slot: u16, actions: &mut Vec<Action>) {
-        let again = self.ask_again_at();
+    /// Resends the pending Reduces to a holder that has reconnected.
+    pub(super) fn resend_reduces(&mut self, slot: u16, actions: &mut Vec<Action>) {
+        let again = self.resend_at();
         for name in self.ops.names() {
             let Some(op) = self.ops.at_mut(name) else { continue };
             let at = op.entry;
@@ -111,19 +110,19 @@ impl Arbiter {
                 *target
             });
             if let Some(target) = target {
-                self.ask_to_reduce(at, target, actions);
+                self.send_reduce(at, target, actions);
             }
         }
     }
 
-    /// What waits for a session that is over goes on, and what it waits for itself is forgotten.
+    /// Cancels an ended session's requests and unblocks those that waited for it.
     pub(super) fn drop_session(&mut self, slot: u16, actions: &mut Vec<Action>) {
         for name in self.ops.names() {
             let Some(op) = self.ops.at(name) else { continue };
             let concerned = op.targets.iter().any(|target| target.holder.slot() == slot)
                 || op.waiters().any(|waiter| waiter.session.slot == slot);
             if concerned {
-                // Of this slot nobody else can wait: it is not used again before a sweep.
+                // The slot identifies the session, since it is not reused before a sweep.
                 self.leave(name, |waiter| waiter.session.slot == slot, actions);
             }
         }

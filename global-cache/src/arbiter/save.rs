@@ -1,4 +1,4 @@
-//! Core: what must outlive an arbiter that is one of several: said as facts, and taken over by the next one.
+//! Core: the state that must survive a failover, and how the next leader restores it.
 
 use std::collections::BTreeMap;
 
@@ -6,42 +6,42 @@ use base::{Epoch, Fence, Mono, NodeId, Span};
 
 use super::event::{Action, Evicted, Key, Mode, Seq, SessionId, Storage};
 use super::holders::{Holder, Holders};
-use super::slots::Place;
+use super::slots::SlotState;
 use super::{Arbiter, SWEEP};
 use crate::slots;
 
-/// How much is said to outlive this arbiter.
+/// How much state is replicated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Saves {
-    /// Nothing. The next one grants nothing until nobody can use any more what was granted before.
+    /// None. The next incarnation grants nothing until all earlier grants have expired.
     #[default]
     Nothing,
-    /// Who has a session. The next one waits until each of them has said again what it holds.
+    /// Sessions. The next leader waits until each has reasserted its grants.
     Sessions,
-    /// Each grant too. The next one goes on.
+    /// Sessions and grants. The next leader continues at once.
     Grants,
 }
 
-/// One fact. What it says holds until another one says otherwise of the same session, node or record.
+/// One state change. It replaces the previous one for the same session, node or record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Save {
-    /// No grant has a larger number, and no session.
+    /// Upper bounds of the grant and session numbers issued.
     Numbers {
         seq: u64,
         session: u64,
     },
-    /// All who hold anything are among the sessions. `grants`: and what they hold is saved.
+    /// The saved sessions include every holder. `grants`: their grants are saved too.
     Opened {
         grants: bool,
     },
-    Session(Known),
-    /// A session is over.
+    Session(SessionInfo),
+    /// A session has ended.
     Over {
         session: u64,
     },
-    /// Storages refuse its late writes.
+    /// An eviction, for fencing.
     Evicted(Evicted),
-    /// What a session holds of one record, and the version that was in the storage then; [`Mode::Invalid`]: nothing.
+    /// A session's grant on a record, with the stored version at that time. [`Mode::Invalid`] removes it.
     Holds {
         key: Key,
         session: u64,
@@ -49,54 +49,54 @@ pub enum Save {
         seq: Seq,
         flushed: u64,
     },
-    /// Where a slot is, as far as this group is concerned, and how often it was moved by then.
+    /// A slot's state in this shard, and its move count.
     Slot {
         slot: u8,
         moves: u32,
-        place: Place,
+        place: SlotState,
     },
 }
 
-/// A session as others know it.
+/// A session's replicated state.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Known {
+pub struct SessionInfo {
     pub number: u64,
     pub node: NodeId,
     pub epoch: Epoch,
     pub fence: Fence,
     pub storages: Vec<Storage>,
-    /// For how many eighths of the eviction time it was not heard of, from [`MARKED`] on: who takes over goes on counting
-    /// there. 0: it was heard of.
+    /// Time since the last renewal in eighths of the eviction time, from [`MARKED`] on, else 0. The next
+    /// leader continues from there.
     pub silent: u8,
 }
 
-/// A silence is saved from so many eighths of the eviction time on, and at each further one: changes of the lead give who is
-/// gone a quarter of that time once and an eighth more each, not the whole of it again and again. Who is there is never
-/// silent for so long.
+/// The elapsed lease is saved from this many eighths on, and at each further one. Failovers thus extend a
+/// dead session's lease by a quarter once and an eighth each time after, instead of restarting it. Live
+/// sessions never get this far.
 pub(super) const MARKED: u8 = 2;
-/// Numbers of grants that are saved at once.
+/// Grant numbers reserved per save.
 const SEQS: u64 = 1 << 20;
-/// Places that a tick sweeps when what it finds is saved.
+/// Entries swept per tick when removals must be saved.
 const SWEEP_SAVED: u32 = 4_096;
 
-/// A session of an earlier lead that has not said yet what it holds.
+/// A session of an earlier leader that has not yet reasserted its grants.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Former {
     number: u64,
     epoch: Epoch,
-    /// It is given up then. `None`: it has logged in since, and its lease decides.
+    /// When to stop waiting. `None` once it has logged in, since its lease then applies.
     until: Option<Mono>,
 }
 
-/// What an arbiter has taken over and is not done with.
+/// Unfinished work from restoring an earlier leader's state.
 #[derive(Debug, Default)]
-pub(super) struct Taken {
-    /// All who may hold anything are known.
+pub(super) struct Restored {
+    /// All possible holders are known.
     complete: bool,
     former: BTreeMap<NodeId, Former>,
-    /// Facts about what sessions held that are over.
+    /// Saved grants of ended sessions, still to be removed.
     left: Vec<(Key, u64)>,
-    /// No number of a grant above this was saved.
+    /// The highest reserved grant number.
     seq: u64,
 }
 
@@ -105,7 +105,7 @@ pub(super) fn eighths(eviction: Span, count: u8) -> Span {
 }
 
 impl Arbiter {
-    /// Takes over what earlier leads have saved, before the first event: sessions before what they hold.
+    /// Restores saved state before the first event. Sessions must precede their grants.
     pub fn restore(&mut self, now: Mono, saved: impl IntoIterator<Item = Save>) {
         let (mut slots, mut goes_on) = (BTreeMap::new(), false);
         let (moved, saved): (Vec<Save>, Vec<Save>) =
@@ -113,11 +113,11 @@ impl Arbiter {
         for save in moved.into_iter().chain(saved) {
             match save {
                 Save::Numbers { seq, session } => {
-                    (self.seq, self.taken.seq) = (seq, seq);
+                    (self.seq, self.restored.seq) = (seq, seq);
                     self.sessions.count_from(session);
                 }
                 Save::Opened { grants } => {
-                    self.taken.complete = true;
+                    self.restored.complete = true;
                     goes_on = grants && self.settings.saves == Saves::Grants;
                 }
                 Save::Session(known) if goes_on => {
@@ -126,32 +126,32 @@ impl Arbiter {
                         slots.insert(number, slot);
                     }
                 }
-                Save::Session(Known { number, node, epoch, silent, .. }) => {
+                Save::Session(SessionInfo { number, node, epoch, silent, .. }) => {
                     let until = Some(now + eighths(self.settings.terms.eviction, 8 - silent.min(8)));
-                    self.taken.former.insert(node, Former { number, epoch, until });
+                    self.restored.former.insert(node, Former { number, epoch, until });
                 }
                 Save::Evicted(evicted) => self.sessions.remember(evicted),
                 Save::Slot { slot, moves, place } => self.slots.put(slot, moves, place),
-                // What a slot's last move has left half done.
+                // Left over from an interrupted slot move.
                 Save::Holds { key, session, .. } if self.slots.is_elsewhere(key) => {
-                    self.taken.left.push((key, session));
+                    self.restored.left.push((key, session));
                 }
                 Save::Holds { key, session, mode, seq, flushed } => match slots.get(&session) {
                     Some(&slot) => self.hold_on(key, Holder::new(slot, seq), mode, flushed),
-                    None => self.taken.left.push((key, session)),
+                    None => self.restored.left.push((key, session)),
                 },
                 Save::Over { .. } => {}
             }
         }
         if goes_on {
             (self.open, self.opens) = (true, now);
-            // Storages order the grants of a record by their holder's epoch first. Were later sessions given a later one, earlier
-            // sessions could never write again what one of those has written.
+            // Storages order a record's grants by the holder's epoch first. If new sessions got a newer
+            // epoch, older sessions could never again write what those had written.
             if let Some(opened) = self.sessions.below(&None) {
                 self.settings.epoch = opened.epoch;
             }
-        } else if self.taken.complete {
-            // Those who had a session may use what they hold, whatever grace a first start was given.
+        } else if self.restored.complete {
+            // Earlier sessions may still use their grants, whatever the configured grace period.
             self.opens = now + self.settings.terms.eviction;
         }
     }
@@ -162,7 +162,7 @@ impl Arbiter {
             session.held += 1;
         }
         let entry = self.keys.at_mut(at);
-        // All who hold one record have it as it was when the last one wrote it.
+        // All holders of a record have the same version.
         entry.flushed = flushed;
         match mode {
             Mode::Modify => entry.holders = Holders::Modify(holder),
@@ -170,53 +170,53 @@ impl Arbiter {
         }
     }
 
-    /// Whether the grace of a start is over before its time: everybody who may hold something has said so or is gone.
-    pub(super) fn all_have_said(&self) -> bool {
-        self.taken.complete && self.taken.former.is_empty()
+    /// Whether the grace period can end early, because every possible holder has reasserted or is gone.
+    pub(super) fn all_reasserted(&self) -> bool {
+        self.restored.complete && self.restored.former.is_empty()
     }
 
-    /// Whether somebody who holds something may still come: requests are worth asking again soon.
+    /// Whether the grace period may end early, so that a quick retry is worthwhile.
     pub(super) fn waits_for_few(&self) -> bool {
-        self.taken.complete
+        self.restored.complete
     }
 
-    /// The later start of a node than `epoch` that had a session.
+    /// The epoch of the node's former session, if it is newer than `epoch`.
     pub(super) fn later_former(&self, node: &NodeId, epoch: Epoch) -> Option<Epoch> {
-        self.taken.former.get(node).map(|former| former.epoch).filter(|newest| *newest > epoch)
+        self.restored.former.get(node).map(|former| former.epoch).filter(|newest| *newest > epoch)
     }
 
-    /// A node has a session again: the one that it had is not saved any more.
+    /// Removes a node's former session from the saved state when it logs in again.
     pub(super) fn replaces_former(&mut self, node: &NodeId, epoch: Epoch, actions: &mut Vec<Action>) {
-        let Some(former) = self.taken.former.get_mut(node) else { return };
+        let Some(former) = self.restored.former.get_mut(node) else { return };
         let (over, same) = (Save::Over { session: former.number }, former.epoch == epoch);
         let saved = former.until.take().is_some();
         if !same {
-            // What an earlier start of it held is void.
-            self.taken.former.remove(node);
+            // The grants of its earlier incarnation are void.
+            self.restored.former.remove(node);
         }
         if saved {
             self.save(over, actions);
         }
     }
 
-    /// A session has said all that it holds.
+    /// Notes that a session has reasserted all its grants.
     pub(super) fn settled(&mut self, session: SessionId) {
         if let Some(living) =
             self.sessions.living(session.slot).filter(|living| living.number == session.number)
         {
-            self.taken.former.remove(&living.node);
+            self.restored.former.remove(&living.node);
         }
     }
 
-    /// Nothing that a node holds is waited for any more.
+    /// Stops waiting for a node's reasserts.
     pub(super) fn forget_former(&mut self, node: &NodeId) {
-        self.taken.former.remove(node);
+        self.restored.former.remove(node);
     }
 
-    /// Those of an earlier lead that did not come in time are given up, all of them once the grace is over.
+    /// Drops former sessions that did not return in time, or `all` of them when the grace period ends.
     pub(super) fn give_up_formers(&mut self, now: Mono, all: bool, actions: &mut Vec<Action>) {
         let late = |former: &Former| all || former.until.is_some_and(|until| until <= now);
-        let gone: Vec<_> = self.taken.former.extract_if(.., |_, former| late(former)).collect();
+        let gone: Vec<_> = self.restored.former.extract_if(.., |_, former| late(former)).collect();
         for (_, former) in gone.into_iter().filter(|(_, former)| former.until.is_some()) {
             self.save(Save::Over { session: former.number }, actions);
         }
@@ -228,7 +228,7 @@ impl Arbiter {
         }
     }
 
-    /// What the session in this slot holds now of the record at `at`.
+    /// Saves the grant of the session in `slot` on the record at `at`.
     pub(super) fn save_hold(&self, at: u32, slot: u16, actions: &mut Vec<Action>) {
         if self.settings.saves != Saves::Grants {
             return;
@@ -239,41 +239,41 @@ impl Arbiter {
         actions.push(Action::Save(Save::Holds { key: entry.key(), session, mode, seq, flushed }));
     }
 
-    /// The next number of a grant; numbers are saved many at a time.
+    /// Issues a grant number. Numbers are reserved in blocks.
     pub(super) fn next_seq(&mut self, actions: &mut Vec<Action>) -> Seq {
         self.seq += 1;
-        if self.seq > self.taken.seq && self.settings.saves == Saves::Grants {
-            self.taken.seq = self.seq + SEQS;
+        if self.seq > self.restored.seq && self.settings.saves == Saves::Grants {
+            self.restored.seq = self.seq + SEQS;
             self.save_numbers(actions);
         }
         Seq(self.seq)
     }
 
-    /// Numbers of grants go on above those of another group.
+    /// Continues grant numbers above those of another shard.
     pub(super) fn count_on(&mut self, seq: u64, actions: &mut Vec<Action>) {
-        (self.seq, self.taken.seq) = (seq, seq + SEQS);
+        (self.seq, self.restored.seq) = (seq, seq + SEQS);
         self.save_numbers(actions);
     }
 
     pub(super) fn save_numbers(&self, actions: &mut Vec<Action>) {
-        let (seq, session) = (self.taken.seq, self.sessions.count());
+        let (seq, session) = (self.restored.seq, self.sessions.count());
         self.save(Save::Numbers { seq, session }, actions);
     }
 
-    /// How many places a tick sweeps.
+    /// Entries to sweep per tick.
     pub(super) fn sweeps(&self) -> u32 {
         if self.settings.saves == Saves::Grants { SWEEP_SAVED } else { SWEEP }
     }
 
-    /// Facts about one slot among them, which are taken back at once.
+    /// Takes the leftover grants of one slot, for immediate removal.
     pub(super) fn take_left(&mut self, slot: u8) -> Vec<(Key, u64)> {
-        self.taken.left.extract_if(.., |(key, _)| slots::of(key.0) == slot).collect()
+        self.restored.left.extract_if(.., |(key, _)| slots::of(key.0) == slot).collect()
     }
 
-    /// Takes back some of the facts about sessions that were over before this arbiter began.
+    /// Removes a batch of saved grants whose sessions ended before this leadership.
     pub(super) fn tidy(&mut self, actions: &mut Vec<Action>) {
-        let some = self.taken.left.len().saturating_sub(SWEEP_SAVED as usize);
-        for (key, session) in self.taken.left.split_off(some) {
+        let some = self.restored.left.len().saturating_sub(SWEEP_SAVED as usize);
+        for (key, session) in self.restored.left.split_off(some) {
             let (mode, seq, flushed) = (Mode::Invalid, Seq::default(), 0);
             actions.push(Action::Save(Save::Holds { key, session, mode, seq, flushed }));
         }

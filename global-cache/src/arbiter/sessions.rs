@@ -1,41 +1,41 @@
-//! Core: sessions of providers, from login to eviction, and who was evicted.
+//! Core: provider sessions from login to eviction, with their leases (Zeze's AchillesHeel timeouts).
 //!
-//! A session that is over leaves what it held where it stands: its slot says that nobody is there, so that an eviction costs
-//! the same whether it held ten records or ten millions. A slot is used again when a sweep has passed every record since.
+//! Ending a session only marks its slot as dead, so an eviction costs the same for ten records or ten
+//! million. The slot is reused after a sweep has passed every record.
 
 use std::collections::BTreeMap;
 
-use base::lease::Heard;
+use base::lease::GrantedLease;
 use base::{Epoch, Fence, Generation, Mono, NodeId, Span};
 
 use super::Arbiter;
 use super::event::{Action, Evicted, Refused, SessionId, Storage};
-use super::save::{Known, MARKED, Save, Saves, eighths};
+use super::save::{MARKED, Save, Saves, SessionInfo, eighths};
 
 #[derive(Debug)]
 pub(super) struct Session {
     pub number: u64,
     pub node: NodeId,
     pub epoch: Epoch,
-    /// What it writes under.
+    /// Its fencing token.
     pub fence: Fence,
-    /// 0: none yet, since it was taken over.
+    /// 0 if it was restored and has not reconnected.
     conn: Generation,
-    heard: Heard,
-    /// How much of its silence is saved; see [`Known::silent`].
+    heard: GrantedLease,
+    /// The saved elapsed lease; see [`SessionInfo::silent`].
     silent: u8,
     storages: Vec<Storage>,
-    /// Records it holds.
+    /// The number of records it holds.
     pub held: usize,
-    /// Evictions up to this one were named to it.
-    told: u64,
+    /// The last eviction that was reported to it.
+    reported: u64,
 }
 
 impl Session {
-    pub fn known(&self) -> Known {
+    pub fn known(&self) -> SessionInfo {
         let Self { number, node, epoch, fence, storages, silent, .. } = self;
         let (node, storages) = (node.clone(), storages.clone());
-        Known { number: *number, node, epoch: *epoch, fence: *fence, storages, silent: *silent }
+        SessionInfo { number: *number, node, epoch: *epoch, fence: *fence, storages, silent: *silent }
     }
 }
 
@@ -43,7 +43,7 @@ impl Session {
 enum Slot {
     Free,
     Living(Session),
-    /// Records may still name it, which had this number. What it held stays counted nowhere.
+    /// An ended session with this number, which records may still refer to.
     Dead(u64),
 }
 
@@ -54,14 +54,15 @@ pub(super) struct Sessions {
     by_node: BTreeMap<NodeId, u16>,
     slots_max: usize,
     numbers: u64,
-    /// Who was evicted, the last time for each node, in the order of the numbers. `None`: everybody before this life.
+    /// Each node's latest eviction, with its serial number. The key `None` fences all earlier incarnations'
+    /// sessions.
     evicted: BTreeMap<Option<NodeId>, (u64, Fence)>,
     evictions: u64,
-    /// Slots whose sessions ended before the present pass of the sweep began.
+    /// Slots whose sessions ended before the current sweep began.
     dying: Vec<u16>,
-    /// And since.
+    /// Slots whose sessions ended after that.
     dead: Vec<u16>,
-    /// The place that the present pass is at.
+    /// The position of the current sweep.
     sweep: Option<u32>,
 }
 
@@ -103,7 +104,7 @@ impl Sessions {
         }
     }
 
-    /// The session itself, not one that came later to its slot.
+    /// Returns exactly this session, not a successor in its slot.
     pub fn get_mut(&mut self, id: SessionId) -> Option<&mut Session> {
         self.living_mut(id.slot).filter(|session| session.number == id.number)
     }
@@ -112,7 +113,7 @@ impl Sessions {
         self.living(id.slot).is_some_and(|session| session.number == id.number)
     }
 
-    /// Of those who are there, in the order of their nodes.
+    /// The slots of live sessions, ordered by node.
     pub fn slots(&self) -> Vec<u16> {
         self.by_node.values().copied().collect()
     }
@@ -131,7 +132,7 @@ impl Sessions {
         self.living(slot).map(|session| SessionId { slot, number: session.number })
     }
 
-    /// Also of one that is over, while records may name it.
+    /// The session's number, even if it has ended and is not yet swept.
     pub fn number(&self, slot: u16) -> Option<u64> {
         self.living(slot).map(|session| session.number).or_else(|| self.dead_number(slot))
     }
@@ -152,25 +153,26 @@ impl Sessions {
         self.numbers = self.numbers.max(number);
     }
 
-    /// Goes on with a session of another arbiter. `None`: there are more than there can be.
-    pub fn restore(&mut self, now: Mono, eviction: Span, known: Known) -> Option<u16> {
-        let Known { number, node, epoch, fence, storages, silent } = known;
-        let heard = Heard::taken_over(now, eviction, eighths(eviction, silent));
+    /// Restores a session of another leader or shard. `None` if no slot is left.
+    pub fn restore(&mut self, now: Mono, eviction: Span, known: SessionInfo) -> Option<u16> {
+        let SessionInfo { number, node, epoch, fence, storages, silent } = known;
+        let heard = GrantedLease::taken_over(now, eviction, eighths(eviction, silent));
         let conn = Generation(0);
         self.count_from(number);
-        // Whoever was let in before stays, also if fewer are let in now.
+        // Existing sessions stay, even if the limit was lowered.
         self.slots_max = self.slots_max.max(self.slots.len() + 1);
-        let session = Session { number, node, epoch, fence, conn, heard, silent, storages, held: 0, told: 0 };
+        let session =
+            Session { number, node, epoch, fence, conn, heard, silent, storages, held: 0, reported: 0 };
         self.begin(session).map(|id| id.slot)
     }
 
-    /// From now on grants name it.
+    /// Records an eviction, which later grants report.
     pub fn remember(&mut self, evicted: Evicted) {
         self.evictions += 1;
         self.evicted.insert(evicted.node, (self.evictions, evicted.below));
     }
 
-    /// Everybody who was evicted, the last time for each.
+    /// Each node's latest eviction.
     pub fn evicted(&self) -> Vec<Evicted> {
         let evicted = |(node, (_, below)): (&Option<NodeId>, &(u64, Fence))| Evicted {
             node: node.clone(),
@@ -179,8 +181,8 @@ impl Sessions {
         self.evicted.iter().map(evicted).collect()
     }
 
-    /// Storages refuse what a node writes under this fence.
-    pub fn is_shut_out(&self, node: &NodeId, fence: Fence) -> bool {
+    /// Whether storages reject the node's writes with this fencing token.
+    pub fn is_fenced(&self, node: &NodeId, fence: Fence) -> bool {
         self.below(&Some(node.clone())).is_some_and(|below| fence < below)
     }
 
@@ -188,8 +190,8 @@ impl Sessions {
         self.evicted.get(node).map(|(_, below)| *below)
     }
 
-    /// The sessions whose silence is to be saved, as it is now.
-    fn silent(&mut self, now: Mono, eviction: Span) -> Vec<Known> {
+    /// Updates and returns the sessions whose elapsed lease must be saved.
+    fn silent(&mut self, now: Mono, eviction: Span) -> Vec<SessionInfo> {
         let mut marked = Vec::new();
         for slot in self.by_node.values() {
             let Some(Slot::Living(session)) = self.slots.get_mut(usize::from(*slot)) else { continue };
@@ -207,15 +209,15 @@ impl Sessions {
         self.by_node.values().copied().filter(expired).collect()
     }
 
-    /// What this session was not told yet of who was evicted. Nearly always nothing.
-    pub fn untold(&mut self, slot: u16) -> Vec<Evicted> {
+    /// Takes the evictions not yet reported to this session. Usually empty.
+    pub fn unreported_evictions(&mut self, slot: u16) -> Vec<Evicted> {
         let evictions = self.evictions;
         let Some(session) = self.living_mut(slot) else { return Vec::new() };
-        let told = std::mem::replace(&mut session.told, evictions);
-        if told == evictions {
+        let reported = std::mem::replace(&mut session.reported, evictions);
+        if reported == evictions {
             return Vec::new();
         }
-        let new = self.evicted.iter().filter(|(_, (number, _))| *number > told);
+        let new = self.evicted.iter().filter(|(_, (number, _))| *number > reported);
         new.map(|(node, (_, below))| Evicted { node: node.clone(), below: *below }).collect()
     }
 
@@ -234,7 +236,7 @@ impl Sessions {
         Some(id)
     }
 
-    /// Ends a session; says which it was.
+    /// Ends a session and returns it.
     fn end(&mut self, slot: u16) -> Option<Session> {
         let place = self.slots.get_mut(usize::from(slot))?;
         let Slot::Living(living) = place else { return None };
@@ -245,7 +247,7 @@ impl Sessions {
         Some(session)
     }
 
-    /// The next place to sweep; `None`: the pass is over, or there is nothing to sweep.
+    /// The next position to sweep. `None` if the sweep is finished or not needed.
     pub fn sweep_next(&mut self, places: u32) -> Option<u32> {
         let at = match self.sweep {
             Some(at) => at,
@@ -259,7 +261,7 @@ impl Sessions {
             self.sweep = Some(at + 1);
             return Some(at);
         }
-        // Every record was passed since these ended, so none names them.
+        // The sweep has passed every record, so none refers to these slots.
         self.sweep = None;
         for slot in self.dying.drain(..) {
             self.slots[usize::from(slot)] = Slot::Free;
@@ -268,8 +270,8 @@ impl Sessions {
         None
     }
 
-    /// A storage of these that others know by another id.
-    fn stranger<'a>(&self, storages: &'a [Storage]) -> Option<&'a Storage> {
+    /// The first of `storages` that another session has under a different ID.
+    fn mismatched_storage<'a>(&self, storages: &'a [Storage]) -> Option<&'a Storage> {
         let known = |new: &&Storage| {
             self.by_node
                 .values()
@@ -318,18 +320,18 @@ impl Arbiter {
             if session.epoch == epoch {
                 return self.resume(now, conn, slot, actions);
             }
-            // A later start of the node: what the earlier one held is void, and it may write no more.
+            // A newer incarnation: void the old one's grants and fence its writes.
             self.evict(slot, actions);
         }
-        if let Some(stranger) = self.sessions.stranger(&storages) {
-            let backend = stranger.backend.clone();
+        if let Some(mismatched_storage) = self.sessions.mismatched_storage(&storages) {
+            let backend = mismatched_storage.backend.clone();
             return actions.push(Action::Refuse { conn, why: Refused::Storage { backend } });
         }
         self.sessions.numbers += 1;
-        let (number, heard) = (self.sessions.numbers, Heard::new(now, self.settings.terms.eviction));
+        let (number, heard) = (self.sessions.numbers, GrantedLease::new(now, self.settings.terms.eviction));
         let (fence, opens) = (Fence::new(self.settings.epoch, number), self.opens);
-        let (silent, held, told) = (0, 0, 0);
-        let session = Session { number, node, epoch, fence, conn, heard, silent, storages, held, told };
+        let (silent, held, reported) = (0, 0, 0);
+        let session = Session { number, node, epoch, fence, conn, heard, silent, storages, held, reported };
         let known = session.known();
         let Some(session) = self.sessions.begin(session) else {
             return actions.push(Action::Refuse { conn, why: Refused::Sessions });
@@ -340,35 +342,36 @@ impl Arbiter {
         actions.push(Action::Welcome { conn, session, fence, fresh: true, opens });
     }
 
-    /// The same start over another connection: it holds what it held, and hears again what may have been lost.
+    /// Resumes a session on a new connection. It keeps its grants, and messages that may have been lost are
+    /// resent.
     pub(super) fn resume(&mut self, now: Mono, conn: Generation, slot: u16, actions: &mut Vec<Action>) {
         let Some(session) = self.sessions.living_mut(slot) else { return };
         let old = std::mem::replace(&mut session.conn, conn);
         session.heard.renew(now);
-        session.told = 0;
+        session.reported = 0;
         let (number, fence, opens) = (session.number, session.fence, self.opens);
-        self.hear_again(slot, actions);
+        self.reset_elapsed_lease(slot, actions);
         if old != conn {
             actions.push(Action::Close { conn: old });
         }
         let session = SessionId { slot, number };
         actions.push(Action::Welcome { conn, session, fence, fresh: false, opens });
-        self.remind(slot, actions);
+        self.resend_reduces(slot, actions);
     }
 
     pub(super) fn renew(&mut self, now: Mono, session: SessionId, actions: &mut Vec<Action>) {
         match self.sessions.get_mut(session) {
             Some(known) => {
                 known.heard.renew(now);
-                self.hear_again(session.slot, actions);
+                self.reset_elapsed_lease(session.slot, actions);
                 actions.push(Action::Renewed { session });
             }
             None => actions.push(Action::Lost { session }),
         }
     }
 
-    /// A session whose silence was saved is heard of: whoever takes over must know it before the session does.
-    fn hear_again(&mut self, slot: u16, actions: &mut Vec<Action>) {
+    /// Resets the saved elapsed lease, which must be committed before the renewal is acknowledged.
+    fn reset_elapsed_lease(&mut self, slot: u16, actions: &mut Vec<Action>) {
         let Some(session) = self.sessions.living_mut(slot).filter(|session| session.silent > 0) else {
             return;
         };
@@ -377,7 +380,7 @@ impl Arbiter {
         self.save(Save::Session(known), actions);
     }
 
-    pub(super) fn mark_the_silent(&mut self, now: Mono, actions: &mut Vec<Action>) {
+    pub(super) fn save_elapsed_leases(&mut self, now: Mono, actions: &mut Vec<Action>) {
         if self.settings.saves == Saves::Nothing || self.settings.follows {
             return;
         }
@@ -386,17 +389,17 @@ impl Arbiter {
         }
     }
 
-    /// Not heard of for too long, or replaced by a later start: everything it held is free, and its late writes are refused
-    /// by whoever loads next.
+    /// Evicts an expired or superseded session: frees its grants, and has the next holders fence its late
+    /// writes.
     pub(super) fn evict(&mut self, slot: u16, actions: &mut Vec<Action>) {
         let Some(session) = self.sessions.end(slot) else { return };
         self.counts.evicted += 1;
         self.forget_former(&session.node);
         let (node, below) = (Some(session.node), session.fence.next());
-        // Another group may have named a later end of the node already.
+        // Another shard may have reported a later eviction of this node.
         let below = self.sessions.below(&node).map_or(below, |known| known.max(below));
         let evicted = Evicted { node, below };
-        // In this order, since a crash may take the latter.
+        // In this order, since a crash may lose the second save.
         self.save(Save::Evicted(evicted.clone()), actions);
         self.save(Save::Over { session: session.number }, actions);
         self.sessions.remember(evicted);
@@ -405,7 +408,7 @@ impl Arbiter {
         self.drop_session(slot, actions);
     }
 
-    /// It has written everything: nobody need be told.
+    /// Ends a session that has flushed everything, which needs no fencing.
     pub(super) fn bye(&mut self, session: SessionId, actions: &mut Vec<Action>) {
         if !self.sessions.is_living(session) {
             return actions.push(Action::Lost { session });

@@ -1,14 +1,14 @@
-//! Core: which slots of the records this group decides over, and how one is moved to another group.
+//! Core: the slots that this shard owns, and slot migration between shards.
 //!
 //! ```text
-//! here ---Give---> leaving ---Given---> elsewhere        at the group that has it
-//!                     |  Parcel
+//! here ---Give---> leaving ---Given---> elsewhere        on the source shard
+//!                     |  SlotTransfer
 //!                     v
-//! elsewhere ------> Adopt ------------> here             at the group that gets it
+//! elsewhere ------> Adopt ------------> here             on the target shard
 //! ```
 //!
-//! While a slot leaves, nothing in it changes: what is asked for is denied, and what holders say is passed over. The next group
-//! asks them again when it matters. A parcel that comes twice, or after a later move, changes nothing: moves are counted.
+//! A leaving slot is frozen: acquires are denied and holders' messages are ignored. The next shard repeats a
+//! Reduce when needed. Moves are counted, so a duplicated or stale transfer has no effect.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,46 +16,46 @@ use base::Mono;
 
 use super::event::{Action, Denied, Evicted, Key, Mode, Seq};
 use super::holders::Holder;
-use super::save::{Known, Save, Saves};
-use super::{Arbiter, MOVED_AGAIN};
+use super::save::{Save, Saves, SessionInfo};
+use super::{Arbiter, MOVED_RETRY_DELAY};
 use crate::slots::{self, SLOTS};
 
-/// Where a slot is, for one group.
+/// A slot's state in one shard.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub enum Place {
+pub enum SlotState {
     #[default]
     Elsewhere,
     Here,
-    /// On its way to the group of this name, which may have it already.
+    /// Moving to the named shard, which may already have it.
     Leaving(String),
 }
 
-/// Everything about one slot that its next group must know.
+/// The state of one slot, as sent to its next shard.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Parcel {
+pub struct SlotTransfer {
     pub slot: u8,
-    /// How often the slot was moved, this time included.
+    /// The slot's move count, including this move.
     pub moves: u32,
-    /// No grant in it has a larger number.
+    /// An upper bound of its grant numbers.
     pub seq: u64,
-    /// Who holds something, what is held, and who was evicted.
+    /// Its holders' sessions, its grants, and the evictions.
     pub facts: Vec<Save>,
 }
 
 #[derive(Debug)]
 pub(super) struct Slots {
     here: [bool; SLOTS],
-    /// With how often each was moved, as far as it concerned this group.
-    places: Vec<(u32, Place)>,
+    /// Each slot's state, with the move count known to this shard.
+    places: Vec<(u32, SlotState)>,
     moved: bool,
-    /// Changes since this arbiter began.
+    /// Changes since this state machine was created.
     pub changes: u32,
 }
 
 impl Slots {
-    /// `first`: of the group that has every slot before any is moved.
+    /// `first`: this is the first shard, which initially owns all slots.
     pub fn new(first: bool) -> Self {
-        let place = if first { (1, Place::Here) } else { (0, Place::Elsewhere) };
+        let place = if first { (1, SlotState::Here) } else { (0, SlotState::Elsewhere) };
         Self { here: [first; SLOTS], places: vec![place; SLOTS], moved: !first, changes: 1 }
     }
 
@@ -63,86 +63,87 @@ impl Slots {
         self.here[usize::from(slots::of(key.0))]
     }
 
-    /// Somebody else decides over it, and nobody asks this group for what it knows.
+    /// Whether another shard owns the record and this one has no transfer pending for it.
     pub fn is_elsewhere(&self, key: Key) -> bool {
-        self.at(slots::of(key.0)).1 == Place::Elsewhere
+        self.at(slots::of(key.0)).1 == SlotState::Elsewhere
     }
 
-    pub fn put(&mut self, slot: u8, moves: u32, place: Place) {
-        self.here[usize::from(slot)] = place == Place::Here;
+    pub fn put(&mut self, slot: u8, moves: u32, place: SlotState) {
+        self.here[usize::from(slot)] = place == SlotState::Here;
         self.places[usize::from(slot)] = (moves, place);
         self.moved = true;
         self.changes += 1;
     }
 
-    /// Whether any slot was ever moved, as far as this group knows.
+    /// Whether any slot has ever moved, as far as this shard knows.
     pub fn move_about(&self) -> bool {
         self.moved
     }
 
-    fn at(&self, slot: u8) -> &(u32, Place) {
+    fn at(&self, slot: u8) -> &(u32, SlotState) {
         &self.places[usize::from(slot)]
     }
 
-    fn all(&self) -> impl Iterator<Item = (u8, &(u32, Place))> {
+    fn all(&self) -> impl Iterator<Item = (u8, &(u32, SlotState))> {
         (0..=u8::MAX).zip(&self.places)
     }
 }
 
 impl Arbiter {
-    /// It is of a further group, which follows the sessions of the first.
+    /// Whether this is an additional shard, which follows the first shard's sessions.
     pub fn is_further(&self) -> bool {
         self.settings.follows
     }
 
-    /// The slots that it decides over.
+    /// The slots that this shard owns.
     pub fn slots(&self) -> slots::Slots {
-        let here = self.slots.all().filter(|(_, (_, place))| *place == Place::Here);
+        let here = self.slots.all().filter(|(_, (_, place))| *place == SlotState::Here);
         slots::Slots(here.map(|(slot, (moves, _))| (slot, *moves)).collect())
     }
 
-    /// Those that are on their way to another group, and its name.
+    /// The slots in migration, with their target shards.
     pub fn leaving(&self) -> Vec<(u8, String)> {
-        let leaving = |(slot, (_, place)): (u8, &(u32, Place))| match place {
-            Place::Leaving(to) => Some((slot, to.clone())),
+        let leaving = |(slot, (_, place)): (u8, &(u32, SlotState))| match place {
+            SlotState::Leaving(to) => Some((slot, to.clone())),
             _ => None,
         };
         self.slots.all().filter_map(leaving).collect()
     }
 
-    /// A slot is to go to another group; not before it is known who holds what. Said again for one that leaves already, it says the parcel again.
+    /// Starts moving a slot, unless the grace period is still running. For a slot that is already leaving,
+    /// emits the transfer again.
     pub(super) fn give(&mut self, slot: u8, to: &str, actions: &mut Vec<Action>) {
         let (moves, place) = self.slots.at(slot).clone();
         match place {
             _ if !self.open => return,
-            Place::Here => {
-                let place = Place::Leaving(to.to_owned());
+            SlotState::Here => {
+                let place = SlotState::Leaving(to.to_owned());
                 self.save(Save::Slot { slot, moves, place: place.clone() }, actions);
                 self.slots.put(slot, moves, place);
-                self.send_on(slot, actions);
+                self.redirect_waiters(slot, actions);
             }
-            Place::Leaving(there) if there == to => {}
-            Place::Leaving(_) | Place::Elsewhere => return,
+            SlotState::Leaving(there) if there == to => {}
+            SlotState::Leaving(_) | SlotState::Elsewhere => return,
         }
-        let parcel = Parcel { slot, moves: moves + 1, seq: self.seq, facts: self.facts_of(slot) };
+        let parcel = SlotTransfer { slot, moves: moves + 1, seq: self.seq, facts: self.state_of(slot) };
         actions.push(Action::Parcel(Box::new(parcel)));
     }
 
-    /// Who waits for a record of it asks its next group.
-    fn send_on(&mut self, slot: u8, actions: &mut Vec<Action>) {
+    /// Redirects the slot's waiters to its next shard.
+    fn redirect_waiters(&mut self, slot: u8, actions: &mut Vec<Action>) {
         for name in self.ops.names() {
             let at = self.ops.at(name).map(|op| op.entry);
             let Some(at) = at.filter(|at| slots::of(self.keys.at(*at).key().0) == slot) else { continue };
             let Some(op) = self.ops.end(name) else { continue };
             self.keys.at_mut(at).op = 0;
             for waiter in op.waiters() {
-                self.deny(waiter.session, waiter.ask.request, Denied::Moved, MOVED_AGAIN, actions);
+                self.deny(waiter.session, waiter.ask.request, Denied::Moved, MOVED_RETRY_DELAY, actions);
             }
             self.forget_if_empty(at);
         }
     }
 
-    fn facts_of(&self, slot: u8) -> Vec<Save> {
+    fn state_of(&self, slot: u8) -> Vec<Save> {
         let (mut holders, mut holds) = (BTreeSet::new(), Vec::new());
         for at in self.keys.of_slot(slot) {
             let entry = self.keys.at(at);
@@ -159,20 +160,20 @@ impl Arbiter {
         sessions.chain(self.sessions.evicted().into_iter().map(Save::Evicted)).chain(holds).collect()
     }
 
-    /// The next group has it: here it is forgotten.
+    /// Drops a slot that its next shard has acknowledged.
     pub(super) fn given(&mut self, slot: u8, moves: u32, actions: &mut Vec<Action>) {
-        let (before, Place::Leaving(_)) = self.slots.at(slot) else { return };
-        // It may have come back since, and leave once more.
+        let (before, SlotState::Leaving(_)) = self.slots.at(slot) else { return };
+        // It may have returned since and be leaving again.
         if *before + 1 != moves {
             return;
         }
-        let place = Place::Elsewhere;
+        let place = SlotState::Elsewhere;
         self.save(Save::Slot { slot, moves, place: place.clone() }, actions);
         self.slots.put(slot, moves, place);
         self.empty(slot, actions);
     }
 
-    /// Forgets what was held in a slot, also what an earlier lead has left of it.
+    /// Drops a slot's grants, including leftovers of an earlier leader.
     fn empty(&mut self, slot: u8, actions: &mut Vec<Action>) {
         let (mode, seq, flushed) = (Mode::Invalid, Seq::default(), 0);
         for (key, session) in self.take_left(slot) {
@@ -191,22 +192,22 @@ impl Arbiter {
         }
     }
 
-    /// Goes on with a slot as another group has left it.
-    pub(super) fn adopt(&mut self, now: Mono, parcel: Parcel, actions: &mut Vec<Action>) {
-        let Parcel { slot, moves, seq, facts } = parcel;
+    /// Takes over a slot from another shard.
+    pub(super) fn adopt(&mut self, now: Mono, parcel: SlotTransfer, actions: &mut Vec<Action>) {
+        let SlotTransfer { slot, moves, seq, facts } = parcel;
         if moves > self.slots.at(slot).0 {
             if seq > self.seq {
                 self.count_on(seq, actions);
             }
-            // It may still be leaving from here, and what is here is older.
+            // The slot may still be leaving this shard, with older state.
             self.empty(slot, actions);
             let mut sessions = BTreeMap::new();
             for fact in facts {
                 self.adopt_fact(now, slot, fact, &mut sessions, actions);
             }
-            // Last: until this is saved, whoever takes over takes nothing of it for true.
-            self.save(Save::Slot { slot, moves, place: Place::Here }, actions);
-            self.slots.put(slot, moves, Place::Here);
+            // Save this last: until then, a new leader ignores the partial state.
+            self.save(Save::Slot { slot, moves, place: SlotState::Here }, actions);
+            self.slots.put(slot, moves, SlotState::Here);
         }
         actions.push(Action::Adopted { slot });
     }
@@ -243,7 +244,7 @@ impl Arbiter {
         }
     }
 
-    /// Grants name it from now on, unless they name somebody's later end already.
+    /// Records an eviction, unless a later one of that node is known.
     fn remember_later(&mut self, evicted: Evicted, actions: &mut Vec<Action>) {
         if self.sessions.below(&evicted.node).is_none_or(|below| below < evicted.below) {
             self.save(Save::Evicted(evicted.clone()), actions);
@@ -251,8 +252,8 @@ impl Arbiter {
         }
     }
 
-    /// Where a session of the parcel is here. `None`: it is over.
-    fn adopt_session(&mut self, now: Mono, known: Known, actions: &mut Vec<Action>) -> Option<u16> {
+    /// Finds or restores a transferred session. `None` if it has ended.
+    fn adopt_session(&mut self, now: Mono, known: SessionInfo, actions: &mut Vec<Action>) -> Option<u16> {
         if let Some(slot) = self.sessions.slot(&known.node) {
             let number = self.sessions.living(slot)?.number;
             if number == known.number {
@@ -265,7 +266,7 @@ impl Arbiter {
             }
             self.evict(slot, actions);
         }
-        if !self.settings.follows || self.sessions.is_shut_out(&known.node, known.fence) {
+        if !self.settings.follows || self.sessions.is_fenced(&known.node, known.fence) {
             return None;
         }
         self.save(Save::Session(known.clone()), actions);

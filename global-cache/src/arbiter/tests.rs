@@ -1,4 +1,4 @@
-//! Scripts in, text out. Providers have letters, records numbers, times are milliseconds since the start.
+//! Scripted snapshot tests. Providers are letters, records are numbers, and times are in milliseconds.
 
 mod acquiring;
 mod kept;
@@ -16,7 +16,7 @@ use expect_test::Expect;
 
 use super::*;
 
-/// The arbiter with its sessions by their letters.
+/// The lock manager and its sessions by letter.
 struct World {
     arbiter: Arbiter,
     now: Mono,
@@ -112,10 +112,13 @@ impl World {
             "share" | "modify" | "invalid" => {
                 let request = RequestId(after("as").unwrap_or(1));
                 let have = after("have").map(Seq);
-                Event::Acquire { session, ask: Ask { request, key: record(), want: mode(words[0]), have } }
+                Event::Acquire {
+                    session,
+                    ask: AcquireRequest { request, key: record(), want: mode(words[0]), have },
+                }
             }
             "many" => {
-                let ask = |(at, word): (usize, &&str)| Ask {
+                let ask = |(at, word): (usize, &&str)| AcquireRequest {
                     request: RequestId(at as u64),
                     key: key(word.parse().unwrap()),
                     want: Mode::Modify,

@@ -1,12 +1,12 @@
-//! A provider's connection: it proves who it is, logs in, and asks.
+//! A provider's connection: handshake, login and requests.
 
 use std::net::SocketAddr;
 use std::rc::Rc;
 
 use base::{Epoch, Fence, Generation, RequestId, Span};
-use net::hello::{self, HELLO_TIMEOUT, HelloError, Ours, Role};
+use net::admission::HandshakeLimit;
+use net::hello::{self, HELLO_TIMEOUT, HelloError, LocalIdentity, Role};
 use net::link::{self, Closed, Handler, Link};
-use net::strangers::Strangers;
 use net::tls::HANDSHAKE_TIMEOUT;
 use net::{Peer, Secured, Security};
 use prost::Message;
@@ -15,25 +15,30 @@ use wire::cache::{self, Reduced, Refused, message};
 use wire::code;
 use wire::node::Frame;
 
-use super::groups::Heard;
+use super::groups::ShardConnection;
 use super::hub::Hub;
-use crate::arbiter::{Ask, Event, Key, Mode, Seq, SessionId, Storage};
+use crate::arbiter::{AcquireRequest, Event, Key, Mode, Seq, SessionId, Storage};
 
-/// Who is let in, and how.
+/// Admission settings for incoming connections.
 #[derive(Debug, Clone)]
-pub(super) struct Door {
-    pub ours: Ours,
+pub(super) struct Admission {
+    pub ours: LocalIdentity,
     pub security: Security,
-    pub strangers: Strangers,
-    /// Of arbiters: this node's.
+    pub strangers: HandshakeLimit,
+    /// This node's shard.
     pub group: Rc<str>,
-    /// Who may come: other arbiters only to one that is in a group.
+    /// The accepted roles. Other global cache nodes are accepted only in Raft mode.
     pub roles: &'static [Role],
 }
 
-impl Door {
-    /// `group`: of one of several.
-    pub fn new(ours: Ours, security: Security, strangers: Strangers, group: Option<&String>) -> Self {
+impl Admission {
+    /// `group` is the shard name in Raft mode.
+    pub fn new(
+        ours: LocalIdentity,
+        security: Security,
+        strangers: HandshakeLimit,
+        group: Option<&String>,
+    ) -> Self {
         let roles: &[Role] =
             if group.is_some() { &[Role::Provider, Role::Arbiter] } else { &[Role::Provider] };
         Self { ours, security, strangers, group: group.map_or("", String::as_str).into(), roles }
@@ -42,21 +47,21 @@ impl Door {
 
 /// Bytes that one read may bring.
 const SCRATCH_BYTES: usize = 64 * 1024;
-/// After so many asks of one message what was said is sent, so that the provider goes on meanwhile.
-const EARLY_ASKS: usize = 256;
+/// Responses are flushed after this many acquires of one message, so that the provider can proceed.
+const EARLY_FLUSH: usize = 256;
 
-/// Takes a connection in and starts its task.
-pub(super) fn open<S>(hub: &Rc<Hub>, door: &Door, stream: S, addr: SocketAddr)
+/// Accepts a connection and spawns its task.
+pub(super) fn open<S>(hub: &Rc<Hub>, admission: &Admission, stream: S, addr: SocketAddr)
 where
     S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
 {
-    let (hub, group) = (hub.clone(), door.group.clone());
-    welcome(door, stream, addr, async move |stream, peer| {
+    let (hub, group) = (hub.clone(), admission.group.clone());
+    welcome(admission, stream, addr, async move |stream, peer| {
         let (read, write) = tokio::io::split(stream);
         let (conn, role) = (hub.generation(), peer.role);
         let link = Link::new(peer, conn, write);
         if role == Role::Arbiter {
-            let heard = Heard { hub: hub.clone(), conn, link: link.clone(), group, begun: None };
+            let heard = ShardConnection { hub: hub.clone(), conn, link: link.clone(), group, begun: None };
             return serve(hub, link, read, heard).await;
         }
         let inbound = Inbound { hub: hub.clone(), conn, link: link.clone(), asked: Vec::new() };
@@ -64,57 +69,58 @@ where
     });
 }
 
-/// Takes a connection in only to say who leads; empty: nobody is known to.
-pub(super) fn send_on<S>(door: &Door, stream: S, addr: SocketAddr, leader: String)
+/// Accepts a connection only to redirect it to `leader`, which is empty if unknown.
+pub(super) fn redirect<S>(admission: &Admission, stream: S, addr: SocketAddr, leader: String)
 where
     S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
 {
-    welcome(door, stream, addr, async move |stream, peer| {
+    welcome(admission, stream, addr, async move |stream, peer| {
         let (mut read, write) = tokio::io::split(stream);
         let link = Link::new(peer, Generation(0), write);
         link.goodbye(&code::NOT_LEADER, &leader);
-        // Until it has gone.
-        let (mut scratch, mut deaf) = (vec![0; 1_024], Deaf);
-        let served = link::serve(&link, &mut read, &mut scratch, &mut deaf);
+        // Wait for the peer to close.
+        let (mut scratch, mut handler) = (vec![0; 1_024], IgnoreFrames);
+        let served = link::serve(&link, &mut read, &mut scratch, &mut handler);
         let _ = tokio::time::timeout(HELLO_TIMEOUT, served).await;
     });
 }
 
-/// Whatever is said was answered before.
-struct Deaf;
+/// Ignores all frames, since the redirect was already sent.
+struct IgnoreFrames;
 
-impl Handler for Deaf {
+impl Handler for IgnoreFrames {
     fn frame(&mut self, _: Frame<'_>) -> Result<(), Closed> {
         Ok(())
     }
 }
 
-/// Has whoever comes prove who he is, in a task that goes on with `then`.
-fn welcome<S, F>(door: &Door, stream: S, addr: SocketAddr, then: F)
+/// Spawns a task that authenticates the peer and then runs `then`.
+fn welcome<S, F>(admission: &Admission, stream: S, addr: SocketAddr, then: F)
 where
     S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
     F: AsyncFnOnce(Secured<S>, Peer) + 'static,
 {
-    let place = match door.strangers.enter(addr.ip()) {
+    let place = match admission.strangers.enter(addr.ip()) {
         Ok(place) => place,
         Err(full) => {
             turned_away(full.label());
-            return tracing::debug!(%addr, %full, "a connection was closed before its handshake");
+            return tracing::debug!(%addr, %full, "rejected a connection before its handshake");
         }
     };
-    let door = door.clone();
+    let admission = admission.clone();
     tokio::task::spawn_local(async move {
-        let log = door.strangers.log();
-        let greeting = tokio::time::timeout(HANDSHAKE_TIMEOUT + HELLO_TIMEOUT, greet(stream, addr, &door));
+        let log = admission.strangers.log();
+        let greeting =
+            tokio::time::timeout(HANDSHAKE_TIMEOUT + HELLO_TIMEOUT, greet(stream, addr, &admission));
         let (stream, peer) = match greeting.await.unwrap_or(Err(HelloError::Timeout)) {
             Ok(greeted) => greeted,
             Err(error) => {
                 turned_away(error.label());
-                // Who comes and goes without a word only wants to know whether somebody listens, as the directory does.
+                // A connection that closes without data is a liveness probe, such as the service manager's.
                 if error.label() == "broken" {
-                    tracing::debug!(%addr, %error, "a connection ended before its hello");
+                    tracing::debug!(%addr, %error, "connection closed before its hello");
                 } else if let Some(not_logged) = log.turn() {
-                    tracing::warn!(%addr, %error, not_logged, "a provider was not let in");
+                    tracing::warn!(%addr, %error, not_logged, "rejected a provider: handshake failed");
                 }
                 return;
             }
@@ -128,13 +134,17 @@ fn turned_away(cause: &'static str) {
     metrics::counter!("linkstead_arbiter_turned_away_total", "cause" => cause).increment(1);
 }
 
-async fn greet<S>(stream: S, addr: SocketAddr, door: &Door) -> Result<(Secured<S>, Peer), HelloError>
+async fn greet<S>(
+    stream: S,
+    addr: SocketAddr,
+    admission: &Admission,
+) -> Result<(Secured<S>, Peer), HelloError>
 where
     S: AsyncRead + AsyncWrite + Unpin,
 {
-    let secured = door.security.accept(stream, addr, HANDSHAKE_TIMEOUT).await;
+    let secured = admission.security.accept(stream, addr, HANDSHAKE_TIMEOUT).await;
     let (mut stream, proof) = secured.map_err(HelloError::Tls)?;
-    let peer = hello::accept(&mut stream, &proof, &door.ours, door.roles).await?;
+    let peer = hello::accept(&mut stream, &proof, &admission.ours, admission.roles).await?;
     Ok((stream, peer))
 }
 
@@ -143,8 +153,8 @@ async fn serve<R: AsyncRead + Unpin>(hub: Rc<Hub>, link: Link, mut read: R, mut 
     hub.opened(link.clone());
     let mut scratch = vec![0; SCRATCH_BYTES];
     let closed = link::serve(&link, &mut read, &mut scratch, &mut inbound).await;
-    tracing::info!(%node, role, %closed, "a connection to the arbiter is over");
-    // Its session stays: the node may come back to it until its lease is over.
+    tracing::info!(%node, role, %closed, "connection to the global cache closed");
+    // The session stays, and can be resumed until its lease expires.
     hub.closed(conn);
 }
 
@@ -152,7 +162,7 @@ struct Inbound {
     hub: Rc<Hub>,
     conn: Generation,
     link: Link,
-    /// The records of the present ACQUIRE.
+    /// The records of the current ACQUIRE.
     asked: Vec<Key>,
 }
 
@@ -168,7 +178,7 @@ impl Inbound {
         let login = message::Login::decode(frame.body).map_err(|error| unreadable(&error))?;
         let storage = |storage: message::Storage| {
             let id = storage.id.as_ref().try_into().map(u128::from_be_bytes);
-            let id = id.map_err(|_| unreadable(&"a storage's id has 16 bytes"))?;
+            let id = id.map_err(|_| unreadable(&"a storage ID must have 16 bytes"))?;
             Ok(Storage { backend: storage.backend, id })
         };
         let long = |storage: &message::Storage| storage.backend.len() > cache::BACKEND_BYTES_MAX;
@@ -204,19 +214,19 @@ impl Handler for Inbound {
                 let (session, now) = (self.session()?, hub.now());
                 self.asked.clear();
                 let asked = &mut self.asked;
-                // Whether the body is bad is for the second look at it.
-                let _ = cache::asks(frame.body, |ask| asked.push(Key(cache::record(ask.key))));
+                // The second pass reports a malformed body.
+                let _ = cache::acquires(frame.body, |ask| asked.push(Key(cache::record(ask.key))));
                 hub.expect(asked);
                 let mut next = 0;
-                let asks = cache::asks(frame.body, |ask| {
+                let asks = cache::acquires(frame.body, |ask| {
                     let (key, raw) = (asked[next], ask.key);
                     next += 1;
                     let have = Some(ask.have).filter(|seq| *seq > 0).map(Seq);
-                    // What is no mode is refused by the core, by its request.
+                    // The core denies an invalid mode per request.
                     let want = Mode::of_byte(ask.want).unwrap_or(Mode::Invalid);
-                    let ask = Ask { request: RequestId(ask.request.0), key, want, have };
+                    let ask = AcquireRequest { request: RequestId(ask.request.0), key, want, have };
                     hub.acquire(now, session, ask, raw);
-                    if next.is_multiple_of(EARLY_ASKS) {
+                    if next.is_multiple_of(EARLY_FLUSH) {
                         hub.flush();
                     }
                 });
@@ -228,7 +238,7 @@ impl Handler for Inbound {
             cache::REDUCED => {
                 let Reduced { record, seq, to, flushed } =
                     Reduced::decode(frame.head).map_err(|error| unreadable(&error))?;
-                let to = Mode::of_byte(to).ok_or_else(|| unreadable(&format!("mode {to}")))?;
+                let to = Mode::of_byte(to).ok_or_else(|| unreadable(&format!("unknown mode {to}")))?;
                 let (session, key, seq) = (self.session()?, Key(record), Seq(seq));
                 hub.step(Event::Reduced { session, key, seq, to, flushed });
             }
@@ -241,7 +251,7 @@ impl Handler for Inbound {
             cache::REASSERT => {
                 let session = self.session()?;
                 if frame.body.is_empty() {
-                    // It has nothing more to say.
+                    // An empty message ends the reasserts.
                     hub.step(Event::Settled { session });
                     return Ok(());
                 }
@@ -251,7 +261,7 @@ impl Handler for Inbound {
                 });
                 held.map_err(|error| unreadable(&error))?;
             }
-            kind => return Err(unreadable(&format!("kind {}", kind.0))),
+            kind => return Err(unreadable(&format!("unexpected message kind {}", kind.0))),
         }
         Ok(())
     }

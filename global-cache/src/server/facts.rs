@@ -1,12 +1,12 @@
-//! What the core has saved, as keys and values, and back.
+//! Encodes the core's saved state as keys and values.
 
 use base::{Epoch, Fence, NodeId};
 use prost::Message;
 use store::Batch;
 
-use crate::arbiter::{Evicted, Key, Known, Mode, Place, Save, Seq, Storage};
+use crate::arbiter::{Evicted, Key, Mode, Save, Seq, SessionInfo, SlotState, Storage};
 
-/// First bytes of keys, in the order in which the core takes them back. A newer release may count on.
+/// Key prefixes, in restore order. A newer release may add more.
 mod key {
     pub const NUMBERS: u8 = 1;
     pub const OPENED: u8 = 2;
@@ -16,7 +16,7 @@ mod key {
     pub const SLOT: u8 = 6;
 }
 
-/// First bytes of a slot's value.
+/// The first byte of a slot's value.
 mod place {
     pub const ELSEWHERE: u8 = 0;
     pub const HERE: u8 = 1;
@@ -47,15 +47,15 @@ struct SavedStorage {
     id: Vec<u8>,
 }
 
-/// A fact that this release can't read.
+/// A saved entry that this release cannot read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("the fact {key} is no arbiter's of this release: {what}; start the release that wrote it")]
+#[error("failed to read the global cache state at key {key}: {what}; start the release that wrote it")]
 pub struct Unreadable {
     key: String,
     what: &'static str,
 }
 
-/// Everything that is said, as changes of what others keep.
+/// Encodes saves as changes to the replicated state.
 pub fn batch(saves: &[Save]) -> Batch {
     let mut batch = Batch::default();
     for save in saves {
@@ -98,9 +98,9 @@ fn write(batch: &mut Batch, save: &Save) {
         }
         Save::Slot { slot, moves, place } => {
             let (tag, to) = match place {
-                Place::Elsewhere => (place::ELSEWHERE, ""),
-                Place::Here => (place::HERE, ""),
-                Place::Leaving(to) => (place::LEAVING, to.as_str()),
+                SlotState::Elsewhere => (place::ELSEWHERE, ""),
+                SlotState::Here => (place::HERE, ""),
+                SlotState::Leaving(to) => (place::LEAVING, to.as_str()),
             };
             batch.put([key::SLOT, *slot], [&[tag][..], &moves.to_le_bytes(), to.as_bytes()].concat())
         }
@@ -115,17 +115,23 @@ fn pair(one: u64, other: u64) -> Vec<u8> {
     [one.to_le_bytes(), other.to_le_bytes()].concat()
 }
 
-/// A fact as it was said. Errors: a newer release has written it, or nobody.
+/// Decodes a saved entry.
+///
+/// # Errors
+///
+/// The entry is corrupt or from a newer release.
 pub fn read(key: &[u8], value: &[u8]) -> Result<Save, Unreadable> {
-    let odd = |what| Unreadable { key: key.escape_ascii().to_string(), what };
-    let (&tag, name) = key.split_first().ok_or_else(|| odd("it has no key"))?;
+    let invalid = |what| Unreadable { key: key.escape_ascii().to_string(), what };
+    let (&tag, name) = key.split_first().ok_or_else(|| invalid("empty key"))?;
     let numbers = |value: &[u8]| {
         let (one, other) = value.split_first_chunk()?;
         Some((u64::from_le_bytes(*one), u64::from_le_bytes(other.try_into().ok()?)))
     };
-    let two = || numbers(value).ok_or_else(|| odd("it is not two numbers"));
-    let number = |bytes: &[u8]| bytes.try_into().map(u64::from_be_bytes).map_err(|_| odd("it has no number"));
-    let node = |name: &str| NodeId::new(name).map_err(|_| odd("it names no node"));
+    let two = || numbers(value).ok_or_else(|| invalid("expected two numbers"));
+    let number = |bytes: &[u8]| {
+        bytes.try_into().map(u64::from_be_bytes).map_err(|_| invalid("invalid session number"))
+    };
+    let node = |name: &str| NodeId::new(name).map_err(|_| invalid("invalid node name"));
     Ok(match tag {
         key::NUMBERS => {
             let (seq, session) = two()?;
@@ -133,13 +139,16 @@ pub fn read(key: &[u8], value: &[u8]) -> Result<Save, Unreadable> {
         }
         key::OPENED => Save::Opened { grants: value.first() == Some(&1) },
         key::SESSION => {
-            let saved = SavedSession::decode(value).map_err(|_| odd("it is no session"))?;
+            let saved = SavedSession::decode(value).map_err(|_| invalid("invalid session"))?;
             let storage = |storage: SavedStorage| {
-                let id =
-                    storage.id.try_into().map(u128::from_be_bytes).map_err(|_| odd("a storage has no id"))?;
+                let id = storage
+                    .id
+                    .try_into()
+                    .map(u128::from_be_bytes)
+                    .map_err(|_| invalid("invalid storage ID"))?;
                 Ok(Storage { backend: storage.backend, id })
             };
-            Save::Session(Known {
+            Save::Session(SessionInfo {
                 number: number(name)?,
                 node: node(&saved.node)?,
                 epoch: Epoch(saved.epoch),
@@ -149,40 +158,40 @@ pub fn read(key: &[u8], value: &[u8]) -> Result<Save, Unreadable> {
             })
         }
         key::EVICTED => {
-            let name = std::str::from_utf8(name).map_err(|_| odd("it names no node"))?;
+            let name = std::str::from_utf8(name).map_err(|_| invalid("invalid node name"))?;
             let node = if name.is_empty() { None } else { Some(node(name)?) };
             let (epoch, session) = two()?;
             Save::Evicted(Evicted { node, below: Fence::new(Epoch(epoch), session) })
         }
         key::HOLDS => {
-            let (record, session) = name.split_first_chunk().ok_or_else(|| odd("it names no record"))?;
-            let (&mode, numbered) = value.split_first().ok_or_else(|| odd("it is empty"))?;
-            let (seq, flushed) = numbers(numbered).ok_or_else(|| odd("it is no grant"))?;
+            let (record, session) = name.split_first_chunk().ok_or_else(|| invalid("invalid record key"))?;
+            let (&mode, numbered) = value.split_first().ok_or_else(|| invalid("empty value"))?;
+            let (seq, flushed) = numbers(numbered).ok_or_else(|| invalid("invalid grant"))?;
             let mode = Mode::of_byte(mode).filter(|mode| *mode != Mode::Invalid);
             Save::Holds {
                 key: Key(u128::from_be_bytes(*record)),
                 session: number(session)?,
-                mode: mode.ok_or_else(|| odd("it has no mode"))?,
+                mode: mode.ok_or_else(|| invalid("invalid mode"))?,
                 seq: Seq(seq),
                 flushed,
             }
         }
         key::SLOT => {
-            let &[slot] = name else { return Err(odd("it names no slot")) };
-            let (&tag, rest) = value.split_first().ok_or_else(|| odd("it is empty"))?;
-            let (moves, to) = rest.split_first_chunk().ok_or_else(|| odd("its moves are not counted"))?;
+            let &[slot] = name else { return Err(invalid("invalid slot")) };
+            let (&tag, rest) = value.split_first().ok_or_else(|| invalid("empty value"))?;
+            let (moves, to) = rest.split_first_chunk().ok_or_else(|| invalid("missing move count"))?;
             let place = match tag {
-                place::ELSEWHERE => Place::Elsewhere,
-                place::HERE => Place::Here,
+                place::ELSEWHERE => SlotState::Elsewhere,
+                place::HERE => SlotState::Here,
                 place::LEAVING => {
-                    let to = std::str::from_utf8(to).map_err(|_| odd("it goes to no group"))?;
-                    Place::Leaving(to.to_owned())
+                    let to = std::str::from_utf8(to).map_err(|_| invalid("invalid shard name"))?;
+                    SlotState::Leaving(to.to_owned())
                 }
-                _ => return Err(odd("it is nowhere")),
+                _ => return Err(invalid("unknown slot state")),
             };
             Save::Slot { slot, moves: u32::from_le_bytes(*moves), place }
         }
-        _ => return Err(odd("nothing is kept under such a key")),
+        _ => return Err(invalid("unknown key prefix")),
     })
 }
 
@@ -205,16 +214,16 @@ mod tests {
             (any::<u64>(), any::<u64>()).prop_map(|(seq, session)| Save::Numbers { seq, session }),
             any::<bool>().prop_map(|grants| Save::Opened { grants }),
             known.prop_map(|(number, node, epoch, fence, storages, silent)| {
-                Save::Session(Known { number, node, epoch: Epoch(epoch), fence, storages, silent })
+                Save::Session(SessionInfo { number, node, epoch: Epoch(epoch), fence, storages, silent })
             }),
             (prop::option::of(node()), fence())
                 .prop_map(|(node, below)| Save::Evicted(Evicted { node, below })),
             (any::<u8>(), any::<u32>(), prop::option::of("[a-z]{0,9}"), any::<bool>()).prop_map(
                 |(slot, moves, to, here)| {
                     let place = match to {
-                        Some(to) => Place::Leaving(to),
-                        None if here => Place::Here,
-                        None => Place::Elsewhere,
+                        Some(to) => SlotState::Leaving(to),
+                        None if here => SlotState::Here,
+                        None => SlotState::Elsewhere,
                     };
                     Save::Slot { slot, moves, place }
                 }
@@ -229,21 +238,20 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_saved_is_read_back(save in save()) {
+        fn saves_round_trip(save in save()) {
             let batch = batch(std::slice::from_ref(&save));
             let [Change::Put { key, value }] = batch.changes() else { panic!("{batch:?}") };
             prop_assert_eq!(read(key, value).unwrap(), save);
         }
 
         #[test]
-        fn nothing_that_stands_there_panics(key in prop::collection::vec(0..7_u8, 0..30), value in prop::collection::vec(any::<u8>(), 0..30)) {
+        fn arbitrary_entries_do_not_panic(key in prop::collection::vec(0..7_u8, 0..30), value in prop::collection::vec(any::<u8>(), 0..30)) {
             let _ = read(&key, &value);
         }
     }
 
-    /// What is over or let go of takes no room.
     #[test]
-    fn what_ends_is_removed() {
+    fn ended_sessions_and_grants_are_removed() {
         let holds = |mode| Save::Holds { key: Key(7), session: 3, mode, seq: Seq(1), flushed: 0 };
         let batch = batch(&[holds(Mode::Share), holds(Mode::Invalid), Save::Over { session: 3 }]);
         let [Change::Put { key, .. }, Change::Remove { key: removed }, Change::Remove { .. }] =

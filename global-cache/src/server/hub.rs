@@ -1,4 +1,5 @@
-//! The core and the connections of its sessions: events in, words out. All of it runs on one thread, between two awaits.
+//! Connects the core to its sessions' connections: events in, messages out. Everything runs on one thread,
+//! between awaits.
 
 mod moving;
 
@@ -16,43 +17,45 @@ use wire::cache::{self, message, mode};
 use wire::code::{self, Code};
 use wire::node::Meta;
 
-use super::ask::{Lock, Record};
-use super::turn::{Said, TURN_MAX, Turn};
-use crate::arbiter::{Action, Arbiter, Ask, Denied, Event, Evicted, Grant, Key, Parcel, SessionId, Status};
+use super::pending::{PENDING_MAX, PendingBatch, PendingItem};
+use super::query::{Lock, Record};
+use crate::arbiter::{
+    AcquireRequest, Action, Arbiter, Denied, Event, Evicted, Grant, Key, SessionId, SlotTransfer, Status,
+};
 use crate::hot::Hot;
 use moving::Moving;
 
-/// How long the last words of a stop may take.
+/// How long a shutdown waits for goodbyes to be written.
 const GOODBYE: Duration = Duration::from_millis(500);
 
 pub(super) struct Hub {
     inner: RefCell<Inner>,
     clock: Clock,
     generations: Cell<u64>,
-    /// A connection is over.
+    /// Signalled when a connection closes.
     gone: Notify,
-    /// There is something that is to be saved or confirmed before it is said.
+    /// Signalled when actions are waiting to be saved or confirmed.
     decided: Notify,
     moving: Moving,
 }
 
 struct Inner {
     arbiter: Arbiter,
-    /// The core knows records by their hashes; operators want their keys.
+    /// Stores record keys for operators; the core has only their hashes.
     hot: Hot,
     terms: Terms,
     open: BTreeMap<Generation, Open>,
     /// The connection of the session in each slot, with the session's number.
     slots: Vec<Option<(u64, Generation)>>,
-    /// Connections that something was queued for since the last flush.
+    /// Connections with messages queued since the last flush.
     dirty: Vec<Generation>,
-    /// The call that the present event answers.
+    /// The call that the current event responds to.
     asking: Option<(Generation, u64)>,
     actions: Vec<Action>,
-    /// `None`: what is decided is said at once.
-    turn: Option<Turn>,
-    /// The slot that leaves now.
-    parcel: Option<Box<Parcel>>,
+    /// `None` in memory mode, where actions are performed at once.
+    turn: Option<PendingBatch>,
+    /// The slot transfer that is ready to send.
+    parcel: Option<Box<SlotTransfer>>,
 }
 
 struct Open {
@@ -61,11 +64,11 @@ struct Open {
 }
 
 impl Hub {
-    /// `one_of_several`: what it decides waits in a [`Turn`].
-    pub fn new(arbiter: Arbiter, clock: Clock, terms: Terms, one_of_several: bool) -> Self {
+    /// With `replicated`, actions wait in a [`PendingBatch`] until they are committed.
+    pub fn new(arbiter: Arbiter, clock: Clock, terms: Terms, replicated: bool) -> Self {
         let (open, slots, dirty, actions) = (BTreeMap::new(), Vec::new(), Vec::new(), Vec::new());
         let hot = Hot::new(clock.now());
-        let turn = one_of_several.then(Turn::default);
+        let turn = replicated.then(PendingBatch::default);
         let inner =
             Inner { arbiter, hot, terms, open, slots, dirty, asking: None, actions, turn, parcel: None };
         let (gone, decided) = (Notify::new(), Notify::new());
@@ -111,24 +114,24 @@ impl Hub {
         self.inner.borrow_mut().step(self.clock.now(), event);
     }
 
-    /// Waits until something is decided, and takes it.
-    pub async fn turn(&self) -> Turn {
+    /// Waits for pending actions and takes them.
+    pub async fn turn(&self) -> PendingBatch {
         loop {
-            if let Some(turn) = self.inner.borrow_mut().take_turn() {
+            if let Some(turn) = self.inner.borrow_mut().take_batch() {
                 return turn;
             }
             self.decided.notified().await;
         }
     }
 
-    /// Says what may be said now.
-    pub fn say(&self, turn: Turn) {
+    /// Performs a committed batch.
+    pub fn say(&self, turn: PendingBatch) {
         let mut inner = self.inner.borrow_mut();
         let now = self.clock.now();
-        for said in turn.said {
-            match said {
-                Said::Answers(call) => inner.asking = call,
-                Said::Does(action) => inner.perform(now, action),
+        for items in turn.items {
+            match items {
+                PendingItem::Answers(call) => inner.asking = call,
+                PendingItem::Does(action) => inner.perform(now, action),
             }
         }
         inner.asking = None;
@@ -142,15 +145,15 @@ impl Hub {
         self.clock.now()
     }
 
-    /// These are asked for next, all in one message.
+    /// Prefetches the records of one message.
     pub fn expect(&self, keys: &[Key]) {
         self.inner.borrow().arbiter.expect(keys);
     }
 
-    /// A record is asked for. One that is not to be had at once is counted by its key.
-    pub fn acquire(&self, now: Mono, session: SessionId, ask: Ask, key: &[u8]) {
+    /// Handles an acquire, and counts the record as contended if it has to wait.
+    pub fn acquire(&self, now: Mono, session: SessionId, ask: AcquireRequest, key: &[u8]) {
         let mut inner = self.inner.borrow_mut();
-        if inner.turn.as_ref().is_some_and(|turn| turn.said.len() >= TURN_MAX) {
+        if inner.turn.as_ref().is_some_and(|turn| turn.items.len() >= PENDING_MAX) {
             let (request, why, retry_after) = (ask.request, Denied::Busy, Span::millis(50));
             return inner.perform(now, Action::Deny { session, request, why, retry_after });
         }
@@ -159,7 +162,7 @@ impl Hub {
         }
     }
 
-    /// The records that are waited for most.
+    /// The most contended records.
     pub fn locks(&self, most: usize) -> Vec<Lock> {
         let mut inner = self.inner.borrow_mut();
         let hottest = inner.hot.top(self.clock.now(), most);
@@ -175,7 +178,7 @@ impl Hub {
         Record::of(&self.inner.borrow().arbiter, Key(cache::record(key)), Record::NAMES_MAX)
     }
 
-    /// An event that is a call, answered by what the core says of it.
+    /// Handles an event that is a call and needs a response.
     pub fn ask(&self, conn: Generation, call: u64, event: Event) {
         let mut inner = self.inner.borrow_mut();
         inner.asking = Some((conn, call));
@@ -190,13 +193,13 @@ impl Hub {
         self.decided.notify_one();
     }
 
-    /// Sends what was queued, or has it saved first.
+    /// Sends queued messages, or wakes the task that commits them.
     pub fn flush(&self) {
         self.inner.borrow_mut().flush();
         self.decided.notify_one();
     }
 
-    /// Says goodbye to everybody, and waits a moment until it is written.
+    /// Sends a goodbye on all connections and waits briefly for them to close.
     pub async fn goodbye(&self, code: &'static Code, text: &str) {
         let links: Vec<Link> = {
             let inner = self.inner.borrow();
@@ -210,23 +213,23 @@ impl Hub {
                 self.gone.notified().await;
             }
         };
-        // Whoever reads nothing hears nothing.
+        // Do not wait for peers that are not reading.
         let _ = tokio::time::timeout(GOODBYE, written).await;
     }
 }
 
 impl Inner {
-    fn take_turn(&mut self) -> Option<Turn> {
+    fn take_batch(&mut self) -> Option<PendingBatch> {
         self.turn.as_mut().filter(|turn| !turn.is_empty()).map(std::mem::take)
     }
 
-    /// Says whether nothing was answered: what was asked for waits, or too much waits already.
+    /// Returns true if the request was queued or denied as busy.
     fn step(&mut self, now: Mono, event: Event) -> bool {
         let mut actions = std::mem::take(&mut self.actions);
         self.arbiter.step(now, event, &mut actions);
         let mut unanswered = true;
         if let (Some(turn), Some(_)) = (&mut self.turn, self.asking) {
-            turn.said.push(Said::Answers(self.asking));
+            turn.items.push(PendingItem::Answers(self.asking));
         }
         for action in actions.drain(..) {
             let asks_others =
@@ -241,7 +244,7 @@ impl Inner {
             }
         }
         if let (Some(turn), Some(_)) = (&mut self.turn, self.asking) {
-            turn.said.push(Said::Answers(None));
+            turn.items.push(PendingItem::Answers(None));
         }
         self.actions = actions;
         unanswered
@@ -257,7 +260,7 @@ impl Inner {
 
     fn perform(&mut self, now: Mono, action: Action) {
         match action {
-            // Only asked for by who is one of several, and taken out before.
+            // Emitted only in Raft mode, and extracted earlier.
             Action::Save(_) => {}
             Action::Welcome { conn, session, fence, fresh, opens } => {
                 let opens_after = opens.since(now);
@@ -281,7 +284,7 @@ impl Inner {
             Action::Renewed { .. } => self.answer(&message::Done {}),
             Action::Lost { session } => {
                 if let Some(conn) = self.conn(session) {
-                    self.end(conn, &code::NOT_LOGGED_IN, "the session is over; log in anew");
+                    self.end(conn, &code::NOT_LOGGED_IN, "the session has ended; log in again");
                 }
             }
             Action::Close { conn } => self.close(conn),
@@ -339,28 +342,28 @@ impl Inner {
         self.say(session, cache::GRANT, &head, &body.encode_to_vec());
     }
 
-    /// Queues a word for a session. One whose connection is lost hears it when it comes back, or logs in anew.
+    /// Queues a message for a session. A disconnected session catches up when it resumes, or logs in again.
     fn say(&mut self, session: SessionId, kind: wire::node::Kind, head: &[u8], body: &[u8]) {
         let Some(conn) = self.conn(session) else { return };
         let Some(open) = self.open.get(&conn) else { return };
         if open.link.push(&Meta::notice(kind), head, body).is_err() {
             metrics::counter!("linkstead_arbiter_slow_total").increment(1);
-            open.link.goodbye(&code::SLOW_READER, "the provider reads slower than it is answered");
+            open.link.goodbye(&code::SLOW_READER, "the provider reads its responses too slowly");
         } else if self.dirty.last() != Some(&conn) {
             self.dirty.push(conn);
         }
     }
 
-    /// Answers the call that the present event is.
+    /// Responds to the current call.
     fn answer(&mut self, message: &impl Message) {
         let Some((conn, call)) = self.asking.take() else { return };
         if let Some(open) = self.open.get(&conn) {
-            // Whoever is too slow for this is noticed by its lease.
+            // A provider whose send buffer is full will lose its lease.
             let _ = open.link.reply(call, message);
         }
     }
 
-    /// Refuses the call that the present event is, and closes the connection.
+    /// Rejects the current call and closes the connection.
     fn end(&mut self, conn: Generation, code: &'static Code, text: &str) {
         let Some(open) = self.open.get(&conn) else { return };
         if let Some((_, call)) = self.asking.take_if(|(asking, _)| *asking == conn) {
@@ -369,13 +372,13 @@ impl Inner {
         open.link.goodbye(code, text);
     }
 
-    /// Its session is over, or goes on over a newer connection.
+    /// Closes a connection whose session has ended or moved to a newer one.
     fn close(&mut self, conn: Generation) {
         if self.asking.is_some_and(|(asking, _)| asking == conn) {
             self.answer(&message::Done {});
         }
         if let Some(open) = self.open.get(&conn) {
-            open.link.goodbye(&code::SUPERSEDED, "the session is over, or has a newer connection");
+            open.link.goodbye(&code::SUPERSEDED, "the session has ended or has a newer connection");
         }
     }
 }

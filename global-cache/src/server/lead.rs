@@ -1,4 +1,4 @@
-//! One arbiter of several: whoever leads their group decides, the others send providers to it.
+//! Raft mode: the leader runs the core, and followers redirect providers to it.
 
 use std::cell::RefCell;
 use std::net::SocketAddr;
@@ -6,28 +6,28 @@ use std::ops::ControlFlow;
 use std::rc::Rc;
 
 use base::Epoch;
-use consensus::{Error, Facts, Group, Lead, Lost};
+use consensus::{Error, Group, KvState, Leadership, LeadershipLost};
 use net::NetIo;
 use node::Clock;
 use tokio::io::{AsyncRead, AsyncWrite};
 use wire::code;
 
-use super::ask::Question;
-use super::conn::{self, Door};
+use super::conn::{self, Admission};
 use super::facts;
-use super::groups::{self, Company};
+use super::groups::{self, ShardClients};
 use super::hub::Hub;
+use super::query::Query;
 use crate::arbiter::{Arbiter, Status};
 use crate::config::Config;
 use crate::slots::Slots;
 
-/// What each member knows: the hub, while it leads.
+/// This member's hub, present while it is the leader.
 #[derive(Default)]
-pub(super) struct Post {
+pub(super) struct LeaderState {
     hub: RefCell<Option<Rc<Hub>>>,
 }
 
-impl Post {
+impl LeaderState {
     pub fn serving(hub: Rc<Hub>) -> Self {
         Self { hub: RefCell::new(Some(hub)) }
     }
@@ -36,49 +36,50 @@ impl Post {
         self.hub.borrow().clone()
     }
 
-    /// Time has passed. What it knows then: nothing, while it does not lead.
+    /// Runs the timers and returns the status, which is empty on a follower.
     pub fn tick(&self) -> Status {
         let Some(hub) = self.hub() else { return Status::default() };
         hub.tick();
         hub.status()
     }
 
-    /// Lets a provider in, or sends it on.
-    pub fn take<S>(&self, door: &Door, stream: S, addr: SocketAddr, group: Option<&Group<Facts>>)
+    /// Serves or redirects a connection.
+    pub fn take<S>(&self, admission: &Admission, stream: S, addr: SocketAddr, group: Option<&Group<KvState>>)
     where
         S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
     {
         match self.hub() {
-            Some(hub) => conn::open(&hub, door, stream, addr),
-            None => conn::send_on(door, stream, addr, group.map_or_else(String::new, Group::leads_at)),
+            Some(hub) => conn::open(&hub, admission, stream, addr),
+            None => conn::redirect(admission, stream, addr, group.map_or_else(String::new, Group::leads_at)),
         }
     }
 
-    /// Who does not lead knows of no record.
-    pub fn answer(&self, question: Question, group: Option<&Group<Facts>>) {
+    /// Responds to an operator query. A follower knows no records.
+    pub fn answer(&self, query: Query, group: Option<&Group<KvState>>) {
         match self.hub() {
-            Some(hub) => question.answer(&hub),
-            None => question.answer_nothing(&group.map_or_else(String::new, Group::leads_at)),
+            Some(hub) => query.answer(&hub),
+            None => query.answer_nothing(&group.map_or_else(String::new, Group::leads_at)),
         }
     }
 
-    /// The slots that it decides over; `None`: another one does for it, as far as it knows.
+    /// The owned slots, or `None` on a follower.
     pub fn slots(&self) -> Option<Slots> {
         self.hub().map(|hub| hub.slots())
     }
 }
 
-/// Leads whenever it is this member's turn. Returns when the member has stopped, or what it was left can't be read.
+/// Serves whenever this member is the leader. Returns the reason if the member stops or the saved state is
+/// unreadable.
 pub(super) async fn lead<N: NetIo>(
-    post: &Post,
-    group: &Group<Facts>,
+    state: &LeaderState,
+    group: &Group<KvState>,
     config: &Config,
     clock: Clock,
     (epoch, addr): (Epoch, SocketAddr),
-    company: &Company<N>,
+    shards: &ShardClients<N>,
 ) -> String {
     loop {
-        let lead = match Lead::take(group, epoch, addr).await {
+        let lead = match Leadership::take(group, epoch, addr).await {
             Ok(lead) => lead,
             Err(error) => return error.to_string(),
         };
@@ -87,41 +88,41 @@ pub(super) async fn lead<N: NetIo>(
             Err(unreadable) => return unreadable.to_string(),
         };
         let status = arbiter.status();
-        tracing::info!(epoch = %lead.epoch(), sessions = status.sessions, records = status.keys, "this arbiter leads");
+        tracing::info!(epoch = %lead.epoch(), sessions = status.sessions, records = status.keys, "this node is now the global cache leader");
         metrics::counter!("linkstead_arbiter_leads_total").increment(1);
         let hub = Rc::new(Hub::new(arbiter, clock, config.terms(), true));
-        post.hub.replace(Some(hub.clone()));
+        state.hub.replace(Some(hub.clone()));
         let lost = tokio::select! {
             biased;
-            lost = turns(&hub, &lead) => lost,
-            () = lead.over() => Lost::Taken,
-            never = groups::work(&hub, company) => match never {},
+            lost = commit_batches(&hub, &lead) => lost,
+            () = lead.over() => LeadershipLost::Taken,
+            never = groups::work(&hub, shards) => match never {},
         };
-        post.hub.replace(None);
-        tracing::warn!(epoch = %lead.epoch(), %lost, "this arbiter leads no more");
+        state.hub.replace(None);
+        tracing::warn!(epoch = %lead.epoch(), %lost, "this node is no longer the global cache leader; redirecting providers");
         hub.goodbye(&code::NOT_LEADER, &group.leads_at()).await;
-        if let Lost::Group(Error::Stopped(why)) = lost {
+        if let LeadershipLost::Group(Error::Stopped(why)) = lost {
             return why;
         }
     }
 }
 
-/// The core as the leads before have left it.
-fn begin(lead: &Lead, config: &Config, clock: Clock) -> Result<Arbiter, facts::Unreadable> {
+/// Restores the core from the state that earlier leaders saved.
+fn begin(lead: &Leadership, config: &Config, clock: Clock) -> Result<Arbiter, facts::Unreadable> {
     let now = clock.now();
     let mut arbiter = Arbiter::new(config.settings(lead.epoch()), now);
-    let (mut saved, mut odd) = (Vec::new(), None);
+    let (mut saved, mut invalid) = (Vec::new(), None);
     lead.facts(&[], &mut |key, value| match facts::read(key, value) {
         Ok(save) => {
             saved.push(save);
             ControlFlow::Continue(())
         }
         Err(error) => {
-            odd = Some(error);
+            invalid = Some(error);
             ControlFlow::Break(())
         }
     });
-    match odd {
+    match invalid {
         Some(error) => Err(error),
         None => {
             arbiter.restore(now, saved);
@@ -130,8 +131,8 @@ fn begin(lead: &Lead, config: &Config, clock: Clock) -> Result<Arbiter, facts::U
     }
 }
 
-/// Has each turn saved before it is said.
-async fn turns(hub: &Hub, lead: &Lead) -> Lost {
+/// Commits each batch before performing it.
+async fn commit_batches(hub: &Hub, lead: &Leadership) -> LeadershipLost {
     loop {
         let turn = hub.turn().await;
         let done = match (turn.saves.is_empty(), turn.asserts) {

@@ -1,14 +1,14 @@
-//! The shell of the arbiter: one thread around the core, providers' connections in front. What comes is judged where it was
-//! read, and what is said leaves when everything that one read brought is judged.
+//! The I/O shell of the global cache: one thread runs the core and the provider connections. Messages are
+//! handled as they are read, and responses are flushed after each read.
 
-mod ask;
 mod conn;
 pub mod facts;
 mod groups;
 mod hub;
 mod lead;
-mod meters;
-mod turn;
+mod pending;
+mod query;
+mod stats;
 
 use std::io;
 use std::net::SocketAddr;
@@ -17,13 +17,13 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use base::{Epoch, Mono, NodeId, Span};
-use consensus::{Facts, Group};
-use net::hello::{Ours, Role};
+use consensus::{Group, KvState};
+use net::admission::HandshakeLimit;
+use net::hello::{LocalIdentity, Role};
 use net::io::is_transient;
-use net::strangers::Strangers;
 use net::{NetIo, Security, Tcp};
 use node::config::BadSetting;
-use node::{Clock, Directory, Home, Service};
+use node::{Clock, Directory, Placement, Service};
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::MissedTickBehavior;
@@ -32,68 +32,68 @@ use tokio_util::sync::CancellationToken;
 use crate::arbiter::{Arbiter, Status};
 use crate::config::{Config, Mode, RAFT_PORT};
 use crate::slots::{EXTRA_GROUP, Slots};
-pub use ask::{Lock, NoAnswer, Record};
-use ask::{QUESTIONS_MAX, Question};
-use groups::{Company, Order, Places};
+use groups::{MoveRequest, Places, ShardClients};
 pub use groups::{Moved, NotMoved};
 use hub::Hub;
-use lead::Post;
-use meters::Meters;
-pub use turn::needs_the_lead;
+use lead::LeaderState;
+pub use pending::needs_the_lead;
+pub use query::{Lock, NoAnswer, Record};
+use query::{QUERIES_MAX, Query};
+use stats::Metrics;
 use wire::code;
 
-/// The directory service that an arbiter offers.
+/// The name under which the global cache registers with the service manager.
 pub const SERVICE: &str = "arbiter";
-/// How often leases and waiting requests are looked at.
+/// The check interval of leases and waiting requests.
 const TICK: Duration = Duration::from_millis(50);
-/// How long accepting rests when the system has no room for another connection.
-const REST: Duration = Duration::from_millis(50);
+/// Backoff after an accept error.
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
 
-/// What an arbiter is told by its process.
+/// The node's identity and security settings.
 #[derive(Debug, Clone)]
 pub struct Env {
     pub cluster: String,
     pub node: NodeId,
-    /// This start of it, which the directory has given.
+    /// This incarnation's epoch, issued by the service manager.
     pub epoch: Epoch,
-    /// How providers prove who they are.
+    /// How providers authenticate.
     pub security: Security,
 }
 
-/// Why an arbiter did not start. Nothing was opened that stays open.
+/// Why the global cache failed to start. Nothing is left open.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
     #[error("{}", .0.iter().map(BadSetting::to_string).collect::<Vec<_>>().join("\n"))]
     Config(Vec<BadSetting>),
     #[error("global_cache.listen: {0}")]
     Listen(io::Error),
-    #[error("the arbiter's thread could not be started: {0}")]
+    #[error("failed to spawn the global cache thread: {0}")]
     Thread(io::Error),
     #[error("global_cache.raft: {0}")]
     Group(#[from] consensus::StartError),
 }
 
-/// A running arbiter.
+/// A running global cache node.
 #[derive(Debug)]
 pub struct Server {
     pub addr: SocketAddr,
     pub epoch: Epoch,
     status: watch::Receiver<Status>,
-    /// By this clock nothing is granted before then.
+    /// The clock and the end of the grace period.
     opens: (Clock, Mono),
-    questions: mpsc::Sender<Question>,
-    /// Where the members of all groups are, which somebody has to say.
+    queries: mpsc::Sender<Query>,
+    /// The member addresses of all shards, supplied from outside.
     places: watch::Sender<Places>,
     slots: watch::Receiver<Option<Slots>>,
-    /// `None`: it is alone.
-    group: Option<Group<Facts>>,
+    /// `None` in memory mode.
+    group: Option<Group<KvState>>,
     stop: CancellationToken,
-    /// It has ended, by itself or since it was told to.
+    /// Cancelled when the server has ended, for any reason.
     over: CancellationToken,
     ended: Mutex<Option<oneshot::Receiver<()>>>,
 }
 
-/// Starts an arbiter on a thread of its own.
+/// Starts the global cache on its own thread.
 pub async fn start(config: &Config, env: Env) -> Result<Server, StartError> {
     start_over_tcp(config, env).await
 }
@@ -104,7 +104,7 @@ fn start_over_tcp(
     config: &Config,
     env: Env,
 ) -> Pin<Box<dyn Future<Output = Result<Server, StartError>> + Send + '_>> {
-    Box::pin(begin(Tcp, consensus::join_over_tcp, Home::Threads, config, env))
+    Box::pin(begin(Tcp, consensus::join_over_tcp, Placement::Threads, config, env))
 }
 
 /// Starts on the caller's current-thread runtime, inside its `LocalSet`, and over a network of the caller's.
@@ -113,19 +113,19 @@ pub async fn start_over<N: NetIo + std::fmt::Debug>(
     config: &Config,
     env: Env,
 ) -> Result<Server, StartError> {
-    begin(net, consensus::join_over, Home::Here, config, env).await
+    begin(net, consensus::join_over, Placement::Here, config, env).await
 }
 
 async fn begin<N: NetIo + std::fmt::Debug>(
     net: N,
     join_group: consensus::JoinFn<N>,
-    home: Home,
+    home: Placement,
     config: &Config,
     env: Env,
 ) -> Result<Server, StartError> {
     config.check().map_err(StartError::Config)?;
     if !env.security.may_listen(config.listen) {
-        let why = "beyond loopback providers must prove who they are; give this node certificates";
+        let why = "providers must authenticate on a non-loopback address; give this node certificates";
         return Err(StartError::Config(vec![BadSetting::new("global_cache", "listen", why)]));
     }
     let group = match config.mode {
@@ -134,7 +134,7 @@ async fn begin<N: NetIo + std::fmt::Debug>(
     };
     let ((shown, status), stop) = (watch::channel(Status::default()), CancellationToken::new());
     let ((bound, at), (done, ended)) = (oneshot::channel(), oneshot::channel());
-    let (questions, asked) = mpsc::channel(QUESTIONS_MAX);
+    let (queries, asked) = mpsc::channel(QUERIES_MAX);
     let ((places, known), (has, slots)) = (watch::channel(Places::new()), watch::channel(None));
     let (node, epoch, config) = (env.node.clone(), env.epoch, config.clone());
     let (clock, over) = (Clock::start(), CancellationToken::new());
@@ -144,26 +144,26 @@ async fn begin<N: NetIo + std::fmt::Debug>(
     let work = move || run(net, config, env, parts);
     let after = move |()| {
         drop(ending);
-        // Nobody listens any more when the server was dropped without a stop.
+        // The receiver is gone if the server was dropped without a stop.
         let _ = done.send(());
     };
     home.run("arbiter", work, after).map_err(StartError::Thread)?;
-    let gone = || io::Error::other("its thread has ended");
+    let gone = || io::Error::other("the server thread has exited");
     let (addr, opens) = at.await.unwrap_or_else(|_| Err(gone())).map_err(StartError::Listen)?;
-    tracing::info!(%node, %epoch, %addr, "the arbiter runs");
+    tracing::info!(%node, %epoch, %addr, "global cache listening");
     let ended = Mutex::new(Some(ended));
     let opens = (clock, opens);
-    Ok(Server { addr, epoch, status, opens, questions, places, slots, group, stop, over, ended })
+    Ok(Server { addr, epoch, status, opens, queries, places, slots, group, stop, over, ended })
 }
 
-/// One of several arbiters.
+/// Starts this node's Raft member.
 async fn join<N: NetIo>(
     net: &N,
     join_group: consensus::JoinFn<N>,
-    home: Home,
+    home: Placement,
     config: &Config,
     env: &Env,
-) -> Result<Group<Facts>, StartError> {
+) -> Result<Group<KvState>, StartError> {
     let service = consensus::Service {
         group: config.group.clone(),
         port: RAFT_PORT,
@@ -176,18 +176,18 @@ async fn join<N: NetIo>(
 }
 
 impl Server {
-    /// The core's numbers, at most 50 ms old.
+    /// The core's statistics, at most 50 ms old.
     pub fn status(&self) -> Status {
         *self.status.borrow()
     }
 
-    /// The same, and when they change.
+    /// Subscribes to the statistics.
     pub fn statuses(&self) -> watch::Receiver<Status> {
         self.status.clone()
     }
 
-    /// Tells the directory, so that providers find it, and learns from it where other groups are. Of several arbiters each
-    /// does, and sends providers to whoever leads. Inside of a runtime.
+    /// Registers with the service manager, so that providers find this node, and discovers other shards.
+    /// Every Raft member registers; followers redirect to the leader. Needs a runtime.
     pub fn announce(&self, directory: &Directory) {
         let address = directory.reachable(self.addr);
         let group = self.group.as_ref().map(|group| group.status().group);
@@ -199,73 +199,73 @@ impl Server {
         }
     }
 
-    /// Where the members of other groups are, for whoever has no directory.
+    /// Sets the other shards' addresses, for use without a service manager.
     pub fn meet(&self, places: Places) {
         self.places.send_replace(places);
     }
 
-    /// The slots of records that its group decides over, while it leads; as they change.
+    /// Subscribes to this shard's slots, which are `None` on a follower.
     pub fn slots(&self) -> watch::Receiver<Option<Slots>> {
         self.slots.clone()
     }
 
-    /// Gives slots to another group, one after another. Each is nobody's for a moment, in which requests for its records are
-    /// denied with MOVED and come again. Who gives up waiting ends nothing.
+    /// Moves slots to another shard, one at a time. Each is briefly unavailable: its acquires are denied with
+    /// MOVED and retried. Dropping the future does not cancel the move.
     pub async fn move_slots(&self, slots: &Slots, to: &str) -> Result<Moved, NotMoved> {
         if self.group.is_none() {
             return Err(NotMoved::Alone);
         }
         let (slots, to) = (slots.0.keys().copied().collect(), to.to_owned());
         let (answer, answered) = oneshot::channel();
-        let order = Question::Move(Order { slots, to, answer });
-        self.questions.try_send(order).map_err(|_| NotMoved::Busy)?;
+        let order = Query::Move(MoveRequest { slots, to, answer });
+        self.queries.try_send(order).map_err(|_| NotMoved::Busy)?;
         answered.await.unwrap_or(Err(NotMoved::Ended))
     }
 
-    /// The group that it is a member of; `None`: it is alone.
-    pub fn group(&self) -> Option<&Group<Facts>> {
+    /// The Raft group, or `None` in memory mode.
+    pub fn group(&self) -> Option<&Group<KvState>> {
         self.group.as_ref()
     }
 
-    /// Returns when it has ended, also by itself, as a member does that can't write any more.
+    /// Returns when the server has ended, whether by a stop or a fatal error such as a failed disk.
     pub async fn over(&self) {
         self.over.cancelled().await;
     }
 
-    /// How long nothing is granted yet, after a start.
+    /// The remaining grace period.
     pub fn opens_after(&self) -> Span {
         let (clock, opens) = &self.opens;
         opens.since(clock.now())
     }
 
-    /// The records that are waited for most, at most [`Lock::COUNT_MAX`].
+    /// The most contended records, at most [`Lock::COUNT_MAX`].
     pub async fn locks(&self, most: usize) -> Result<Vec<Lock>, NoAnswer> {
         let most = most.min(Lock::COUNT_MAX);
-        self.ask(|answer| Question::Locks { most, answer }).await
+        self.ask(|answer| Query::Locks { most, answer }).await
     }
 
-    /// Who holds the record with this key, and who waits for it.
+    /// Returns a record's holders and waiters.
     pub async fn record(&self, key: Vec<u8>) -> Result<Record, NoAnswer> {
-        self.ask(|answer| Question::Record { key, answer }).await
+        self.ask(|answer| Query::Record { key, answer }).await
     }
 
-    async fn ask<T>(&self, question: impl FnOnce(oneshot::Sender<T>) -> Question) -> Result<T, NoAnswer> {
+    async fn ask<T>(&self, query: impl FnOnce(oneshot::Sender<T>) -> Query) -> Result<T, NoAnswer> {
         let (answer, answered) = oneshot::channel();
-        self.questions.try_send(question(answer)).map_err(|error| match error {
+        self.queries.try_send(query(answer)).map_err(|error| match error {
             mpsc::error::TrySendError::Full(_) => NoAnswer::Full,
             mpsc::error::TrySendError::Closed(_) => NoAnswer::Stopping,
         })?;
         answered.await.map_err(|_| NoAnswer::Stopping)
     }
 
-    /// Says goodbye to every provider and ends. What they hold they reassert at the next start.
+    /// Disconnects all providers and stops. They reassert their grants after the next start.
     pub async fn stop(&self) {
         self.stop.cancel();
         let ended = self.ended.lock().take();
         if let Some(ended) = ended
             && ended.await.is_err()
         {
-            tracing::error!("the arbiter ended by a panic");
+            tracing::error!("the global cache thread panicked");
         }
         if let Some(group) = &self.group {
             group.stop().await;
@@ -279,16 +279,16 @@ impl Drop for Server {
     }
 }
 
-/// What the arbiter's thread and its handle have in common.
+/// State shared by the server thread and its handle.
 struct Parts {
     clock: Clock,
-    /// Where it listens, and until when it grants nothing.
+    /// Receives the bound address and the end of the grace period.
     bound: oneshot::Sender<io::Result<(SocketAddr, Mono)>>,
     shown: watch::Sender<Status>,
-    asked: mpsc::Receiver<Question>,
+    asked: mpsc::Receiver<Query>,
     places: watch::Receiver<Places>,
     has: watch::Sender<Option<Slots>>,
-    group: Option<Group<Facts>>,
+    group: Option<Group<KvState>>,
     stop: CancellationToken,
 }
 
@@ -301,33 +301,33 @@ async fn run<N: NetIo>(net: N, config: Config, env: Env, parts: Parts) {
     };
     let (listener, addr) = match listen.await {
         Ok(listening) => listening,
-        // Whoever started it hears why.
+        // Report the error to the caller.
         Err(error) => return drop(bound.send(Err(error))),
     };
     let Env { cluster, node, epoch, security } = env;
-    let (opens, post) = match &group {
+    let (opens, state) = match &group {
         None => {
             let arbiter = Arbiter::new(config.settings(epoch), clock.now());
             let opens = arbiter.opens();
-            (opens, Post::serving(Rc::new(Hub::new(arbiter, clock, config.terms(), false))))
+            (opens, LeaderState::serving(Rc::new(Hub::new(arbiter, clock, config.terms(), false))))
         }
-        Some(_) => (clock.now(), Post::default()),
+        Some(_) => (clock.now(), LeaderState::default()),
     };
-    let ours = Ours { cluster, node, role: Role::Arbiter, epoch, worker: 0 };
-    let strangers = Strangers::new(config.strangers_max, config.strangers_per_address_max);
-    let door = conn::Door::new(ours, security, strangers, group.is_some().then_some(&config.group));
-    let company = Company::new(net.clone(), &door, places);
+    let ours = LocalIdentity { cluster, node, role: Role::Arbiter, epoch, worker: 0 };
+    let strangers = HandshakeLimit::new(config.strangers_max, config.strangers_per_address_max);
+    let admission = conn::Admission::new(ours, security, strangers, group.is_some().then_some(&config.group));
+    let shards = ShardClients::new(net.clone(), &admission, places);
     if bound.send(Ok((addr, opens))).is_err() {
         return;
     }
     let leading = async {
         match &group {
-            Some(group) => lead::lead(&post, group, &config, clock, (epoch, addr), &company).await,
+            Some(group) => lead::lead(&state, group, &config, clock, (epoch, addr), &shards).await,
             None => std::future::pending().await,
         }
     };
     tokio::pin!(leading);
-    let mut meters = Meters::default();
+    let mut exported = Metrics::default();
     let mut ticks = tokio::time::interval(TICK);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
@@ -335,37 +335,37 @@ async fn run<N: NetIo>(net: N, config: Config, env: Env, parts: Parts) {
             biased;
             () = stop.cancelled() => break,
             _ = ticks.tick() => {
-                let now = post.tick();
-                show_slots(&post, shown.borrow().slots != now.slots, &has);
+                let now = state.tick();
+                show_slots(&state, shown.borrow().slots != now.slots, &has);
                 if shown.send_if_modified(|last| std::mem::replace(last, now) != now) {
-                    meters.carry(now);
+                    exported.carry(now);
                 }
             }
-            Some(question) = asked.recv() => post.answer(question, group.as_ref()),
+            Some(query) = asked.recv() => state.answer(query, group.as_ref()),
             why = &mut leading => {
-                tracing::error!(%why, "this arbiter can be no member of its group any more, and ends");
+                tracing::error!(%why, "the Raft member has failed; stopping the global cache");
                 break;
             }
             accepted = net.accept(&listener) => match accepted {
-                Ok((stream, addr)) => post.take(&door, stream, addr, group.as_ref()),
+                Ok((stream, addr)) => state.take(&admission, stream, addr, group.as_ref()),
                 Err(error) => {
                     if !is_transient(&error) {
-                        tracing::error!(%error, "the arbiter's port fails; trying on");
+                        tracing::error!(%error, "failed to accept a global cache connection; retrying");
                     }
-                    tokio::time::sleep(REST).await;
+                    tokio::time::sleep(ACCEPT_BACKOFF).await;
                 }
             },
         }
     }
     drop(listener);
-    if let Some(hub) = post.hub() {
-        hub.goodbye(&code::SHUTTING_DOWN, "the arbiter stops").await;
+    if let Some(hub) = state.hub() {
+        hub.goodbye(&code::SHUTTING_DOWN, "the global cache is shutting down").await;
     }
 }
 
-/// Says which slots it decides over, when that is something else than before.
-fn show_slots(post: &Post, changed: bool, has: &watch::Sender<Option<Slots>>) {
+/// Publishes the owned slots if they have changed.
+fn show_slots(state: &LeaderState, changed: bool, has: &watch::Sender<Option<Slots>>) {
     if changed {
-        has.send_replace(post.slots());
+        has.send_replace(state.slots());
     }
 }

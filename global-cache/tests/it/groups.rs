@@ -1,4 +1,4 @@
-//! Two groups of arbiters over real sockets, as providers and operators meet them.
+//! Two shards over real sockets.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ use node::config::RaftConfig;
 use wire::cache::{self, message, mode};
 use wire::code;
 
-use crate::world::{PATIENCE, Provider, config, within};
+use crate::world::{Provider, TIMEOUT, config, within};
 
 struct Groups {
     first: Server,
@@ -56,9 +56,9 @@ fn refused<A: std::fmt::Debug>(answer: Result<A, CallError>) -> i32 {
     }
 }
 
-/// Who asks the group that had a record is told that it moved, and holds on what he held.
+/// The old shard denies with MOVED, and the provider keeps its grant.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_record_is_asked_for_where_its_slot_is() {
+async fn record_is_acquired_from_its_new_shard() {
     let Groups { first, b, _dir } = Groups::start().await;
     let mut a = Provider::dial(&first, "game-1", 1).await;
     let welcome = a.login(Vec::new()).await.unwrap();
@@ -68,20 +68,19 @@ async fn a_record_is_asked_for_where_its_slot_is() {
     assert_eq!(moved.slots, 1);
     a.ask(2, mode::MODIFY, 0, b"role/1");
     assert_eq!(a.denied().await, (2, code::MOVED.name));
-    // At the second group one comes under the session that the first has given.
+    // Join the second shard with the session from the first.
     let there = Provider::dial(&b, "game-1", 1).await;
     assert_eq!(refused(there.login(Vec::new()).await), code::PROTOCOL_ORDER.number);
     let mut there = Provider::dial(&b, "game-1", 1).await;
     let join = message::Join { epoch: welcome.epoch, session: welcome.session };
-    there.link.call::<message::Welcome>(cache::JOIN, &join, PATIENCE).await.unwrap();
+    there.link.call::<message::Welcome>(cache::JOIN, &join, TIMEOUT).await.unwrap();
     there.ask(3, mode::MODIFY, held.seq, b"role/1");
     let again = there.granted().await;
     assert_eq!((again.seq, again.must_reload), (held.seq, 0), "it holds it still");
 }
 
-/// What can't be done changes nothing.
 #[tokio::test(flavor = "multi_thread")]
-async fn slots_go_only_to_a_group_that_is_there() {
+async fn move_to_an_invalid_target_changes_nothing() {
     let Groups { first, b, _dir } = Groups::start().await;
     let nowhere = first.move_slots(&Slots::all(), "c").await.unwrap_err();
     assert!(matches!(&nowhere, NotMoved::Refused(why) if why.contains("\"c\"")), "{nowhere}");
@@ -92,9 +91,9 @@ async fn slots_go_only_to_a_group_that_is_there() {
     assert_eq!(alone.move_slots(&Slots::all(), "b").await, Err(NotMoved::Alone));
 }
 
-/// The operator hears of it, and what he asks for next is not held up.
+/// The next request is not blocked.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_slot_whose_next_group_is_lost_is_named() {
+async fn move_to_a_lost_shard_reports_the_stuck_slot() {
     let Groups { first, b, _dir } = Groups::start().await;
     let lost = async {
         within(b.slots().wait_for(|has| has.as_ref().is_some_and(|has| !has.0.is_empty()))).await.unwrap();
@@ -106,10 +105,9 @@ async fn a_slot_whose_next_group_is_lost_is_named() {
     assert_eq!(first.move_slots(&all, FIRST).await, Err(NotMoved::Here));
 }
 
-/// What another group says wrongly is refused or ends its connection, and changes nothing; so does what a provider says that is
-/// for groups alone.
+/// Invalid messages from shards, and shard messages from providers, are rejected.
 #[tokio::test(flavor = "multi_thread")]
-async fn odd_words_between_groups_change_nothing() {
+async fn invalid_shard_messages_change_nothing() {
     let Groups { first, b: _b, _dir } = Groups::start().await;
     let dial = async |role| Provider::dial_as(role, &first, "odd", 1).await;
     let adopt = |group: &str, slot, facts| message::Adopt {
@@ -121,12 +119,12 @@ async fn odd_words_between_groups_change_nothing() {
     };
     let elsewhere = dial(Role::Arbiter).await;
     let other = adopt("c", 7, Vec::new());
-    let answer = elsewhere.link.call::<message::Done>(cache::ADOPT, &other, PATIENCE);
+    let answer = elsewhere.link.call::<message::Done>(cache::ADOPT, &other, TIMEOUT);
     assert_eq!(refused(answer.await), code::IDENTITY_MISMATCH.number);
     let nonsense = vec![message::Fact { key: vec![99].into(), value: vec![0; 1_000].into() }];
     for message in [adopt(FIRST, 256, Vec::new()), adopt(FIRST, 7, nonsense)] {
         let odd = dial(Role::Arbiter).await;
-        odd.link.call::<message::Done>(cache::ADOPT, &message, PATIENCE).await.unwrap_err();
+        odd.link.call::<message::Done>(cache::ADOPT, &message, TIMEOUT).await.unwrap_err();
         assert!(within(odd.ended).await.unwrap().contains("171"), "BAD_MESSAGE");
     }
     for (role, kind) in
@@ -134,7 +132,7 @@ async fn odd_words_between_groups_change_nothing() {
     {
         let odd = dial(role).await;
         odd.link.notice(kind, &[], &[]).unwrap();
-        assert!(within(odd.ended).await.unwrap().contains("171"), "{kind:?} is not for {role:?} to say");
+        assert!(within(odd.ended).await.unwrap().contains("171"), "{role:?} must not send {kind:?}");
     }
     assert_eq!(*first.slots().borrow(), Some(Slots::all()));
 }

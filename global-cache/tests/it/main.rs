@@ -1,9 +1,10 @@
-//! The arbiter over real sockets on loopback: logging in, handing over, coming back, bad words, what operators ask, stopping.
+//! Tests of the global cache over loopback sockets: login, handover, reconnects, invalid messages, queries
+//! and shutdown.
 #![allow(clippy::unwrap_used, reason = "a test that can't go on fails")]
 
-mod asking;
 mod groups;
 mod handing;
+mod queries;
+mod raft;
 mod refusing;
-mod several;
 mod world;

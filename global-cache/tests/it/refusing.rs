@@ -1,4 +1,4 @@
-//! What is not granted, and who is not let in.
+//! Denied acquires and refused logins.
 
 use net::calls::CallError;
 use wire::cache::{self, message, mode};
@@ -15,7 +15,7 @@ fn refused(result: Result<message::Welcome, CallError>) -> &'static Code {
 
 /// Holds: BI-081.
 #[tokio::test]
-async fn whoever_has_not_logged_in_is_told_so() {
+async fn requests_before_login_are_rejected() {
     let arbiter = arbiter(&config()).await;
     for words in [cache::ACQUIRE, cache::RENEW, cache::REDUCED] {
         let provider = Provider::dial(&arbiter, "game-1", 1).await;
@@ -29,7 +29,7 @@ async fn whoever_has_not_logged_in_is_told_so() {
 
 /// Holds: BI-085.
 #[tokio::test]
-async fn what_can_not_be_read_ends_the_connection_and_not_the_session() {
+async fn bad_message_closes_connection_but_not_session() {
     let arbiter = arbiter(&config()).await;
     let mut neighbour = Provider::join(&arbiter, "game-2", 2).await;
     let long = [&[0; 17][..], &2_000u16.to_le_bytes(), &[7; 2_000]].concat();
@@ -54,7 +54,7 @@ async fn what_can_not_be_read_ends_the_connection_and_not_the_session() {
 
 /// Holds: BI-084, BI-086, BI-089.
 #[tokio::test]
-async fn a_request_beyond_what_may_be_is_denied_by_its_number() {
+async fn invalid_acquire_is_denied_with_its_code() {
     let arbiter = arbiter(&global_cache::Config { held_max: 2, ..config() }).await;
     let mut a = Provider::join(&arbiter, "game-1", 1).await;
     let mut b = Provider::join(&arbiter, "game-2", 2).await;
@@ -71,7 +71,7 @@ async fn a_request_beyond_what_may_be_is_denied_by_its_number() {
 
 /// Holds: BI-083.
 #[tokio::test]
-async fn an_earlier_start_and_another_storage_get_no_session() {
+async fn stale_epoch_or_other_storage_is_refused() {
     let arbiter = arbiter(&config()).await;
     let storage = |id: u8| vec![message::Storage { backend: "main".into(), id: vec![id; 16].into() }];
     let first = Provider::dial(&arbiter, "game-1", 5).await;
@@ -85,9 +85,8 @@ async fn an_earlier_start_and_another_storage_get_no_session() {
     assert!(odd.login(vec![message::Storage { backend: "main".into(), id }]).await.is_err());
 }
 
-/// What a login may leave behind is bounded.
 #[tokio::test]
-async fn a_login_that_names_too_much_gets_no_session() {
+async fn oversized_login_is_refused() {
     let arbiter = arbiter(&config()).await;
     let storages = |count: usize, name: usize| {
         let storage = |n: usize| message::Storage { backend: "b".repeat(name), id: vec![n as u8; 16].into() };

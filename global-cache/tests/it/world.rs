@@ -1,4 +1,4 @@
-//! An arbiter, and providers that say what a test wants them to say.
+//! Test helpers: a global cache and scripted providers.
 
 use std::time::Duration;
 
@@ -6,20 +6,20 @@ use base::{Epoch, Generation, NodeId, RequestId};
 use global_cache::Config;
 use global_cache::server::{self, Env, Server};
 use net::calls::CallError;
-use net::hello::{self, Ours, Proof, Role};
+use net::hello::{self, LocalIdentity, Proof, Role};
 use net::link::{Closed, Handler, Link};
 use net::{Security, Tcp, outbox};
 use node::config::Time;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
-use wire::cache::{self, Ask, Deny, Grant, Reduce, Reduced, message, mode};
+use wire::cache::{self, Acquire, Deny, Grant, Reduce, Reduced, message, mode};
 use wire::node::{Frame, Owned};
 
-/// Whatever takes longer has failed.
-pub const PATIENCE: Duration = Duration::from_secs(10);
+/// The timeout of every step.
+pub const TIMEOUT: Duration = Duration::from_secs(10);
 
 pub async fn within<F: Future>(future: F) -> F::Output {
-    tokio::time::timeout(PATIENCE, future).await.expect("it takes too long")
+    tokio::time::timeout(TIMEOUT, future).await.expect("it takes too long")
 }
 
 /// Any port, no grace.
@@ -44,14 +44,14 @@ struct Inbound(mpsc::Sender<Owned>);
 
 impl Handler for Inbound {
     fn frame(&mut self, frame: Frame<'_>) -> Result<(), Closed> {
-        self.0.try_send(frame.into()).expect("a test reads what it is told");
+        self.0.try_send(frame.into()).expect("the test must read its messages");
         Ok(())
     }
 }
 
-/// What an arbiter says.
+/// A message from the global cache.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Word {
+pub enum Received {
     Grant(Grant, Vec<message::Eviction>),
     Deny(Deny),
     Reduce(Reduce),
@@ -59,7 +59,7 @@ pub enum Word {
 }
 
 impl Provider {
-    /// Says hello and no more.
+    /// Connects without logging in.
     pub async fn dial(arbiter: &Server, node: &str, epoch: u64) -> Self {
         Self::dial_as(Role::Provider, arbiter, node, epoch).await
     }
@@ -67,7 +67,7 @@ impl Provider {
     pub async fn dial_as(role: Role, arbiter: &Server, node: &str, epoch: u64) -> Self {
         let mut stream = Tcp::dial(&arbiter.addr.to_string()).await.unwrap();
         let (cluster, node) = ("test".to_owned(), NodeId::new(node).unwrap());
-        let ours = Ours { cluster, node, role, epoch: Epoch(epoch), worker: 0 };
+        let ours = LocalIdentity { cluster, node, role, epoch: Epoch(epoch), worker: 0 };
         let proof = Proof::Loopback(arbiter.addr);
         let peer = within(hello::offer(&mut stream, &proof, &ours, &[Role::Arbiter])).await.unwrap();
         let (mut read, write) = tokio::io::split(stream);
@@ -82,10 +82,10 @@ impl Provider {
     }
 
     pub async fn login(&self, storages: Vec<message::Storage>) -> Result<message::Welcome, CallError> {
-        self.link.call(cache::LOGIN, &message::Login { storages }, PATIENCE).await
+        self.link.call(cache::LOGIN, &message::Login { storages }, TIMEOUT).await
     }
 
-    /// One that has logged in.
+    /// Connects and logs in.
     pub async fn join(arbiter: &Server, node: &str, epoch: u64) -> Self {
         let provider = Self::dial(arbiter, node, epoch).await;
         provider.login(Vec::new()).await.unwrap();
@@ -94,7 +94,7 @@ impl Provider {
 
     pub fn ask(&self, request: u64, want: u8, have: u64, key: &[u8]) {
         let mut body = Vec::new();
-        Ask { request: RequestId(request), want, have, key }.encode(&mut body);
+        Acquire { request: RequestId(request), want, have, key }.encode(&mut body);
         self.link.notice(cache::ACQUIRE, &[], &body).unwrap();
     }
 
@@ -103,40 +103,40 @@ impl Provider {
         self.link.notice(cache::REDUCED, &head, &[]).unwrap();
     }
 
-    pub async fn word(&mut self) -> Word {
-        let frame = within(self.words.recv()).await.expect("the arbiter goes on");
+    pub async fn recv(&mut self) -> Received {
+        let frame = within(self.words.recv()).await.expect("the connection is open");
         match frame.meta.kind {
             cache::GRANT => {
                 let evictions = <message::Evictions as prost::Message>::decode(frame.body).unwrap();
-                Word::Grant(Grant::decode(&frame.head).unwrap(), evictions.evictions)
+                Received::Grant(Grant::decode(&frame.head).unwrap(), evictions.evictions)
             }
-            cache::DENY => Word::Deny(Deny::decode(&frame.head).unwrap()),
-            cache::REDUCE => Word::Reduce(Reduce::decode(&frame.head).unwrap()),
+            cache::DENY => Received::Deny(Deny::decode(&frame.head).unwrap()),
+            cache::REDUCE => Received::Reduce(Reduce::decode(&frame.head).unwrap()),
             cache::REASSERTED => {
                 let mut held = None;
                 cache::held(&frame.body, |one| held = Some(one)).unwrap();
-                Word::Held(held.unwrap())
+                Received::Held(held.unwrap())
             }
             kind => panic!("{kind:?}"),
         }
     }
 
     pub async fn granted(&mut self) -> Grant {
-        match self.word().await {
-            Word::Grant(grant, _) => grant,
+        match self.recv().await {
+            Received::Grant(grant, _) => grant,
             other => panic!("{other:?}"),
         }
     }
 
-    /// Why it is granted nothing.
+    /// Waits for a denial, and returns its request ID and code.
     pub async fn denied(&mut self) -> (u64, &'static str) {
-        match self.word().await {
-            Word::Deny(deny) => (deny.request, wire::Code::find(deny.code).unwrap().name),
+        match self.recv().await {
+            Received::Deny(deny) => (deny.request, wire::Code::find(deny.code).unwrap().name),
             other => panic!("{other:?}"),
         }
     }
 
-    /// Asks for a record to change it, and is granted it.
+    /// Acquires a record in Modify and waits for the grant.
     pub async fn modify(&mut self, request: u64, key: &[u8]) -> Grant {
         self.ask(request, mode::MODIFY, 0, key);
         self.granted().await

@@ -27,7 +27,7 @@ use wire::node::Frame;
 use wire::raft as message;
 
 use super::admit::{Known, Refused};
-use super::answer;
+use super::handlers;
 use super::receive::Receiver;
 use super::view::View;
 use crate::disk_space::DiskSpace;

@@ -1,4 +1,4 @@
-//! Records are asked for, granted, reduced and handed over.
+//! Acquire, grant and Reduce.
 
 use expect_test::expect;
 
@@ -6,7 +6,7 @@ use super::{check, check_with, settings};
 
 /// Holds: Z-49, I6.
 #[test]
-fn readers_read_together_and_the_last_one_may_change() {
+fn share_is_shared_and_sole_holder_upgrades() {
     check(
         "A login
          B login
@@ -44,7 +44,7 @@ fn readers_read_together_and_the_last_one_may_change() {
 
 /// Holds: Z-48, Z-50, Z-51, I7, I8.
 #[test]
-fn a_writer_hands_over_after_it_has_reduced() {
+fn modify_is_granted_after_reduce() {
     check(
         "A login
          B login
@@ -81,11 +81,11 @@ fn a_writer_hands_over_after_it_has_reduced() {
     );
 }
 
-/// Whoever changes a record next waits for all who read it, also for one that asks for the same.
+/// An upgrade waits for all Share holders, including one that is upgrading too.
 ///
 /// Holds: Z-55.
 #[test]
-fn two_readers_that_both_want_to_change_end_in_order() {
+fn concurrent_upgrades_are_served_in_order() {
     check(
         "A login
          B login
@@ -124,7 +124,7 @@ fn two_readers_that_both_want_to_change_end_in_order() {
 
 /// Holds: I5, Z-54, Z-53, BI-087, BI-088.
 #[test]
-fn what_is_late_or_doubled_changes_nothing() {
+fn late_or_duplicate_messages_are_ignored() {
     check(
         "A login
          B login
@@ -186,7 +186,7 @@ fn what_is_late_or_doubled_changes_nothing() {
 
 /// Holds: I10, A22, A23.
 #[test]
-fn a_holder_that_does_not_answer_costs_the_requester_three_seconds_and_nobody_else() {
+fn unresponsive_holder_delays_only_its_waiters() {
     check(
         "A login
          B login
@@ -244,7 +244,7 @@ fn a_holder_that_does_not_answer_costs_the_requester_three_seconds_and_nobody_el
 
 /// Holds: BI-084, BI-086, BI-089.
 #[test]
-fn bounds_are_held_and_named() {
+fn limits_are_enforced_with_distinct_denials() {
     check(
         "A login
          B login
@@ -299,7 +299,7 @@ fn bounds_are_held_and_named() {
 }
 
 #[test]
-fn as_many_records_are_waited_for_as_may_be() {
+fn contended_records_are_limited() {
     check_with(
         super::Settings { ops_max: 1, ..settings() },
         "A login
@@ -323,7 +323,7 @@ fn as_many_records_are_waited_for_as_may_be() {
     );
 }
 
-/// Also for who waited when it had room, and for whom what it holds is raised.
+/// The quota applies to a request that was queued within it, but not to an upgrade.
 ///
 /// Holds: BI-086.
 #[test]

@@ -1,21 +1,21 @@
-//! What an arbiter has saved, as a store of keys and values has it.
+//! A model of the replicated key-value state.
 
 use std::collections::BTreeMap;
 
 use super::*;
 
 #[derive(Debug, Default)]
-pub struct Kept {
+pub struct SavedState {
     single: BTreeMap<u8, Save>,
     sessions: BTreeMap<u64, Save>,
     evicted: BTreeMap<Option<NodeId>, Save>,
     slots: BTreeMap<u8, Save>,
     pub holds: BTreeMap<(Key, u64), Save>,
-    /// How often something was saved.
+    /// The number of saves.
     pub count: usize,
 }
 
-impl Kept {
+impl SavedState {
     pub fn keep(&mut self, save: Save) {
         self.count += 1;
         match &save {
@@ -32,7 +32,7 @@ impl Kept {
         }
     }
 
-    /// In the order in which an arbiter takes it over.
+    /// All saves in restore order.
     pub fn all(&self) -> Vec<Save> {
         let first = self.single.values().chain(self.sessions.values()).chain(self.evicted.values());
         first.chain(self.holds.values()).chain(self.slots.values()).cloned().collect()

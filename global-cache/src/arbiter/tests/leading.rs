@@ -1,22 +1,22 @@
-//! An arbiter that goes on for another one.
+//! Failover: a new leader restores the saved state.
 
-use super::kept::Kept;
+use super::kept::SavedState;
 use super::*;
 
-/// One after another, each with what the one before has saved.
-struct Leads {
+/// A succession of leaders, each restored from its predecessor's saves.
+struct Leaders {
     settings: Settings,
     arbiter: Arbiter,
-    kept: Kept,
+    kept: SavedState,
     now: Mono,
     conns: u64,
 }
 
-impl Leads {
+impl Leaders {
     fn new(saves: Saves) -> Self {
         let settings = Settings { saves, ..settings() };
         let arbiter = Arbiter::new(settings, Mono::ZERO);
-        Self { settings, arbiter, kept: Kept::default(), now: Mono::ZERO, conns: 0 }
+        Self { settings, arbiter, kept: SavedState::default(), now: Mono::ZERO, conns: 0 }
     }
 
     fn next(&mut self) {
@@ -26,7 +26,7 @@ impl Leads {
         self.arbiter.check();
     }
 
-    /// What it says, without what it saves.
+    /// Steps and returns the actions other than saves.
     fn step(&mut self, event: Event) -> Vec<Action> {
         let mut actions = Vec::new();
         self.arbiter.step(self.now, event, &mut actions);
@@ -44,22 +44,22 @@ impl Leads {
     fn login(&mut self, who: &str) -> (SessionId, Fence, bool) {
         self.conns += 1;
         let (conn, node) = (Generation(self.conns), NodeId::new(who).unwrap());
-        let said = self.step(Event::Login { conn, node, epoch: Epoch(1), storages: Vec::new() });
+        let actions = self.step(Event::Login { conn, node, epoch: Epoch(1), storages: Vec::new() });
         let welcome = |action: &Action| match action {
             Action::Welcome { session, fence, fresh, .. } => Some((*session, *fence, *fresh)),
             _ => None,
         };
-        said.iter().find_map(welcome).unwrap_or_else(|| panic!("{said:?}"))
+        actions.iter().find_map(welcome).unwrap_or_else(|| panic!("{actions:?}"))
     }
 
     fn ask(&mut self, session: SessionId, number: u64, want: Mode, have: Option<Seq>) -> Vec<Action> {
         self.step(Event::Acquire {
             session,
-            ask: Ask { request: RequestId(1), key: key(number), want, have },
+            ask: AcquireRequest { request: RequestId(1), key: key(number), want, have },
         })
     }
 
-    /// The grant of a record that nobody stands in the way of.
+    /// Acquires an uncontended record in Modify.
     fn modify(&mut self, session: SessionId, number: u64) -> Grant {
         match &self.ask(session, number, Mode::Modify, None)[..] {
             [Action::Grant { grant, .. }] => grant.clone(),
@@ -68,12 +68,12 @@ impl Leads {
     }
 
     fn wait(&mut self, ms: u64) -> Vec<Action> {
-        let mut said = Vec::new();
+        let mut actions = Vec::new();
         for _ in 0..ms / 50 {
             self.now += Span::millis(50);
-            said.extend(self.step(Event::Tick));
+            actions.extend(self.step(Event::Tick));
         }
-        said
+        actions
     }
 
     fn who(&self, number: u64) -> usize {
@@ -83,8 +83,8 @@ impl Leads {
 
 /// Holds: Z-62.
 #[test]
-fn the_next_one_knows_every_grant_and_gives_no_number_twice() {
-    let mut leads = Leads::new(Saves::Grants);
+fn failover_keeps_grants_and_reuses_no_seq() {
+    let mut leads = Leaders::new(Saves::Grants);
     let (a, fence, _) = leads.login("a");
     let held = leads.modify(a, 1);
     leads.modify(a, 2);
@@ -92,59 +92,55 @@ fn the_next_one_knows_every_grant_and_gives_no_number_twice() {
     leads.next();
     assert!(!leads.arbiter.status().warming);
     assert_eq!((leads.who(1), leads.who(2)), (1, 0));
-    assert_eq!(
-        leads.login("a"),
-        (a, fence, false),
-        "it goes on with its session, and writes under the same fence"
-    );
+    assert_eq!(leads.login("a"), (a, fence, false), "the session and its fencing token are unchanged");
     assert!(leads.modify(a, 3).seq > Seq(held.seq.0 + 1));
-    // Who wants what another has waits for him, as before.
+    // A conflicting acquire still waits for the holder.
     let (b, ..) = leads.login("b");
-    let said = leads.ask(b, 1, Mode::Share, None);
+    let actions = leads.ask(b, 1, Mode::Share, None);
     assert!(
-        matches!(said[..], [Action::Reduce { session, seq, .. }] if (session, seq) == (a, held.seq)),
-        "{said:?}"
+        matches!(actions[..], [Action::Reduce { session, seq, .. }] if (session, seq) == (a, held.seq)),
+        "{actions:?}"
     );
     leads.step(Event::Reduced { session: a, key: key(1), seq: held.seq, to: Mode::Share, flushed: 44 });
     leads.next();
     let (c, ..) = leads.login("c");
-    let said = leads.ask(c, 1, Mode::Share, None);
-    assert!(matches!(&said[..], [Action::Grant { grant, .. }] if grant.version_min == 44), "{said:?}");
+    let actions = leads.ask(c, 1, Mode::Share, None);
+    assert!(matches!(&actions[..], [Action::Grant { grant, .. }] if grant.version_min == 44), "{actions:?}");
 }
 
-/// Nobody is evicted before his time, and who is gone at most once his time late, however often the lead changes.
+/// No session is evicted early, and a dead one is at most one eviction time late.
 ///
 /// Holds: Z-64, S8, A7, A8, D40.
 #[test]
-fn changes_of_the_lead_neither_shorten_a_lease_nor_renew_it_for_ever() {
+fn failovers_neither_shorten_nor_restart_leases() {
     for quiet in [0, 2_400, 2_600, 9_900] {
-        let mut leads = Leads::new(Saves::Grants);
+        let mut leads = Leaders::new(Saves::Grants);
         let (a, ..) = leads.login("a");
         leads.modify(a, 1);
         assert!(leads.wait(quiet).is_empty());
         leads.next();
         let rest = if quiet < 2_500 { 10_000 } else { 10_000 - quiet / 1_250 * 1_250 };
         assert!(leads.wait(rest - 100).is_empty(), "evicted early after {quiet} ms");
-        let said = leads.wait(200);
-        assert!(said.iter().any(|action| matches!(action, Action::Lost { .. })), "{quiet}: {said:?}");
+        let actions = leads.wait(200);
+        assert!(actions.iter().any(|action| matches!(action, Action::Lost { .. })), "{quiet}: {actions:?}");
     }
-    let mut leads = Leads::new(Saves::Grants);
+    let mut leads = Leaders::new(Saves::Grants);
     leads.login("a");
     let mut silent = 0;
     while leads.arbiter.status().sessions > 0 {
         leads.wait(3_000);
         silent += 3_000;
         leads.next();
-        assert!(silent <= 20_000, "it is never given up");
+        assert!(silent <= 20_000, "the session is never evicted");
     }
 }
 
-/// Who is heard of again after a silence that was saved has his whole time, also at the next one.
+/// The next leader grants the full eviction time too.
 ///
 /// Holds: Z-64.
 #[test]
-fn who_is_heard_of_again_has_his_whole_time() {
-    let mut leads = Leads::new(Saves::Grants);
+fn renewal_resets_the_saved_elapsed_lease() {
+    let mut leads = Leaders::new(Saves::Grants);
     let (a, ..) = leads.login("a");
     leads.wait(9_000);
     assert_eq!(leads.step(Event::Renew { session: a }), [Action::Renewed { session: a }]);
@@ -154,23 +150,23 @@ fn who_is_heard_of_again_has_his_whole_time() {
 
 /// Holds: I4, S7.
 #[test]
-fn without_saved_grants_the_next_one_opens_when_all_have_said_what_they_hold() {
-    let mut leads = Leads::new(Saves::Sessions);
+fn reclaim_mode_opens_once_all_have_reasserted() {
+    let mut leads = Leaders::new(Saves::Sessions);
     let ((a, first, _), (b, ..)) = (leads.login("a"), leads.login("b"));
     leads.modify(a, 1);
     leads.modify(b, 2);
     leads.next();
     let (a, fence, fresh) = leads.login("a");
     assert!(fresh && fence > first);
-    let said = leads.step(Event::Reassert { session: a, key: key(1), mode: Mode::Modify });
-    assert!(matches!(said[..], [Action::Reasserted { seq: Some(_), .. }]), "{said:?}");
+    let actions = leads.step(Event::Reassert { session: a, key: key(1), mode: Mode::Modify });
+    assert!(matches!(actions[..], [Action::Reasserted { seq: Some(_), .. }]), "{actions:?}");
     leads.step(Event::Settled { session: a });
-    let said = leads.ask(a, 2, Mode::Share, None);
+    let actions = leads.ask(a, 2, Mode::Share, None);
     assert!(
-        matches!(said[..], [Action::Deny { why: Denied::Warming, .. }]),
-        "b may still write it: {said:?}"
+        matches!(actions[..], [Action::Deny { why: Denied::Warming, .. }]),
+        "b may still write it: {actions:?}"
     );
-    // Nor does the next one forget for whom it has to wait.
+    // The next leader waits for the same sessions.
     leads.next();
     let (a, ..) = leads.login("a");
     leads.step(Event::Settled { session: a });
@@ -178,15 +174,15 @@ fn without_saved_grants_the_next_one_opens_when_all_have_said_what_they_hold() {
     let (b, ..) = leads.login("b");
     leads.step(Event::Settled { session: b });
     assert!(!leads.arbiter.status().warming);
-    let said = leads.ask(a, 2, Mode::Share, None);
-    let [Action::Grant { grant, .. }] = &said[..] else { panic!("{said:?}") };
+    let actions = leads.ask(a, 2, Mode::Share, None);
+    let [Action::Grant { grant, .. }] = &actions[..] else { panic!("{actions:?}") };
     assert_eq!(grant.evicted, [Evicted { node: None, below: Fence::new(leads.settings.epoch, 0) }]);
 }
 
 /// Holds: I4.
 #[test]
-fn who_does_not_come_back_is_waited_for_as_long_as_he_may_write() {
-    let mut leads = Leads::new(Saves::Sessions);
+fn absent_session_is_awaited_until_eviction() {
+    let mut leads = Leaders::new(Saves::Sessions);
     leads.login("a");
     leads.login("gone");
     leads.next();
@@ -201,18 +197,22 @@ fn who_does_not_come_back_is_waited_for_as_long_as_he_may_write() {
     assert!(!leads.arbiter.status().warming);
 }
 
-/// What the earlier start held is free at once, and is taken out of the facts little by little.
+/// The old incarnation's grants are freed at once and removed from the saved state gradually.
 ///
 /// Holds: S17, A29, A70, Z-61.
 #[test]
-fn a_new_start_writes_as_little_down_after_many_records_as_after_one() {
+fn relogin_saves_do_not_grow_with_held_records() {
     let saved_by_login = |held: u64| {
-        let mut leads = Leads::new(Saves::Grants);
+        let mut leads = Leaders::new(Saves::Grants);
         leads.settings.held_max = usize::MAX;
         leads.next();
         let (session, ..) = leads.login("a");
-        let ask =
-            |number| Ask { request: RequestId(number), key: key(number), want: Mode::Modify, have: None };
+        let ask = |number| AcquireRequest {
+            request: RequestId(number),
+            key: key(number),
+            want: Mode::Modify,
+            have: None,
+        };
         leads.step(Event::AcquireMany { session, asks: (0..held).map(ask).collect() });
         leads.next();
         let (before, node) = (leads.kept.count, NodeId::new("a").unwrap());
@@ -230,8 +230,8 @@ fn a_new_start_writes_as_little_down_after_many_records_as_after_one() {
 
 /// Holds: I5, Z-62.
 #[test]
-fn sessions_from_before_and_after_a_change_of_the_lead_write_under_one_epoch() {
-    let mut leads = Leads::new(Saves::Grants);
+fn sessions_share_one_epoch_across_failover() {
+    let mut leads = Leaders::new(Saves::Grants);
     let (_, before, _) = leads.login("a");
     leads.next();
     assert_eq!(leads.login("b").1, before.next());

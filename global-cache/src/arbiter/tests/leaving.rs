@@ -1,4 +1,4 @@
-//! Sessions end: with a goodbye, by silence, or replaced by a later start.
+//! Sessions end by logout, lease expiry or a newer incarnation.
 
 use expect_test::expect;
 
@@ -6,7 +6,7 @@ use super::{check, check_with, settings};
 
 /// Holds: Z-58, Z-61, C-08.
 #[test]
-fn the_silent_lose_everything_and_whoever_loads_next_hears_of_it() {
+fn expired_session_is_evicted_and_fenced() {
     check(
         "A login
          B login
@@ -56,7 +56,7 @@ fn the_silent_lose_everything_and_whoever_loads_next_hears_of_it() {
 
 /// Holds: Z-61, BI-082, BI-083, A32, A69.
 #[test]
-fn a_later_start_of_a_node_takes_its_place_and_an_earlier_one_does_not() {
+fn only_a_newer_incarnation_replaces_a_session() {
     check(
         "A login 5
          A modify 1
@@ -99,7 +99,7 @@ fn a_later_start_of_a_node_takes_its_place_and_an_earlier_one_does_not() {
 
 /// Holds: I12, A17.
 #[test]
-fn a_goodbye_frees_everything_and_names_nobody() {
+fn bye_frees_all_grants_without_fencing() {
     check(
         "A login
          B login
@@ -150,11 +150,11 @@ fn a_goodbye_frees_everything_and_names_nobody() {
     );
 }
 
-/// Who waits may end, and so may whom it waits for.
+/// Both waiters and holders may end their sessions.
 ///
 /// Holds: I10, A26, A72.
 #[test]
-fn an_end_at_each_moment_leaves_nobody_waiting() {
+fn ended_sessions_leave_no_waiter_blocked() {
     check(
         "A login
          B login
@@ -246,7 +246,7 @@ fn a_slot_is_used_again_after_a_sweep() {
     );
 }
 
-/// Two folders on two machines are not one store.
+/// Two directories on two machines are different storages.
 #[test]
 fn a_second_storage_of_the_same_name_is_refused() {
     check(
@@ -273,12 +273,11 @@ fn a_second_storage_of_the_same_name_is_refused() {
     );
 }
 
-/// Who was evicted while it could change a record may have removed it, and versions of a new one begin again: the next
-/// holder is not told to wait for a version that never comes.
+/// An evicted Modify holder may have removed the record, so the next holder must not wait for an old version.
 ///
 /// Holds: I8.
 #[test]
-fn what_the_evicted_had_written_before_is_no_bound() {
+fn evicted_modify_holder_resets_version_min() {
     check(
         "A login
          B login
@@ -313,12 +312,11 @@ fn what_the_evicted_had_written_before_is_no_bound() {
     );
 }
 
-/// Who asks again for what it has let go of, by a word that was lost, gets a grant of another number: the same word said
-/// again takes nothing from it.
+/// The provider's release was lost, and its retransmission must not affect the new grant.
 ///
 /// Holds: I2, I5, Z-53, Z-54.
 #[test]
-fn what_is_granted_again_has_another_number() {
+fn repeated_grant_gets_a_new_seq() {
     check(
         "A login
          B login
@@ -358,10 +356,10 @@ fn what_is_granted_again_has_another_number() {
     );
 }
 
-/// B removes the record and lets go of it by a word that is lost: version 5 is in no storage any more.
+/// B removes the record and its release is lost, so version 5 no longer exists.
 /// Holds: I8.
 #[test]
-fn who_could_change_a_record_is_told_no_version_from_before() {
+fn modify_holder_gets_no_outdated_version_min() {
     check(
         "A login
          B login

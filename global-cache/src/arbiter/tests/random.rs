@@ -1,10 +1,10 @@
-//! Random histories: what providers believe never contradicts, whatever is lost, doubled or late.
+//! Random histories: providers' grants never conflict, whichever messages are lost, duplicated or late.
 
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
 
-use super::kept::Kept;
+use super::kept::SavedState;
 use super::*;
 
 #[derive(Debug, Clone)]
@@ -14,12 +14,12 @@ enum Step {
         key: u64,
         modify: bool,
     },
-    /// Delivers the oldest word to this provider; `keep`: and leaves it there to come again.
-    Hear {
+    /// Delivers this provider's oldest message. With `keep`, it will be delivered again.
+    Deliver {
         who: usize,
         keep: bool,
     },
-    /// Loses it.
+    /// Drops that message.
     Lose {
         who: usize,
     },
@@ -27,7 +27,7 @@ enum Step {
         who: usize,
         key: u64,
     },
-    /// A stale word about an earlier grant.
+    /// A stale message about an earlier grant.
     Stale {
         who: usize,
         key: u64,
@@ -41,7 +41,7 @@ enum Step {
         who: usize,
     },
     Wait(u64),
-    /// Another arbiter goes on with what this one has saved.
+    /// A failover.
     Lead,
 }
 
@@ -50,7 +50,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
     let key = 0..2u64;
     let step = prop_oneof![
         6 => (who.clone(), key.clone(), any::<bool>()).prop_map(|(who, key, modify)| Step::Acquire { who, key, modify }),
-        8 => (who.clone(), prop::bool::weighted(0.1)).prop_map(|(who, keep)| Step::Hear { who, keep }),
+        8 => (who.clone(), prop::bool::weighted(0.1)).prop_map(|(who, keep)| Step::Deliver { who, keep }),
         1 => who.clone().prop_map(|who| Step::Lose { who }),
         2 => (who.clone(), key.clone()).prop_map(|(who, key)| Step::Release { who, key }),
         2 => (who.clone(), key, 1..4u64).prop_map(|(who, key, back)| Step::Stale { who, key, back }),
@@ -62,13 +62,13 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
     prop::collection::vec(step, 0..120)
 }
 
-/// A provider as simple as can be: it believes each grant it hears and obeys each Reduce at once.
+/// A minimal provider: it accepts every grant and reduces at once.
 #[derive(Debug, Default)]
 struct Provider {
     session: Option<SessionId>,
     epoch: u64,
     sent: Mono,
-    believes: BTreeMap<u64, (Mode, Seq)>,
+    grants: BTreeMap<u64, (Mode, Seq)>,
     inbox: Vec<Action>,
     requests: u64,
     open: BTreeMap<u64, Mono>,
@@ -77,7 +77,7 @@ struct Provider {
 struct World {
     arbiter: Arbiter,
     settings: Settings,
-    kept: Kept,
+    kept: SavedState,
     now: Mono,
     providers: Vec<Provider>,
     conns: u64,
@@ -86,7 +86,8 @@ struct World {
 impl World {
     fn new(saves: Saves) -> Self {
         let settings = Settings { waiting_max: 8, sessions_max: 200, saves, ..settings() };
-        let (arbiter, providers, kept) = (Arbiter::new(settings, Mono::ZERO), Vec::new(), Kept::default());
+        let (arbiter, providers, kept) =
+            (Arbiter::new(settings, Mono::ZERO), Vec::new(), SavedState::default());
         let mut world = Self { arbiter, settings, kept, now: Mono::ZERO, providers, conns: 0 };
         for who in 0..3 {
             world.providers.push(Provider { epoch: 1, ..Provider::default() });
@@ -122,7 +123,7 @@ impl World {
                     let provider = &mut self.providers[login.unwrap()];
                     provider.sent = self.now;
                     if *fresh {
-                        // What was believed before is void for who logs in anew.
+                        // A fresh session voids all grants.
                         let (epoch, requests) = (provider.epoch, provider.requests);
                         *provider = Provider { epoch, requests, sent: self.now, ..Provider::default() };
                     }
@@ -147,19 +148,19 @@ impl World {
         }
     }
 
-    fn hear(&mut self, who: usize, action: Action) {
+    fn deliver(&mut self, who: usize, action: Action) {
         let provider = &mut self.providers[who];
         match action {
             Action::Grant { session, grant, .. } if provider.session == Some(session) => {
-                let known = provider.believes.entry(grant.key.0 as u64).or_insert((Mode::Invalid, Seq(0)));
-                // A grant that is not newer than what it knows says nothing.
+                let known = provider.grants.entry(grant.key.0 as u64).or_insert((Mode::Invalid, Seq(0)));
+                // Ignore stale grants.
                 if grant.seq > known.1 {
                     *known = (grant.mode, grant.seq);
                 }
             }
             Action::Reduce { session, key, seq, to, .. } if provider.session == Some(session) => {
-                let known = provider.believes.entry(key.0 as u64).or_insert((Mode::Invalid, Seq(0)));
-                // One that it has not heard of yet counts as had and given up.
+                let known = provider.grants.entry(key.0 as u64).or_insert((Mode::Invalid, Seq(0)));
+                // A grant that has not arrived yet counts as received and reduced.
                 if seq >= known.1 {
                     *known = (to.min(if seq == known.1 { known.0 } else { to }), seq);
                     self.step(Event::Reduced { session, key, seq, to, flushed: 0 });
@@ -167,7 +168,7 @@ impl World {
             }
             Action::Lost { session } if provider.session == Some(session) => {
                 provider.session = None;
-                provider.believes.clear();
+                provider.grants.clear();
             }
             _ => {}
         }
@@ -179,21 +180,21 @@ impl World {
         provider.requests += 1;
         provider.open.insert(provider.requests, self.now);
         let want = if modify { Mode::Modify } else { Mode::Share };
-        let have = provider.believes.get(&number).filter(|known| known.0 > Mode::Invalid).map(|k| k.1);
+        let have = provider.grants.get(&number).filter(|known| known.0 > Mode::Invalid).map(|k| k.1);
         let request = RequestId(provider.requests);
-        self.step(Event::Acquire { session, ask: Ask { request, key: key(number), want, have } });
+        self.step(Event::Acquire { session, ask: AcquireRequest { request, key: key(number), want, have } });
     }
 
     fn play(&mut self, step: &Step) {
         match *step {
             Step::Acquire { who, key, modify } => self.acquire(who, key, modify),
-            Step::Hear { who, keep } => {
+            Step::Deliver { who, keep } => {
                 let inbox = &mut self.providers[who].inbox;
                 if inbox.is_empty() {
                     return;
                 }
                 let action = if keep { inbox[0].clone() } else { inbox.remove(0) };
-                self.hear(who, action);
+                self.deliver(who, action);
             }
             Step::Lose { who } => {
                 let inbox = &mut self.providers[who].inbox;
@@ -203,7 +204,7 @@ impl World {
             }
             Step::Release { who, key: number } => {
                 let provider = &mut self.providers[who];
-                let (Some(session), Some(known)) = (provider.session, provider.believes.get_mut(&number))
+                let (Some(session), Some(known)) = (provider.session, provider.grants.get_mut(&number))
                 else {
                     return;
                 };
@@ -215,7 +216,7 @@ impl World {
             }
             Step::Stale { who, key: number, back } => {
                 let provider = &self.providers[who];
-                let (Some(session), Some(known)) = (provider.session, provider.believes.get(&number)) else {
+                let (Some(session), Some(known)) = (provider.session, provider.grants.get(&number)) else {
                     return;
                 };
                 let seq = Seq(known.1.0.saturating_sub(back));
@@ -228,12 +229,12 @@ impl World {
             }
             Step::Bye { who } => {
                 if let Some(session) = self.providers[who].session.take() {
-                    self.providers[who].believes.clear();
+                    self.providers[who].grants.clear();
                     self.step(Event::Bye { session });
                     self.login(who);
                 }
             }
-            // One that saves nothing has nobody who goes on with it.
+            // Memory mode has no failover.
             Step::Lead if self.settings.saves == Saves::Nothing => {}
             Step::Lead => self.lead(),
             Step::Wait(ms) => {
@@ -250,7 +251,7 @@ impl World {
         }
     }
 
-    /// Whoever was let in comes back to the next arbiter, without the words that were on their way.
+    /// Fails over: all providers reconnect, and messages in flight are lost.
     fn lead(&mut self) {
         self.settings.epoch = self.settings.epoch.next();
         self.arbiter = Arbiter::new(self.settings, self.now);
@@ -263,14 +264,14 @@ impl World {
         }
     }
 
-    /// Whoever may change a record is alone with it.
+    /// Checks that Modify is exclusive and that no request is overdue.
     fn agree(&self) -> Result<(), TestCaseError> {
         for number in 0..2 {
             let holds = |provider: &&Provider| {
-                provider.believes.get(&number).is_some_and(|known| known.0 > Mode::Invalid)
+                provider.grants.get(&number).is_some_and(|known| known.0 > Mode::Invalid)
             };
             let holders: Vec<Mode> =
-                self.providers.iter().filter(holds).map(|provider| provider.believes[&number].0).collect();
+                self.providers.iter().filter(holds).map(|provider| provider.grants[&number].0).collect();
             let modify = holders.contains(&Mode::Modify);
             prop_assert!(!modify || holders.len() == 1, "record {number} is held as {holders:?}");
         }
@@ -290,7 +291,7 @@ fn play(saves: Saves, steps: &[Step]) -> Result<(), TestCaseError> {
         world.play(step);
         world.agree()?;
     }
-    // Everything comes to rest, and what nobody holds is forgotten.
+    // Quiesce, and check that unheld records are removed.
     for who in 0..3 {
         world.play(&Step::Bye { who });
     }
@@ -303,13 +304,13 @@ fn play(saves: Saves, steps: &[Step]) -> Result<(), TestCaseError> {
 proptest! {
     /// Holds: Z-48, Z-54, I1, I2, I5, I10, I12, A25, A30.
     #[test]
-    fn providers_never_hold_what_excludes_each_other(steps in steps()) {
+    fn grants_never_conflict(steps in steps()) {
         play(Saves::Nothing, &steps)?;
     }
 
     /// Holds: Z-62.
     #[test]
-    fn nor_when_one_arbiter_goes_on_for_another(steps in steps()) {
+    fn grants_never_conflict_across_failovers(steps in steps()) {
         play(Saves::Grants, &steps)?;
     }
 }

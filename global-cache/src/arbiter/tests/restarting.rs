@@ -1,4 +1,4 @@
-//! An arbiter that has just started.
+//! The grace period after a start.
 
 use base::Span;
 use expect_test::expect;
@@ -7,7 +7,7 @@ use super::{Settings, check_with, settings};
 
 /// Holds: I4.
 #[test]
-fn after_a_start_nothing_is_granted_before_the_grace_is_over() {
+fn nothing_is_granted_during_the_grace_period() {
     check_with(
         Settings { grace: Span::secs(10), ..settings() },
         "A login
@@ -61,11 +61,11 @@ fn after_a_start_nothing_is_granted_before_the_grace_is_over() {
     );
 }
 
-/// The start before has lost what it said, and a start holds no more than it may.
+/// An earlier incarnation's reasserts are void, and the quota applies.
 ///
 /// Holds: BI-086, Z-61.
 #[test]
-fn what_is_reasserted_is_bounded_and_no_dead_start_stands_in_its_way() {
+fn reassert_obeys_quota_and_ignores_dead_sessions() {
     check_with(
         Settings { grace: Span::secs(10), held_max: 2, ..settings() },
         "A login 1

@@ -1,4 +1,4 @@
-//! A further group learns from the first which sessions go on.
+//! An additional shard polls the first shard for live sessions.
 
 use std::convert::Infallible;
 use std::rc::Rc;
@@ -7,14 +7,14 @@ use std::time::Duration;
 use net::NetIo;
 use wire::cache::{self, message};
 
-use super::leader::{AGAIN, Leader, NoAnswer};
+use super::leader::{Leader, NoAnswer, RETRY_DELAY};
 use crate::arbiter::Event;
 use crate::server::hub::Hub;
 
-/// How often it asks: what an evicted provider held is free so much later here than in the first group.
+/// The poll interval, which is how much later an evicted provider's grants are freed in this shard.
 const EVERY: Duration = Duration::from_millis(250);
 
-/// Asks for ever. Without an answer nobody's session ends, and what the dead hold stays theirs.
+/// Polls forever. While the polls fail, no session ends and no grant is freed.
 pub(super) async fn follow<N: NetIo>(hub: &Rc<Hub>, mut first: Leader<N>) -> Infallible {
     let mut silent = false;
     loop {
@@ -28,9 +28,9 @@ pub(super) async fn follow<N: NetIo>(hub: &Rc<Hub>, mut first: Leader<N>) -> Inf
             }
             Err(error) => {
                 if !std::mem::replace(&mut silent, true) && !matches!(error, NoAnswer::Gone(_)) {
-                    tracing::warn!(%error, "nobody says which providers' sessions go on; asking on");
+                    tracing::warn!(%error, "failed to fetch live provider sessions from the first shard; retrying");
                 }
-                AGAIN
+                RETRY_DELAY
             }
         };
         tokio::time::sleep(wait).await;

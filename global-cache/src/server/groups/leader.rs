@@ -1,4 +1,4 @@
-//! A way to whoever leads another group: dialled when it is needed, and found anew when it leads no more.
+//! A client for another shard's leader. It connects on demand and follows leader changes.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -15,32 +15,32 @@ use wire::code;
 use wire::hello::Refusal;
 use wire::node::{Frame, Kind};
 
-use super::Company;
+use super::ShardClients;
 
-/// How long a dial with its hellos may take, and an answer.
+/// Timeouts of connecting (including the handshake) and of a call.
 const DIAL_TIMEOUT: Duration = Duration::from_secs(1);
 const CALL_TIMEOUT: Duration = Duration::from_secs(2);
-/// Between two tries.
-pub(super) const AGAIN: Duration = Duration::from_millis(100);
+/// The delay between attempts.
+pub(super) const RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// Why there is no answer. Whether the call was heard is not known, except for `Nowhere` and `Refused`.
+/// Why a call failed. Except for `Nowhere` and `Refused`, it may have been executed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(super) enum NoAnswer {
-    #[error("no member of the group {0:?} is known")]
+    #[error("no member of shard {0:?} is known")]
     Nowhere(String),
-    #[error("the group {group:?} refuses: {}", .refusal.text)]
+    #[error("shard {group:?} rejected the request: {}", .refusal.text)]
     Refused { group: String, refusal: Refusal },
-    #[error("whoever leads the group {0:?} can't be reached")]
+    #[error("the leader of shard {0:?} is unreachable")]
     Gone(String),
 }
 
-/// See the module.
+/// A client for one shard's leader.
 pub(super) struct Leader<N> {
-    company: Company<N>,
+    shards: ShardClients<N>,
     group: String,
     open: Option<Open>,
-    /// Where one that does not lead has sent us.
-    sent_on: Option<String>,
+    /// The address to which a follower redirected us.
+    redirected_to: Option<String>,
     tries: usize,
 }
 
@@ -57,11 +57,11 @@ impl Drop for Open {
 }
 
 impl<N: NetIo> Leader<N> {
-    pub fn new(company: Company<N>, group: String) -> Self {
-        Self { company, group, open: None, sent_on: None, tries: 0 }
+    pub fn new(shards: ShardClients<N>, group: String) -> Self {
+        Self { shards, group, open: None, redirected_to: None, tries: 0 }
     }
 
-    /// One try, over the connection that there is or a new one. After an error the next one goes elsewhere.
+    /// Makes one attempt, connecting if needed. After an error, the next attempt uses another address.
     pub async fn call<A: Message + Default>(
         &mut self,
         kind: Kind,
@@ -76,7 +76,7 @@ impl<N: NetIo> Leader<N> {
                 match dialled.unwrap_or(Err(HelloError::Timeout)) {
                     Ok((stream, peer)) => serve(stream, peer),
                     Err(error) => {
-                        tracing::debug!(%address, %error, group = self.group, "an arbiter can't be reached");
+                        tracing::debug!(%address, %error, group = self.group, "failed to connect to a global cache node");
                         return Err(gone);
                     }
                 }
@@ -94,17 +94,17 @@ impl<N: NetIo> Leader<N> {
             Err(_) => {
                 let goodbye = open.goodbye.borrow_mut().take();
                 let leads = goodbye.filter(|goodbye| goodbye.code == code::NOT_LEADER.number);
-                self.sent_on = leads.map(|goodbye| goodbye.text).filter(|address| !address.is_empty());
+                self.redirected_to = leads.map(|goodbye| goodbye.text).filter(|address| !address.is_empty());
                 Err(gone)
             }
         }
     }
 
     fn address(&mut self) -> Result<String, NoAnswer> {
-        if let Some(address) = self.sent_on.take() {
+        if let Some(address) = self.redirected_to.take() {
             return Ok(address);
         }
-        let places = self.company.places.borrow();
+        let places = self.shards.places.borrow();
         let members = places.get(&self.group).filter(|members| !members.is_empty());
         let members = members.ok_or_else(|| NoAnswer::Nowhere(self.group.clone()))?;
         self.tries += 1;
@@ -112,7 +112,7 @@ impl<N: NetIo> Leader<N> {
     }
 
     async fn dial(&self, address: &str) -> Result<(Secured<N::Stream>, Peer), HelloError> {
-        let Company { net, security, ours, .. } = &self.company;
+        let ShardClients { net, security, ours, .. } = &self.shards;
         hello::dial(net, security, address, ours, Role::Arbiter).await
     }
 }
@@ -124,23 +124,23 @@ where
     let (mut read, write) = tokio::io::split(stream);
     let link = Link::new(peer, Generation(0), write);
     let (serving, goodbye) = (link.clone(), Rc::new(RefCell::new(None)));
-    let said = goodbye.clone();
+    let items = goodbye.clone();
     let task = tokio::task::spawn_local(async move {
-        // Whoever waits for an answer runs on this thread too, and so finds it.
-        let closed = link::serve(&serving, &mut read, &mut vec![0; 4_096], &mut Deaf).await;
+        // The caller runs on this thread too, so it sees the goodbye.
+        let closed = link::serve(&serving, &mut read, &mut vec![0; 4_096], &mut ResponsesOnly).await;
         if let Closed::Goodbye(refusal) = closed {
-            said.replace(Some(refusal));
+            items.replace(Some(refusal));
         }
     });
     Open { link, goodbye, serving: task.abort_handle() }
 }
 
-/// An arbiter answers others and tells them nothing by itself.
-struct Deaf;
+/// The handler of an outgoing connection, which expects only responses.
+struct ResponsesOnly;
 
-impl Handler for Deaf {
+impl Handler for ResponsesOnly {
     fn frame(&mut self, frame: Frame<'_>) -> Result<(), Closed> {
-        let text = format!("kind {} is not for another group", frame.meta.kind.0);
+        let text = format!("unexpected message kind {} from another shard", frame.meta.kind.0);
         Err(Closed::Refused { code: &code::BAD_MESSAGE, text })
     }
 }

@@ -1,56 +1,56 @@
-//! Several groups of arbiters, each with slots of its own: who they are, what they ask of each other, and how slots move.
+//! Sharding: discovery of other shards, calls between their leaders, and slot migration.
 
 mod follow;
-mod heard;
+mod inbound;
 mod leader;
 mod moves;
-mod parcel;
+mod transfer;
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::rc::Rc;
 
-use net::hello::Ours;
+use net::hello::LocalIdentity;
 use net::{NetIo, Security};
 use node::{Directory, Service, Services};
 use tokio::sync::watch;
 
 use super::SERVICE;
-use super::conn::Door;
+use super::conn::Admission;
 use super::hub::Hub;
 use crate::slots::{self, EXTRA_GROUP, FIRST, Slots};
-pub(super) use heard::Heard;
+pub(super) use inbound::ShardConnection;
 use leader::Leader;
-pub(super) use moves::Order;
+pub(super) use moves::MoveRequest;
 pub use moves::{Moved, NotMoved};
 
-/// Where the members of each group are found, by the groups' names.
+/// Member addresses by shard name.
 pub type Places = BTreeMap<String, Vec<String>>;
 
-/// How whoever leads speaks to the leaders of other groups.
+/// Creates clients for other shards' leaders.
 #[derive(Clone)]
-pub(super) struct Company<N> {
+pub(super) struct ShardClients<N> {
     pub net: N,
-    /// This node's group.
+    /// This node's shard.
     pub group: Rc<str>,
-    pub ours: Ours,
+    pub ours: LocalIdentity,
     pub security: Security,
     pub places: watch::Receiver<Places>,
 }
 
-/// What leading takes beside deciding, for as long as it lasts: sessions are followed, and slots moved.
-pub(super) async fn work<N: NetIo>(hub: &Rc<Hub>, company: &Company<N>) -> Infallible {
+/// A leader's background work: following the first shard's sessions and moving slots.
+pub(super) async fn work<N: NetIo>(hub: &Rc<Hub>, shards: &ShardClients<N>) -> Infallible {
     let following = async {
-        if *company.group != *FIRST {
-            match follow::follow(hub, company.leader(FIRST)).await {}
+        if *shards.group != *FIRST {
+            match follow::follow(hub, shards.leader(FIRST)).await {}
         }
     };
-    tokio::join!(following, moves::carry(hub, company)).1
+    tokio::join!(following, moves::carry(hub, shards)).1
 }
 
-impl<N: NetIo> Company<N> {
-    pub fn new(net: N, door: &Door, places: watch::Receiver<Places>) -> Self {
-        let Door { ours, security, group, .. } = door.clone();
+impl<N: NetIo> ShardClients<N> {
+    pub fn new(net: N, admission: &Admission, places: watch::Receiver<Places>) -> Self {
+        let Admission { ours, security, group, .. } = admission.clone();
         Self { net, group, ours, security, places }
     }
 
@@ -59,7 +59,7 @@ impl<N: NetIo> Company<N> {
     }
 }
 
-/// Keeps up with where the groups' members are, and says in the directory which slots this member's group has while it leads.
+/// Tracks the members of all shards and, while leading, publishes this shard's slots in the service manager.
 pub(super) async fn meet(
     directory: Directory,
     group: String,
@@ -75,7 +75,10 @@ pub(super) async fn meet(
             changed
         });
         let has = slots.borrow_and_update().clone();
-        directory.register_part(slots::SERVICE, has.and_then(|has| told(&group, &has)).into_iter().collect());
+        directory.register_part(
+            slots::SERVICE,
+            has.and_then(|has| slots_service(&group, &has)).into_iter().collect(),
+        );
         tokio::select! {
             biased;
             changed = slots.changed() => if changed.is_err() { return },
@@ -84,7 +87,7 @@ pub(super) async fn meet(
     }
 }
 
-/// Where each group's members are.
+/// Groups the member addresses by shard.
 fn places(members: &Services) -> Places {
     let mut places = Places::new();
     for member in members.values().filter(|member| member.service.name == SERVICE) {
@@ -94,8 +97,8 @@ fn places(members: &Services) -> Places {
     places
 }
 
-/// Nothing, as long as there is nothing to say that nobody would assume.
-fn told(group: &str, has: &Slots) -> Option<Service> {
+/// The service entry for a shard's slots. `None` for the default, where it owns all of them.
+fn slots_service(group: &str, has: &Slots) -> Option<Service> {
     if *has == Slots::all() {
         return None;
     }

@@ -1,4 +1,4 @@
-//! Slots are moved one after another: each is away for as long as its own records take to travel.
+//! Moves slots one at a time, so that each is unavailable only during its own transfer.
 
 use std::convert::Infallible;
 use std::rc::Rc;
@@ -9,93 +9,94 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 use wire::cache::{self, message};
 
-use super::leader::{AGAIN, Leader, NoAnswer};
-use super::{Company, parcel};
+use super::leader::{Leader, NoAnswer, RETRY_DELAY};
+use super::{ShardClients, transfer};
 use crate::arbiter::Event;
 use crate::server::hub::Hub;
 
-/// How long another group may take to say that it would have them, before anything is done; and then to take each.
-const PATIENCE: Duration = Duration::from_secs(5);
+/// Timeout of the initial probe of the target shard, and of each transfer.
+const MOVE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// What an operator asks for.
+/// An operator's request to move slots.
 #[derive(Debug)]
-pub struct Order {
+pub struct MoveRequest {
     pub slots: Vec<u8>,
     pub to: String,
     pub answer: oneshot::Sender<Result<Moved, NotMoved>>,
 }
 
-/// What came of it.
+/// The result of a move.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Moved {
-    /// Slots that were moved. The others were elsewhere already.
+    /// The number of slots moved. The others were already elsewhere.
     pub slots: usize,
-    /// The longest time for which one of them was nobody's.
+    /// The longest time that one of them was unavailable.
     pub longest: Duration,
 }
 
-/// Why not all of them were moved.
+/// Why not all slots were moved.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum NotMoved {
-    #[error("this arbiter is alone; slots move between groups with mode = \"raft\"")]
+    #[error("this global cache is not replicated; moving slots between shards needs mode = \"raft\"")]
     Alone,
-    /// Where the one is that does; empty: nobody knows.
-    #[error("this arbiter does not lead its group; ask the one that does: {0}")]
+    /// The leader's address; empty if unknown.
+    #[error("this node is not the leader of its shard; send the request to the leader: {0}")]
     NotLeader(String),
-    #[error(
-        "this arbiter leads its group no more; the next one goes on with the slot that is on its way, and no others"
-    )]
+    #[error("this node lost leadership; the next leader finishes the slot in transfer but moves no others")]
     Ended,
-    #[error("these slots are here already")]
+    #[error("the target is the shard that was asked to move the slots")]
     Here,
     #[error("{0}; nothing was moved")]
     Refused(String),
     #[error(
-        "slot {slot} has left and has not arrived: {why}. It is offered until that group is back; later slots stay here"
+        "the transfer of slot {slot} is incomplete: {why}. It is retried until that shard is back; \
+             the remaining slots stay here"
     )]
     Stuck { slot: u8, why: String },
-    #[error("too many moves wait already")]
+    #[error("too many slot moves are queued")]
     Busy,
 }
 
-/// Goes on with what an earlier lead has begun, and then does as it is told.
-pub(super) async fn carry<N: NetIo>(hub: &Rc<Hub>, company: &Company<N>) -> Infallible {
+/// Finishes an earlier leader's transfers, then executes operators' requests.
+pub(super) async fn carry<N: NetIo>(hub: &Rc<Hub>, shards: &ShardClients<N>) -> Infallible {
     while hub.status().warming {
-        tokio::time::sleep(AGAIN).await;
+        tokio::time::sleep(RETRY_DELAY).await;
     }
     loop {
         for (slot, to) in hub.leaving() {
-            // It may have arrived and come back while another one was offered.
+            // It may have arrived and returned during another slot's transfer.
             if hub.leaving().iter().any(|(leaving, _)| *leaving == slot)
-                && let Err(error) = one(hub, &mut company.leader(&to), slot, &to).await
+                && let Err(error) = one(hub, &mut shards.leader(&to), slot, &to).await
             {
-                tracing::warn!(%error, "the records of a slot can't be had");
+                tracing::warn!(%error, "failed to move a slot; its records are unavailable");
             }
         }
-        // A slot that nobody takes is offered between the orders, each of which waits for one such try at most.
-        let rest = if hub.leaving().is_empty() { Duration::MAX } else { AGAIN };
-        let Ok(Order { slots, to, answer }) = tokio::time::timeout(rest, hub.order()).await else { continue };
-        let moved = several(hub, company, &slots, &to).await;
-        // Whoever asked may be gone.
+        // A stuck slot is retried between requests, so each waits for at most one attempt.
+        let rest = if hub.leaving().is_empty() { Duration::MAX } else { RETRY_DELAY };
+        let Ok(MoveRequest { slots, to, answer }) = tokio::time::timeout(rest, hub.order()).await else {
+            continue;
+        };
+        let moved = move_all(hub, shards, &slots, &to).await;
+        // The caller may be gone.
         let _ = answer.send(moved);
     }
 }
 
-async fn several<N: NetIo>(
+async fn move_all<N: NetIo>(
     hub: &Rc<Hub>,
-    company: &Company<N>,
+    shards: &ShardClients<N>,
     slots: &[u8],
     to: &str,
 ) -> Result<Moved, NotMoved> {
-    if *to == *company.group {
+    if *to == *shards.group {
         return Err(NotMoved::Here);
     }
     if hub.status().warming {
-        let why = "this group has just started, and providers still say what they hold".to_owned();
+        let why = "this shard has just started, and providers are still reasserting their grants".to_owned();
         return Err(NotMoved::Refused(why));
     }
-    let mut leader = company.leader(to);
-    // Asked first: what leaves is nobody's until somebody takes it.
+    let mut leader = shards.leader(to);
+    // Probe first: a leaving slot is unavailable until the target accepts it.
     let would_take = message::Adopt { group: to.to_owned(), ..message::Adopt::default() };
     offer(&mut leader, &[would_take]).await.map_err(|error| NotMoved::Refused(error.to_string()))?;
     let mut moved = Moved::default();
@@ -106,26 +107,32 @@ async fn several<N: NetIo>(
         moved.slots += 1;
         moved.longest = moved.longest.max(began.elapsed());
     }
-    tracing::info!(slots = moved.slots, to, longest = ?moved.longest, "slots were moved to another group");
+    tracing::info!(
+        slots = moved.slots,
+        to,
+        longest_ms = moved.longest.as_millis(),
+        "moved slots to another shard"
+    );
     Ok(moved)
 }
 
-/// Errors: it stays on its way. It can't be called back, since a group that does not answer may have it already.
+/// Moves one slot. On failure it stays in transfer: an unresponsive target may already own it, so there is no
+/// rollback.
 async fn one<N: NetIo>(hub: &Rc<Hub>, leader: &mut Leader<N>, slot: u8, to: &str) -> Result<(), NotMoved> {
     let parcel = hub.give(slot, to).await;
-    let taken = offer(leader, &parcel::messages(to, &parcel)).await;
+    let taken = offer(leader, &transfer::messages(to, &parcel)).await;
     taken.map_err(|error| NotMoved::Stuck { slot, why: error.to_string() })?;
     hub.step(Event::Given { slot, moves: parcel.moves });
     hub.flush();
     Ok(())
 }
 
-/// Again and again, for as long as a change of that group's leader may take.
+/// Sends with retries, for as long as a failover of the target may take.
 async fn offer<N: NetIo>(leader: &mut Leader<N>, messages: &[message::Adopt]) -> Result<(), NoAnswer> {
-    let until = Instant::now() + PATIENCE;
+    let until = Instant::now() + MOVE_TIMEOUT;
     loop {
         match send(leader, messages).await {
-            Err(_) if Instant::now() < until => tokio::time::sleep(AGAIN).await,
+            Err(_) if Instant::now() < until => tokio::time::sleep(RETRY_DELAY).await,
             sent => return sent,
         }
     }

@@ -1,4 +1,4 @@
-//! What is done for slots that move, and for the providers that a further group follows.
+//! The hub's state for slot migration and additional shards.
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
@@ -6,20 +6,20 @@ use std::collections::VecDeque;
 use tokio::sync::Notify;
 
 use super::Hub;
-use crate::arbiter::{Event, Parcel};
-use crate::server::groups::{NotMoved, Order};
+use crate::arbiter::{Event, SlotTransfer};
+use crate::server::groups::{MoveRequest, NotMoved};
 use crate::slots::Slots;
 
-/// Orders that may wait; more are refused.
+/// Maximum queued move requests; more are rejected.
 const ORDERS_MAX: usize = 16;
 
 #[derive(Default)]
 pub(super) struct Moving {
-    orders: RefCell<VecDeque<Order>>,
+    orders: RefCell<VecDeque<MoveRequest>>,
     ordered: Notify,
-    /// A parcel may be had.
+    /// Signalled when a slot transfer is ready.
     parcelled: Notify,
-    /// It is known which providers there are.
+    /// Whether the first shard's sessions have been fetched.
     ready: Cell<bool>,
 }
 
@@ -30,12 +30,12 @@ impl Moving {
 }
 
 impl Hub {
-    /// The first group has said which sessions go on, for the first time or again.
+    /// Notes that the first shard has reported its live sessions.
     pub fn follows(&self) {
         self.moving.ready.set(true);
     }
 
-    /// Whether it can take slots.
+    /// Whether this shard can accept slots.
     pub fn is_ready(&self) -> bool {
         self.moving.ready.get() || !self.inner.borrow().arbiter.is_further()
     }
@@ -44,16 +44,16 @@ impl Hub {
         self.inner.borrow().arbiter.slots()
     }
 
-    /// The slots that have left and are not known to have arrived, and where they go.
+    /// The slots with unacknowledged transfers, and their targets.
     pub fn leaving(&self) -> Vec<(u8, String)> {
         self.inner.borrow().arbiter.leaving()
     }
 
-    /// An operator wants slots to be moved.
-    pub fn ask_to_move(&self, order: Order) {
+    /// Queues an operator's move request.
+    pub fn ask_to_move(&self, order: MoveRequest) {
         let mut orders = self.moving.orders.borrow_mut();
         if orders.len() >= ORDERS_MAX {
-            // Who asked may be gone.
+            // The caller may be gone.
             let _ = order.answer.send(Err(NotMoved::Busy));
             return;
         }
@@ -61,7 +61,7 @@ impl Hub {
         self.moving.ordered.notify_one();
     }
 
-    pub async fn order(&self) -> Order {
+    pub async fn order(&self) -> MoveRequest {
         loop {
             if let Some(order) = self.moving.orders.borrow_mut().pop_front() {
                 return order;
@@ -70,8 +70,8 @@ impl Hub {
         }
     }
 
-    /// Closes a slot, and returns what its next group must know once it is saved that it goes there.
-    pub async fn give(&self, slot: u8, to: &str) -> Box<Parcel> {
+    /// Freezes a slot, and returns its transfer once the move is committed.
+    pub async fn give(&self, slot: u8, to: &str) -> Box<SlotTransfer> {
         self.step(Event::Give { slot, to: to.to_owned() });
         self.flush();
         loop {

@@ -208,7 +208,7 @@ async fn an_arbiter_has_one_living_process_and_says_goodbye() {
     let (a, _) = logged_in(&world, "game-1").await;
     arbiter.signal("TERM");
     let ended = tokio::time::timeout(PATIENCE, a.ended).await.unwrap().unwrap();
-    assert!(ended.contains("the arbiter stops"), "{ended}");
+    assert!(ended.contains("the global cache is shutting down"), "{ended}");
     assert_eq!(arbiter.end().code(), Some(0), "{:#?}", arbiter.seen);
     let mut again = world.start(ARBITER);
     let line = again.wait_for(&ready(ARBITER));

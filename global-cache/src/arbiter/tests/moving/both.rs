@@ -1,30 +1,30 @@
-//! Two groups of arbiters, and providers that believe what they hear.
+//! A model of two shards and their providers.
 
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
 
-use super::super::kept::Kept;
+use super::super::kept::SavedState;
 use super::super::*;
 use super::{Step, slot};
 
-/// The two groups.
+/// The shard names.
 const GROUPS: [&str; 2] = ["arbiter", "b"];
 
 pub struct Group {
     pub arbiter: Arbiter,
     settings: Settings,
-    pub kept: Kept,
+    pub kept: SavedState,
 }
 
 impl Group {
     fn new(follows: bool) -> Self {
         let settings =
             Settings { saves: Saves::Grants, waiting_max: 8, sessions_max: 200, follows, ..settings() };
-        Self { arbiter: Arbiter::new(settings, Mono::ZERO), settings, kept: Kept::default() }
+        Self { arbiter: Arbiter::new(settings, Mono::ZERO), settings, kept: SavedState::default() }
     }
 
-    /// What it says, without what it saves.
+    /// Steps and returns the actions other than saves.
     pub fn step(&mut self, now: Mono, event: Event) -> Vec<Action> {
         let mut actions = Vec::new();
         self.arbiter.step(now, event, &mut actions);
@@ -39,7 +39,7 @@ impl Group {
         actions
     }
 
-    /// Another member goes on with what this one has saved.
+    /// Fails over to a new leader.
     fn lead(&mut self, now: Mono) {
         self.settings.epoch = self.settings.epoch.next();
         self.arbiter = Arbiter::new(self.settings, now);
@@ -48,39 +48,39 @@ impl Group {
     }
 }
 
-/// A provider that believes what it hears, and obeys at once.
+/// A provider that accepts every grant and reduces at once.
 #[derive(Debug, Default)]
 pub struct Provider {
     pub epoch: u64,
     fence: Option<Fence>,
-    /// When its lease was last renewed; it stops by itself well before it is evicted.
+    /// Time of the last lease renewal. It self-releases well before it is evicted.
     heard: Mono,
     silent: bool,
-    /// At each group.
+    /// Its session in each shard.
     sessions: [Option<SessionId>; 2],
-    pub believes: BTreeMap<u64, (Mode, Seq)>,
+    pub grants: BTreeMap<u64, (Mode, Seq)>,
     pub inbox: Vec<(usize, Action)>,
     requests: u64,
 }
 
-pub struct Both {
+pub struct TwoShards {
     pub groups: [Group; 2],
     pub providers: Vec<Provider>,
     now: Mono,
     conns: u64,
-    /// On their way, with where they go.
-    pub parcels: Vec<(usize, Parcel)>,
+    /// Transfers in flight, with their target shards.
+    pub parcels: Vec<(usize, SlotTransfer)>,
     pub lists: Vec<Event>,
-    /// That a parcel has come: to whom, and what is said.
-    pub thanks: Vec<(usize, Event)>,
+    /// Acknowledgements in flight, with their target shards.
+    pub acks: Vec<(usize, Event)>,
 }
 
-impl Both {
+impl TwoShards {
     pub fn new() -> Self {
         let provider = |_| Provider { epoch: 1, ..Provider::default() };
         let (groups, providers) = ([Group::new(false), Group::new(true)], (0..3).map(provider).collect());
-        let (parcels, lists, thanks) = (Vec::new(), Vec::new(), Vec::new());
-        let mut both = Self { groups, providers, now: Mono::ZERO, conns: 0, parcels, lists, thanks };
+        let (parcels, lists, acks) = (Vec::new(), Vec::new(), Vec::new());
+        let mut both = Self { groups, providers, now: Mono::ZERO, conns: 0, parcels, lists, acks };
         (0..3).for_each(|who| both.login(who));
         both
     }
@@ -111,12 +111,12 @@ impl Both {
                 | Action::Deny { session, .. }
                 | Action::Reduce { session, .. }
                 | Action::Lost { session } => {
-                    let his = |provider: &&mut Provider| provider.sessions[group] == Some(session);
-                    if let Some(provider) = self.providers.iter_mut().find(his) {
+                    let owns = |provider: &&mut Provider| provider.sessions[group] == Some(session);
+                    if let Some(provider) = self.providers.iter_mut().find(owns) {
                         provider.inbox.push((group, action));
                     }
                 }
-                // Who comes too late is refused, and comes again.
+                // A refused provider retries later.
                 Action::Refuse { .. } | Action::Close { .. } | Action::Adopted { .. } => {}
                 other => panic!("{other:?}"),
             }
@@ -126,7 +126,7 @@ impl Both {
     fn welcome(&mut self, who: usize, group: usize, session: SessionId, fence: Fence) {
         let provider = &mut self.providers[who];
         if provider.fence != Some(fence) {
-            // What was believed before is void, and so is what is still said to the session before.
+            // A new session voids all grants and queued messages.
             let (epoch, requests) = (provider.epoch, provider.requests);
             *provider = Provider { epoch, requests, fence: Some(fence), ..Provider::default() };
         }
@@ -136,32 +136,32 @@ impl Both {
         }
     }
 
-    fn hear(&mut self, who: usize, (group, action): (usize, Action)) {
+    fn deliver(&mut self, who: usize, (group, action): (usize, Action)) {
         let provider = &mut self.providers[who];
-        let is_his = |session| provider.sessions[group] == Some(session);
+        let is_own = |session| provider.sessions[group] == Some(session);
         match action {
-            Action::Grant { session, grant, .. } if is_his(session) => {
-                let known = provider.believes.entry(grant.key.0 as u64).or_insert((Mode::Invalid, Seq(0)));
+            Action::Grant { session, grant, .. } if is_own(session) => {
+                let known = provider.grants.entry(grant.key.0 as u64).or_insert((Mode::Invalid, Seq(0)));
                 if grant.seq > known.1 {
                     *known = (grant.mode, grant.seq);
                 }
             }
-            Action::Reduce { session, key, seq, to, .. } if is_his(session) => {
-                let known = provider.believes.entry(key.0 as u64).or_insert((Mode::Invalid, Seq(0)));
+            Action::Reduce { session, key, seq, to, .. } if is_own(session) => {
+                let known = provider.grants.entry(key.0 as u64).or_insert((Mode::Invalid, Seq(0)));
                 if seq >= known.1 {
                     *known = (to.min(if seq == known.1 { known.0 } else { to }), seq);
                     self.step(group, Event::Reduced { session, key, seq, to, flushed: 0 }, None);
                 }
             }
-            Action::Lost { session } if is_his(session) && group == 0 => {
-                provider.believes.clear();
+            Action::Lost { session } if is_own(session) && group == 0 => {
+                provider.grants.clear();
                 (provider.fence, provider.sessions) = (None, [None; 2]);
             }
             _ => {}
         }
     }
 
-    /// The group that has it; while it is on its way, the one that had it.
+    /// The owning shard, or the source shard during a move.
     pub fn group_of(&self, number: u64) -> usize {
         usize::from(self.groups[1].arbiter.slots().0.contains_key(&slot(number)))
     }
@@ -171,9 +171,8 @@ impl Both {
         let Some(session) = provider.sessions[group] else { return };
         provider.requests += 1;
         let want = if modify { Mode::Modify } else { Mode::Share };
-        let have =
-            provider.believes.get(&number).filter(|known| known.0 > Mode::Invalid).map(|known| known.1);
-        let ask = Ask { request: RequestId(provider.requests), key: key(number), want, have };
+        let have = provider.grants.get(&number).filter(|known| known.0 > Mode::Invalid).map(|known| known.1);
+        let ask = AcquireRequest { request: RequestId(provider.requests), key: key(number), want, have };
         self.step(group, Event::Acquire { session, ask }, None);
     }
 
@@ -183,18 +182,18 @@ impl Both {
                 let group = self.group_of(key);
                 self.acquire(who, key, modify, if astray { 1 - group } else { group });
             }
-            Step::Hear { who, keep } => {
+            Step::Deliver { who, keep } => {
                 let inbox = &mut self.providers[who].inbox;
                 if !inbox.is_empty() {
                     let action = if keep { inbox[0].clone() } else { inbox.remove(0) };
-                    self.hear(who, action);
+                    self.deliver(who, action);
                 }
             }
             Step::Release { who, key: number, astray } => {
                 let group = if astray { 1 - self.group_of(number) } else { self.group_of(number) };
                 let provider = &mut self.providers[who];
                 if let (Some(session), Some(known)) =
-                    (provider.sessions[group], provider.believes.get_mut(&number))
+                    (provider.sessions[group], provider.grants.get_mut(&number))
                     && known.0 > Mode::Invalid
                 {
                     known.0 = Mode::Invalid;
@@ -207,14 +206,14 @@ impl Both {
                 self.step(from, Event::Give { slot: slot(key), to: GROUPS[1 - from].into() }, None);
             }
             Step::Arrive { keep } => self.arrive(keep),
-            Step::Thank { keep } => {
-                if !self.thanks.is_empty() {
-                    let (to, given) = if keep { self.thanks[0].clone() } else { self.thanks.remove(0) };
+            Step::Acknowledge { keep } => {
+                if !self.acks.is_empty() {
+                    let (to, given) = if keep { self.acks[0].clone() } else { self.acks.remove(0) };
                     self.step(to, given, None);
                 }
             }
-            Step::Ask => self.step(0, Event::AskLiving { conn: Generation(0) }, None),
-            Step::Told { keep } => {
+            Step::PollLiving => self.step(0, Event::AskLiving { conn: Generation(0) }, None),
+            Step::DeliverLiving { keep } => {
                 if !self.lists.is_empty() {
                     let list = if keep { self.lists[0].clone() } else { self.lists.remove(0) };
                     self.step(1, list, None);
@@ -241,7 +240,7 @@ impl Both {
         }
     }
 
-    /// A parcel comes; `keep`: it will come again.
+    /// Delivers a transfer. With `keep`, it will be delivered again.
     fn arrive(&mut self, keep: bool) {
         if self.parcels.is_empty() {
             return;
@@ -249,7 +248,7 @@ impl Both {
         let (to, parcel) = if keep { self.parcels[0].clone() } else { self.parcels.remove(0) };
         let (slot, moves) = (parcel.slot, parcel.moves);
         self.step(to, Event::Adopt(Box::new(parcel)), None);
-        self.thanks.push((1 - to, Event::Given { slot, moves }));
+        self.acks.push((1 - to, Event::Given { slot, moves }));
     }
 
     pub fn wait(&mut self, ms: u64) {
@@ -259,7 +258,7 @@ impl Both {
             for who in 0..3 {
                 let provider = &mut self.providers[who];
                 if self.now.since(provider.heard) >= terms.self_release + terms.flush {
-                    provider.believes.clear();
+                    provider.grants.clear();
                     (provider.fence, provider.sessions) = (None, [None; 2]);
                 }
                 match provider.sessions[0] {
@@ -274,7 +273,7 @@ impl Both {
 
     pub fn agree(&self) -> Result<(), TestCaseError> {
         for number in 0..2 {
-            let held = self.providers.iter().filter_map(|provider| provider.believes.get(&number));
+            let held = self.providers.iter().filter_map(|provider| provider.grants.get(&number));
             let held: Vec<Mode> = held.map(|known| known.0).filter(|mode| *mode > Mode::Invalid).collect();
             prop_assert!(
                 !held.contains(&Mode::Modify) || held.len() == 1,
@@ -283,7 +282,7 @@ impl Both {
         }
         for slot in [slot(0), slot(1)] {
             let has = |group: &&Group| group.arbiter.slots().0.contains_key(&slot);
-            prop_assert!(self.groups.iter().filter(has).count() <= 1, "slot {slot} has two groups");
+            prop_assert!(self.groups.iter().filter(has).count() <= 1, "slot {slot} has two owners");
         }
         Ok(())
     }

@@ -1,18 +1,18 @@
-//! A slot on its way between two groups, as messages that each fit into a frame.
+//! Splits a slot transfer into messages that each fit into a frame.
 
 use store::Change;
 use wire::cache::message;
 
-use crate::arbiter::{Parcel, Save};
+use crate::arbiter::{Save, SlotTransfer};
 use crate::server::facts;
 
-/// Facts are some fifty bytes each; a session may name long storages.
-const FACTS_MAX: usize = 8_192;
-/// Of one slot. There are 256 of them, and a provider may hold 20 million records.
-const PARCEL_FACTS_MAX: usize = 4 << 20;
+/// Entries per message. Most have about fifty bytes, but a session may list long storage names.
+const ENTRIES_MAX: usize = 8_192;
+/// Entries per slot. There are 256 slots, and a provider may hold 20 million records.
+const TRANSFER_ENTRIES_MAX: usize = 4 << 20;
 
-/// What is said of it, in order. The last one is answered when the group has it.
-pub(super) fn messages(group: &str, parcel: &Parcel) -> Vec<message::Adopt> {
+/// The messages of a transfer. The last is acknowledged once the target has the slot.
+pub(super) fn messages(group: &str, parcel: &SlotTransfer) -> Vec<message::Adopt> {
     let part = |facts: &[Save]| message::Adopt {
         group: group.to_owned(),
         slot: parcel.slot.into(),
@@ -21,7 +21,7 @@ pub(super) fn messages(group: &str, parcel: &Parcel) -> Vec<message::Adopt> {
         facts: facts::batch(facts).changes().iter().filter_map(fact).collect(),
         more: true,
     };
-    let mut messages: Vec<_> = parcel.facts.chunks(FACTS_MAX).map(part).collect();
+    let mut messages: Vec<_> = parcel.facts.chunks(ENTRIES_MAX).map(part).collect();
     if messages.is_empty() {
         messages.push(part(&[]));
     }
@@ -36,25 +36,29 @@ fn fact(change: &Change) -> Option<message::Fact> {
         Change::Put { key, value } => {
             Some(message::Fact { key: key.to_vec().into(), value: value.to_vec().into() })
         }
-        // Only what is there is told.
+        // A transfer contains no removals.
         Change::Remove { .. } => None,
     }
 }
 
-/// Reads one message into what came before. `None`: more is to come. Errors: what is wrong with it.
+/// Adds a message to `begun`, and returns the transfer once it is complete.
+///
+/// # Errors
+///
+/// The message is invalid.
 pub(super) fn read(
     message: message::Adopt,
-    begun: &mut Option<Box<Parcel>>,
-) -> Result<Option<Box<Parcel>>, String> {
+    begun: &mut Option<Box<SlotTransfer>>,
+) -> Result<Option<Box<SlotTransfer>>, String> {
     let message::Adopt { slot, moves, seq, facts, more, .. } = message;
     let slot = u8::try_from(slot).map_err(|_| format!("there is no slot {slot}"))?;
     let mut parcel = match begun.take() {
         Some(parcel) if (parcel.slot, parcel.moves, parcel.seq) == (slot, moves, seq) => parcel,
-        // Whoever sent it has begun anew.
-        _ => Box::new(Parcel { slot, moves, seq, facts: Vec::new() }),
+        // The sender has restarted the transfer.
+        _ => Box::new(SlotTransfer { slot, moves, seq, facts: Vec::new() }),
     };
-    if parcel.facts.len() + facts.len() > PARCEL_FACTS_MAX {
-        return Err(format!("more than {PARCEL_FACTS_MAX} facts about one slot"));
+    if parcel.facts.len() + facts.len() > TRANSFER_ENTRIES_MAX {
+        return Err(format!("slot transfer exceeds {TRANSFER_ENTRIES_MAX} entries"));
     }
     for fact in facts {
         parcel.facts.push(facts::read(&fact.key, &fact.value).map_err(|error| error.to_string())?);
@@ -72,15 +76,15 @@ mod tests {
     use crate::arbiter::{Key, Mode, Seq};
 
     #[test]
-    fn a_slot_travels_in_pieces() {
+    fn slot_transfer_round_trips_in_chunks() {
         let holds = |key: u64| {
             let (key, mode) = (Key(key.into()), Mode::Share);
             Save::Holds { key, session: 3, mode, seq: Seq(7), flushed: 9 }
         };
         for count in [0, 1, 8_192, 20_000] {
-            let parcel = Parcel { slot: 9, moves: 2, seq: 70, facts: (0..count).map(holds).collect() };
+            let parcel = SlotTransfer { slot: 9, moves: 2, seq: 70, facts: (0..count).map(holds).collect() };
             let messages = messages("b", &parcel);
-            assert_eq!(messages.len(), (count as usize).div_ceil(FACTS_MAX).max(1));
+            assert_eq!(messages.len(), (count as usize).div_ceil(ENTRIES_MAX).max(1));
             let mut begun = None;
             let mut came: Vec<_> =
                 messages.into_iter().filter_map(|message| read(message, &mut begun).unwrap()).collect();
@@ -89,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_begun_anew_is_whole() {
+    fn restarted_transfer_discards_partial_one() {
         let mut begun = None;
         let part = |moves, more| message::Adopt { slot: 1, moves, more, ..message::Adopt::default() };
         assert_eq!(read(part(2, true), &mut begun), Ok(None));

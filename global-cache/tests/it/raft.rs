@@ -1,4 +1,4 @@
-//! Three arbiters, of which one may be lost.
+//! A Raft group of three global cache nodes.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use net::Security;
 use node::config::RaftConfig;
 use wire::cache::{self, message, mode};
 
-use crate::world::{Provider, Word, config, within};
+use crate::world::{Provider, Received, config, within};
 
 struct Arbiters {
     all: Vec<Option<Server>>,
@@ -35,7 +35,7 @@ impl Arbiters {
         Self { all, _dir: dir }
     }
 
-    /// Tries each in turn until one lets the node in; says which.
+    /// Tries each node in turn until the login succeeds, and returns that node's index.
     async fn join(&self, node: &str) -> (usize, Provider, message::Welcome) {
         let trying = async {
             for at in (0..self.all.len()).cycle() {
@@ -48,7 +48,7 @@ impl Arbiters {
             }
             unreachable!("it goes round for ever")
         };
-        tokio::time::timeout(Duration::from_secs(30), trying).await.expect("nobody leads")
+        tokio::time::timeout(Duration::from_secs(30), trying).await.expect("no leader was elected")
     }
 
     async fn lose(&mut self, at: usize) {
@@ -58,7 +58,7 @@ impl Arbiters {
 
 /// Holds: Z-62, S7.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_was_granted_outlives_the_arbiter_that_granted_it() {
+async fn replicated_grants_survive_failover() {
     let mut arbiters = Arbiters::start(Grants::Replicated).await;
     let (leader, mut a, before) = arbiters.join("game-1").await;
     let held = a.modify(1, b"role/1").await;
@@ -68,7 +68,7 @@ async fn what_was_granted_outlives_the_arbiter_that_granted_it() {
     assert_eq!((after.fresh, after.epoch, after.session), (false, before.epoch, before.session));
     let (_, mut b, _) = arbiters.join("game-2").await;
     b.ask(9, mode::SHARE, 0, b"role/1");
-    let Word::Reduce(reduce) = a.word().await else { panic!("nobody asked") };
+    let Received::Reduce(reduce) = a.recv().await else { panic!("expected a Reduce") };
     assert_eq!(reduce.seq, held.seq);
     a.reduced(b"role/1", reduce.seq, mode::SHARE, 40);
     let granted = b.granted().await;
@@ -77,7 +77,7 @@ async fn what_was_granted_outlives_the_arbiter_that_granted_it() {
 
 /// Holds: I4, S7.
 #[tokio::test(flavor = "multi_thread")]
-async fn holders_say_again_what_they_hold_and_nobody_waits_for_a_grace() {
+async fn reclaim_mode_skips_the_grace_period() {
     let mut arbiters = Arbiters::start(Grants::Reclaim).await;
     let (leader, mut a, before) = arbiters.join("game-1").await;
     a.modify(1, b"role/1").await;
@@ -86,14 +86,13 @@ async fn holders_say_again_what_they_hold_and_nobody_waits_for_a_grace() {
     assert!(after.fresh && after.epoch > before.epoch);
     let held = cache::Held { record: cache::record(b"role/1"), mode: mode::MODIFY, seq: 0 };
     a.link.notice(cache::REASSERT, &[], &held.encode()).unwrap();
-    let Word::Held(held) = a.word().await else { panic!("it is not said") };
+    let Received::Held(held) = a.recv().await else { panic!("expected a reassert response") };
     assert!(held.seq > 0);
     a.link.notice(cache::REASSERT, &[], &[]).unwrap();
-    // The empty word and this one go the same way, so that it is granted at once.
+    // This follows the empty REASSERT on the same connection, so it is granted at once.
     assert_eq!(a.modify(2, b"role/2").await.mode, mode::MODIFY);
 }
 
-/// Whoever asks one that does not lead is told where to go.
 #[tokio::test(flavor = "multi_thread")]
 async fn followers_send_providers_to_the_leader() {
     let arbiters = Arbiters::start(Grants::Replicated).await;
@@ -101,7 +100,7 @@ async fn followers_send_providers_to_the_leader() {
     let place = arbiters.all[leader].as_ref().unwrap().addr.to_string();
     for follower in (0..3).filter(|at| *at != leader) {
         let follower = arbiters.all[follower].as_ref().unwrap();
-        // It may hear a moment later than the provider did who leads.
+        // The follower may learn the leader slightly later.
         let told = async {
             loop {
                 let sent_on = Provider::dial(follower, "game-2", 1).await;

@@ -1,81 +1,81 @@
-//! What an operator asks of a running arbiter: answered on its thread, between two reads, and never without a bound.
+//! Operator queries. They run on the server thread between reads, and their results are bounded.
 
 use base::NodeId;
 use tokio::sync::oneshot;
 
-use super::groups::{NotMoved, Order};
+use super::groups::{MoveRequest, NotMoved};
 use super::hub::Hub;
 use crate::arbiter::{Arbiter, Key, Mode, Seq};
 
-/// Questions that wait for the arbiter's thread; more are refused.
-pub(super) const QUESTIONS_MAX: usize = 64;
+/// Maximum queued queries; more are rejected.
+pub(super) const QUERIES_MAX: usize = 64;
 
-/// Why there is no answer. Nothing was done; ask again.
+/// Why a query failed. It had no effect and can be retried.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum NoAnswer {
-    #[error("{QUESTIONS_MAX} questions wait already")]
+    #[error("{QUERIES_MAX} operator queries are already queued")]
     Full,
-    #[error("the arbiter stops")]
+    #[error("the global cache is shutting down")]
     Stopping,
 }
 
 #[derive(Debug)]
-pub(super) enum Question {
+pub(super) enum Query {
     Locks { most: usize, answer: oneshot::Sender<Vec<Lock>> },
     Record { key: Vec<u8>, answer: oneshot::Sender<Record> },
-    Move(Order),
+    Move(MoveRequest),
 }
 
-impl Question {
+impl Query {
     pub fn answer(self, hub: &Hub) {
-        // Who asked may have given up.
+        // The caller may be gone.
         match self {
-            Question::Locks { most, answer } => drop(answer.send(hub.locks(most))),
-            Question::Record { key, answer } => drop(answer.send(hub.record(&key))),
-            Question::Move(order) => hub.ask_to_move(order),
+            Query::Locks { most, answer } => drop(answer.send(hub.locks(most))),
+            Query::Record { key, answer } => drop(answer.send(hub.record(&key))),
+            Query::Move(order) => hub.ask_to_move(order),
         }
     }
 }
 
-impl Question {
-    /// As an arbiter does that knows no record. `leader`: where the one is that does.
+impl Query {
+    /// Responds as a follower, which knows no records. `leader` is the leader's address.
     pub fn answer_nothing(self, leader: &str) {
         match self {
-            Question::Locks { answer, .. } => drop(answer.send(Vec::new())),
-            Question::Record { answer, .. } => drop(answer.send(Record::default())),
-            Question::Move(order) => drop(order.answer.send(Err(NotMoved::NotLeader(leader.to_owned())))),
+            Query::Locks { answer, .. } => drop(answer.send(Vec::new())),
+            Query::Record { answer, .. } => drop(answer.send(Record::default())),
+            Query::Move(order) => drop(order.answer.send(Err(NotMoved::NotLeader(leader.to_owned())))),
         }
     }
 }
 
-/// A record that is waited for often.
+/// A contended record.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Lock {
     pub key: Box<[u8]>,
-    /// Requests a second that had to wait.
+    /// Acquires per second that had to wait.
     pub per_second: f64,
     pub record: Record,
 }
 
-/// Who holds a record, and who waits for it.
+/// A record's holders and waiters.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Record {
     pub holders: Vec<(NodeId, Mode, Seq)>,
-    /// How many there are, of which those are the first.
+    /// The total, of which `holders` lists the first.
     pub holders_count: usize,
     pub waiting: Vec<(NodeId, Mode)>,
     pub waiting_count: usize,
 }
 
 impl Lock {
-    /// Holders and waiters that a list of records names for each.
+    /// Maximum holders and waiters listed per record.
     pub const NAMES_MAX: usize = 8;
-    /// Records in one answer.
+    /// Maximum records per response.
     pub const COUNT_MAX: usize = 100;
 }
 
 impl Record {
-    /// Holders and waiters that an answer about one record names.
+    /// Maximum holders and waiters listed for a single record.
     pub const NAMES_MAX: usize = 1_000;
 
     pub(super) fn of(arbiter: &Arbiter, key: Key, most: usize) -> Self {

@@ -1,4 +1,4 @@
-//! What an operator asks of a running arbiter.
+//! Operator queries.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use node::{Clock, Shutdown};
 use serde_json::{Value, json};
 use wire::cache::mode;
 
-use crate::world::{Provider, Word, arbiter, config, within};
+use crate::world::{Provider, Received, arbiter, config, within};
 
 const KEY: &[u8] = b"\0\0\0\x07market";
 
@@ -31,9 +31,9 @@ fn operator(server: global_cache::Server) -> Operator {
     Operator { node, server: Arc::new(server), directory: node::Directory::alone(join), shutdown }
 }
 
-/// What had to wait is shown by its key, with who has it and who waits; what was granted at once is not.
+/// Records that were granted at once are not listed.
 #[tokio::test]
-async fn the_records_that_are_waited_for_are_shown() {
+async fn contended_records_are_listed() {
     let operator = operator(arbiter(&config()).await);
     let mut a = Provider::join(&operator.server, "game-1", 1).await;
     let mut b = Provider::join(&operator.server, "game-2", 2).await;
@@ -41,7 +41,7 @@ async fn the_records_that_are_waited_for_are_shown() {
     let held = a.modify(2, KEY).await;
     assert_eq!(within(operator.locks(20)).await, Ok(json!([])));
     b.ask(9, mode::SHARE, 0, KEY);
-    let Word::Reduce(_) = a.word().await else { panic!("nobody asked") };
+    let Received::Reduce(_) = a.recv().await else { panic!("expected a Reduce") };
     let record = json!({
         "table": 7,
         "key": "market",
@@ -58,7 +58,7 @@ async fn the_records_that_are_waited_for_are_shown() {
     let mut lock = record;
     lock["per_second"] = Value::Null;
     assert_eq!(locks, json!([lock]));
-    // Denied for waiting too long, it is still nobody else's.
+    // The waiter times out.
     assert_eq!(b.denied().await.1, "TIMEOUT");
     let free = within(operator.record(b"\0\0\0\x07nobody".to_vec())).await.unwrap();
     assert_eq!(
@@ -67,9 +67,9 @@ async fn the_records_that_are_waited_for_are_shown() {
     );
 }
 
-/// However many contend for however many records, an answer names a bounded number and counts the rest.
+/// A response lists a bounded number of records and nodes, and counts the rest.
 #[tokio::test]
-async fn every_answer_is_bounded() {
+async fn responses_are_bounded() {
     let operator = operator(arbiter(&config()).await);
     let mut holder = Provider::join(&operator.server, "game-1", 1).await;
     let mut readers = Vec::new();
@@ -83,10 +83,10 @@ async fn every_answer_is_bounded() {
         let key = [&KEY[..4], n.to_string().as_bytes()].concat();
         holder.modify(n, &key).await;
         readers[0].ask(1_000 + n, mode::SHARE, 0, &key);
-        let Word::Reduce(_) = holder.word().await else { panic!("nobody asked") };
+        let Received::Reduce(_) = holder.recv().await else { panic!("expected a Reduce") };
     }
     holder.ask(1_000, mode::MODIFY, 0, KEY);
-    let Word::Reduce(_) = readers[7].word().await else { panic!("nobody asked") };
+    let Received::Reduce(_) = readers[7].recv().await else { panic!("expected a Reduce") };
     let locks = within(operator.server.locks(usize::MAX)).await.unwrap();
     assert_eq!(locks.len(), Lock::COUNT_MAX);
     assert_eq!(within(operator.server.locks(3)).await.unwrap().len(), 3);
@@ -104,9 +104,8 @@ async fn every_answer_is_bounded() {
     assert_eq!((market.record.holders_count, market.record.waiting_count), (20, 11));
 }
 
-/// After a start it says for how long it grants nothing.
 #[tokio::test]
-async fn the_status_says_when_it_opens() {
+async fn status_shows_the_remaining_grace_period() {
     let operator = operator(arbiter(&global_cache::Config { grace: Some(Time::secs(2)), ..config() }).await);
     let left = operator.server.opens_after();
     assert!(left > Span::ZERO && left <= Span::secs(2), "{left:?}");
@@ -124,11 +123,10 @@ async fn the_status_says_when_it_opens() {
     drop(provider);
 }
 
-/// Whoever asks an arbiter that has stopped is told so and does not wait.
 #[tokio::test]
-async fn an_arbiter_that_has_stopped_says_so() {
+async fn query_to_a_stopped_server_fails() {
     let operator = operator(arbiter(&config()).await);
     within(operator.server.stop()).await;
     let refused = within(operator.locks(1)).await.unwrap_err().to_string();
-    assert!(refused.contains("the arbiter stops"), "{refused}");
+    assert!(refused.contains("the global cache is shutting down"), "{refused}");
 }

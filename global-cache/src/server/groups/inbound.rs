@@ -1,4 +1,4 @@
-//! What leaders of other groups ask of this one.
+//! Handles requests from other shards' leaders.
 
 use std::rc::Rc;
 
@@ -9,39 +9,39 @@ use wire::cache::{self, message};
 use wire::code;
 use wire::node::Frame;
 
-use super::parcel;
-use crate::arbiter::{Event, Parcel};
+use super::transfer;
+use crate::arbiter::{Event, SlotTransfer};
 use crate::server::hub::Hub;
 
-/// The connection of another group's leader.
-pub struct Heard {
+/// The connection of another shard's leader.
+pub struct ShardConnection {
     pub hub: Rc<Hub>,
     pub conn: Generation,
     pub link: Link,
-    /// This node's group.
+    /// This node's shard.
     pub group: Rc<str>,
-    /// A slot that has come in part.
-    pub begun: Option<Box<Parcel>>,
+    /// A partly received slot.
+    pub begun: Option<Box<SlotTransfer>>,
 }
 
-impl Heard {
+impl ShardConnection {
     fn adopt(&mut self, call: u64, message: message::Adopt) -> Result<(), Closed> {
         let refuse = |code, text: String| {
-            // Whoever is too slow for this asks again.
+            // If the send buffer is full, the peer retries.
             let _ = self.link.refuse(call, code, text);
             Ok(())
         };
         if message.group != *self.group {
-            let text = format!("this is the group {:?}, and not {:?}", self.group, message.group);
+            let text = format!("this is shard {:?}, not {:?}", self.group, message.group);
             return refuse(&code::IDENTITY_MISMATCH, text);
         }
         if !self.hub.is_ready() {
-            let text = format!("the group {:?} does not know yet which providers there are", self.group);
+            let text = format!("shard {:?} has not fetched the provider sessions yet", self.group);
             return refuse(&code::UNAVAILABLE, text);
         }
-        // Only asked whether it would be taken.
+        // A probe of whether slots would be accepted.
         let asked = message.moves == 0;
-        let read = if asked { Ok(None) } else { parcel::read(message, &mut self.begun) };
+        let read = if asked { Ok(None) } else { transfer::read(message, &mut self.begun) };
         match read.map_err(|error| bad(&error))? {
             Some(parcel) => self.hub.ask(self.conn, call, Event::Adopt(parcel)),
             None => drop(self.link.reply(call, &message::Done {})),
@@ -50,7 +50,7 @@ impl Heard {
     }
 }
 
-impl Handler for Heard {
+impl Handler for ShardConnection {
     fn frame(&mut self, frame: Frame<'_>) -> Result<(), Closed> {
         match frame.meta.kind {
             cache::LIVING => {
@@ -61,7 +61,7 @@ impl Handler for Heard {
                 let message = message::Adopt::decode(frame.body).map_err(|error| bad(&error))?;
                 self.adopt(frame.meta.call, message)
             }
-            kind => Err(bad(&format!("kind {} is not for another group to say", kind.0))),
+            kind => Err(bad(&format!("unexpected message kind {} from another shard", kind.0))),
         }
     }
 

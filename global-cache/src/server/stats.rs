@@ -1,16 +1,16 @@
-//! What monitoring sees: the core's numbers, carried over as they change.
+//! Exports the core's statistics as metrics.
 
 use metrics::{counter, gauge};
 
 use crate::arbiter::Status;
 
-/// What was carried over already. Only the difference is added: several arbiters in one process share each series.
+/// The last exported status. Only differences are added, since nodes in one process share each series.
 #[derive(Debug, Default)]
-pub(super) struct Meters {
+pub(super) struct Metrics {
     before: Status,
 }
 
-impl Meters {
+impl Metrics {
     pub fn carry(&mut self, now: Status) {
         let before = std::mem::replace(&mut self.before, now);
         let change = |now: usize, before: usize| now as f64 - before as f64;
@@ -26,7 +26,7 @@ impl Meters {
     }
 }
 
-/// What was counted since. One of several begins anew each time that it leads.
+/// The increase of a counter, which restarts with each leadership.
 fn counted(now: u64, before: u64) -> u64 {
     now.checked_sub(before).unwrap_or(now)
 }
@@ -36,7 +36,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_that_led_before_counts_from_nothing_again() {
+    fn counter_restarts_with_each_leadership() {
         assert_eq!([counted(7, 5), counted(7, 7), counted(0, 7), counted(2, 7)], [2, 0, 0, 2]);
     }
 }

@@ -1,42 +1,42 @@
-//! What one of several arbiters has decided and may not say yet.
+//! A leader's actions that wait for their state to be committed.
 
 use base::Generation;
 
 use crate::arbiter::{Action, Save};
 
-/// Words that may wait to be said; what is asked for beyond them is denied at once.
-pub(super) const TURN_MAX: usize = 1 << 18;
+/// Maximum pending actions. Further acquires are denied at once.
+pub(super) const PENDING_MAX: usize = 1 << 18;
 
-/// Whether an action is only true as long as nobody else leads. To be asked to reduce without need, or denied, harms nobody; nor
-/// does a grant whose holder's lease nobody renews, which is what a grant that is not saved is worth.
+/// Whether an action is valid only while this node is the leader. A needless Reduce or denial is harmless,
+/// and so is an unsaved grant, because a deposed leader cannot renew its holder's lease.
 pub fn needs_the_lead(action: &Action) -> bool {
     !matches!(action, Action::Reduce { .. } | Action::Deny { .. } | Action::Grant { .. })
 }
 
-/// See the module.
+/// A batch of saves and the actions that depend on them.
 #[derive(Debug, Default)]
-pub(super) struct Turn {
+pub(super) struct PendingBatch {
     pub saves: Vec<Save>,
-    /// Some of it is only true as long as nobody else leads.
+    /// Whether an action needs leadership to be confirmed.
     pub asserts: bool,
-    pub said: Vec<Said>,
+    pub items: Vec<PendingItem>,
 }
 
 #[derive(Debug)]
-pub(super) enum Said {
-    /// What follows answers this call.
+pub(super) enum PendingItem {
+    /// The following actions respond to this call.
     Answers(Option<(Generation, u64)>),
     Does(Action),
 }
 
-impl Turn {
+impl PendingBatch {
     pub fn is_empty(&self) -> bool {
-        self.said.is_empty() && self.saves.is_empty()
+        self.items.is_empty() && self.saves.is_empty()
     }
 
     pub fn does(&mut self, action: Action) {
         self.asserts |= needs_the_lead(&action);
-        self.said.push(Said::Does(action));
+        self.items.push(PendingItem::Does(action));
     }
 }
 
@@ -47,11 +47,11 @@ mod tests {
     use super::*;
     use crate::arbiter::{Denied, SessionId};
 
-    /// The simulator has one who was cut off go on by this rule, beside the next one.
+    /// The simulator applies this rule to a partitioned leader that runs alongside its successor.
     ///
     /// Holds: Z-62.
     #[test]
-    fn a_lease_is_prolonged_by_whoever_leads_and_by_nobody_else() {
+    fn only_the_leader_renews_leases() {
         let session = SessionId { number: 1, slot: 0 };
         assert!(needs_the_lead(&Action::Renewed { session }) && needs_the_lead(&Action::Lost { session }));
         assert!(needs_the_lead(&Action::Close { conn: Generation(1) }));
