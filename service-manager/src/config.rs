@@ -10,73 +10,73 @@ use serde::{Deserialize, Serialize};
 
 use crate::directory::{Limits, Settings, Terms};
 
-/// Where the directory listens when nothing else is said.
+/// The default port for nodes.
 pub const PORT: u16 = 7720;
-/// Where one of several takes the messages of the others when nothing else is said.
+/// The default port for Raft peers.
 pub const RAFT_PORT: u16 = 7721;
-/// Where its ops HTTP listens when nothing else is said.
+/// The default port of the ops HTTP server.
 pub const OPS_PORT: u16 = 7700;
 
-/// What the built-in profile `dev` changes: nobody waits for leases that a developer has just killed.
+/// The built-in `dev` profile shortens leases, so that a killed node disappears quickly.
 pub const PRESETS: &[Preset] = &[Preset {
     profile: "dev",
     values: "[service_manager]\nheartbeat = \"1s\"\nttl = \"3s\"\nwarming = \"0s\"\noffline_linger = \"10s\"\n",
 }];
 
-/// The directory: who is alive, what they offer, under which epoch.
+/// The service manager: tracks live nodes, their services and their epochs.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct ServiceManagerConfig {
-    /// Where nodes find the directory.
+    /// The address that nodes connect to.
     pub listen: SocketAddr,
-    /// Where it keeps epochs, claims and ids. `memory`: nowhere; after a restart the nodes tell it what they know. `redb`
-    /// or `sled`: in `data_dir`; nothing that it answered is lost by a crash. `raft`: with the majority of several directories,
-    /// of which any minority may be lost; see `[service_manager.raft]`.
+    /// Where epochs, claims and IDs are stored. `memory`: nowhere; after a restart the nodes register again.
+    /// `redb` or `sled`: in `data_dir`; nothing acknowledged is lost in a crash. `raft`: in a Raft group that
+    /// survives the loss of any minority; see `[service_manager.raft]`.
     pub store: StoreKind,
-    /// The folder of the store, for this process alone. Needed with `redb` and `sled`.
+    /// The data directory, exclusive to this process. Required for `redb` and `sled`.
     pub data_dir: PathBuf,
-    /// The group of directories, with `store = "raft"`.
+    /// The Raft group, with `store = "raft"`.
     pub raft: RaftConfig,
-    /// How often nodes say that they are alive.
+    /// The nodes' heartbeat interval.
     pub heartbeat: Time,
-    /// After this long without a word a node is dead. At least three heartbeats.
+    /// A node's lease expires after this long without a message. At least three heartbeats.
     pub ttl: Time,
-    /// After a start: how long what is not listed may still come back. Not set: as long as `ttl`.
+    /// How long after a start the service list may be incomplete, while nodes reconnect. Defaults to `ttl`.
     pub warming: Option<Time>,
-    /// How long a node has to answer when a second start asks for its id.
+    /// How long a node has to respond when a second process claims its ID.
     pub probe: Time,
-    /// How long a new connection has to say who it is.
+    /// How long a new connection has to send its hello.
     pub hello: Time,
-    /// Sessions at once; more are refused with LIMIT.
+    /// Maximum sessions; more are refused with LIMIT.
     pub sessions_max: usize,
-    /// Names that one session follows; more are refused with LIMIT.
+    /// Maximum subscriptions per session; more are refused with LIMIT.
     pub subscriptions_max: usize,
-    /// Services that one node offers; more are refused with LIMIT.
+    /// Maximum services per node; more are refused with LIMIT.
     pub services_max: usize,
-    /// Bytes of a name, address, region or host; more are refused with LIMIT.
+    /// Maximum size of a name, address, region or host; larger ones are refused with LIMIT.
     pub name_max: Size,
-    /// Bytes of one service's extras; more are refused with LIMIT.
+    /// Maximum size of one service's extras; larger ones are refused with LIMIT.
     pub extra_max: Size,
-    /// Bytes of one node's whole set; more are refused with LIMIT.
+    /// Maximum total size of one node's services; more is refused with LIMIT.
     pub set_max: Size,
-    /// Messages on their way to one session; a session that lets more gather is closed and lists anew.
+    /// Maximum messages in a session's send buffer. A session that exceeds it is closed and resubscribes.
     pub outbox_max: usize,
-    /// Bytes of these; a session that lets more gather is closed as well. A whole list fits.
+    /// Maximum bytes in a session's send buffer, with the same effect. Must hold a full service list.
     pub outbox_bytes_max: Size,
-    /// Keys held at once, such as used tickets; more are refused with BUSY, so that nothing is used twice. About 250
-    /// bytes each.
+    /// Maximum claims, such as used tickets, at about 250 bytes each. More are refused with BUSY; none is
+    /// evicted, so no ticket is used twice.
     pub claims_max: usize,
-    /// How long one key may be held; longer claims are refused with LIMIT.
+    /// Maximum duration of a claim; longer ones are refused with LIMIT.
     pub claim_ttl_max: Time,
-    /// Names under which ids are counted; more are refused with LIMIT.
+    /// Maximum named ID sequences; more are refused with LIMIT.
     pub id_names_max: usize,
-    /// How long a node may be gone before other nodes are asked to go on with what it left behind, such as timers.
+    /// How long a node may be offline before other nodes are asked to take over its work, such as timers.
     pub offline_linger: Time,
-    /// Ids under which one node may leave something behind; more close its session with LIMIT.
+    /// Maximum offline IDs (kinds of work to take over) per node; more close its session with LIMIT.
     pub offline_ids_max: usize,
 }
 
-/// Where a directory keeps what it knows.
+/// Where the service manager stores its state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum StoreKind {
@@ -87,7 +87,7 @@ pub enum StoreKind {
 }
 
 impl StoreKind {
-    /// The store of a directory that is alone; `None`: it has none.
+    /// The local store backend, if any.
     pub const fn on_disk(self) -> Option<store::Kind> {
         match self {
             StoreKind::Memory | StoreKind::Raft => None,
@@ -135,18 +135,18 @@ impl Default for ServiceManagerConfig {
     }
 }
 
-/// Snapshots go out in pages of about this size, well below what a tonic message may have.
+/// The page size of service list snapshots, well below tonic's message limit.
 const PAGE_BYTES: usize = 1024 * 1024;
-/// A set and its page together stay below a tonic message.
+/// A node's services plus a page must fit into a tonic message.
 const SET_BYTES_MAX: u64 = 2 * 1024 * 1024;
 
 impl ServiceManagerConfig {
-    /// All that is wrong, at once.
+    /// Validates the settings and returns all errors.
     pub fn check(&self) -> Result<(), Vec<BadSetting>> {
         let mut bad = Vec::new();
         let mut complain = |key, why: String| bad.push(BadSetting::new("service_manager", key, why));
         match (self.store.on_disk(), self.data_dir.as_os_str().is_empty()) {
-            (Some(kind), true) => complain("data_dir", format!("store {kind} needs a folder of its own")),
+            (Some(kind), true) => complain("data_dir", format!("store {kind} needs its own data directory")),
             (None, false) => {
                 let (dir, store) = (self.data_dir.display(), self.store.as_str());
                 let why = format!("{dir} is not used by store {store}");
@@ -159,7 +159,13 @@ impl ServiceManagerConfig {
             (StoreKind::Memory | StoreKind::Redb | StoreKind::Sled, _)
                 if self.raft != RaftConfig::default() =>
             {
-                complain("store", format!("{} has no use for raft; set it to raft", self.store.as_str()));
+                complain(
+                    "store",
+                    format!(
+                        "the raft section has no effect with store {}; set store to raft",
+                        self.store.as_str()
+                    ),
+                );
             }
             _ => {}
         }
@@ -176,7 +182,7 @@ impl ServiceManagerConfig {
         if self.set_max.0 > SET_BYTES_MAX {
             complain(
                 "set_max",
-                format!("{} is more than the {} a message carries", self.set_max, Size(SET_BYTES_MAX)),
+                format!("{} exceeds the message limit of {}", self.set_max, Size(SET_BYTES_MAX)),
             );
         }
         let counts = [
@@ -193,7 +199,7 @@ impl ServiceManagerConfig {
         }
         if self.outbox_max < self.subscriptions_max {
             let why = format!(
-                "{} can't hold the first lists of subscriptions_max {}",
+                "{} is too small for the initial snapshots of subscriptions_max {}",
                 self.outbox_max, self.subscriptions_max
             );
             complain("outbox_max", why);
@@ -204,7 +210,7 @@ impl ServiceManagerConfig {
         if bad.is_empty() { Ok(()) } else { Err(bad) }
     }
 
-    /// What the core is made of. `epoch_start`: the wall clock's microseconds.
+    /// The core's settings. `epoch_start` is the wall clock in microseconds.
     pub fn settings(&self, cluster: &str, epoch_start: u64) -> Settings {
         let terms = Terms {
             heartbeat: self.heartbeat.span(),
@@ -244,14 +250,17 @@ mod tests {
 
     /// Holds: BI-111.
     #[test]
-    fn timers_and_stores_that_do_not_hold_are_refused_with_their_numbers() {
+    fn invalid_timers_and_stores_are_rejected() {
         assert_eq!(ServiceManagerConfig::default().check(), Ok(()));
         let timers = complaints(|config| config.ttl = Time::secs(14));
         assert_eq!(timers, "service_manager.ttl: ttl 14s must be at least 3 x heartbeat 5s = 15s\n");
         let store = complaints(|config| config.store = StoreKind::Sled);
-        assert_eq!(store, "service_manager.data_dir: store sled needs a folder of its own\n");
+        assert_eq!(store, "service_manager.data_dir: store sled needs its own data directory\n");
         let alone = complaints(|config| config.raft.members = vec!["a=h:1".to_owned()]);
-        assert_eq!(alone, "service_manager.store: memory has no use for raft; set it to raft\n");
+        assert_eq!(
+            alone,
+            "service_manager.store: the raft section has no effect with store memory; set store to raft\n"
+        );
         let unused = complaints(|config| config.data_dir = "/var/lib/x".into());
         assert_eq!(unused, "service_manager.data_dir: /var/lib/x is not used by store memory\n");
         let both = complaints(|config| {
@@ -262,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn the_dev_preset_is_a_configuration_that_holds() {
+    fn dev_preset_is_valid() {
         #[derive(Default, Serialize, Deserialize, JsonSchema)]
         #[serde(default)]
         struct Root {

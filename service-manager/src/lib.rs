@@ -1,7 +1,7 @@
-//! The directory service: who is alive, what they offer, under which epoch.
+//! The service manager (Zeze's ServiceManager): service discovery, node leases and epochs.
 //!
-//! [`Directory`] decides everything; [`server`] carries its messages over tonic. Where it keeps
-//! what it knows is a setting: nowhere, on its disk, or with a majority of several directories.
+//! [`Directory`] is the sans-I/O core, and [`server`] serves it over tonic. Its state is held in memory, on
+//! disk or in a Raft group.
 
 pub mod config;
 pub mod directory;

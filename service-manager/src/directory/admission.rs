@@ -1,7 +1,7 @@
-//! Core: who is admitted under a node id, and under which epoch. The holder of an id keeps it for as long as it answers;
-//! its own next session and a newer start need no asking.
+//! Core: admits nodes and assigns epochs. A node keeps its ID as long as it responds to probes. Its own
+//! reconnect, or an incarnation with a newer epoch, takes over without a probe.
 
-use base::lease::Heard;
+use base::lease::GrantedLease;
 use base::{Epoch, Generation, Mono, NodeId, Span};
 use net::hello::Role;
 use node::directory::{EXTRA_HOST, EXTRA_ROLE, NODE_SERVICE};
@@ -13,12 +13,12 @@ use super::limits::{self, EPOCH_MAX, PROTO, Refusal};
 use super::save::Save;
 use super::{Action, Cause, Directory, Last, Node, Probe, Session, Stage, close, refuse};
 
-/// How many node ids that are gone keep their last epoch, for each session that may be; beyond that the oldest start
-/// is forgotten, and could come back under the epoch it had.
+/// Epochs remembered per allowed session. Beyond that the oldest departed node is forgotten, and could return
+/// with its old epoch.
 const EPOCHS_PER_SESSION: usize = 4;
-/// Epochs above an arbiter's own that no other start is given: one that leads several counts them, one for each lead.
+/// Epochs reserved above that of a global cache node, which uses one for each Raft leadership.
 const LEADS_PER_START: u64 = 1 << 16;
-/// Above an epoch that somebody reports, the former life may have given so many that nobody has reported yet.
+/// The margin above a reported epoch, for epochs issued before the restart that no node has reported yet.
 const UNSEEN: u64 = 1 << 20;
 
 impl Directory {
@@ -41,8 +41,8 @@ impl Directory {
         let Some(holder) = self.nodes.get(&node) else {
             return self.admit(now, session, node, hello, actions);
         };
-        let alive = holder.connected && !holder.heard.expired(now);
-        // Its own next session, or a newer start than the one that a directory without memory let in first.
+        let alive = holder.connected && !holder.lease.expired(now);
+        // A reconnect, or a newer incarnation than the one admitted first after a restart without a store.
         let newer = claimed.is_given() && claimed >= holder.epoch;
         if newer || !alive {
             return self.admit(now, session, node, hello, actions);
@@ -56,14 +56,14 @@ impl Directory {
         self.probe(now, session, node, hello, actions);
     }
 
-    /// Somebody has seen this epoch. A directory that forgot, and whose wall clock was set back, may have begun to count
-    /// below it: what it gave so far may repeat what it gave in its former life. Whoever has such an epoch is refused and
-    /// comes back for a larger one. Once warm, nobody's word ends another node's session.
+    /// Handles an epoch reported by a node. After a restart without a store and with the clock set back, the
+    /// epochs issued so far may repeat earlier ones. Their holders are disconnected and rejoin for a larger
+    /// one, but only while warming up.
     fn learn_epoch(&mut self, now: Mono, seen: u64, actions: &mut Vec<Action>) {
         if seen <= self.epoch_max {
             return;
         }
-        // Two lives that hear of the same epoch go on from different ones: else both would give the same next.
+        // Vary the margin, so that two incarnations that see the same epoch do not issue the same next one.
         let unseen = UNSEEN + self.settings.epoch_start % UNSEEN;
         self.epoch_max = seen.saturating_add(unseen).min(EPOCH_MAX);
         actions.push(Action::save(Save::EpochMax { epoch: self.epoch_max }));
@@ -81,7 +81,8 @@ impl Directory {
             actions.push(Action::Count(Cause::Superseded));
             if self.nodes.get(&node).is_some_and(|holder| holder.connected) {
                 let text = format!(
-                    "this directory has restarted and gave node {node} an epoch too small; join again"
+                    "the service manager has restarted and gave node {node} too small an epoch; join \
+                         again"
                 );
                 close(owner, &Refusal::new(code::STALE_EPOCH, text), actions);
                 self.forget_session(owner);
@@ -91,7 +92,7 @@ impl Directory {
         }
     }
 
-    /// The holder of the node id seems alive: it is asked, and the new start waits.
+    /// Probes the current holder of the node ID while the new incarnation waits.
     fn probe(
         &mut self,
         now: Mono,
@@ -113,7 +114,7 @@ impl Directory {
         }
     }
 
-    /// The holder has answered: it stays, and the start that asked for its id is refused.
+    /// The holder has responded, so the waiting incarnation is refused.
     pub(super) fn answered(&mut self, node: &NodeId, nonce: u64, actions: &mut Vec<Action>) {
         let Some(holder) = self.nodes.get_mut(node) else { return };
         let Some(probe) = holder.probe.take_if(|probe| probe.nonce == nonce) else { return };
@@ -135,18 +136,18 @@ impl Directory {
         }
     }
 
-    /// Lets the start in that waited for the holder of `node`, now that there is none.
+    /// Admits the incarnation that was waiting for `node`, now that the ID is free.
     pub(super) fn admit_waiting(&mut self, now: Mono, node: &NodeId, actions: &mut Vec<Action>) {
         let waits = |session: &Session| matches!(&session.stage, Stage::Waiting { node: wanted, .. } if wanted == node);
         let Some((&candidate, session)) = self.sessions.iter_mut().find(|(_, session)| waits(session)) else {
             return;
         };
-        if let Stage::Waiting { node, hello } = std::mem::replace(&mut session.stage, Stage::Silent) {
+        if let Stage::Waiting { node, hello } = std::mem::replace(&mut session.stage, Stage::AwaitingHello) {
             self.admit(now, candidate, node, hello, actions);
         }
     }
 
-    /// The node id is this session's from now on.
+    /// Assigns the node ID to this session.
     fn admit(
         &mut self,
         now: Mono,
@@ -157,19 +158,19 @@ impl Directory {
     ) {
         let epoch = self.give_epoch(&node, hello.epoch, actions);
         if hello.role == Role::Arbiter.as_str() {
-            self.leave_room(epoch, actions);
+            self.reserve_epochs(epoch, actions);
         }
         let before = self.nodes.get(&node).map(|holder| holder.epoch);
         let resumed = before == Some(epoch);
-        // Who else waits for the id has lost it to this one.
+        // Refuse any other candidate for the ID.
         let loser = self.nodes.get_mut(&node).and_then(|holder| holder.probe.take());
         if let Some(probe) = loser.filter(|probe| probe.candidate != session) {
             self.refuse_waiting(&node, probe.candidate, &hello.host, actions);
         }
         self.supersede(&node, actions);
-        let heard = Heard::new(now, self.settings.terms.ttl);
+        let lease = GrantedLease::new(now, self.settings.terms.ttl);
         let host = hello.host.clone();
-        self.nodes.insert(node.clone(), session, Node { epoch, host, heard, connected: true, probe: None });
+        self.nodes.insert(node.clone(), session, Node { epoch, host, lease, connected: true, probe: None });
         if let Some(known) = self.sessions.get_mut(&session) {
             known.stage = Stage::Admitted { node: node.clone() };
         }
@@ -189,18 +190,18 @@ impl Directory {
             self.loads.node_gone(&node);
             self.reach.node_gone(&node);
         }
-        // A start that comes back under its epoch, also after a restart of this directory, keeps its claims.
+        // A node that returns with its epoch keeps its claims, even across a service manager restart.
         if !resumed && epoch.0 != hello.epoch {
             self.claims.node_gone(&node, |save| actions.push(Action::save(save)));
         }
-        // A session resumed within the lease keeps what the node offered; a new start begins with nothing.
+        // A session resumed within the lease keeps its services; a new incarnation starts without any.
         let mut set = if resumed { self.catalog.set(&node).cloned().unwrap_or_default() } else { Set::new() };
         set.insert(NODE_SERVICE.to_owned(), node_service(&hello));
         self.catalog.replace(now, &node, epoch, set, actions);
     }
 
-    /// No other start is given an epoch that this one counts.
-    fn leave_room(&mut self, epoch: Epoch, actions: &mut Vec<Action>) {
+    /// Reserves the epochs that a global cache node uses for its leaderships.
+    fn reserve_epochs(&mut self, epoch: Epoch, actions: &mut Vec<Action>) {
         let counted = epoch.0.saturating_add(LEADS_PER_START).min(EPOCH_MAX);
         if counted > self.epoch_max {
             self.epoch_max = counted;
@@ -208,13 +209,13 @@ impl Directory {
         }
     }
 
-    /// The epoch this start already has, unless that was given away or never was; else the next.
+    /// Returns the claimed epoch if it is valid and not superseded, or else a new one.
     fn give_epoch(&mut self, node: &NodeId, claimed: u64, actions: &mut Vec<Action>) -> Epoch {
         let last = self.epochs.get(node).map_or(0, |last| last.epoch);
         let known = claimed > 0 && claimed >= last;
         let epoch = if known { claimed } else { self.epoch_max + 1 };
         self.epoch_max = self.epoch_max.max(epoch);
-        // An epoch that comes back is as trustworthy as it was when it was given.
+        // A returning epoch keeps its origin.
         let given_here = match self.epochs.get(node) {
             Some(before) if before.epoch == epoch => before.given_here,
             _ => !known,
@@ -234,19 +235,19 @@ impl Directory {
         Epoch(epoch)
     }
 
-    /// Closes the session that held `node`, because another takes its place.
+    /// Closes the session that held `node`.
     fn supersede(&mut self, node: &NodeId, actions: &mut Vec<Action>) {
         let Some(owner) = self.nodes.owner(node) else { return };
         if self.nodes.get(node).is_some_and(|holder| holder.connected) {
             actions.push(Action::Count(Cause::Superseded));
-            let text = format!("another session of node {node} has taken this one's place");
+            let text = format!("another session of node {node} has replaced this one");
             close(owner, &Refusal::new(code::STALE_EPOCH, text), actions);
             self.forget_session(owner);
         }
     }
 }
 
-/// What the directory lists of a node itself.
+/// The built-in service entry that describes a node.
 fn node_service(hello: &msg::Hello) -> msg::Service {
     let extra = |key: &str, value: &str| msg::Extra { key: key.to_owned(), value: value.to_owned() };
     msg::Service {
@@ -258,6 +259,6 @@ fn node_service(hello: &msg::Hello) -> msg::Service {
 }
 
 fn duplicate(node: &NodeId, first: &str, second: &str) -> Refusal {
-    let text = format!("node {node} is alive on {first}; a second start on {second} is refused");
+    let text = format!("node {node} is alive on {first}; a second instance on {second} is refused");
     Refusal { code: code::DUPLICATE_NODE, text, other_host: first.to_owned() }
 }

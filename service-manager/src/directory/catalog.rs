@@ -1,5 +1,5 @@
-//! Core: which node offers what, who follows which names, and the deltas between. It knows sessions only by number and
-//! judges nobody.
+//! Core: the service registry, its subscriptions and their deltas. It knows sessions only by number and
+//! validates nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -14,35 +14,35 @@ use super::pace::{Key, Pace};
 /// The services of one node by name.
 pub(super) type Set = BTreeMap<String, msg::Service>;
 
-/// Followers of one name or prefix.
+/// The subscribers of one name or prefix.
 #[derive(Debug, Default)]
-struct Followers {
-    /// Each with the revision it was last told.
-    told: BTreeMap<Generation, u64>,
+struct Subscribers {
+    /// Each subscriber with the last revision sent to it.
+    sent: BTreeMap<Generation, u64>,
     pace: Pace,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Catalog {
-    /// About how much one message carries.
+    /// The approximate size limit of a message.
     page_bytes: usize,
     revision: u64,
     offers: BTreeMap<NodeId, (Epoch, Set)>,
-    /// Which nodes offer a name: every name of `offers`, and no other.
+    /// The nodes that offer each name: an index of `offers`.
     names: BTreeMap<String, BTreeSet<NodeId>>,
-    follows: BTreeMap<String, Followers>,
-    /// The names in `follows` whose changes wait for the next tick.
-    owing: BTreeSet<String>,
+    follows: BTreeMap<String, Subscribers>,
+    /// The subscriptions with changes deferred to the next tick.
+    deferred: BTreeSet<String>,
     /// Services whose address can't be dialled.
     unreachable: BTreeMap<NodeId, BTreeSet<String>>,
 }
 
-/// Whether a subscription stands for more than one name.
+/// Whether a subscription is a prefix.
 fn is_prefix(pattern: &str) -> bool {
     pattern.ends_with('/')
 }
 
-/// Every subscription that `name` falls under.
+/// All subscriptions that match `name`.
 pub(super) fn patterns(name: &str) -> impl Iterator<Item = &str> {
     let prefixes = name.match_indices('/').map(|(at, _)| &name[..=at]).filter(|prefix| *prefix != "/");
     ["/", name].into_iter().chain(prefixes)
@@ -65,7 +65,7 @@ impl Catalog {
         self.offers.get(node).map(|(_, set)| set)
     }
 
-    /// Every node with what it offers.
+    /// All nodes with their services.
     pub fn nodes(&self) -> Vec<NodeInfo> {
         let all = self.offers.iter().flat_map(|(node, (epoch, set))| {
             set.values().map(|service| {
@@ -78,11 +78,11 @@ impl Catalog {
         node::directory::by_node(&all.collect())
     }
 
-    /// Makes `new` the whole set of `node` and tells every follower what that changed. An empty set is no node.
+    /// Replaces the services of `node` and notifies the subscribers. An empty set removes the node.
     pub fn replace(&mut self, now: Mono, node: &NodeId, epoch: Epoch, new: Set, actions: &mut Vec<Action>) {
         let (old_epoch, old) = self.offers.remove(node).unwrap_or_default();
         if let Some(names) = self.unreachable.get_mut(node) {
-            // Another address is another matter.
+            // A changed address is no longer marked unreachable.
             let address = |set: &Set, name: &str| set.get(name).map(|service| service.address.clone());
             let same = |name: &String| new.contains_key(name) && address(&old, name) == address(&new, name);
             names.retain(|name| same(name));
@@ -91,14 +91,14 @@ impl Catalog {
             }
         }
         let changed = |name: &String, service| old_epoch != epoch || old.get(name) != Some(service);
-        let mut told: Vec<String> = new
+        let mut sent: Vec<String> = new
             .iter()
             .filter(|(name, service)| changed(name, *service))
             .map(|(name, _)| name.clone())
             .collect();
         for name in old.keys().filter(|name| !new.contains_key(*name)) {
             self.unlist(name, node);
-            told.push(name.clone());
+            sent.push(name.clone());
         }
         for name in new.keys() {
             self.names.entry(name.clone()).or_default().insert(node.clone());
@@ -106,13 +106,13 @@ impl Catalog {
         if !new.is_empty() {
             self.offers.insert(node.clone(), (epoch, new));
         }
-        if !told.is_empty() {
+        if !sent.is_empty() {
             self.revision += 1;
-            self.tell(now, node, &told, actions);
+            self.publish(now, node, &sent, actions);
         }
     }
 
-    /// Whether the address of a service can be dialled has changed.
+    /// Marks a service as reachable or unreachable.
     pub fn reached(
         &mut self,
         now: Mono,
@@ -134,7 +134,7 @@ impl Catalog {
             self.unreachable.remove(node);
         }
         self.revision += 1;
-        self.tell(now, node, &[name.to_owned()], actions);
+        self.publish(now, node, &[name.to_owned()], actions);
     }
 
     fn is_unreachable(&self, node: &NodeId, name: &str) -> bool {
@@ -160,9 +160,9 @@ impl Catalog {
         }
     }
 
-    /// What stands now under these names of `node` goes to every subscription that it concerns: at once, or with the next
-    /// tick where changes come too fast.
-    fn tell(&mut self, now: Mono, node: &NodeId, names: &[String], actions: &mut Vec<Action>) {
+    /// Publishes these services of `node` to the matching subscriptions, at once or, if rate-limited, at the
+    /// next tick.
+    fn publish(&mut self, now: Mono, node: &NodeId, names: &[String], actions: &mut Vec<Action>) {
         let mut concerned: BTreeMap<String, BTreeSet<Key>> = BTreeMap::new();
         for name in names {
             for pattern in patterns(name).filter(|pattern| self.follows.contains_key(*pattern)) {
@@ -170,26 +170,26 @@ impl Catalog {
             }
         }
         for (pattern, keys) in concerned {
-            let Some(Followers { pace, .. }) = self.follows.get_mut(&pattern) else { continue };
+            let Some(Subscribers { pace, .. }) = self.follows.get_mut(&pattern) else { continue };
             if pace.allows(now) {
                 self.send(&pattern, &keys, actions);
-            } else if pace.owe(keys.into_iter()) {
+            } else if pace.defer(keys.into_iter()) {
                 self.settle(now, &pattern, actions);
-                self.owing.remove(&pattern);
+                self.deferred.remove(&pattern);
             } else {
-                self.owing.insert(pattern);
+                self.deferred.insert(pattern);
             }
         }
     }
 
-    /// Tells what was held back.
+    /// Publishes the deferred changes.
     pub fn tick(&mut self, now: Mono, actions: &mut Vec<Action>) {
-        for pattern in std::mem::take(&mut self.owing) {
+        for pattern in std::mem::take(&mut self.deferred) {
             self.settle(now, &pattern, actions);
         }
     }
 
-    /// Tells what was held back of one subscription, in deltas of about `page_bytes`.
+    /// Publishes one subscription's deferred changes, in deltas of about `page_bytes`.
     fn settle(&mut self, now: Mono, pattern: &str, actions: &mut Vec<Action>) {
         let Some(followers) = self.follows.get_mut(pattern) else { return };
         let (mut page, mut bytes) = (BTreeSet::new(), 0);
@@ -208,7 +208,7 @@ impl Catalog {
         self.send(pattern, &page, actions);
     }
 
-    /// What now stands under these keys, to each follower.
+    /// Sends the current state of `keys` to each subscriber.
     fn send(&mut self, pattern: &str, keys: &BTreeSet<Key>, actions: &mut Vec<Action>) {
         let (mut added, mut removed) = (Vec::new(), Vec::new());
         for (name, node) in keys {
@@ -218,9 +218,9 @@ impl Catalog {
                 None => removed.push(msg::Key { name: name.clone(), node: node.as_str().to_owned() }),
             }
         }
-        // Most were told the same last, and so are told the same now.
+        // Subscribers at the same revision share one message.
         let mut groups: BTreeMap<u64, Vec<Generation>> = BTreeMap::new();
-        let followers = self.follows.get_mut(pattern).into_iter().flat_map(|known| &mut known.told);
+        let followers = self.follows.get_mut(pattern).into_iter().flat_map(|known| &mut known.sent);
         for (session, last) in followers {
             groups.entry(std::mem::replace(last, self.revision)).or_default().push(*session);
         }
@@ -231,10 +231,9 @@ impl Catalog {
         }
     }
 
-    /// Adds the follower, or begins its list anew, and sends it everything under `pattern` in pages of about
-    /// `page_bytes`.
+    /// Adds or resets a subscriber, and sends it a snapshot of `pattern` in pages of about `page_bytes`.
     pub fn follow(&mut self, session: Generation, pattern: &str, warming: bool, actions: &mut Vec<Action>) {
-        self.follows.entry(pattern.to_owned()).or_default().told.insert(session, self.revision);
+        self.follows.entry(pattern.to_owned()).or_default().sent.insert(session, self.revision);
         let mut page = self.page(pattern, warming);
         let mut bytes = 0;
         for (name, node) in self.under(pattern) {
@@ -269,10 +268,10 @@ impl Catalog {
 
     pub fn unfollow(&mut self, session: Generation, pattern: &str) {
         if let Some(followers) = self.follows.get_mut(pattern) {
-            followers.told.remove(&session);
-            if followers.told.is_empty() {
+            followers.sent.remove(&session);
+            if followers.sent.is_empty() {
                 self.follows.remove(pattern);
-                self.owing.remove(pattern);
+                self.deferred.remove(pattern);
             }
         }
     }
@@ -289,24 +288,31 @@ impl Catalog {
         }
         for (node, names) in &self.unreachable {
             let offered = self.set(node).is_some_and(|set| names.iter().all(|name| set.contains_key(name)));
-            assert!(offered, "a service of {node} is unreachable that nobody offers");
+            assert!(offered, "an unregistered service of {node} is marked unreachable");
         }
-        let known = self.owing.iter().all(|pattern| self.follows.contains_key(pattern));
-        assert!(known, "a name owes and nobody follows it");
+        let known = self.deferred.iter().all(|pattern| self.follows.contains_key(pattern));
+        assert!(known, "a name without subscribers has deferred changes");
         for (pattern, followers) in &self.follows {
-            assert!(!followers.told.is_empty(), "{pattern} is kept without followers");
-            assert!(followers.told.values().all(|last| *last <= self.revision), "{pattern}: told the future");
-            let owes = followers.pace.owes();
-            assert_eq!(owes, self.owing.contains(pattern), "{pattern}: what is owed is not known to be");
+            assert!(!followers.sent.is_empty(), "{pattern} is retained without subscribers");
+            assert!(
+                followers.sent.values().all(|last| *last <= self.revision),
+                "{pattern}: a subscriber is ahead of the revision"
+            );
+            let has_deferred = followers.pace.has_deferred();
+            assert_eq!(
+                has_deferred,
+                self.deferred.contains(pattern),
+                "{pattern}: the index of deferred changes is wrong"
+            );
         }
     }
 
     pub fn follows(&self, session: Generation, pattern: &str) -> bool {
-        self.follows.get(pattern).is_some_and(|followers| followers.told.contains_key(&session))
+        self.follows.get(pattern).is_some_and(|followers| followers.sent.contains_key(&session))
     }
 }
 
-/// About how many bytes a service takes on the wire.
+/// The approximate wire size of a service.
 pub(super) fn weight(service: &msg::Service) -> usize {
     let extra: usize = service.extra.iter().map(|extra| extra.key.len() + extra.value.len() + 8).sum();
     service.name.len() + service.address.len() + service.region.len() + extra + 48

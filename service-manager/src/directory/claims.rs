@@ -1,5 +1,5 @@
-//! Core: who holds which key for which value, until when. Compare-and-set: the first wins, an equal claim again is
-//! no new one, another is refused and changes nothing. At the bound claims are refused, never forgotten.
+//! Core: claims, which are compare-and-set keys with a TTL. The first value wins, repeating it is idempotent,
+//! and any other is refused. At the limit new claims are refused; none is evicted.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,15 +11,15 @@ use wire::directory as msg;
 use super::limits::{Limits, Refusal};
 use super::save::Save;
 
-/// Claims that one tick lets go at most; the rest waits for the next, and counts as free meanwhile.
+/// Maximum expired claims removed per tick. The rest already count as free.
 const EXPIRED_PER_TICK_MAX: usize = 10_000;
-/// Of a claim's value.
+/// Maximum size of a claim's value.
 pub const VALUE_BYTES_MAX: usize = 256;
 
 #[derive(Debug, Default)]
 pub(super) struct Claims {
     held: BTreeMap<Arc<str>, Held>,
-    /// Every claim once, in the order in which they end.
+    /// All claims in expiry order.
     due: BTreeSet<(Mono, Arc<str>)>,
     /// The claims that end with their node.
     of_node: BTreeMap<NodeId, BTreeSet<Arc<str>>>,
@@ -27,12 +27,12 @@ pub(super) struct Claims {
 
 #[derive(Debug)]
 struct Held {
-    /// A copy: the message's bytes would keep the whole buffer that it came in.
+    /// A copy, since the message's bytes would pin the whole receive buffer.
     value: Box<[u8]>,
     until: Mono,
-    /// How long a restart would give it; an equal claim of no longer time changes nothing on the disk.
+    /// The persisted TTL. Repeating the claim with no longer TTL needs no write.
     saved: Span,
-    /// Whose end ends it; none: only time does.
+    /// The node whose departure ends it, if any.
     node: Option<NodeId>,
 }
 
@@ -41,8 +41,8 @@ impl Claims {
         self.held.len()
     }
 
-    /// `warming`: somebody who is not back yet may hold any key, so only a replayed claim or one that is held anyway is
-    /// accepted. Answers what has changed on the disk, if anything.
+    /// Claims a key and returns the change to persist, if any. While `warming`, a node that has not
+    /// reconnected may hold any key, so only replayed or existing claims are accepted.
     pub fn claim(
         &mut self,
         now: Mono,
@@ -51,7 +51,7 @@ impl Claims {
         warming: bool,
         limits: &Limits,
     ) -> Result<Option<Save>, Refusal> {
-        judge(claim, limits)?;
+        validate(claim, limits)?;
         let until = now + Span::millis(claim.ttl_ms.into());
         let owner = (!claim.outlives_node).then(|| node.clone());
         let same = match self.held.get(claim.key.as_str()) {
@@ -64,14 +64,14 @@ impl Claims {
         if same.is_none() && warming && !claim.replay {
             return Err(Refusal::new(
                 code::BUSY,
-                "the directory has just started; somebody may hold the key",
+                "the service manager has just started; another node may hold the key",
             ));
         }
         if !self.held.contains_key(claim.key.as_str()) && self.held.len() >= limits.claims {
-            let text = format!("this directory holds {} claims", limits.claims);
+            let text = format!("the service manager has reached its limit of {} claims", limits.claims);
             return Err(Refusal::new(code::BUSY, text));
         }
-        // An equal claim may prolong the first one, never shorten it, nor tie it to a node when it was free of one.
+        // Repeating a claim may extend it, but never shortens it or ties it to a node.
         let ttl = Span::millis(claim.ttl_ms.into());
         let (before, saved, node) = match same {
             Some((before, saved, node)) => (before, saved, node.and(owner)),
@@ -92,7 +92,7 @@ impl Claims {
         Ok(save)
     }
 
-    /// Takes back a claim of an earlier life.
+    /// Restores a persisted claim.
     pub fn restore(&mut self, now: Mono, key: &str, value: Box<[u8]>, ttl: Span, node: Option<NodeId>) {
         self.remove(key);
         self.insert(Arc::from(key), Held { value, until: now + ttl, saved: ttl, node });
@@ -124,7 +124,7 @@ impl Claims {
         Some(held)
     }
 
-    /// The node's lease ended, or another start took its place. Calls `save` with each change on the disk.
+    /// Removes the claims of an expired or replaced node, calling `save` for each.
     pub fn node_gone(&mut self, node: &NodeId, mut save: impl FnMut(Save)) {
         for key in self.of_node.remove(node).unwrap_or_default() {
             self.remove(&key);
@@ -132,12 +132,12 @@ impl Claims {
         }
     }
 
-    /// The nodes that have claims which end with them.
+    /// The nodes that have claims tied to them.
     pub fn owners(&self) -> impl Iterator<Item = &NodeId> {
         self.of_node.keys()
     }
 
-    /// Lets go what is over. Calls `save` with each change on the disk.
+    /// Removes expired claims, calling `save` for each.
     pub fn tick(&mut self, now: Mono, mut save: impl FnMut(Save)) {
         for _ in 0..EXPIRED_PER_TICK_MAX {
             match self.due.first() {
@@ -151,12 +151,12 @@ impl Claims {
         }
     }
 
-    /// Asserts what always holds.
+    /// Asserts the invariants.
     pub fn check(&self, limits: &Limits) {
         assert!(self.held.len() <= limits.claims, "more claims than allowed");
         assert_eq!(self.due.len(), self.held.len(), "a claim never ends, or ends twice");
         let due = self.due.iter().all(|(until, key)| self.held.get(key).is_some_and(|h| h.until == *until));
-        assert!(due, "a claim ends at another time than it says");
+        assert!(due, "a claim's expiry disagrees with the index");
         let tied = self.held.values().filter(|held| held.node.is_some()).count();
         assert_eq!(
             self.of_node.values().map(BTreeSet::len).sum::<usize>(),
@@ -166,13 +166,13 @@ impl Claims {
     }
 }
 
-fn judge(claim: &msg::Claim, limits: &Limits) -> Result<(), Refusal> {
+fn validate(claim: &msg::Claim, limits: &Limits) -> Result<(), Refusal> {
     let bad = |text: &str| Err(Refusal::new(code::BAD_MESSAGE, text));
     if claim.key.is_empty() || claim.key.contains(char::is_control) {
         return bad("a claim needs a key without control characters");
     }
     if claim.ttl_ms == 0 {
-        return bad("a claim needs a time of more than 0 ms");
+        return bad("a claim needs a TTL of more than 0 ms");
     }
     let ttl = Span::millis(claim.ttl_ms.into());
     let sizes = [
@@ -185,10 +185,7 @@ fn judge(claim: &msg::Claim, limits: &Limits) -> Result<(), Refusal> {
         }
     }
     if ttl > limits.claim_ttl {
-        return Err(Refusal::new(
-            code::LIMIT,
-            format!("a claim's time: {ttl}, at most {}", limits.claim_ttl),
-        ));
+        return Err(Refusal::new(code::LIMIT, format!("a claim's TTL: {ttl}, at most {}", limits.claim_ttl)));
     }
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! Core: what happens to a directory, what it has done about it, and what it is made of.
+//! Core: the settings, events and actions of the service manager.
 
 use base::{Epoch, Generation, NodeId};
 use wire::directory::{from_directory::Kind as From, to_directory::Kind as To};
@@ -13,25 +13,25 @@ pub struct Settings {
     pub limits: Limits,
     /// Epochs begin above this. Without a durable store: the wall clock's microseconds.
     pub epoch_start: u64,
-    /// What it says is saved before anybody hears of it, and given back after a restart.
+    /// Whether state is persisted before responses are sent, and restored after a restart.
     pub remembers: bool,
 }
 
 #[derive(Debug, Clone, PartialEq)]
 pub enum Event {
-    /// A connection came; it says hello next.
+    /// A connection was opened. Its first message must be a hello.
     Opened {
         session: Generation,
         /// It comes from this machine.
         loopback: bool,
     },
-    /// It said something.
+    /// A session sent a message.
     Said { session: Generation, message: To },
-    /// It is closed, by whomever.
+    /// A session was closed by either side.
     Closed { session: Generation },
-    /// An address of [`Action::Dial`] was dialled; `failed`: why it could not be.
+    /// The result of an [`Action::Dial`]; `failed` is the error, if any.
     Dialled { node: NodeId, name: String, address: String, failed: Option<String> },
-    /// Time has passed.
+    /// The periodic timer.
     Tick,
 }
 
@@ -41,24 +41,24 @@ pub enum Action {
         session: Generation,
         message: From,
     },
-    /// The same to each of these.
+    /// Sends one message to several sessions.
     SendAll {
         sessions: Vec<Generation>,
         message: From,
     },
-    /// After everything sent so far.
+    /// Closes a session after its queued messages.
     Close {
         session: Generation,
     },
-    /// Try whether somebody answers there; said back with [`Event::Dialled`].
+    /// Checks that an address is reachable. The result is an [`Event::Dialled`].
     Dial {
         node: NodeId,
         name: String,
         address: String,
     },
-    /// For the counters.
+    /// Increments a metric.
     Count(Cause),
-    /// On the disk before anything that is sent after it. Without a store: for nobody.
+    /// Must be durable before any later message is sent. Not emitted without a store.
     Save(Save),
 }
 
@@ -67,7 +67,7 @@ impl Action {
         Self::Send { session, message }
     }
 
-    /// What it says, and to whom.
+    /// The messages of this action, with their recipients.
     pub fn said(&self) -> impl Iterator<Item = (Generation, &From)> {
         let (one, all, message) = match self {
             Self::Send { session, message } => (Some(*session), [].as_slice(), Some(message)),
@@ -78,18 +78,18 @@ impl Action {
     }
 }
 
-/// What is counted.
+/// The events that metrics count.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Cause {
-    /// A node began a session as a new start.
+    /// A new incarnation of a node was admitted.
     Admitted,
-    /// A node came back within the same start.
+    /// An incarnation reconnected.
     Resumed,
-    /// A second start was refused because the first one answered.
+    /// A second instance was refused because the first responded.
     Duplicate,
-    /// A session was closed because another start or a newer session took its node id.
+    /// A session was closed because a newer one took its node ID.
     Superseded,
-    /// A lease ran out.
+    /// A lease expired.
     Expired,
     /// A node left by itself.
     Left,
@@ -97,11 +97,11 @@ pub enum Cause {
     Refused,
     /// A claim found its key held for another value.
     Taken,
-    /// An address can't be dialled, or can again.
+    /// An address became unreachable, or reachable again.
     Unreachable,
-    /// What a node left behind goes on at another one.
+    /// Another node took over an offline node's work.
     TakenOver,
-    /// A node left something behind and so much is left already that it is forgotten.
+    /// An offline node's work was dropped because the backlog is full.
     LeftLost,
 }
 
@@ -134,7 +134,7 @@ pub struct Status {
     pub claims: usize,
     /// Services whose address can't be dialled.
     pub unreachable: usize,
-    /// Things that nodes left behind and nobody has taken over.
+    /// Orphaned work that no node has taken over yet.
     pub left: usize,
     pub epoch_max: Epoch,
 }

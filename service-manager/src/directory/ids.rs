@@ -1,5 +1,5 @@
-//! Core: blocks of numbers that are given once. A block whose answer was lost is lost with it: numbers are never given
-//! twice, and there are enough.
+//! Core: allocates blocks of unique IDs. A block whose response is lost is never reused; there are enough
+//! IDs.
 
 use std::collections::BTreeMap;
 
@@ -7,9 +7,9 @@ use wire::code;
 
 use super::limits::{Limits, Refusal};
 
-/// Numbers that one answer may give.
+/// Maximum IDs per request.
 pub const COUNT_MAX: u32 = 1_000_000;
-/// Beyond this there are none: what fits a signed column of a database.
+/// The ID limit, which fits a signed database column.
 const LAST: u64 = i64::MAX as u64;
 
 #[derive(Debug, Default)]
@@ -18,7 +18,7 @@ pub(super) struct Ids {
 }
 
 impl Ids {
-    /// The first of `count` numbers that nobody was ever given under this name; counted from 1.
+    /// Allocates `count` IDs from the named sequence, which starts at 1, and returns the first.
     pub fn allocate(&mut self, name: &str, count: u32, limits: &Limits) -> Result<u64, Refusal> {
         if name.is_empty() || name.contains(char::is_control) {
             return Err(Refusal::new(code::BAD_MESSAGE, "ids need a name without control characters"));
@@ -32,7 +32,8 @@ impl Ids {
             return Err(Refusal::new(code::BAD_MESSAGE, text));
         }
         if !self.next.contains_key(name) && self.next.len() >= limits.id_names {
-            let text = format!("this directory counts ids under {} names", limits.id_names);
+            let text =
+                format!("the service manager has reached its limit of {} ID sequences", limits.id_names);
             return Err(Refusal::new(code::LIMIT, text));
         }
         let first = self.next.get(name).copied().unwrap_or(1);

@@ -1,4 +1,4 @@
-//! Core: what a node may ask of the directory. Each bound is refused with a code and changes nothing.
+//! Core: request validation. A request beyond a limit is refused with a code and changes nothing.
 
 use std::collections::BTreeMap;
 
@@ -8,29 +8,29 @@ use wire::directory as msg;
 
 use super::catalog::{Set, weight};
 
-/// Versions of the session wire that are understood: ours and the one before.
+/// The session protocol version. The previous one is accepted too.
 pub const PROTO: u32 = node::directory::PROTO;
-/// No epoch is ever beyond this; a claim that is would leave no room to count on.
+/// The largest valid epoch, which leaves headroom for counting on.
 pub const EPOCH_MAX: u64 = node::directory::view::EPOCH_MAX.0;
 
-/// How long the directory waits for what.
+/// The service manager's timeouts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Terms {
-    /// How often a node is told to beat.
+    /// The heartbeat interval given to nodes.
     pub heartbeat: Span,
-    /// After this long without a message a node is dead.
+    /// A node's lease expires after this long without a message.
     pub ttl: Span,
-    /// After a start: how long what is not listed may still come back.
+    /// How long after a start the service list may be incomplete.
     pub warming: Span,
-    /// How long the holder of a node id has to answer when another start asks for it.
+    /// How long the holder of a node ID has to respond when another instance claims it.
     pub probe: Span,
-    /// How long a new session has to say hello.
+    /// How long a new session has to send its hello.
     pub hello: Span,
-    /// How long a node may be gone before what it left behind is handed over.
+    /// How long a node may be offline before its work is handed over.
     pub offline_linger: Span,
 }
 
-/// How much the directory holds.
+/// The service manager's size limits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limits {
     pub sessions: usize,
@@ -50,7 +50,7 @@ pub struct Limits {
     pub claims: usize,
     /// Of one claim.
     pub claim_ttl: Span,
-    /// Names under which ids are counted.
+    /// Named ID sequences.
     pub id_names: usize,
     /// Offline ids of each node.
     pub offline_ids: usize,
@@ -61,7 +61,7 @@ pub struct Limits {
 pub struct Refusal {
     pub code: Code,
     pub text: String,
-    /// DUPLICATE_NODE: where the node that is alive runs.
+    /// For DUPLICATE_NODE: the host of the live node.
     pub other_host: String,
 }
 
@@ -83,47 +83,50 @@ impl Refusal {
     }
 }
 
-/// Who says hello, when that is in order.
+/// Validates a hello and returns its node ID.
 pub(super) fn hello(hello: &msg::Hello, cluster: &str, limits: &Limits) -> Result<NodeId, Refusal> {
     let bad = |text: String| Refusal::new(code::BAD_HELLO, text);
     if hello.cluster != cluster {
         let theirs: String = hello.cluster.chars().take(64).collect();
         return Err(bad(format!(
-            "this directory serves cluster {cluster:?}, the node belongs to {theirs:?}"
+            "this service manager serves cluster {cluster:?}, but the node belongs to {theirs:?}"
         )));
     }
     if hello.proto.abs_diff(PROTO) > 1 {
-        return Err(bad(format!("this directory speaks version {PROTO}, the node {}", hello.proto)));
+        return Err(bad(format!(
+            "this service manager uses protocol version {PROTO}, but the node uses {}",
+            hello.proto
+        )));
     }
     if hello.epoch.max(hello.epoch_seen_max) > EPOCH_MAX {
-        return Err(bad("an epoch is beyond anything ever given".to_owned()));
+        return Err(bad("the epoch is out of range".to_owned()));
     }
     for text in [&hello.role, &hello.host, &hello.ops_address] {
-        within("a text of hello", text.len(), limits.name_bytes)?;
+        within("a hello field", text.len(), limits.name_bytes)?;
     }
     NodeId::new(&hello.node).map_err(|error| bad(error.to_string()))
 }
 
-/// The name of a subscription.
+/// Validates the name of a subscription.
 pub(super) fn pattern(name: &str, limits: &Limits) -> Result<(), Refusal> {
     within("the name", name.len(), limits.name_bytes)?;
     if name.is_empty() {
         return Err(Refusal::new(code::BAD_MESSAGE, "a subscription without a name"));
     }
-    if name != "/" && odd(name.strip_suffix('/').unwrap_or(name)) {
+    if name != "/" && is_invalid(name.strip_suffix('/').unwrap_or(name)) {
         return Err(Refusal::new(code::BAD_MESSAGE, format!("{name:?} can't be the name of a service")));
     }
     Ok(())
 }
 
-/// Names are parts between '/', as the parts of a path are, and somebody may take them for one. They stand in tables and
+/// Whether a name is unsafe. Names look like paths and may be used as such, and they appear in tables and
 /// logs.
-fn odd(name: &str) -> bool {
+fn is_invalid(name: &str) -> bool {
     let part = |part: &str| matches!(part, "" | "." | "..");
     name.split('/').any(part) || name.contains(base::is_unclean)
 }
 
-/// The set of a Register, by name.
+/// Validates the services of a Register and indexes them by name.
 pub(super) fn set(services: Vec<msg::Service>, limits: &Limits) -> Result<Set, Refusal> {
     within("the set's services", services.len(), limits.services)?;
     let mut set = BTreeMap::new();
@@ -131,7 +134,7 @@ pub(super) fn set(services: Vec<msg::Service>, limits: &Limits) -> Result<Set, R
     for service in services {
         let name = service.name.clone();
         within("a service's name", name.len(), limits.name_bytes)?;
-        if name.starts_with('_') || odd(&name) {
+        if name.starts_with('_') || is_invalid(&name) {
             return Err(Refusal::new(
                 code::BAD_MESSAGE,
                 format!("{name:?} can't be the name of a node's service"),

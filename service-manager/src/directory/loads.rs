@@ -1,5 +1,5 @@
-//! Core: how loaded nodes are, for who observes them. An observer follows names, so who offers something under one is
-//! observed however late it comes. Between two ticks only a node's newest load counts.
+//! Core: distributes load reports. An observer subscribes to names, so it also gets the loads of nodes that
+//! register later. Only a node's latest load is sent at each tick.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,14 +15,14 @@ const PER_MESSAGE: usize = 1_000;
 #[derive(Debug, Default)]
 pub(super) struct Loads {
     of: BTreeMap<NodeId, msg::Load>,
-    /// Told to nobody yet, or not to everybody who observes the node now.
+    /// Nodes whose load some observer has not received yet.
     fresh: BTreeSet<NodeId>,
-    /// The names under which a session observes.
+    /// The names that each session observes.
     observers: BTreeMap<Generation, BTreeSet<String>>,
 }
 
 impl Loads {
-    /// Its observers may be others now.
+    /// Resends a node's load, since it may have new observers.
     pub fn offers_changed(&mut self, node: &NodeId) {
         if self.of.contains_key(node) {
             self.fresh.insert(node.clone());
@@ -53,13 +53,16 @@ impl Loads {
 
     pub fn check(&self, is_node: impl Fn(&NodeId) -> bool) {
         assert!(self.of.keys().all(is_node), "a node that is gone has a load");
-        assert!(self.fresh.iter().all(|node| self.of.contains_key(node)), "a load that nobody reported");
+        assert!(
+            self.fresh.iter().all(|node| self.of.contains_key(node)),
+            "a pending load was never reported"
+        );
         assert!(self.observers.values().all(|names| !names.is_empty()), "an observer of nothing");
     }
 }
 
 impl Directory {
-    /// A node says how loaded it is; what comes from a session that lost its node counts no more.
+    /// Records a load report, unless its session has been superseded.
     pub(super) fn loaded(&mut self, session: Generation, node: &NodeId, load: msg::Load) {
         if self.nodes.owner(node) == Some(session) {
             self.loads.of.insert(node.clone(), load);
@@ -67,27 +70,27 @@ impl Directory {
         }
     }
 
-    /// The session observes whoever offers something under `name`, from now on.
+    /// Subscribes a session to the loads of all nodes with a service under `name`.
     pub(super) fn observe(&mut self, session: Generation, name: &str, actions: &mut Vec<Action>) {
         self.loads.observers.entry(session).or_default().insert(name.to_owned());
         let known = self.loads.of.keys();
         let under = known.filter(|node| self.falls_under(node).contains(name)).cloned().collect::<Vec<_>>();
-        self.tell_loads(&[session], under.iter(), actions);
+        self.send_loads(&[session], under.iter(), actions);
     }
 
-    /// Every name and prefix under which the node offers something.
+    /// All names and prefixes that match the node's services.
     fn falls_under(&self, node: &NodeId) -> BTreeSet<&str> {
         self.catalog.set(node).into_iter().flatten().flat_map(|(name, _)| patterns(name)).collect()
     }
 
-    /// Tells every observer what came since the last time.
+    /// Sends the changed loads to their observers.
     pub(super) fn spread_loads(&mut self, actions: &mut Vec<Action>) {
         let fresh = std::mem::take(&mut self.loads.fresh);
         if fresh.is_empty() || self.loads.observers.is_empty() {
             return;
         }
         let under: Vec<_> = fresh.iter().map(|node| (node, self.falls_under(node))).collect();
-        // Most observe the same, and so are told the same.
+        // Observers of the same names share one message.
         let mut groups: BTreeMap<&BTreeSet<String>, Vec<Generation>> = BTreeMap::new();
         for (&session, names) in &self.loads.observers {
             groups.entry(names).or_default().push(session);
@@ -96,11 +99,11 @@ impl Directory {
             let observed =
                 |names_of: &BTreeSet<&str>| names.iter().any(|name| names_of.contains(name.as_str()));
             let nodes = under.iter().filter(|(_, names)| observed(names)).map(|(node, _)| *node);
-            self.tell_loads(&sessions, nodes, actions);
+            self.send_loads(&sessions, nodes, actions);
         }
     }
 
-    fn tell_loads<'a>(
+    fn send_loads<'a>(
         &self,
         sessions: &[Generation],
         nodes: impl Iterator<Item = &'a NodeId>,

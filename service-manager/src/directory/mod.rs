@@ -1,8 +1,8 @@
-//! Core: who is alive, what they offer, under which epoch. Decides who is admitted under a node id, gives epochs, keeps
-//! leases, and tells followers every change once and in order.
+//! Core: the service manager's state machine. It admits nodes, assigns epochs, tracks leases, and sends
+//! subscribers every change once and in order.
 //!
-//! State of a node belongs to the session that made it (generation) and is removed only by that session, by its lease
-//! or by a newer start; a late close of an old session changes nothing.
+//! A node's state belongs to the session (generation) that created it. Only that session, lease expiry or a
+//! newer incarnation removes it, so a late close of an old session has no effect.
 
 mod admission;
 mod catalog;
@@ -19,7 +19,7 @@ mod save;
 use std::collections::{BTreeMap, BTreeSet};
 
 use base::generation::Owned;
-use base::lease::Heard;
+use base::lease::GrantedLease;
 use base::{Epoch, Generation, Mono, NodeId, Span};
 use node::directory::{NODE_SERVICE, NodeInfo};
 use wire::code::{self, Code};
@@ -37,17 +37,17 @@ pub use reach::DIALLING_MAX;
 use reach::Reach;
 pub use save::Save;
 
-/// Ticks that come further apart than a lease divided by this mean that the directory itself stood still.
+/// A gap between ticks of more than the lease divided by this means that the process itself was paused.
 const PAUSES_PER_TTL: u64 = 3;
 
-/// The core.
+/// The service manager's state machine.
 #[derive(Debug)]
 pub struct Directory {
     settings: Settings,
-    /// What is not listed may still come back until then.
+    /// The end of the warm-up, during which nodes may still reconnect.
     warm_at: Option<Mono>,
     sessions: BTreeMap<Generation, Session>,
-    /// Each node belongs to the session that speaks for it, or spoke last.
+    /// Each node is owned by its current or last session.
     nodes: Owned<NodeId, Node>,
     catalog: Catalog,
     claims: Claims,
@@ -55,12 +55,12 @@ pub struct Directory {
     loads: Loads,
     offline: Offline,
     reach: Reach,
-    /// The highest epoch given or heard of.
+    /// The highest epoch issued or reported.
     epoch_max: u64,
-    /// The last epoch of each node id, also of those that are gone.
+    /// The last epoch of each node ID, including departed nodes.
     epochs: BTreeMap<NodeId, Last>,
     probes: u64,
-    /// When time was last seen to pass.
+    /// The time of the last tick.
     ticked: Mono,
 }
 
@@ -75,9 +75,9 @@ struct Session {
 
 #[derive(Debug)]
 enum Stage {
-    /// Has not said hello.
-    Silent,
-    /// Waits until the holder of its node id has answered or not.
+    /// Awaiting its hello.
+    AwaitingHello,
+    /// Awaiting the probe of the node ID's current holder.
     Waiting {
         node: NodeId,
         hello: msg::Hello,
@@ -91,8 +91,8 @@ enum Stage {
 struct Node {
     epoch: Epoch,
     host: String,
-    heard: Heard,
-    /// Its session is open. A node whose session broke stays until its lease runs out.
+    lease: GrantedLease,
+    /// Whether its session is open. A disconnected node stays until its lease expires.
     connected: bool,
     probe: Option<Probe>,
 }
@@ -101,11 +101,11 @@ struct Node {
 #[derive(Debug, Clone, Copy)]
 struct Last {
     epoch: u64,
-    /// Counted by this life of the directory, not brought by the node.
+    /// Issued by this incarnation of the service manager, not reported by the node.
     given_here: bool,
 }
 
-/// Another start asks for the node id.
+/// A liveness check, started because another instance claims the node ID.
 #[derive(Debug)]
 struct Probe {
     nonce: u64,
@@ -163,32 +163,35 @@ impl Directory {
         }
     }
 
-    /// Every node with what it offers, for operators.
+    /// All nodes with their services, for operators.
     pub fn nodes(&self) -> Vec<NodeInfo> {
         self.catalog.nodes()
     }
 
     fn opened(&mut self, now: Mono, session: Generation, loopback: bool, actions: &mut Vec<Action>) {
         if self.sessions.len() >= self.settings.limits.sessions {
-            let text = format!("this directory holds {} sessions", self.settings.limits.sessions);
+            let text = format!(
+                "the service manager has reached its limit of {} sessions",
+                self.settings.limits.sessions
+            );
             refuse(session, &Refusal::new(code::LIMIT, text), actions);
             return;
         }
-        let (stage, follows) = (Stage::Silent, BTreeSet::new());
+        let (stage, follows) = (Stage::AwaitingHello, BTreeSet::new());
         self.sessions.insert(session, Session { opened: now, loopback, stage, follows });
     }
 
     fn said(&mut self, now: Mono, session: Generation, message: To, actions: &mut Vec<Action>) {
-        // A session that was closed here may still be speaking.
+        // Messages of a closed session may still arrive.
         let Some(known) = self.sessions.get(&session) else { return };
         let node = match (&known.stage, message) {
-            (Stage::Silent, To::Hello(hello)) => return self.hello(now, session, hello, actions),
-            (Stage::Waiting { .. } | Stage::Silent, To::Bye(_)) => {
+            (Stage::AwaitingHello, To::Hello(hello)) => return self.hello(now, session, hello, actions),
+            (Stage::Waiting { .. } | Stage::AwaitingHello, To::Bye(_)) => {
                 actions.push(Action::Close { session });
                 return self.closed(now, session, actions);
             }
-            (Stage::Admitted { .. }, To::Hello(_)) | (Stage::Silent | Stage::Waiting { .. }, _) => {
-                let refusal = Refusal::new(code::PROTOCOL_ORDER, "hello comes first, once");
+            (Stage::Admitted { .. }, To::Hello(_)) | (Stage::AwaitingHello | Stage::Waiting { .. }, _) => {
+                let refusal = Refusal::new(code::PROTOCOL_ORDER, "hello must be sent first, and only once");
                 refuse(session, &refusal, actions);
                 return self.closed(now, session, actions);
             }
@@ -197,7 +200,7 @@ impl Directory {
         self.served(now, session, node, actions);
     }
 
-    /// A message of an admitted session. Whatever it says, the node is alive.
+    /// Handles a message of an admitted session. Any message renews the lease.
     fn served(
         &mut self,
         now: Mono,
@@ -206,7 +209,7 @@ impl Directory {
         actions: &mut Vec<Action>,
     ) {
         if let Some(alive) = self.nodes.get_mut(&node) {
-            alive.heard.renew(now);
+            alive.lease.renew(now);
         }
         match message {
             To::Register(register) => self.register(now, session, &node, register, actions),
@@ -246,10 +249,10 @@ impl Directory {
     ) {
         let seq = register.seq;
         let mut answer = msg::Registered { seq, ..Default::default() };
-        // Whose node it is comes before what is said of it.
+        // Check ownership before the content.
         let checked = match self.nodes.owner(node) == Some(session) {
             true => limits::set(register.services, &self.settings.limits),
-            false => Err(Refusal::new(code::STALE_EPOCH, "another session speaks for this node")),
+            false => Err(Refusal::new(code::STALE_EPOCH, "another session has replaced this one")),
         };
         match checked {
             Ok(mut set) => {
@@ -278,11 +281,11 @@ impl Directory {
         claim: msg::Claim,
         actions: &mut Vec<Action>,
     ) {
-        // What a session says that lost its node to another one counts no more.
+        // Claims of a superseded session are refused.
         let forgot = self.warm_at.is_some() && !self.settings.remembers;
         let claimed = match self.nodes.owner(node) == Some(session) {
             true => self.claims.claim(now, node, &claim, forgot, &self.settings.limits),
-            false => Err(Refusal::new(code::STALE_EPOCH, "another session speaks for this node")),
+            false => Err(Refusal::new(code::STALE_EPOCH, "another session has replaced this one")),
         };
         let mut answer = msg::Claimed { seq: claim.seq, ..Default::default() };
         match claimed {
@@ -295,7 +298,7 @@ impl Directory {
                 answer.text = refusal.text;
             }
         }
-        // A node replays without counting on answers, and could not read them while it does.
+        // A replaying node expects no responses and could not read them meanwhile.
         if answer.code != 0 || !claim.replay {
             actions.push(Action::send(session, From::Claimed(answer)));
         }
@@ -310,12 +313,12 @@ impl Directory {
     ) {
         let allocated = match self.nodes.owner(node) == Some(session) {
             _ if !self.settings.remembers => {
-                let text = "this directory keeps nothing on a disk, so it could give ids twice; \
-                            set service_manager.store";
+                let text = "the service manager has no persistent store and could allocate IDs twice; set \
+                     service_manager.store";
                 Err(Refusal::new(code::NO_STORE, text))
             }
             true => self.ids.allocate(&wanted.name, wanted.count, &self.settings.limits),
-            false => Err(Refusal::new(code::STALE_EPOCH, "another session speaks for this node")),
+            false => Err(Refusal::new(code::STALE_EPOCH, "another session has replaced this one")),
         };
         let mut answer = msg::AllocatedIds { seq: wanted.seq, ..Default::default() };
         match allocated {
@@ -339,7 +342,7 @@ impl Directory {
         let Some(known) = self.sessions.get_mut(&session) else { return };
         let mut allowed = limits::pattern(&name, limits);
         if known.follows.len() >= limits.subscriptions && !known.follows.contains(&name) {
-            let text = format!("a session follows at most {} names", limits.subscriptions);
+            let text = format!("a session may have at most {} subscriptions", limits.subscriptions);
             allowed = Err(Refusal::new(code::LIMIT, text));
         }
         match allowed {
@@ -359,11 +362,12 @@ impl Directory {
         }
     }
 
-    /// A session is gone. The node it spoke for stays until its lease runs out, unless another start waits for the id.
+    /// Handles a closed session. Its node stays until the lease expires, unless another instance is waiting
+    /// for the ID.
     fn closed(&mut self, now: Mono, session: Generation, actions: &mut Vec<Action>) {
         let Some(known) = self.forget_session(session) else { return };
         match known.stage {
-            Stage::Silent => {}
+            Stage::AwaitingHello => {}
             Stage::Waiting { node, .. } => {
                 if let Some(holder) = self.nodes.get_mut(&node) {
                     holder.probe.take_if(|probe| probe.candidate == session);
@@ -390,7 +394,7 @@ impl Directory {
         Some(known)
     }
 
-    /// Removes a node and what it offers, if `owner` still speaks for it.
+    /// Removes a node and its services, if `owner` still owns it.
     fn drop_node(&mut self, now: Mono, node: &NodeId, owner: Generation, actions: &mut Vec<Action>) {
         if let Some(gone) = self.nodes.remove(node, owner) {
             self.gone_offline(now, node, gone.epoch, actions);
@@ -402,16 +406,17 @@ impl Directory {
     }
 
     fn tick(&mut self, now: Mono, actions: &mut Vec<Action>) {
-        self.excuse(now);
-        // Before Warm is said, and loads: they are about what is known to be listed.
+        self.handle_pause(now);
+        // First, because Warm and loads refer to the published list.
         self.catalog.tick(now, actions);
         self.claims.tick(now, |save| actions.push(Action::save(save)));
         self.spread_loads(actions);
         self.hand_over(now, actions);
         self.dial_due(now, actions);
         let hello = self.settings.terms.hello;
-        let mute =
-            |session: &Session| matches!(session.stage, Stage::Silent) && now.since(session.opened) >= hello;
+        let mute = |session: &Session| {
+            matches!(session.stage, Stage::AwaitingHello) && now.since(session.opened) >= hello
+        };
         let late: Vec<Generation> =
             self.sessions.iter().filter(|(_, session)| mute(session)).map(|(&session, _)| session).collect();
         for session in late {
@@ -421,7 +426,7 @@ impl Directory {
         let expired: Vec<(NodeId, Generation)> = self
             .nodes
             .iter()
-            .filter(|(_, _, node)| node.heard.expired(now))
+            .filter(|(_, _, node)| node.lease.expired(now))
             .map(|(node, owner, _)| (node.clone(), owner))
             .collect();
         for (node, owner) in expired {
@@ -438,7 +443,7 @@ impl Directory {
         }
         if self.warm_at.is_some_and(|at| now >= at) {
             self.warm_at = None;
-            // Who has not come back since the restart is gone, and what ends with it too.
+            // Drop the claims of nodes that have not returned since the restart.
             let absent = self.claims.owners().filter(|node| self.nodes.get(node).is_none());
             for node in absent.cloned().collect::<Vec<_>>() {
                 self.claims.node_gone(&node, |save| actions.push(Action::save(save)));
@@ -453,9 +458,9 @@ impl Directory {
         }
     }
 
-    /// A directory that was itself paused has heard nobody, and blames nobody: all leases and probes begin anew, and so
-    /// does the time in which those may come back who were there before it started.
-    fn excuse(&mut self, now: Mono) {
+    /// After this process was paused, restarts all leases, probes and the warm-up, since it could receive
+    /// nothing meanwhile.
+    fn handle_pause(&mut self, now: Mono) {
         let terms = self.settings.terms;
         let paused = now.since(self.ticked) >= Span(terms.ttl.0 / PAUSES_PER_TTL);
         self.ticked = now;
@@ -466,7 +471,7 @@ impl Directory {
         let all: Vec<NodeId> = self.nodes.iter().map(|(node, ..)| node.clone()).collect();
         for node in all {
             if let Some(node) = self.nodes.get_mut(&node) {
-                node.heard.renew(now);
+                node.lease.renew(now);
                 if let Some(probe) = &mut node.probe {
                     probe.until = now + terms.probe;
                 }
@@ -477,7 +482,8 @@ impl Directory {
     fn expire(&mut self, now: Mono, node: &NodeId, owner: Generation, actions: &mut Vec<Action>) {
         actions.push(Action::Count(Cause::Expired));
         if self.sessions.contains_key(&owner) {
-            let text = format!("nothing was heard from node {node} for {}", self.settings.terms.ttl);
+            let text =
+                format!("the lease of node {node} expired: no message for {}", self.settings.terms.ttl);
             close(owner, &Refusal::new(code::TIMEOUT, text), actions);
             self.forget_session(owner);
         }
@@ -485,7 +491,7 @@ impl Directory {
         self.admit_waiting(now, node, actions);
     }
 
-    /// Asserts what always holds.
+    /// Asserts the invariants.
     pub fn check(&self) {
         self.catalog.check();
         self.claims.check(&self.settings.limits);
@@ -497,7 +503,7 @@ impl Directory {
         for (node, owner, state) in self.nodes.iter() {
             assert!(
                 state.epoch.is_given() && state.epoch.0 <= self.epoch_max,
-                "{node} has an epoch nobody gave"
+                "{node} has an epoch that was never issued"
             );
             assert_eq!(
                 self.epochs.get(node).map(|last| last.epoch),
@@ -512,29 +518,29 @@ impl Directory {
             assert_eq!(
                 state.connected,
                 session.is_some_and(speaks),
-                "{node}: connected without its session, or not"
+                "{node}: the connected flag disagrees with its session"
             );
             speaking += usize::from(state.connected);
             if let Some(probe) = &state.probe {
                 let waits = |session: &Session| matches!(&session.stage, Stage::Waiting { node: id, .. } if id == node);
                 assert!(
                     self.sessions.get(&probe.candidate).is_some_and(waits),
-                    "{node}: nobody waits for its probe"
+                    "{node}: its probe has no waiting session"
                 );
             }
         }
         let admitted = |session: &&Session| matches!(session.stage, Stage::Admitted { .. });
         let all = self.sessions.values().filter(admitted).count();
-        assert_eq!(all, speaking, "two sessions speak for one node");
+        assert_eq!(all, speaking, "two sessions own one node");
         for (&session, known) in &self.sessions {
             if let Stage::Waiting { node, .. } = &known.stage {
                 let probe = self.nodes.get(node).and_then(|holder| holder.probe.as_ref());
                 let asked = probe.is_some_and(|probe| probe.candidate == session);
-                assert!(asked, "{session} waits for {node} and nobody was asked");
+                assert!(asked, "{session} waits for {node} without a probe");
             }
-            let told = known.follows.iter().all(|name| self.catalog.follows(session, name));
+            let sent = known.follows.iter().all(|name| self.catalog.follows(session, name));
             assert!(self.loads.observes(session).all(|name| known.follows.contains(name)));
-            assert!(told && known.follows.len() <= self.settings.limits.subscriptions);
+            assert!(sent && known.follows.len() <= self.settings.limits.subscriptions);
         }
         assert!(self.sessions.len() <= self.settings.limits.sessions);
     }

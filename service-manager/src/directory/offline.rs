@@ -1,5 +1,5 @@
-//! Core: who goes on with what a node left behind. A node names ids under which it has something running, such as timers.
-//! When it is gone for good, nodes that name the same id are asked one after another until one takes over.
+//! Core: takeover of an offline node's work. A node registers offline IDs for the work it runs, such as
+//! timers. When it stays offline, the nodes with the same ID are asked in turn until one takes over.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,30 +11,30 @@ use super::limits::Refusal;
 use super::save::Save;
 use super::{Action, Cause, Directory, refuse};
 
-/// How long a node that was asked has to answer.
-const ANSWER: Span = Span::secs(10);
-/// When all have been asked, how long until the first is asked again.
-const AGAIN: Span = Span::secs(5);
+/// How long a candidate has to respond.
+const RESPONSE_TIMEOUT: Span = Span::secs(10);
+/// The delay before a new round, after all candidates were asked.
+const RETRY_DELAY: Span = Span::secs(5);
 
-/// A node that is gone, and an id that it named.
+/// An offline node and one of its IDs.
 type Key = (NodeId, String);
 
 #[derive(Debug, Default)]
 pub(super) struct Offline {
-    /// What nodes that are here have named.
+    /// The offline IDs of live nodes.
     named: BTreeMap<NodeId, BTreeSet<String>>,
-    left: BTreeMap<Key, Left>,
-    /// What each open question is about.
-    questions: BTreeMap<u64, Key>,
+    left: BTreeMap<Key, Orphan>,
+    /// Pending takeover requests by sequence number.
+    requests: BTreeMap<u64, Key>,
     seq: u64,
 }
 
 #[derive(Debug)]
-struct Left {
+struct Orphan {
     epoch: Epoch,
-    /// When something is done next: the node is gone for good, or who was asked has not answered.
+    /// When the linger time or the pending request expires.
     due: Mono,
-    /// Who was asked last, with the question's number.
+    /// The last candidate asked, and the request's sequence number.
     asked: Option<(NodeId, u64)>,
 }
 
@@ -43,7 +43,7 @@ impl Offline {
         self.named.get(node).into_iter().flatten()
     }
 
-    fn left_by<'a>(&'a self, node: &'a NodeId) -> impl Iterator<Item = (&'a String, &'a Left)> {
+    fn left_by<'a>(&'a self, node: &'a NodeId) -> impl Iterator<Item = (&'a String, &'a Orphan)> {
         let left = self.left.range((node.clone(), String::new())..);
         left.take_while(move |((gone, _), _)| gone == node).map(|((_, id), left)| (id, left))
     }
@@ -51,25 +51,25 @@ impl Offline {
     fn forget(&mut self, key: &Key) {
         let asked = self.left.remove(key).and_then(|left| left.asked);
         if let Some((_, seq)) = asked {
-            self.questions.remove(&seq);
+            self.requests.remove(&seq);
         }
     }
 
-    /// Takes back what a node had named before this directory restarted. Until it is here again it may be gone.
+    /// Restores a node's persisted IDs. It counts as offline until it reconnects.
     pub fn restore(&mut self, node: &NodeId, epoch: Epoch, ids: Vec<String>, due: Mono) {
         for id in ids {
-            self.left.insert((node.clone(), id), Left { epoch, due, asked: None });
+            self.left.insert((node.clone(), id), Orphan { epoch, due, asked: None });
         }
     }
 
     pub fn check(&self, is_node: impl Fn(&NodeId) -> bool) {
-        assert!(self.named.keys().all(&is_node), "a node that is gone names ids");
-        assert!(self.named.values().all(|ids| !ids.is_empty()), "a node that names nothing is kept");
+        assert!(self.named.keys().all(&is_node), "a departed node has offline IDs");
+        assert!(self.named.values().all(|ids| !ids.is_empty()), "a node without offline IDs is retained");
         let asked = self.left.iter().filter_map(|(key, left)| Some((left.asked.as_ref()?.1, key)));
         let asked: BTreeMap<u64, &Key> = asked.collect();
         assert!(
-            asked.into_iter().eq(self.questions.iter().map(|(seq, key)| (*seq, key))),
-            "a question is lost"
+            asked.into_iter().eq(self.requests.iter().map(|(seq, key)| (*seq, key))),
+            "the index of takeover requests is wrong"
         );
     }
 
@@ -79,7 +79,7 @@ impl Offline {
 }
 
 impl Directory {
-    /// The node's whole set, replaced. What an earlier start of it left behind is its own again.
+    /// Replaces a node's offline IDs. It takes back the matching work of its earlier incarnation.
     pub(super) fn name_offline(
         &mut self,
         now: Mono,
@@ -92,17 +92,17 @@ impl Directory {
             return;
         }
         let limits = &self.settings.limits;
-        let odd =
+        let is_invalid =
             |id: &String| id.is_empty() || id.len() > limits.name_bytes || id.contains(char::is_control);
-        if ids.ids.len() > limits.offline_ids || ids.ids.iter().any(odd) {
+        if ids.ids.len() > limits.offline_ids || ids.ids.iter().any(is_invalid) {
             let (most, bytes) = (limits.offline_ids, limits.name_bytes);
-            let text = format!("a node names up to {most} offline ids of 1 to {bytes} bytes");
+            let text = format!("a node may register up to {most} offline IDs of 1 to {bytes} bytes");
             refuse(session, &Refusal::new(code::LIMIT, text), actions);
             return self.closed(now, session, actions);
         }
         let ids: BTreeSet<String> = ids.ids.into_iter().collect();
         let epoch = self.nodes.get(node).map(|node| node.epoch);
-        // This start has left nothing yet, and takes up what an earlier one did if it names it.
+        // Cancel takeovers of this incarnation's work, and of an earlier one's that it registers again.
         let own = self.offline.left_by(node);
         let own = own.filter(|(id, left)| Some(left.epoch) == epoch || ids.contains(*id));
         let own: Vec<Key> = own.map(|(id, _)| (node.clone(), id.clone())).collect();
@@ -116,18 +116,18 @@ impl Directory {
         }
     }
 
-    /// What is on the disk of a node: what it names now and what it has left behind.
+    /// Persists a node's current and orphaned IDs.
     fn save_offline(&self, node: &NodeId, actions: &mut Vec<Action>) {
         let left = self.offline.left_by(node).map(|(id, _)| id);
         let ids: BTreeSet<String> = self.offline.names(node).chain(left).cloned().collect();
         actions.push(Action::save(Save::Offline { node: node.clone(), ids: ids.into_iter().collect() }));
     }
 
-    /// The node is gone; it may come back until `offline_linger` is over.
+    /// Marks a node as offline. It may return within `offline_linger`.
     pub(super) fn gone_offline(&mut self, now: Mono, node: &NodeId, epoch: Epoch, actions: &mut Vec<Action>) {
         let linger = self.settings.terms.offline_linger;
         let due = now + linger;
-        // What this start named before a restart of this directory, and had no time to name again, is gone only now.
+        // Restart the linger time of restored IDs that this incarnation had not yet registered again.
         for (_, left) in
             self.offline.left.iter_mut().filter(|((of, _), left)| of == node && left.epoch == epoch)
         {
@@ -142,11 +142,11 @@ impl Directory {
                 continue;
             }
             self.offline.forget(&key);
-            self.offline.left.insert(key, Left { epoch, due, asked: None });
+            self.offline.left.insert(key, Orphan { epoch, due, asked: None });
         }
     }
 
-    /// Asks for whatever waits long enough.
+    /// Sends the takeover requests that are due.
     pub(super) fn hand_over(&mut self, now: Mono, actions: &mut Vec<Action>) {
         let due = self.offline.left.iter().filter(|(_, left)| left.due <= now);
         for key in due.map(|(key, _)| key.clone()).collect::<Vec<_>>() {
@@ -154,14 +154,14 @@ impl Directory {
         }
     }
 
-    /// Asks the node after the one that was asked last; when all have been, waits and begins again.
+    /// Asks the next candidate. After the last, waits and starts over.
     fn ask_next(&mut self, now: Mono, key: Key, actions: &mut Vec<Action>) {
-        let Offline { named, left, questions, seq } = &mut self.offline;
+        let Offline { named, left, requests, seq } = &mut self.offline;
         let Some(waiting) = left.get_mut(&key) else { return };
-        // The start that was gone is back, has this running and is about to name it again.
+        // The same incarnation is back and about to register this ID again.
         let back = self.nodes.get(&key.0).is_some_and(|node| node.epoch == waiting.epoch);
         let last = waiting.asked.take().map(|(node, seq)| {
-            questions.remove(&seq);
+            requests.remove(&seq);
             node
         });
         if back {
@@ -173,22 +173,22 @@ impl Directory {
         let mut able = able.filter(after).filter(|node| self.nodes.get(node).is_some_and(|n| n.connected));
         let next = able.next().and_then(|node| Some((node.clone(), self.nodes.owner(node)?)));
         let Some((node, session)) = next else {
-            waiting.due = now + AGAIN;
+            waiting.due = now + RETRY_DELAY;
             return;
         };
         *seq += 1;
-        let question = msg::Offline {
+        let request = msg::Offline {
             seq: *seq,
             id: key.1.clone(),
             node: key.0.as_str().to_owned(),
             epoch: waiting.epoch.0,
         };
-        (waiting.asked, waiting.due) = (Some((node, *seq)), now + ANSWER);
-        questions.insert(*seq, key);
-        actions.push(Action::send(session, From::Offline(question)));
+        (waiting.asked, waiting.due) = (Some((node, *seq)), now + RESPONSE_TIMEOUT);
+        requests.insert(*seq, key);
+        actions.push(Action::send(session, From::Offline(request)));
     }
 
-    /// Only the answer to the last question counts.
+    /// Handles a candidate's response. Only the latest request counts.
     pub(super) fn offline_answered(
         &mut self,
         now: Mono,
@@ -196,7 +196,7 @@ impl Directory {
         answer: msg::OfflineTaken,
         actions: &mut Vec<Action>,
     ) {
-        let Some(key) = self.offline.questions.get(&answer.seq).cloned() else { return };
+        let Some(key) = self.offline.requests.get(&answer.seq).cloned() else { return };
         let asked = self.offline.left.get(&key).and_then(|left| left.asked.as_ref());
         if asked.is_none_or(|(who, _)| who != node) {
             return;

@@ -1,5 +1,5 @@
-//! Core: how often the followers of one name are told. A change is told at once; when changes of a name come faster than
-//! anybody needs to hear of them, they gather until the next tick and are told together, as what then stands.
+//! Core: rate limiting of one subscription's deltas. Changes are sent at once up to a rate; beyond it they
+//! are coalesced until the next tick.
 
 use std::collections::BTreeSet;
 
@@ -8,50 +8,50 @@ use base::{Mono, NodeId, Span};
 /// Service and node.
 pub(super) type Key = (String, NodeId);
 
-/// One delta of a name each.
+/// The sustained interval between deltas.
 const INTERVAL: Span = Span::millis(100);
-/// A cluster that starts says several things at once, and none of them should wait: this many deltas beyond the pace.
-const AT_ONCE: u64 = 5;
-/// More keys are not kept waiting.
-pub(super) const OWED_MAX: usize = 10_000;
+/// The burst size, so that the changes of a starting cluster are not delayed.
+const BURST: u64 = 5;
+/// Maximum deferred keys.
+pub(super) const DEFERRED_MAX: usize = 10_000;
 
 #[derive(Debug, Default)]
 pub(super) struct Pace {
-    /// When all deltas so far are paid for.
+    /// When the burst allowance is full again.
     calm_at: Mono,
-    /// What changed and was not told.
-    owed: BTreeSet<Key>,
+    /// The deferred keys.
+    deferred: BTreeSet<Key>,
 }
 
 impl Pace {
-    /// Whether a change can be told now. If not, [`owe`](Self::owe) it.
+    /// Whether a change may be sent now. If not, defer it with [`defer`](Self::owe).
     pub fn allows(&mut self, now: Mono) -> bool {
-        let calm = self.owed.is_empty() && self.calm_at.since(now) <= INTERVAL.times(AT_ONCE - 1);
+        let calm = self.deferred.is_empty() && self.calm_at.since(now) <= INTERVAL.times(BURST - 1);
         if calm {
-            self.told(now);
+            self.sent(now);
             return true;
         }
         false
     }
 
-    /// A delta was told. Whoever was told late pays no more than whoever was told at once.
-    fn told(&mut self, now: Mono) {
-        self.calm_at = (self.calm_at.max(now) + INTERVAL).min(now + INTERVAL.times(AT_ONCE));
+    /// Accounts for a delta. A deferred one costs no more than an immediate one.
+    fn sent(&mut self, now: Mono) {
+        self.calm_at = (self.calm_at.max(now) + INTERVAL).min(now + INTERVAL.times(BURST));
     }
 
-    /// Whether there is no more room.
-    pub fn owe(&mut self, keys: impl Iterator<Item = Key>) -> bool {
-        self.owed.extend(keys);
-        self.owed.len() > OWED_MAX
+    /// Defers keys, and returns true if there are too many.
+    pub fn defer(&mut self, keys: impl Iterator<Item = Key>) -> bool {
+        self.deferred.extend(keys);
+        self.deferred.len() > DEFERRED_MAX
     }
 
-    pub fn owes(&self) -> bool {
-        !self.owed.is_empty()
+    pub fn has_deferred(&self) -> bool {
+        !self.deferred.is_empty()
     }
 
-    /// What is told now.
+    /// Takes the deferred keys for sending.
     pub fn settle(&mut self, now: Mono) -> BTreeSet<Key> {
-        self.told(now);
-        std::mem::take(&mut self.owed)
+        self.sent(now);
+        std::mem::take(&mut self.deferred)
     }
 }

@@ -1,5 +1,5 @@
-//! Core: whether what nodes offer can be dialled. An address that can't is said to its node at once, listed as
-//! unreachable, and tried again until it can.
+//! Core: reachability checks of registered addresses. An unreachable address is reported to its node, marked
+//! in the list, and retried until it is reachable.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -9,17 +9,17 @@ use wire::directory::{self as msg, from_directory::Kind as From};
 
 use super::{Action, Cause, Directory};
 
-/// How often an address is tried again that can't be dialled.
-const AGAIN: Span = Span::secs(5);
-/// Addresses that are dialled at once; others wait.
+/// The retry interval of an unreachable address.
+const RETRY_DELAY: Span = Span::secs(5);
+/// Maximum concurrent dials.
 pub const DIALLING_MAX: usize = 64;
 
-/// What is known of one address of one service.
+/// The check state of one service address.
 #[derive(Debug)]
 struct Tried {
     address: String,
     unreachable: bool,
-    /// When it is dialled; `None`: it is being dialled, or was reached.
+    /// The next dial. `None` while dialling or once reachable.
     due: Option<Mono>,
 }
 
@@ -27,7 +27,7 @@ struct Tried {
 #[derive(Debug, Default)]
 pub(super) struct Reach {
     of: BTreeMap<NodeId, BTreeMap<String, Tried>>,
-    /// What is to be dialled when; what is gone or was dialled meanwhile is passed over.
+    /// The dial schedule. Stale entries are skipped.
     due: BTreeSet<(Mono, NodeId, String)>,
     dialling: usize,
 }
@@ -41,7 +41,7 @@ impl Reach {
         self.of.values().flat_map(BTreeMap::values).filter(|tried| tried.unreachable).count()
     }
 
-    /// The next address whose time has come.
+    /// Takes the next address that is due.
     fn next(&mut self, now: Mono) -> Option<(NodeId, String, String)> {
         while self.due.first().is_some_and(|(due, ..)| *due <= now) {
             let (due, node, name) = self.due.pop_first()?;
@@ -67,7 +67,8 @@ impl Reach {
 }
 
 impl Directory {
-    /// Has every new address of the node dialled. One on loopback is only this machine's.
+    /// Schedules checks of the node's new addresses. A remote node's loopback address is unreachable without
+    /// a check.
     pub(super) fn try_addresses(&mut self, now: Mono, node: &NodeId, actions: &mut Vec<Action>) {
         let Some(set) = self.catalog.set(node) else { return };
         let owner = self.nodes.owner(node).and_then(|session| self.sessions.get(&session));
@@ -99,12 +100,12 @@ impl Directory {
         }
         for (name, address) in astray {
             let why = "it is a loopback address, and the node is on another machine".to_owned();
-            self.judged(now, node, (&name, &address), Some(why), actions);
+            self.set_reachability(now, node, (&name, &address), Some(why), actions);
         }
         self.dial_due(now, actions);
     }
 
-    /// An address was dialled; `failed`: why it could not be.
+    /// Handles a dial result; `failed` is the error, if any.
     pub(super) fn dialled(
         &mut self,
         now: Mono,
@@ -114,20 +115,20 @@ impl Directory {
         actions: &mut Vec<Action>,
     ) {
         self.reach.dialling = self.reach.dialling.saturating_sub(1);
-        // It may be gone, or offer another address by now.
+        // The service may be gone or have another address by now.
         let tried = self.reach.of.get_mut(node).and_then(|names| names.get_mut(name));
         if let Some(tried) = tried.filter(|tried| tried.address == address && tried.due.is_none()) {
             if failed.is_some() {
-                tried.due = Some(now + AGAIN);
-                self.reach.due.insert((now + AGAIN, node.clone(), name.to_owned()));
+                tried.due = Some(now + RETRY_DELAY);
+                self.reach.due.insert((now + RETRY_DELAY, node.clone(), name.to_owned()));
             }
-            self.judged(now, node, (name, address), failed, actions);
+            self.set_reachability(now, node, (name, address), failed, actions);
         }
         self.dial_due(now, actions);
     }
 
-    /// Says what has changed to the node, and to who follows the service.
-    fn judged(
+    /// Reports a change of reachability to the node and the subscribers.
+    fn set_reachability(
         &mut self,
         now: Mono,
         node: &NodeId,
@@ -147,7 +148,7 @@ impl Directory {
         }
     }
 
-    /// Dials what is due, a bounded number at once.
+    /// Starts the dials that are due, up to the limit.
     pub(super) fn dial_due(&mut self, now: Mono, actions: &mut Vec<Action>) {
         while self.reach.dialling < DIALLING_MAX {
             let Some((node, name, address)) = self.reach.next(now) else { return };
@@ -157,7 +158,7 @@ impl Directory {
     }
 }
 
-/// Whether `address`, a `host:port`, is only for the machine itself.
+/// Whether a `host:port` is a loopback address.
 fn is_loopback(address: &str) -> bool {
     let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
     let host = host.trim_start_matches('[').trim_end_matches(']');

@@ -1,11 +1,10 @@
-//! Core: what a directory with a store never forgets. What is saved comes back as it was said, so that one type serves
-//! both ways.
+//! Core: the persistent state. One type serves for both saving and restoring.
 
 use base::{Epoch, Mono, NodeId, Span};
 
 use super::{Action, Directory, Last};
 
-/// One fact that is on the disk before anybody hears of it.
+/// A state change that must be durable before it is visible.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Save {
     /// The last epoch of a node id.
@@ -13,15 +12,15 @@ pub enum Save {
         node: NodeId,
         epoch: u64,
     },
-    /// A node id that is gone for so long that its epoch is forgotten.
+    /// Removes the epoch of a long-departed node ID.
     ForgetEpoch {
         node: NodeId,
     },
-    /// No epoch above this was given or heard of.
+    /// The highest epoch issued or reported.
     EpochMax {
         epoch: u64,
     },
-    /// A claim. Wall clocks decide nothing, so after a restart its whole time begins anew.
+    /// A claim. Wall clocks are not trusted, so a restart renews its full TTL.
     Claim {
         key: String,
         value: Box<[u8]>,
@@ -31,12 +30,12 @@ pub enum Save {
     Unclaim {
         key: String,
     },
-    /// Ids of this name below `next` were given away.
+    /// The IDs of this sequence below `next` are allocated.
     Ids {
         name: String,
         next: u64,
     },
-    /// What a node would leave behind, and has left behind. None: nothing.
+    /// A node's current and orphaned offline IDs. Empty removes the entry.
     Offline {
         node: NodeId,
         ids: Vec<String>,
@@ -50,14 +49,14 @@ impl Action {
 }
 
 impl Directory {
-    /// Takes back what an earlier life of this directory saved, before the first event.
+    /// Restores the saved state, before the first event.
     pub fn restore(&mut self, now: Mono, saved: impl IntoIterator<Item = Save>) {
         let mut left = Vec::new();
         for save in saved {
             match save {
                 Save::Epoch { node, epoch } => {
                     self.epoch_max = self.epoch_max.max(epoch);
-                    // It was given by us, and we remember giving it: nothing about it is doubtful.
+                    // A persisted epoch cannot be a repeat, so it is never revoked.
                     self.epochs.insert(node, Last { epoch, given_here: false });
                 }
                 Save::ForgetEpoch { node } => drop(self.epochs.remove(&node)),
@@ -68,7 +67,7 @@ impl Directory {
                 Save::Offline { node, ids } => left.push((node, ids)),
             }
         }
-        // Whoever does not come back is gone since this restart, as far as anybody knows.
+        // A node that does not return counts as offline since this restart.
         let due = now + self.settings.terms.offline_linger;
         for (node, ids) in left {
             let epoch = Epoch(self.epochs.get(&node).map_or(0, |last| last.epoch));

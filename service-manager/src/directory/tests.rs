@@ -1,7 +1,7 @@
-//! Scripts in, text out.
+//! Scripted snapshot tests.
 //!
-//! One line is one event at the time it stands at. `+500ms` moves the clock in steps of at most 1 s with a tick after
-//! each, `pause 20s` in one. Sessions are `s1`, `s2`, …
+//! Each line is one event. `+500ms` advances the clock in ticks of at most 1 s, and `pause 20s` in a single
+//! step. Sessions are `s1`, `s2`, …
 
 mod bounds;
 mod claims;
@@ -83,7 +83,7 @@ fn event(words: &[&str]) -> Event {
         }
         "load" => To::Load(msg::Load { online: u32::try_from(number(0)).unwrap(), ..Default::default() }),
         "names" => To::OfflineIds(msg::OfflineIds { ids: rest.iter().map(|id| (*id).to_owned()).collect() }),
-        // `s1 takes 1`, `s1 leaves 1`: the answer to an Offline.
+        // `s1 takes 1`, `s1 leaves 1`: the response to an Offline.
         "takes" | "leaves" => {
             To::OfflineTaken(msg::OfflineTaken { seq: number(0), taken: words[1] == "takes" })
         }
@@ -208,7 +208,7 @@ fn run(core: &mut Directory, now: &mut Mono, script: &str) -> String {
     out
 }
 
-/// Time passes with ticks, as it does for a directory that is not paused.
+/// Advances the clock with regular ticks.
 fn pass(core: &mut Directory, now: &mut Mono, span: Span, actions: &mut Vec<Action>) {
     let end = *now + span;
     while *now < end {
@@ -224,7 +224,7 @@ fn check(script: &str, expected: Expect) {
 
 /// Holds: H-13, Z-22.
 #[test]
-fn a_follower_gets_the_list_and_then_each_change_once() {
+fn subscriber_gets_snapshot_then_each_change_once() {
     check(
         "s1 open
          s1 hello game-1 hostA
@@ -273,7 +273,7 @@ fn a_follower_gets_the_list_and_then_each_change_once() {
 
 /// Holds: Z-23.
 #[test]
-fn a_directory_that_has_just_started_says_so_for_one_lease() {
+fn warm_up_lasts_one_lease() {
     let mut core = Directory::new(settings(Span::secs(15)), Mono::ZERO);
     let script = "s1 open
          s1 hello linkd-1 hostA 50

@@ -1,4 +1,4 @@
-//! The codec of a session: what is said is encoded already, what is heard is prost's.
+//! The session codec: outgoing messages are already encoded, and prost decodes incoming ones.
 
 use bytes::{BufMut, Bytes};
 use tonic::Status;
@@ -7,31 +7,31 @@ use tonic_prost::ProstCodec;
 use wire::directory as msg;
 
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct SaidCodec;
+pub(super) struct SessionCodec;
 
-type Heard = ProstCodec<msg::FromDirectory, msg::ToDirectory>;
+type Incoming = ProstCodec<msg::FromDirectory, msg::ToDirectory>;
 
-impl Codec for SaidCodec {
+impl Codec for SessionCodec {
     type Encode = Bytes;
     type Decode = msg::ToDirectory;
     type Encoder = Self;
-    type Decoder = <Heard as Codec>::Decoder;
+    type Decoder = <Incoming as Codec>::Decoder;
 
     fn encoder(&mut self) -> Self::Encoder {
         *self
     }
 
     fn decoder(&mut self) -> Self::Decoder {
-        Heard::raw_decoder(BufferSettings::default())
+        Incoming::raw_decoder(BufferSettings::default())
     }
 }
 
-impl Encoder for SaidCodec {
+impl Encoder for SessionCodec {
     type Item = Bytes;
     type Error = Status;
 
-    fn encode(&mut self, said: Bytes, buffer: &mut EncodeBuf<'_>) -> Result<(), Status> {
-        buffer.put(said);
+    fn encode(&mut self, message: Bytes, buffer: &mut EncodeBuf<'_>) -> Result<(), Status> {
+        buffer.put(message);
         Ok(())
     }
 }

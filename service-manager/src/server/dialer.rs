@@ -1,4 +1,4 @@
-//! Dials what nodes offer, to see whether somebody is there. Nothing is said on such a connection.
+//! Checks that registered addresses accept connections. No data is sent.
 
 use base::NodeId;
 use net::NetIo;
@@ -15,7 +15,7 @@ pub(super) struct Dial {
     pub address: String,
 }
 
-/// Dials until the hub is gone. The core bounds how many are dialled at once.
+/// Runs until the hub is gone. The core limits the concurrent dials.
 pub(super) async fn run<N: NetIo>(net: N, mut dials: mpsc::Receiver<Dial>, inputs: mpsc::Sender<Input>) {
     let mut dialling = JoinSet::new();
     loop {
@@ -23,7 +23,7 @@ pub(super) async fn run<N: NetIo>(net: N, mut dials: mpsc::Receiver<Dial>, input
             biased;
             Some(ended) = dialling.join_next() => {
                 if let Err(error) = ended {
-                    tracing::error!(%error, "dialling back panicked");
+                    tracing::error!(%error, "reachability check panicked");
                 }
             }
             dial = dials.recv() => match dial {
@@ -37,8 +37,8 @@ pub(super) async fn run<N: NetIo>(net: N, mut dials: mpsc::Receiver<Dial>, input
 async fn try_one<N: NetIo>(net: N, Dial { node, name, address }: Dial, inputs: mpsc::Sender<Input>) {
     let failed = net.connect(&address).await.err().map(|error| error.to_string());
     if let Some(why) = &failed {
-        tracing::warn!(%node, service = name, "what it offers can't be dialled from here: {why}");
+        tracing::warn!(%node, service = name, "failed to connect to a registered service address: {why}; marking it unreachable and retrying");
     }
-    // Without a loop there is nobody left to tell.
+    // The hub may have stopped.
     let _ = inputs.send(Input::Dialled { node, name, address, failed }).await;
 }

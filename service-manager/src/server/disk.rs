@@ -1,4 +1,4 @@
-//! The store of a directory that is alone.
+//! The on-disk store of an unreplicated service manager.
 
 use std::ops::Bound;
 use std::path::Path;
@@ -10,21 +10,21 @@ use tokio::sync::oneshot;
 use super::facts::{self, Reading, Unreadable, key};
 use crate::directory::Save;
 
-/// Batches that wait; the hub sends one at a time.
+/// Maximum queued batches. The hub sends one at a time.
 const WAITING_MAX: usize = 4;
 
-/// See the module.
+/// An open store and its writer.
 #[derive(Debug)]
 pub(super) struct Disk {
-    /// Whose data it is.
+    /// The node and cluster that own the data.
     owner: String,
     writer: Writer,
     store: Arc<dyn store::Store>,
 }
 
 impl Disk {
-    /// Opens the store in `dir` and reads what was saved. What another node or another cluster saved is refused: its epochs
-    /// and claims say nothing about this one.
+    /// Opens the store in `dir` and reads the saved state. A store of another node or cluster is refused,
+    /// since its epochs and claims do not apply.
     pub fn open(dir: &Path, kind: Kind, owner: String) -> Result<(Self, Vec<Save>), StoreError> {
         let Opened { store, .. } = store::open(dir, kind, &store::Options::default())?;
         if let Some(found) = store.get(&[key::OWNER])?.filter(|found| *found != owner.as_bytes()) {
@@ -37,14 +37,14 @@ impl Disk {
         Ok((Self { owner, writer, store }, saved))
     }
 
-    /// Returns when everything is on the disk.
+    /// Returns once the saves are durable.
     pub async fn save(&self, saves: Vec<Save>) -> Result<(), StoreError> {
         let mut batch = facts::first(saves);
         batch.put([key::OWNER], self.owner.as_bytes());
         let (sender, done) = oneshot::channel();
-        // Nobody else listens.
+        // The caller may be gone.
         self.writer.submit(batch, move |written| drop(sender.send(written)))?;
-        done.await.unwrap_or_else(|_| Err(StoreError::Failed("its writer has ended".to_owned())))
+        done.await.unwrap_or_else(|_| Err(StoreError::Failed("the writer has stopped".to_owned())))
     }
 
     pub fn size_bytes(&self) -> u64 {
@@ -73,7 +73,7 @@ mod tests {
 
     /// Holds: BI-116.
     #[test]
-    fn a_newer_directorys_store_and_anothers_are_refused() {
+    fn newer_or_foreign_store_is_refused() {
         let dir = tempfile::tempdir().unwrap();
         let put = |key: &[u8], value: &[u8]| {
             let opened = store::open(dir.path(), Kind::Redb, &store::Options::default()).unwrap();

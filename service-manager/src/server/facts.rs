@@ -1,4 +1,4 @@
-//! What the core says is saved, as keys and values, and back.
+//! Encodes the core's saved state as keys and values.
 
 use std::ops::ControlFlow;
 
@@ -8,10 +8,10 @@ use store::Batch;
 
 use crate::directory::Save;
 
-/// What the records mean. A newer release may count on.
+/// The format version.
 pub const FORMAT: u64 = 1;
 
-/// First bytes of keys.
+/// Key prefixes.
 pub mod key {
     pub const FORMAT: u8 = b'v';
     pub const OWNER: u8 = b'n';
@@ -28,7 +28,7 @@ struct SavedClaim {
     value: Vec<u8>,
     #[prost(uint64, tag = "2")]
     ttl_ms: u64,
-    /// Empty: no node's.
+    /// Empty if it is not tied to a node.
     #[prost(string, tag = "3")]
     node: String,
 }
@@ -39,21 +39,21 @@ struct SavedOffline {
     ids: Vec<String>,
 }
 
-/// Everything that is said, as changes of what is kept.
+/// Encodes saves as changes to the store.
 pub fn batch(saves: Vec<Save>) -> Batch {
     let mut batch = Batch::default();
     saves.into_iter().for_each(|save| change(&mut batch, save));
     batch
 }
 
-/// The same for a new store: with what its records mean.
+/// Like [`batch`], and also writes the format version.
 pub fn first(saves: Vec<Save>) -> Batch {
     let mut batch = batch(saves);
     batch.put([key::FORMAT], FORMAT.to_le_bytes());
     batch
 }
 
-/// Takes back what was saved, record by record.
+/// Decodes the saved state record by record.
 #[derive(Debug, Default)]
 pub struct Reading {
     saved: Vec<Save>,
@@ -80,12 +80,15 @@ impl Reading {
     }
 }
 
-/// What nobody of this release has written.
+/// Saved state that this release cannot read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Unreadable {
-    #[error("a newer release has written it, in format {0}; this one knows {FORMAT}: start the newer one")]
+    #[error(
+        "the state has format {0}, but this release reads format {FORMAT}; start the newer release that \
+         wrote it"
+    )]
     Newer(u64),
-    #[error("the record {key} is no directory's: {what}")]
+    #[error("{key} is not a valid service manager record: {what}")]
     Odd { key: String, what: String },
 }
 
@@ -114,16 +117,16 @@ fn change(batch: &mut Batch, save: Save) {
 
 fn read(key: &[u8], value: &[u8]) -> Result<Option<Save>, Unreadable> {
     let odd = |what: &str| Unreadable::Odd { key: key.escape_ascii().to_string(), what: what.to_owned() };
-    let (&tag, name) = key.split_first().ok_or_else(|| odd("its key is empty"))?;
-    let name = || std::str::from_utf8(name).map_err(|_| odd("its key is no text"));
+    let (&tag, name) = key.split_first().ok_or_else(|| odd("empty key"))?;
+    let name = || std::str::from_utf8(name).map_err(|_| odd("the key is not UTF-8"));
     let node = |name: &str| NodeId::new(name).map_err(|error| odd(&error.to_string()));
-    let number = || value.try_into().map(u64::from_le_bytes).map_err(|_| odd("it is no number"));
+    let number = || value.try_into().map(u64::from_le_bytes).map_err(|_| odd("invalid number"));
     Ok(Some(match tag {
         key::FORMAT => match number()? {
             FORMAT => return Ok(None),
             newer => return Err(Unreadable::Newer(newer)),
         },
-        // Judged before.
+        // Checked when the store is opened.
         key::OWNER => return Ok(None),
         key::EPOCH => Save::Epoch { node: node(name()?)?, epoch: number()? },
         key::EPOCH_MAX => Save::EpochMax { epoch: number()? },
@@ -138,7 +141,7 @@ fn read(key: &[u8], value: &[u8]) -> Result<Option<Save>, Unreadable> {
             Save::Offline { node: node(name()?)?, ids: saved.ids }
         }
         key::IDS => Save::Ids { name: name()?.to_owned(), next: number()? },
-        other => return Err(odd(&format!("nothing is kept under {other}"))),
+        other => return Err(odd(&format!("unknown key prefix {other}"))),
     }))
 }
 
@@ -182,13 +185,13 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_saved_is_read_back(save in save()) {
+        fn saves_round_trip(save in save()) {
             let (key, value) = written(&save);
             prop_assert_eq!(read(&key, &value).unwrap(), Some(save));
         }
 
         #[test]
-        fn nothing_that_stands_there_panics(key in prop::collection::vec(any::<u8>(), 0..20), value in prop::collection::vec(any::<u8>(), 0..20)) {
+        fn arbitrary_records_do_not_panic(key in prop::collection::vec(any::<u8>(), 0..20), value in prop::collection::vec(any::<u8>(), 0..20)) {
             let _ = read(&key, &value);
         }
     }

@@ -1,5 +1,5 @@
-//! `service Directory` as tonic serves it. Not generated, since the generated one takes messages only and we say some of
-//! them to a thousand sessions.
+//! The tonic service for `service Directory`. It is not generated, so that a message for a thousand sessions
+//! is encoded only once.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -12,20 +12,20 @@ use tonic::server::{Grpc, NamedService, StreamingService};
 use tonic::{Request, Response, Status, Streaming};
 use wire::directory as msg;
 
-use super::codec::SaidCodec;
+use super::codec::SessionCodec;
 use super::outbox::Answers;
 use super::session::Sessions;
 
 const SESSION: &str = "/linkstead.directory.Directory/Session";
 
 #[derive(Debug, Clone)]
-pub(super) struct Front(pub Arc<Sessions>);
+pub(super) struct GrpcService(pub Arc<Sessions>);
 
-impl NamedService for Front {
+impl NamedService for GrpcService {
     const NAME: &'static str = "linkstead.directory.Directory";
 }
 
-impl StreamingService<msg::ToDirectory> for Front {
+impl StreamingService<msg::ToDirectory> for GrpcService {
     type Response = Bytes;
     type ResponseStream = Answers;
     type Future = std::future::Ready<Result<Response<Self::ResponseStream>, Status>>;
@@ -35,7 +35,7 @@ impl StreamingService<msg::ToDirectory> for Front {
     }
 }
 
-impl<B> Service<http::Request<B>> for Front
+impl<B> Service<http::Request<B>> for GrpcService
 where
     B: HttpBody + Send + 'static,
     B::Error: Into<StdError> + Send + 'static,
@@ -52,8 +52,8 @@ where
         let front = self.clone();
         Box::pin(async move {
             match request.uri().path() {
-                SESSION => Ok(Grpc::new(SaidCodec).streaming(front, request).await),
-                other => Ok(Status::unimplemented(format!("there is no {other}")).into_http()),
+                SESSION => Ok(Grpc::new(SessionCodec).streaming(front, request).await),
+                other => Ok(Status::unimplemented(format!("unknown method {other}")).into_http()),
             }
         })
     }

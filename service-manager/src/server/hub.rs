@@ -1,8 +1,8 @@
-//! The loop that owns the core: sessions' messages in, actions out. Its queues are bounded both ways; a session that does
-//! not read is closed and counted, and lists anew when it comes back.
+//! The event loop that owns the core. Its queues are bounded in both directions: a slow session is closed and
+//! counted, and resubscribes when it reconnects.
 //!
-//! What one turn of the loop brought is kept at once, and nothing that the core said in it leaves before that: nobody hears
-//! of what a crash could take back, nor of anything from a directory that another one has succeeded.
+//! Each iteration's saves are committed together before any of its messages is sent. No node sees state that
+//! a crash could undo, or a message from a deposed leader.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -20,19 +20,19 @@ use wire::directory::from_directory::Kind;
 
 use super::ServeError;
 use super::dialer::Dial;
-use super::keeper::{Keeper, NotKept};
 use super::outbox::{Outbox, encode};
+use super::persistence::{CommitError, Persistence};
 use super::session::Input;
 use crate::directory::{Action, Cause, Directory, Event, Refusal, Save, Status};
 
-/// How often the core looks at leases and probes.
+/// The check interval of leases and probes.
 const TICK: Duration = Duration::from_millis(100);
-/// Ticks between two looks at the size of the store, which asks the file system.
+/// Ticks between measurements of the store's size, which query the file system.
 const TICKS_PER_SIZE: u32 = 100;
-/// Messages of one turn: they share one write to the disk.
-const INPUTS_PER_TURN: usize = 256;
-/// When what a turn has to say takes this much, it is said before the turn goes on.
-const SAID_BYTES: usize = 1024 * 1024;
+/// Maximum inputs per iteration. They share one disk write.
+const INPUTS_PER_BATCH: usize = 256;
+/// Pending output above this size is committed and sent mid-iteration.
+const OUTPUT_BYTES: usize = 1024 * 1024;
 
 /// The core with its sessions' queues.
 #[derive(Debug)]
@@ -41,26 +41,26 @@ pub(super) struct Hub {
     clock: Clock,
     open: BTreeMap<Generation, Open>,
     status: Arc<Mutex<Status>>,
-    keeper: Keeper,
-    /// Holds as many as the core has dialled at once.
+    persistence: Persistence,
+    /// Has capacity for all concurrent dials.
     dials: mpsc::Sender<Dial>,
-    /// What this turn must save before it says anything.
+    /// Saves to commit before `output` is sent.
     saves: Vec<Save>,
-    /// What it says, in order.
-    said: VecDeque<Said>,
-    said_bytes: usize,
+    /// Pending output, in order.
+    output: VecDeque<Output>,
+    output_bytes: usize,
 }
 
 #[derive(Debug)]
 struct Open {
     outbox: Outbox,
-    /// Ends the reading half with the writing one.
+    /// Stops the reading half when dropped.
     _over: DropGuard,
 }
 
 #[derive(Debug)]
-enum Said {
-    /// The same bytes to each of these.
+enum Output {
+    /// One encoded message for several sessions.
     Send(Vec<Generation>, Bytes),
     Close(Generation),
     Count(Cause),
@@ -71,24 +71,24 @@ impl Hub {
     pub fn new(
         core: Directory,
         clock: Clock,
-        keeper: Keeper,
+        persistence: Persistence,
         dials: mpsc::Sender<Dial>,
         status: Arc<Mutex<Status>>,
     ) -> Self {
         *status.lock() = core.status();
-        let (open, saves, said) = (BTreeMap::new(), Vec::new(), VecDeque::new());
-        Self { core, clock, open, status, keeper, dials, saves, said, said_bytes: 0 }
+        let (open, saves, output) = (BTreeMap::new(), Vec::new(), VecDeque::new());
+        Self { core, clock, open, status, persistence, dials, saves, output, output_bytes: 0 }
     }
 
-    /// Ends with `over`, or when what is to be said can't be kept, and then may not be said.
+    /// Runs until `over` is cancelled or a commit fails, in which case the pending output is not sent.
     pub async fn run(
         &mut self,
         inputs: &mut mpsc::Receiver<Input>,
         over: CancellationToken,
-    ) -> Result<(), NotKept> {
+    ) -> Result<(), CommitError> {
         let mut tick = tokio::time::interval(TICK);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut turn = Vec::with_capacity(INPUTS_PER_TURN);
+        let mut batch = Vec::with_capacity(INPUTS_PER_BATCH);
         let mut ticks = 0u32;
         loop {
             tokio::select! {
@@ -102,21 +102,21 @@ impl Hub {
                     }
                     ticks = ticks.wrapping_add(1);
                 }
-                count = inputs.recv_many(&mut turn, INPUTS_PER_TURN) => match count {
+                count = inputs.recv_many(&mut batch, INPUTS_PER_BATCH) => match count {
                     0 => return Ok(()),
-                    _ => for input in turn.drain(..) {
+                    _ => for input in batch.drain(..) {
                         self.take(input);
-                        if self.said_bytes > SAID_BYTES {
-                            self.settle().await?;
+                        if self.output_bytes > OUTPUT_BYTES {
+                            self.commit_and_send().await?;
                         }
                     }
                 },
             }
-            self.settle().await?;
+            self.commit_and_send().await?;
         }
     }
 
-    /// The same for a directory that is alone.
+    /// [`run`](Self::run) for an unreplicated service manager.
     pub async fn decide(
         mut self,
         mut inputs: mpsc::Receiver<Input>,
@@ -124,8 +124,8 @@ impl Hub {
     ) -> Result<(), ServeError> {
         match self.run(&mut inputs, over).await {
             Ok(()) => Ok(()),
-            Err(NotKept::Store(error)) => Err(error.into()),
-            Err(NotKept::Lost(lost)) => Err(ServeError::Member(lost.to_string())),
+            Err(CommitError::Store(error)) => Err(error.into()),
+            Err(CommitError::Lost(lost)) => Err(ServeError::Member(lost.to_string())),
         }
     }
 
@@ -143,7 +143,7 @@ impl Hub {
             Input::Dialled { node, name, address, failed } => {
                 self.step(Event::Dialled { node, name, address, failed });
             }
-            // Who asked may have given up.
+            // The caller may be gone.
             Input::Nodes { reply } => drop(reply.send(self.core.nodes())),
         }
     }
@@ -154,49 +154,49 @@ impl Hub {
         for action in actions {
             match action {
                 Action::Save(save) => self.saves.push(save),
-                // Never full, and without a dialler everything ends.
+                // The queue is never full, and the server stops if the dialler does.
                 Action::Dial { node, name, address } => {
                     drop(self.dials.try_send(Dial { node, name, address }));
                 }
-                Action::Send { session, message } => self.say(vec![session], message),
-                Action::SendAll { sessions, message } => self.say(sessions, message),
-                Action::Close { session } => self.said.push_back(Said::Close(session)),
-                Action::Count(cause) => self.said.push_back(Said::Count(cause)),
+                Action::Send { session, message } => self.queue(vec![session], message),
+                Action::SendAll { sessions, message } => self.queue(sessions, message),
+                Action::Close { session } => self.output.push_back(Output::Close(session)),
+                Action::Count(cause) => self.output.push_back(Output::Count(cause)),
             }
         }
     }
 
-    fn say(&mut self, sessions: Vec<Generation>, message: Kind) {
+    fn queue(&mut self, sessions: Vec<Generation>, message: Kind) {
         let bytes = encode(message);
-        self.said_bytes += bytes.len();
-        self.said.push_back(Said::Send(sessions, bytes));
+        self.output_bytes += bytes.len();
+        self.output.push_back(Output::Send(sessions, bytes));
     }
 
-    /// Tells every node that another directory leads now, and where; empty: nobody knows yet.
+    /// Redirects all nodes to `leader`, which is empty if unknown.
     pub fn goodbye(self, leader: &str) {
         let refused = encode(Kind::Refused(Refusal::new(code::NOT_LEADER, leader).message()));
         for open in self.open.values() {
-            // Whoever does not read finds its connection closed.
+            // If the send buffer is full, the node just sees the connection close.
             let _ = open.outbox.push(refused.clone());
         }
     }
 
-    /// Saves what the turn brought, then says what the core said.
-    async fn settle(&mut self) -> Result<(), NotKept> {
+    /// Commits the pending saves, then sends the pending output.
+    async fn commit_and_send(&mut self) -> Result<(), CommitError> {
         if cfg!(debug_assertions) {
             self.core.check();
         }
-        // Each further turn is the end of a session that did not read, so this ends.
-        while !self.saves.is_empty() || !self.said.is_empty() {
+        // Each further round closes a slow session, so the loop terminates.
+        while !self.saves.is_empty() || !self.output.is_empty() {
             let saves = std::mem::take(&mut self.saves);
             let (began, writes) = (std::time::Instant::now(), !saves.is_empty());
-            self.keeper.keep(saves).await?;
+            self.persistence.commit(saves).await?;
             if writes {
                 metrics::histogram!("linkstead_directory_save_seconds").record(began.elapsed().as_secs_f64());
             }
-            self.said_bytes = 0;
-            for said in std::mem::take(&mut self.said) {
-                for slow in perform(&mut self.open, said) {
+            self.output_bytes = 0;
+            for output in std::mem::take(&mut self.output) {
+                for slow in perform(&mut self.open, output) {
                     self.step(Event::Closed { session: slow });
                 }
             }
@@ -205,7 +205,7 @@ impl Hub {
     }
 
     fn publish_size(&self) {
-        if let Some(bytes) = self.keeper.size_bytes() {
+        if let Some(bytes) = self.persistence.size_bytes() {
             metrics::gauge!("linkstead_directory_store_bytes").set(bytes as f64);
         }
     }
@@ -224,31 +224,31 @@ impl Hub {
     }
 }
 
-/// Does what the core says; returns the sessions whose outbox was full.
-fn perform(open: &mut BTreeMap<Generation, Open>, said: Said) -> Vec<Generation> {
-    match said {
-        Said::Send(sessions, bytes) => {
+/// Performs one output, and returns the sessions whose send buffer was full.
+fn perform(open: &mut BTreeMap<Generation, Open>, output: Output) -> Vec<Generation> {
+    match output {
+        Output::Send(sessions, bytes) => {
             sessions.into_iter().filter(|session| !send(open, *session, bytes.clone())).collect()
         }
-        Said::Close(session) => {
+        Output::Close(session) => {
             open.remove(&session);
             Vec::new()
         }
-        Said::Count(cause) => {
+        Output::Count(cause) => {
             metrics::counter!("linkstead_directory_sessions_total", "cause" => cause.name()).increment(1);
             Vec::new()
         }
     }
 }
 
-/// Queues it; false: the outbox was full, which ends the session.
+/// Queues a message. Returns false, closing the session, if its send buffer is full.
 fn send(open: &mut BTreeMap<Generation, Open>, session: Generation, bytes: Bytes) -> bool {
     let Some(known) = open.get(&session) else { return true };
     if known.outbox.push(bytes).is_ok() {
         return true;
     }
     metrics::counter!("linkstead_directory_slow_total").increment(1);
-    tracing::warn!(%session, "a session does not read; closing it");
+    tracing::warn!(%session, "session send buffer is full; closing the session");
     open.remove(&session);
     false
 }

@@ -1,38 +1,38 @@
-//! One directory of several: whoever leads their group answers, the others send nodes to it.
+//! Raft mode: the leader serves, and followers redirect nodes to it.
 
 use std::net::SocketAddr;
 
 use base::Epoch;
-use consensus::{Error, Facts, Group, JoinFn, Lead, Lost};
+use consensus::{Error, Group, JoinFn, KvState, Leadership, LeadershipLost};
 use net::NetIo;
 use net::hello::Role;
-use node::Home;
+use node::Placement;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use wire::code;
 use wire::directory::from_directory::Kind;
 
+use super::factory::HubFactory;
 use super::facts::{self, Reading};
 use super::hub::Hub;
-use super::keeper::{Keeper, NotKept};
 use super::outbox::{Outbox, encode};
-use super::seat::Seat;
+use super::persistence::{CommitError, Persistence};
 use super::session::Input;
 use super::{Parts, ServeError};
 use crate::config::{RAFT_PORT, ServiceManagerConfig};
 use crate::directory::Refusal;
 
-/// Names the group to its members.
+/// The Raft group's name.
 const GROUP: &str = "directory";
 
-/// Becomes a member of the group that the configuration describes.
+/// Starts this node's Raft member.
 pub(super) async fn join<N: NetIo>(
     net: &N,
     join: JoinFn<N>,
-    home: Home,
+    home: Placement,
     config: &ServiceManagerConfig,
     parts: &Parts,
-) -> Result<Group<Facts>, ServeError> {
+) -> Result<Group<KvState>, ServeError> {
     let service = consensus::Service {
         group: GROUP.to_owned(),
         port: RAFT_PORT,
@@ -44,11 +44,11 @@ pub(super) async fn join<N: NetIo>(
     Ok(join(net.clone(), home, config.raft.clone(), service).await?)
 }
 
-/// Leads whenever it is this member's turn. Returns with `over`, or when the member has stopped or what it was left can't be
-/// read.
+/// Serves whenever this member is the leader. Returns when `over` is cancelled, the member stops or the saved
+/// state is unreadable.
 pub(super) async fn lead(
-    seat: Seat,
-    group: Group<Facts>,
+    factory: HubFactory,
+    group: Group<KvState>,
     serves: SocketAddr,
     mut inputs: mpsc::Receiver<Input>,
     over: CancellationToken,
@@ -57,62 +57,62 @@ pub(super) async fn lead(
         let lead = tokio::select! {
             biased;
             () = over.cancelled() => return Ok(()),
-            taken = Lead::take(&group, Epoch::NONE, serves) => taken.map_err(|error| ServeError::Member(error.to_string()))?,
-            () = send_on(&mut inputs, &group) => return Ok(()),
+            taken = Leadership::take(&group, Epoch::NONE, serves) => taken.map_err(|error| ServeError::Member(error.to_string()))?,
+            () = redirect_all(&mut inputs, &group) => return Ok(()),
         };
-        let lost = match begin(&seat, &lead).await? {
+        let lost = match begin(&factory, &lead).await? {
             Err(lost) => lost,
             Ok(mut hub) => {
-                tracing::info!(epoch = %lead.epoch(), "this directory leads");
+                tracing::info!(epoch = %lead.epoch(), "this node is now the service manager leader");
                 metrics::counter!("linkstead_directory_leads_total").increment(1);
                 let ended = tokio::select! {
                     biased;
                     ended = hub.run(&mut inputs, over.clone()) => ended,
-                    () = lead.over() => Err(Lost::Taken.into()),
+                    () = lead.over() => Err(LeadershipLost::Taken.into()),
                 };
                 hub.goodbye(&group.leads_at());
                 match ended {
                     Ok(()) => return Ok(()),
-                    Err(NotKept::Store(error)) => return Err(error.into()),
-                    Err(NotKept::Lost(lost)) => lost,
+                    Err(CommitError::Store(error)) => return Err(error.into()),
+                    Err(CommitError::Lost(lost)) => lost,
                 }
             }
         };
-        tracing::warn!(epoch = %lead.epoch(), %lost, "this directory leads no more");
-        if let Lost::Group(Error::Stopped(why)) = lost {
+        tracing::warn!(epoch = %lead.epoch(), %lost, "this node is no longer the service manager leader; redirecting nodes");
+        if let LeadershipLost::Group(Error::Stopped(why)) = lost {
             return Err(ServeError::Member(why));
         }
     }
 }
 
-/// Tells every node that comes who leads; empty: nobody knows yet. Returns when nobody can come any more.
-async fn send_on(inputs: &mut mpsc::Receiver<Input>, group: &Group<Facts>) {
+/// Redirects each new session to the leader, if known. Returns when the input channel closes.
+async fn redirect_all(inputs: &mut mpsc::Receiver<Input>, group: &Group<KvState>) {
     while let Some(input) = inputs.recv().await {
         if let Input::Opened { outbox, over, .. } = input {
-            turn_away(&outbox, &over, group.leads_at());
+            redirect(&outbox, &over, group.leads_at());
         }
     }
 }
 
-/// The session ends with this word, whether the node goes or not.
-fn turn_away(outbox: &Outbox, over: &CancellationToken, leader: String) {
-    // A new outbox has room.
+/// Sends the redirect and ends the session, whether or not the node disconnects.
+fn redirect(outbox: &Outbox, over: &CancellationToken, leader: String) {
+    // A new send buffer is empty.
     let _ = outbox.push(encode(Kind::Refused(Refusal::new(code::NOT_LEADER, leader).message())));
     over.cancel();
     metrics::counter!("linkstead_directory_sessions_total", "cause" => "sent_on").increment(1);
 }
 
-/// The core as the leads before have left it.
-async fn begin(seat: &Seat, lead: &Lead) -> Result<Result<Hub, Lost>, ServeError> {
+/// Restores the core from the state that earlier leaders saved.
+async fn begin(factory: &HubFactory, lead: &Leadership) -> Result<Result<Hub, LeadershipLost>, ServeError> {
     let mut reading = Reading::default();
     lead.facts(&[], &mut |key, value| reading.take(key, value));
     let saved = reading.end().map_err(|error| ServeError::Member(error.to_string()))?;
     if saved.is_empty()
-        && let Err(lost) = lead.save(&facts::first(seat.first())).await
+        && let Err(lost) = lead.save(&facts::first(factory.first())).await
     {
         return Ok(Err(lost));
     }
-    Ok(Ok(seat.hub(saved, Keeper::Group(lead.clone()))))
+    Ok(Ok(factory.hub(saved, Persistence::Group(lead.clone()))))
 }
 
 #[cfg(test)]
@@ -125,16 +125,18 @@ mod tests {
     use super::*;
     use crate::server::{outbox, session};
 
-    /// One who neither speaks nor goes holds nothing at a directory that does not lead.
+    /// An idle peer must not hold resources on a follower.
     #[tokio::test(start_paused = true)]
-    async fn who_is_sent_on_and_stays_is_closed() {
+    async fn redirected_idle_session_is_closed() {
         let (outbox, mut answers) = outbox(4, 1 << 10);
         let (inputs, mut heard) = mpsc::channel(1);
         let caller = Caller { addr: ([127, 0, 0, 1], 9).into(), proof: Proof::Simulated };
         let mute = tokio_stream::pending::<Result<wire::directory::ToDirectory, tonic::Status>>();
         let served = tokio::spawn(session(Generation(1), caller, mute, outbox, inputs));
-        let Some(Input::Opened { outbox, over, .. }) = heard.recv().await else { panic!("nobody came") };
-        turn_away(&outbox, &over, "10.0.0.2:7720".to_owned());
+        let Some(Input::Opened { outbox, over, .. }) = heard.recv().await else {
+            panic!("expected a new session")
+        };
+        redirect(&outbox, &over, "10.0.0.2:7720".to_owned());
         drop(outbox);
         let told = tokio::time::timeout(std::time::Duration::from_secs(60), async {
             (answers.next().await.is_some_and(|said| said.is_ok()), answers.next().await.is_none())

@@ -1,17 +1,17 @@
-//! The shell of the directory: tonic sessions in front, one loop around the core, the ops port beside it.
+//! The I/O shell of the service manager: tonic sessions, the event loop around the core, and the ops port.
 
 mod codec;
 mod dialer;
 mod disk;
+mod factory;
 mod facts;
 mod front;
 mod hub;
-mod keeper;
 mod lead;
 mod operate;
 mod outbox;
+mod persistence;
 mod restore;
-mod seat;
 mod session;
 
 use std::pin::Pin;
@@ -24,7 +24,7 @@ use node::lifecycle::BadBudgets;
 use node::listen::{Bounded, Incoming};
 use node::ops::{self, Ops, Readiness};
 use node::telemetry::Metrics;
-use node::{Clock, Home, Shutdown};
+use node::{Clock, Placement, Shutdown};
 use store::StoreError;
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
@@ -33,42 +33,42 @@ use tokio_util::sync::CancellationToken;
 
 use crate::config::{ServiceManagerConfig, StoreKind};
 use crate::directory::DIALLING_MAX;
-use front::Front;
+use factory::HubFactory;
+use front::GrpcService;
 use operate::Operator;
 pub use outbox::{Answers, Outbox, outbox};
 pub use restore::restore;
-use seat::Seat;
 pub use session::{Input, session};
 
-/// Messages of all sessions on their way to the core; when it is full, sessions are read no further.
+/// Capacity of the core's input queue. Sessions are not read while it is full.
 const INPUTS_MAX: usize = 1_024;
-/// The condition of readiness that is met when what earlier lives have saved is open.
+/// The readiness condition that is met once the store is open.
 const STORE: &str = "store";
-/// How long open connections may hold up the end.
+/// How long open connections may delay a shutdown.
 const GOODBYE: std::time::Duration = std::time::Duration::from_millis(500);
 
-/// What every process has made before it serves.
+/// The process-wide resources that the server needs.
 #[derive(Debug)]
 pub struct Parts {
     pub node: NodeId,
     pub cluster: String,
     pub clock: Clock,
-    /// Epochs begin above this, which no earlier start of this directory may have reached: without a durable store the
-    /// wall clock's microseconds.
+    /// Epochs start above this, which no earlier incarnation may have reached. Without a durable store, use
+    /// the wall clock in microseconds.
     pub epoch_start: u64,
     pub shutdown: Shutdown,
     pub readiness: Readiness,
     pub metrics: Option<Metrics>,
-    /// The ops port; None: none is served.
+    /// The ops listener, if any.
     pub ops: Option<TcpListener>,
-    /// How nodes prove who they are.
+    /// How nodes authenticate.
     pub security: Security,
-    /// Where one of several directories does the work of its group.
-    pub home: Home,
+    /// Where the Raft member runs.
+    pub home: Placement,
 }
 
 impl Parts {
-    /// From `[node]`, without certificates. Without an id it is `service-manager-1`.
+    /// Builds the parts from `[node]`, without certificates. The default ID is `service-manager-1`.
     pub fn new(
         config: &NodeConfig,
         ops: Option<TcpListener>,
@@ -81,35 +81,35 @@ impl Parts {
         let readiness = Readiness::new(&[STORE]);
         let (cluster, security) = (config.cluster.clone(), Security::Insecure);
         let epoch_start = node::clock::unix_micros();
-        let home = Home::Threads;
+        let home = Placement::Threads;
         Ok(Self { node, cluster, clock, epoch_start, shutdown, readiness, metrics, ops, security, home })
     }
 }
 
-/// Why the directory does not serve, or no more.
+/// Why the service manager failed to start or stopped.
 #[derive(Debug, thiserror::Error)]
 pub enum ServeError {
-    /// The operator's to mend.
+    /// Invalid settings.
     #[error("{}", .0.iter().map(BadSetting::to_string).collect::<Vec<_>>().join("\n"))]
     Config(Vec<BadSetting>),
-    /// The operator's to mend.
+    /// An invalid node ID.
     #[error("node.id: {0}")]
     NodeId(String),
-    /// The operator's to mend.
+    /// Invalid shutdown time budgets.
     #[error(transparent)]
     Budgets(#[from] BadBudgets),
-    #[error("the directory's port failed: {0}; start again")]
+    #[error("the service manager's listener failed: {0}; restart it")]
     Transport(#[from] tonic::transport::Error),
-    #[error("the directory's ops port failed: {0}; start again")]
+    #[error("the service manager's ops listener failed: {0}; restart it")]
     Ops(#[from] std::io::Error),
-    /// What it can't save it may not answer, so it ends.
+    /// The store failed. The service manager stops, since it cannot respond without saving.
     #[error("service_manager.store: {0}")]
     Store(#[from] StoreError),
-    /// The operator's to mend.
+    /// The Raft member failed to start.
     #[error("service_manager.raft: {0}")]
     Group(#[from] consensus::StartError),
-    /// Its group goes on without it.
-    #[error("this directory can be no member of its group any more: {0}")]
+    /// The Raft member failed. Its group continues without it.
+    #[error("the service manager's Raft member has failed: {0}")]
     Member(String),
 }
 
@@ -134,7 +134,7 @@ fn run_over_tcp(
     Box::pin(run_with(net::Tcp, consensus::join_over_tcp, config, listener, parts, cancel))
 }
 
-/// The same over another network than TCP: a simulated one. The ops port stays TCP's.
+/// [`run`] over another network, such as a simulated one. The ops port still uses TCP.
 pub async fn run_over<N: NetIo + std::fmt::Debug>(
     net: N,
     config: &ServiceManagerConfig,
@@ -156,21 +156,21 @@ async fn run_with<N: NetIo + std::fmt::Debug>(
     config.check().map_err(ServeError::Config)?;
     let (inputs, receiver) = mpsc::channel(INPUTS_MAX);
     let (dials, to_dial) = mpsc::channel(DIALLING_MAX);
-    let seat = Seat::new(config, &parts, dials);
-    let status = seat.status.clone();
+    let factory = HubFactory::new(config, &parts, dials);
+    let status = factory.status.clone();
     let group = match config.store {
         StoreKind::Raft => Some(lead::join(&net, join, parts.home, config, &parts).await?),
         StoreKind::Memory | StoreKind::Redb | StoreKind::Sled => None,
     };
-    // Everything ends with `over`: by cancel, at the end of a stop, or because one part failed.
+    // `over` stops everything: on cancellation, after a shutdown, or when one part fails.
     let over = cancel.child_token();
     let _over = over.clone().drop_guard();
     let deciding: Pin<Box<dyn Future<Output = Result<(), ServeError>> + Send>> = match &group {
         Some(group) => {
             let serves = net.local_addr(&listener)?;
-            Box::pin(lead::lead(seat, group.clone(), serves, receiver, over.clone()))
+            Box::pin(lead::lead(factory, group.clone(), serves, receiver, over.clone()))
         }
-        None => Box::pin(seat.remember().await?.decide(receiver, over.clone())),
+        None => Box::pin(factory.open().await?.decide(receiver, over.clone())),
     };
     parts.readiness.met(STORE);
     let dialling = dialer::run(net.clone(), to_dial, inputs.clone());
@@ -185,9 +185,9 @@ async fn run_with<N: NetIo + std::fmt::Debug>(
         ops_port.spawn(ops::serve(listener, ops, operator, over.clone()));
     }
     let stop = async {
-        // Nothing is in flight here that a drain would wait for, and everything that was answered is saved.
+        // There is nothing to drain, and everything acknowledged is already saved.
         if let Err(error) = parts.shutdown.run(|| async {}, || async { Ok(()) }).await {
-            tracing::warn!(%error, "the stop was not clean");
+            tracing::warn!(%error, "shutdown was not clean");
         }
     };
     let ended = tokio::select! {
@@ -199,7 +199,7 @@ async fn run_with<N: NetIo + std::fmt::Debug>(
         served = sessions => served,
         Some(served) = ops_port.join_next() => served.unwrap_or_else(|panic| Err(panic.into())).map_err(ServeError::from),
     };
-    // Whoever asked for this stop is answered before the process ends.
+    // Let the ops port respond to the stop request before the process exits.
     over.cancel();
     ops_port.join_next().await;
     if let Some(group) = group {
@@ -214,8 +214,11 @@ async fn serve<N: NetIo>(
     inputs: mpsc::Sender<Input>,
     over: CancellationToken,
 ) -> Result<(), ServeError> {
-    let service =
-        Front(Arc::new(session::Sessions::new(inputs, config.outbox_max, config.outbox_bytes_max.bytes())));
+    let service = GrpcService(Arc::new(session::Sessions::new(
+        inputs,
+        config.outbox_max,
+        config.outbox_bytes_max.bytes(),
+    )));
     let serving = tonic::transport::Server::builder()
         .max_concurrent_streams(STREAMS_PER_CONNECTION_MAX)
         .http2_keepalive_interval(Some(config.ttl.0))

@@ -1,9 +1,9 @@
-//! What the directory answers an operator.
+//! Operator commands of the service manager.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use consensus::{Facts, Group};
+use consensus::{Group, KvState};
 use node::Shutdown;
 use node::admin::{Change, Operate, OperateError, topology_json};
 use node::ops::lifecycle_json;
@@ -16,8 +16,8 @@ use super::session::Input;
 use crate::config::StoreKind;
 use crate::directory::Status;
 
-/// How long an operator waits for the core's loop.
-const PATIENCE: Duration = Duration::from_secs(2);
+/// Timeout of a query to the event loop.
+const QUERY_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Debug)]
 pub(super) struct Operator {
@@ -26,8 +26,8 @@ pub(super) struct Operator {
     store: StoreKind,
     shutdown: Shutdown,
     status: Arc<Mutex<Status>>,
-    /// `None`: it is alone.
-    group: Option<Group<Facts>>,
+    /// `None` unless the store is Raft.
+    group: Option<Group<KvState>>,
     inputs: mpsc::Sender<Input>,
 }
 
@@ -36,7 +36,7 @@ impl Operator {
         parts: &Parts,
         store: StoreKind,
         status: Arc<Mutex<Status>>,
-        group: Option<Group<Facts>>,
+        group: Option<Group<KvState>>,
         inputs: mpsc::Sender<Input>,
     ) -> Self {
         let (node, cluster) = (parts.node.as_str().to_owned(), parts.cluster.clone());
@@ -72,15 +72,18 @@ impl Operate for Operator {
             self.inputs.send(Input::Nodes { reply }).await.ok()?;
             nodes.await.ok()
         };
-        let nodes = tokio::time::timeout(PATIENCE, asked).await.ok().flatten();
+        let nodes = tokio::time::timeout(QUERY_TIMEOUT, asked).await.ok().flatten();
         let leader = self.group.as_ref().and_then(|group| group.status().leader);
         match (nodes, leader.filter(|leader| leader.node != self.node)) {
             (Some(nodes), _) => Ok(topology_json(&nodes)),
             (None, Some(leader)) => Err(OperateError::Refused(format!(
-                "{} leads the directories and has the list; give --ops of that one, or of any linkd, provider or arbiter",
+                "only the service manager leader, {}, has the service list; pass its address as \
+                     --ops, or that of any linkd, provider or global cache",
                 leader.node
             ))),
-            (None, None) => Err(OperateError::Busy("no directory answers now".to_owned())),
+            (None, None) => {
+                Err(OperateError::Busy("no service manager is available to list the nodes".to_owned()))
+            }
         }
     }
 

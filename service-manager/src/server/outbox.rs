@@ -1,4 +1,4 @@
-//! What waits to leave for one session: encoded messages, bounded by number and by bytes.
+//! A session's send buffer: encoded messages, limited by count and by bytes.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -12,12 +12,12 @@ use tokio_stream::Stream;
 use tonic::Status;
 use wire::directory::{self as msg, from_directory};
 
-/// A message as it goes out. What many are told is encoded once.
+/// Encodes a message, once for all its recipients.
 pub(super) fn encode(kind: from_directory::Kind) -> Bytes {
     msg::FromDirectory { kind: Some(kind) }.encode_to_vec().into()
 }
 
-/// The core's end. A clone is the same outbox.
+/// The cloneable sending half, used by the core.
 #[derive(Debug, Clone)]
 pub struct Outbox {
     to: mpsc::Sender<Result<Bytes, Status>>,
@@ -25,18 +25,18 @@ pub struct Outbox {
     bytes_max: usize,
 }
 
-/// The session does not read what it is told.
+/// The send buffer is full.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Full;
 
-/// The session's end.
+/// The receiving half, which is the session's response stream.
 #[derive(Debug)]
 pub struct Answers {
     from: mpsc::Receiver<Result<Bytes, Status>>,
     waiting_bytes: Arc<AtomicUsize>,
 }
 
-/// An outbox for at most so many messages of so many bytes together; one message always fits.
+/// Creates a send buffer with these limits. A single message always fits.
 pub fn outbox(messages_max: usize, bytes_max: usize) -> (Outbox, Answers) {
     let (to, from) = mpsc::channel(messages_max);
     let waiting_bytes = Arc::new(AtomicUsize::new(0));
@@ -44,21 +44,21 @@ pub fn outbox(messages_max: usize, bytes_max: usize) -> (Outbox, Answers) {
 }
 
 impl Outbox {
-    /// Queues a message. A session that went away is no error: its reading half reports it.
-    pub(super) fn push(&self, said: Bytes) -> Result<(), Full> {
+    /// Queues a message. A closed session is not an error, since its reading half reports that.
+    pub(super) fn push(&self, message: Bytes) -> Result<(), Full> {
         let waiting = self.waiting_bytes.load(Ordering::Relaxed);
-        if waiting > 0 && waiting + said.len() > self.bytes_max {
+        if waiting > 0 && waiting + message.len() > self.bytes_max {
             return Err(Full);
         }
-        // Counted before it can be read.
-        self.waiting_bytes.fetch_add(said.len(), Ordering::Relaxed);
-        match self.to.try_send(Ok(said)) {
+        // Count it before it can be read.
+        self.waiting_bytes.fetch_add(message.len(), Ordering::Relaxed);
+        match self.to.try_send(Ok(message)) {
             Err(mpsc::error::TrySendError::Full(_)) => Err(Full),
             Ok(()) | Err(mpsc::error::TrySendError::Closed(_)) => Ok(()),
         }
     }
 
-    /// The last that is said: what is wrong with the stream. Who reads nothing hears nothing of it.
+    /// Ends the stream with an error, unless the buffer is full.
     pub(super) fn fail(&self, status: Status) {
         let _ = self.to.try_send(Err(status));
     }
@@ -68,11 +68,11 @@ impl Stream for Answers {
     type Item = Result<Bytes, Status>;
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        let said = ready!(self.from.poll_recv(cx));
-        if let Some(Ok(said)) = &said {
-            self.waiting_bytes.fetch_sub(said.len(), Ordering::Relaxed);
+        let message = ready!(self.from.poll_recv(cx));
+        if let Some(Ok(message)) = &message {
+            self.waiting_bytes.fetch_sub(message.len(), Ordering::Relaxed);
         }
-        Poll::Ready(said)
+        Poll::Ready(message)
     }
 }
 
@@ -94,6 +94,6 @@ mod tests {
             assert_eq!(outbox.push(message(10)), expected);
         }
         drop(answers);
-        assert_eq!(outbox.push(message(10)), Ok(()), "whoever went away is not slow");
+        assert_eq!(outbox.push(message(10)), Ok(()), "a closed session does not count as slow");
     }
 }

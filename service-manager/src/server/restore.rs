@@ -1,4 +1,4 @@
-//! A new directory from what is left of a group of them.
+//! Restores a service manager Raft group from a backup.
 
 use std::path::Path;
 
@@ -7,11 +7,11 @@ use consensus::{Member, RestoreError};
 use super::facts::{self, Reading};
 use crate::directory::Save;
 
-/// Makes the folder of a first directory, `member`, of a snapshot's file or the folder of one that has stopped; the others are
-/// added to it. Answers how many facts it holds.
+/// Creates the data directory of a new group's first member from a snapshot file or a stopped member's data
+/// directory. The other members are added later. Returns the number of keys.
 ///
-/// What others had heard last may be missing, so it counts on behind: `ids_skipped` ids of each name are never given, and epochs
-/// begin above `epoch_start`, the wall clock's microseconds.
+/// The backup may lack the latest changes, so `ids_skipped` IDs of each sequence are skipped, and epochs
+/// start above `epoch_start`, the wall clock in microseconds.
 pub fn restore(
     from: &Path,
     to: &Path,
@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nothing_that_may_have_been_given_since_is_given_again() {
+    fn restore_skips_possibly_used_ids_and_epochs() {
         let ids = |next| Save::Ids { name: "guild".to_owned(), next };
         let saved = vec![ids(7), Save::EpochMax { epoch: 500 }];
         assert_eq!(behind(saved.clone(), 100, 400), [ids(107), Save::EpochMax { epoch: 500 }]);

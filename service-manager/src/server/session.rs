@@ -1,5 +1,5 @@
-//! One session's way to the core: a thin tonic adapter, and the reading half over message types. It decides nothing but
-//! that a node speaks for itself only, which the connection knows and the core does not.
+//! Connects a session to the core: a thin tonic adapter and the reading half. Its only check is that a node's
+//! hello matches its connection's identity, which the core does not know.
 
 use base::{Generation, Generations, NodeId};
 use net::hello::Proof;
@@ -15,7 +15,7 @@ use wire::directory::{self as msg, from_directory, to_directory};
 use super::outbox::{Answers, Outbox, encode, outbox};
 use crate::directory::Refusal;
 
-/// What the core's loop receives.
+/// An input of the event loop.
 #[derive(Debug)]
 pub enum Input {
     Opened {
@@ -33,20 +33,20 @@ pub enum Input {
     Closed {
         session: Generation,
     },
-    /// An address was dialled; `failed`: why it could not be.
+    /// A dial result; `failed` is the error, if any.
     Dialled {
         node: NodeId,
         name: String,
         address: String,
         failed: Option<String>,
     },
-    /// An operator asks who is here.
+    /// An operator's request for the node list.
     Nodes {
         reply: oneshot::Sender<Vec<NodeInfo>>,
     },
 }
 
-/// Where connections become sessions of the core.
+/// Turns connections into sessions of the core.
 #[derive(Debug)]
 pub(super) struct Sessions {
     inputs: mpsc::Sender<Input>,
@@ -60,12 +60,12 @@ impl Sessions {
         Self { inputs, outbox_max, outbox_bytes_max, generations: Mutex::default() }
     }
 
-    /// Begins a session; what is said to it comes out of the answer.
+    /// Starts a session and returns its response stream.
     pub fn begin(&self, request: Request<Streaming<msg::ToDirectory>>) -> Result<Response<Answers>, Status> {
         let (outbox, answers) = outbox(self.outbox_max, self.outbox_bytes_max);
         let caller = request.extensions().get::<Caller>().cloned();
         let Some(caller) = caller else {
-            return Err(Status::internal("a connection without an address; this is a fault of ours"));
+            return Err(Status::internal("internal error: the connection has no peer address"));
         };
         let generation = self.generations.lock().begin();
         let from = request.into_inner();
@@ -74,8 +74,8 @@ impl Sessions {
     }
 }
 
-/// Hands what a node says to the core, until either is done. `outbox` is where the core answers. A hello that says
-/// something else than the caller's proof is refused here.
+/// Forwards a node's messages to the core until either side ends. The core responds through `outbox`. A hello
+/// that contradicts the caller's identity is refused here.
 pub async fn session<S, E>(
     generation: Generation,
     caller: Caller,
@@ -101,18 +101,18 @@ pub async fn session<S, E>(
         };
         let said = match message {
             Some(Ok(msg::ToDirectory { kind: Some(message) })) => {
-                if let Err(refusal) = judge(&caller.proof, &message) {
-                    tracing::warn!(code = refusal.code.name, why = %refusal.text, "a node was refused");
+                if let Err(refusal) = verify(&caller.proof, &message) {
+                    tracing::warn!(code = refusal.code.name, why = %refusal.text, "refused a node: its hello does not match its connection's identity");
                     let refused = from_directory::Kind::Refused(refusal.message());
-                    // A peer whose queue is full does not listen either way.
+                    // If the send buffer is full, the peer is not reading anyway.
                     let _ = answers.push(encode(refused));
                     break;
                 }
                 Input::Said { session: generation, message }
             }
-            // A newer node may say things we don't know yet.
+            // Ignore message kinds of newer releases.
             Some(Ok(msg::ToDirectory { kind: None })) => continue,
-            // What can't be read ends the session, and the peer is told why if it is still there.
+            // An unreadable message ends the session with an error to the peer.
             Some(Err(error)) => {
                 answers.fail(error.into());
                 break;
@@ -123,25 +123,25 @@ pub async fn session<S, E>(
             return;
         }
     }
-    // Without a loop there is nobody left to tell.
+    // The hub may have stopped.
     let _ = inputs.send(Input::Closed { session: generation }).await;
 }
 
-/// A node says who it is once, in its hello, and everything it says later is taken as that node's.
-fn judge(proof: &Proof, message: &to_directory::Kind) -> Result<(), Refusal> {
+/// Verifies the identity in a hello. All later messages are attributed to that node.
+fn verify(proof: &Proof, message: &to_directory::Kind) -> Result<(), Refusal> {
     let to_directory::Kind::Hello(hello) = message else { return Ok(()) };
-    proof.judge(&hello.cluster, &hello.role, &hello.node).map_err(|(code, text)| Refusal::new(*code, text))
+    proof.verify(&hello.cluster, &hello.role, &hello.node).map_err(|(code, text)| Refusal::new(*code, text))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    /// What a newer node says and we don't know is passed over, and the session goes on.
+    /// A newer node may send them, and the session continues.
     ///
     /// Holds: Q72.
     #[tokio::test]
-    async fn what_is_unknown_is_passed_over() {
+    async fn unknown_messages_are_ignored() {
         let known = to_directory::Kind::Heartbeat(msg::Heartbeat { seq: 9 });
         let said = [None, Some(known.clone()), None].map(|kind| Ok::<_, Status>(msg::ToDirectory { kind }));
         let (outbox, _answers) = outbox(1, 1);
@@ -149,7 +149,9 @@ mod tests {
         let caller = Caller { addr: ([127, 0, 0, 1], 9).into(), proof: Proof::Simulated };
         session(Generation(1), caller, tokio_stream::iter(said), outbox, inputs).await;
         assert!(matches!(heard.recv().await, Some(Input::Opened { .. })));
-        let Some(Input::Said { message, .. }) = heard.recv().await else { panic!("it was not heard") };
+        let Some(Input::Said { message, .. }) = heard.recv().await else {
+            panic!("the message was not forwarded")
+        };
         assert_eq!(message, known);
         assert!(matches!(heard.recv().await, Some(Input::Closed { .. })));
         assert!(heard.recv().await.is_none());

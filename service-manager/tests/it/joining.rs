@@ -1,4 +1,4 @@
-//! Nodes join, see each other, leave, die and are doubled.
+//! Nodes join, discover each other, leave, crash and are duplicated.
 
 use std::time::Duration;
 
@@ -41,7 +41,7 @@ async fn nodes_see_each_other_come_and_go() {
 
 /// Holds: H-11, Q43.
 #[tokio::test]
-async fn a_node_that_died_is_gone_when_its_lease_ran_out() {
+async fn crashed_node_is_removed_when_its_lease_expires() {
     let server = Server::start(config(TTL)).await;
     let (game, linkd) = (server.join("game-1", "hostA"), server.join("linkd-1", "hostB"));
     let mut modules = linkd.directory.subscribe("m/");
@@ -50,13 +50,13 @@ async fn a_node_that_died_is_gone_when_its_lease_ran_out() {
     let died = tokio::time::Instant::now();
     game.kill();
     until(&mut modules, &[]).await;
-    // The last beat was at most one tenth of the lease before.
+    // The last heartbeat was at most a tenth of the lease earlier.
     assert!(died.elapsed() > TTL / 2, "removed after {:?}, within its lease", died.elapsed());
 }
 
 /// Holds: H-10, BI-112, Q43.
 #[tokio::test]
-async fn a_second_start_is_refused_naming_both_hosts_and_admitted_after_the_first() {
+async fn duplicate_is_refused_until_the_first_exits() {
     let server = Server::start(config(Duration::from_secs(15))).await;
     let first = server.join("game-1", "hostA");
     let before = first.directory.epoch().await.unwrap();
@@ -65,7 +65,7 @@ async fn a_second_start_is_refused_naming_both_hosts_and_admitted_after_the_firs
     let hosts = matches!(&refused, JoinError::DuplicateNode { ours, theirs, .. } if ours == "hostB" && theirs == "hostA");
     assert!(hosts, "{refused}");
     assert!(first.directory.connected());
-    // Its connection closes: nobody waits for the lease of 15 s.
+    // Its connection closes, so the 15 s lease is not awaited.
     first.kill();
     let third = server.join("game-1", "hostC");
     let after = tokio::time::timeout(LIMIT / 2, third.directory.epoch()).await.unwrap().unwrap();
@@ -74,7 +74,7 @@ async fn a_second_start_is_refused_naming_both_hosts_and_admitted_after_the_firs
 
 /// Holds: H-09.
 #[tokio::test]
-async fn epochs_grow_however_close_two_starts_are() {
+async fn epochs_grow_across_rapid_restarts() {
     let server = Server::start(config(TTL)).await;
     let mut last = base::Epoch::NONE;
     for _ in 0..5 {
@@ -88,7 +88,7 @@ async fn epochs_grow_however_close_two_starts_are() {
 
 /// Holds: BI-112.
 #[tokio::test]
-async fn a_node_of_another_cluster_is_told_both_names() {
+async fn wrong_cluster_error_names_both_clusters() {
     let server = Server::start(config(TTL)).await;
     let refused =
         server.join_cluster("game-1", "hostA", "elsewhere").directory.epoch().await.unwrap_err().to_string();
@@ -96,7 +96,7 @@ async fn a_node_of_another_cluster_is_told_both_names() {
 }
 
 #[tokio::test]
-async fn a_stop_asked_for_by_an_operator_ends_the_directory() {
+async fn operator_can_stop_the_service_manager() {
     let server = Server::start(config(TTL)).await;
     let mut operator = Client::connect(&server.ops.to_string()).await.unwrap();
     assert!(!operator.stop(false).await.unwrap());

@@ -1,8 +1,8 @@
-//! The directory and its client over real tonic on loopback: joining, dying, restarting, doubling.
+//! Tests of the service manager and its client over tonic on loopback.
 #![allow(clippy::unwrap_used, reason = "a test that can't go on fails")]
 
 mod joining;
 mod observing;
+mod raft;
 mod restart;
-mod several;
 mod world;

@@ -1,4 +1,4 @@
-//! What nodes hear of each other beside services: loads, what the dead have left, addresses nobody answers at.
+//! Load reports, takeover of offline nodes' work, and reachability.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use tokio::sync::watch;
 
 use crate::world::{LIMIT, Server, config};
 
-/// Loads reach whoever observes, also of nodes that come later, and again after the directory has restarted.
+/// Observers also get the loads of later nodes, and after a service manager restart.
 ///
 /// Holds: Q25.
 #[tokio::test]
@@ -43,11 +43,11 @@ async fn loads_are(loads: &mut watch::Receiver<Arc<Loads>>, expected: &[(&str, u
     assert_eq!(waited, Ok(true), "{:?} instead of {expected:?}", loads.borrow());
 }
 
-/// What a dead node has left goes on at another one that names it; one that declines is passed over.
+/// A candidate that declines is skipped.
 ///
 /// Holds: Q26.
 #[tokio::test]
-async fn what_a_node_leaves_behind_is_offered_until_somebody_takes_it() {
+async fn orphaned_work_is_offered_until_taken() {
     let offline_linger = Time(Duration::from_millis(300));
     let config = ServiceManagerConfig { offline_linger, ..config(Duration::from_secs(1)) };
     let server = Server::start(config).await;
@@ -66,11 +66,11 @@ async fn what_a_node_leaves_behind_is_offered_until_somebody_takes_it() {
     tokio::time::timeout(LIMIT, takes.recv()).await.unwrap().unwrap().taken();
 }
 
-/// An address that nobody answers at is listed as such within seconds, and no more once somebody does.
+/// It is marked within seconds, and unmarked once it accepts connections.
 ///
 /// Holds: H-17.
 #[tokio::test]
-async fn an_address_that_cannot_be_dialled_is_listed_as_unreachable() {
+async fn closed_port_is_listed_as_unreachable() {
     let server = Server::start(config(Duration::from_secs(30))).await;
     let (game, linkd) = (server.join("game-1", "hostA"), server.join("linkd-1", "hostB"));
     let addr = net::port::reserve().unwrap();

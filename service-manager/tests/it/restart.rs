@@ -1,4 +1,4 @@
-//! The directory dies and comes back, knowing nothing.
+//! Restarts of the service manager.
 
 use std::time::Duration;
 
@@ -8,12 +8,12 @@ use service_manager::config::StoreKind;
 
 use crate::world::{Server, config, until};
 
-/// Losing the directory changes nothing, its empty restart changes nothing, who is still there keeps its epoch, and who
-/// is not is removed when the directory has warmed up.
+/// After a restart without a store, live nodes stay listed and keep their epochs. Dead ones are removed after
+/// the warm-up.
 ///
 /// Holds: H-15, Z-22, Z-23, Q21, Q30.
 #[tokio::test]
-async fn a_restart_loses_nobody_who_is_still_there() {
+async fn restart_loses_no_live_node() {
     let ttl = Duration::from_secs(1);
     let server = Server::start(config(ttl)).await;
     let (game, dying) = (server.join("game-1", "hostA"), server.join("game-2", "hostB"));
@@ -41,9 +41,9 @@ async fn a_restart_loses_nobody_who_is_still_there() {
     assert!(late.directory.epoch().await.unwrap() > epochs.0.max(epochs.1));
 }
 
-/// What is offered and followed while the directory is away is said as soon as it is back.
+/// Registrations and subscriptions made during an outage are sent on reconnect.
 #[tokio::test]
-async fn what_is_said_in_between_is_not_lost() {
+async fn changes_during_an_outage_are_not_lost() {
     let server = Server::start(config(Duration::from_secs(1))).await;
     let (game, linkd) = (server.join("game-1", "hostA"), server.join("linkd-1", "hostC"));
     game.directory.epoch().await.unwrap();
@@ -56,11 +56,11 @@ async fn what_is_said_in_between_is_not_lost() {
     until(&mut modules, &["m/8@game-1"]).await;
 }
 
-/// A directory with a store knows what it answered, also when nobody is there to say it again.
+/// The state survives even if no node replays it.
 ///
 /// Holds: H-09, Z-24.
 #[tokio::test]
-async fn with_a_store_a_restart_forgets_nothing_that_was_answered() {
+async fn store_keeps_acknowledged_state_across_restart() {
     let (dir, patience) = (tempfile::tempdir().unwrap(), Duration::from_secs(10));
     let stored = || ServiceManagerConfig {
         store: StoreKind::Redb,

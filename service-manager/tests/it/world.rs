@@ -1,4 +1,5 @@
-//! A directory on a free port and nodes that join it. Every wait is for a condition, bounded by [`LIMIT`].
+//! Test helpers: a service manager on a free port, and nodes that join it. Every wait is for a condition,
+//! bounded by [`LIMIT`].
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -14,7 +15,7 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-/// Nothing here takes longer unless it is broken.
+/// The timeout of every wait.
 pub const LIMIT: Duration = Duration::from_secs(20);
 
 pub struct Server {
@@ -24,19 +25,19 @@ pub struct Server {
     task: JoinHandle<()>,
 }
 
-/// Beats fast, so that leases run out within a test; `ttl` is also how long it warms.
+/// Fast heartbeats, so that leases expire within a test. `ttl` is also the warm-up time.
 pub fn config(ttl: Duration) -> ServiceManagerConfig {
     let (heartbeat, ttl) = (Time(ttl / 10), Time(ttl));
     ServiceManagerConfig { heartbeat, ttl, probe: Time(ttl.0 / 2), ..ServiceManagerConfig::default() }
 }
 
 impl Server {
-    /// On a port that it can come back to.
+    /// Starts on a port that can be reused for a restart.
     pub async fn start(config: ServiceManagerConfig) -> Self {
         Self::start_as("", net::port::reserve().unwrap(), config).await
     }
 
-    /// Under a name, which one of several needs.
+    /// Starts with a node name, which Raft members need.
     pub async fn start_as(name: &str, addr: SocketAddr, config: ServiceManagerConfig) -> Self {
         let listener = net::Tcp::listen(addr).unwrap();
         let ops = net::Tcp::listen("127.0.0.1:0".parse().unwrap()).unwrap();
@@ -50,7 +51,7 @@ impl Server {
         Self { addr, ops: ops_addr, cancel, task }
     }
 
-    /// Ends it at once and gives its port free.
+    /// Stops at once and frees the port.
     pub async fn kill(self) -> SocketAddr {
         self.cancel.cancel();
         self.task.await.unwrap();
@@ -71,7 +72,7 @@ impl Server {
     }
 }
 
-/// Joins by any of these directories.
+/// Joins through any of these service managers.
 pub fn join_at(directory: Vec<String>, node: &str, host: &str, cluster: &str) -> Node {
     let cancel = CancellationToken::new();
     let node = NodeId::new(node).unwrap();

@@ -1,4 +1,4 @@
-//! Leases, and what is out of bounds or order.
+//! Leases, limits and protocol order.
 
 use expect_test::expect;
 
@@ -6,7 +6,7 @@ use super::*;
 
 /// Holds: H-11, H-12.
 #[test]
-fn a_lease_runs_out_after_three_heartbeats_and_not_before() {
+fn lease_expires_after_three_heartbeats() {
     check(
         "s9 open
          s9 hello watcher hostW
@@ -42,7 +42,7 @@ fn a_lease_runs_out_after_three_heartbeats_and_not_before() {
             s9 beat 2
               s9 beat 2
             +1ms
-              s1 TIMEOUT: nothing was heard from node game-1 for 15s
+              s1 TIMEOUT: the lease of node game-1 expired: no message for 15s
               s1 closed
               s9 m/7 3->4: -game-1:m/7
             s1 beat 2
@@ -50,11 +50,10 @@ fn a_lease_runs_out_after_three_heartbeats_and_not_before() {
     );
 }
 
-/// A directory that was paused finds everyone silent and takes nobody for dead.
 ///
 /// Holds: H-11, H-12.
 #[test]
-fn a_paused_directory_blames_nobody() {
+fn own_pause_expires_no_lease() {
     check(
         "s1 open
          s1 hello game-1 hostA
@@ -81,18 +80,18 @@ fn a_paused_directory_blames_nobody() {
               s1 ping 1
             pause 60s
             s1 pong 1
-              s2 DUPLICATE_NODE: node game-1 is alive on hostA; a second start on hostB is refused
+              s2 DUPLICATE_NODE: node game-1 is alive on hostA; a second instance on hostB is refused
               s2 closed
             +14s
             +1s
-              s1 TIMEOUT: nothing was heard from node game-1 for 15s
+              s1 TIMEOUT: the lease of node game-1 expired: no message for 15s
               s1 closed
         "#]],
     );
 }
 
 #[test]
-fn what_is_out_of_bounds_or_order_is_refused_with_a_code() {
+fn invalid_requests_are_refused_with_a_code() {
     check(
         "s1 open
          s1 register a
@@ -117,7 +116,7 @@ fn what_is_out_of_bounds_or_order_is_refused_with_a_code() {
         expect![[r#"
             s1 open
             s1 register a
-              s1 PROTOCOL_ORDER: hello comes first, once
+              s1 PROTOCOL_ORDER: hello must be sent first, and only once
               s1 closed
             s2 open
             s2 hello b@d hostA
@@ -143,12 +142,12 @@ fn what_is_out_of_bounds_or_order_is_refused_with_a_code() {
             s3 follow c
               s3 c at 1:
             s3 follow d
-              s3 d: LIMIT: a session follows at most 3 names
+              s3 d: LIMIT: a session may have at most 3 subscriptions
             s3 unfollow a
             s3 follow d
               s3 d at 1:
             s3 hello game-1 hostA
-              s3 PROTOCOL_ORDER: hello comes first, once
+              s3 PROTOCOL_ORDER: hello must be sent first, and only once
               s3 closed
             s4 open
             +10s
@@ -158,7 +157,7 @@ fn what_is_out_of_bounds_or_order_is_refused_with_a_code() {
     );
 }
 
-/// A name is parts between '/', none of which leads anywhere else, and nothing in it lies about how it looks.
+/// Path traversal, control characters and bidirectional overrides.
 ///
 /// Holds: BI-090.
 #[test]
@@ -186,5 +185,10 @@ fn sessions_are_bounded() {
     let mut core = Directory::new(settings(Span::ZERO), Mono::ZERO);
     let open: String = (1..=9).map(|n| format!("s{n} open\n")).collect();
     let out = run(&mut core, &mut Mono::ZERO.clone(), &open);
-    assert!(out.ends_with("s9 open\n  s9 LIMIT: this directory holds 8 sessions\n  s9 closed\n"), "{out}");
+    assert!(
+        out.ends_with(
+            "s9 open\n  s9 LIMIT: the service manager has reached its limit of 8 sessions\n  s9 closed\n"
+        ),
+        "{out}"
+    );
 }

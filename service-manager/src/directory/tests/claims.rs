@@ -9,7 +9,7 @@ use super::*;
 
 /// Holds: BI-022.
 #[test]
-fn the_first_claim_wins_and_an_equal_one_again_is_no_second() {
+fn first_claim_wins_and_repeats_are_idempotent() {
     check(
         "s1 open
          s1 hello linkd-1 hostA
@@ -49,7 +49,7 @@ fn the_first_claim_wins_and_an_equal_one_again_is_no_second() {
 }
 
 #[test]
-fn a_claim_ends_with_its_node_only_when_it_was_meant_to() {
+fn only_owned_claims_end_with_their_node() {
     check(
         "s1 open
          s1 hello linkd-1 hostA
@@ -98,7 +98,7 @@ fn a_claim_ends_with_its_node_only_when_it_was_meant_to() {
             s4 hello linkd-2 hostB2 0
               s2 ping 1
             +1s
-              s2 STALE_EPOCH: another session of node linkd-2 has taken this one's place
+              s2 STALE_EPOCH: another session of node linkd-2 has replaced this one
               s2 closed
               s4 welcome epoch 103
             s4 claim owner three 1000 own
@@ -107,11 +107,11 @@ fn a_claim_ends_with_its_node_only_when_it_was_meant_to() {
     );
 }
 
-/// A directory that forgot everything grants nothing new before those who hold something could say so.
+/// Without a store, new claims wait until the earlier holders had time to replay theirs.
 ///
 /// Holds: BI-022.
 #[test]
-fn while_warming_only_what_was_held_before_is_accepted() {
+fn warm_up_accepts_only_replayed_claims() {
     let mut core = Directory::new(settings(Span::secs(15)), Mono::ZERO);
     let script = "s1 open
          s1 hello linkd-1 hostA 50
@@ -135,7 +135,7 @@ fn while_warming_only_what_was_held_before_is_accepted() {
         s2 hello linkd-2 hostB 51
           s2 welcome epoch 51 warming
         s2 claim t/7 two 60000
-          s2 holds it not: BUSY: the directory has just started; somebody may hold the key
+          s2 holds it not: BUSY: the service manager has just started; another node may hold the key
         s1 claim t/7 one 60000 again
         s1 claim t/7 one 60000
           s1 holds it
@@ -157,7 +157,7 @@ fn while_warming_only_what_was_held_before_is_accepted() {
     .assert_eq(&run(&mut core, &mut Mono::ZERO.clone(), script));
 }
 
-/// At the bound nothing is forgotten to make room: a used ticket stays used.
+/// No claim is evicted at the limit, so a used ticket stays used.
 #[test]
 fn bounds_refuse_and_change_nothing() {
     let key = "k".repeat(33);
@@ -188,9 +188,9 @@ fn bounds_refuse_and_change_nothing() {
             s1 claim a vvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvvv 1000
               s1 holds it not: LIMIT: a claim's value: 257, at most 256
             s1 claim a one 0
-              s1 holds it not: BAD_MESSAGE: a claim needs a time of more than 0 ms
+              s1 holds it not: BAD_MESSAGE: a claim needs a TTL of more than 0 ms
             s1 claim a one 600001
-              s1 holds it not: LIMIT: a claim's time: 600.001s, at most 600s
+              s1 holds it not: LIMIT: a claim's TTL: 600.001s, at most 600s
             s1 claim a one 1000
               s1 holds it
             s1 claim b one 2000
@@ -200,7 +200,7 @@ fn bounds_refuse_and_change_nothing() {
             s1 claim d one 2000
               s1 holds it
             s1 claim e one 2000
-              s1 holds it not: BUSY: this directory holds 4 claims
+              s1 holds it not: BUSY: the service manager has reached its limit of 4 claims
             s1 claim a one 1500
               s1 holds it
             +1500ms
@@ -228,15 +228,14 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
 }
 
 proptest! {
-    /// Whatever nodes claim, and whoever of them leaves: while somebody was told that he holds a key, nobody is told
-    /// that he holds it for another value.
+    /// While a claim is held, no other value is granted for its key.
     ///
     /// Holds: BI-022.
     #[test]
     fn one_key_one_winner(steps in steps()) {
         let mut core = Directory::new(settings(Span::ZERO), Mono::ZERO);
         let mut now = Mono::ZERO;
-        // Sessions by the strategy's three nodes, and what each key is held for: value, end, and whose end ends it.
+        // The model: sessions by node, and each key's value, expiry and owner.
         let mut sessions = BTreeMap::new();
         let mut next = 0;
         let mut held: BTreeMap<u8, (u8, Mono, Option<u64>)> = BTreeMap::new();

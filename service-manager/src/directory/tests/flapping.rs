@@ -1,15 +1,14 @@
-//! Names that change faster than anybody needs to hear of.
+//! Rate limiting of rapidly changing services.
 
 use expect_test::expect;
 
 use super::*;
 
-/// What changes is told at once while it is calm. When it is not, changes gather until the next tick, which tells what
-/// stands then; somebody who begins to follow meanwhile is told nothing twice that differs.
+/// Changes beyond the burst are coalesced until the next tick. A new subscriber gets no conflicting updates.
 ///
 /// Holds: BI-093.
 #[test]
-fn changes_that_come_too_fast_are_told_together() {
+fn rapid_changes_are_coalesced() {
     check(
         "s1 open
          s1 hello game-1 hostA
@@ -77,12 +76,11 @@ fn changes_that_come_too_fast_are_told_together() {
     );
 }
 
-/// A name that changes a thousand times a second is told of about ten times a second, what was told last is what stands,
-/// and nobody waits longer than to the next tick.
+/// With a thousand changes a second, subscribers still get the current state by the next tick.
 ///
 /// Holds: BI-093.
 #[test]
-fn a_flapping_name_is_told_of_about_ten_times_a_second() {
+fn flapping_service_sends_ten_deltas_a_second() {
     let mut core = Directory::new(settings(Span::ZERO), Mono::ZERO);
     let mut now = Mono::ZERO;
     run(
@@ -90,7 +88,7 @@ fn a_flapping_name_is_told_of_about_ten_times_a_second() {
         &mut now,
         "s1 open\ns1 hello game-1 hostA\ns2 open\ns2 hello linkd-1 hostB\ns2 follow m/7",
     );
-    let (mut told, mut listed, mut differs) = (Vec::new(), false, 0);
+    let (mut sent, mut listed, mut differs) = (Vec::new(), false, 0);
     for ms in 1..=10_000u64 {
         now = Mono::ZERO + Span::millis(ms);
         let mut actions = Vec::new();
@@ -106,34 +104,34 @@ fn a_flapping_name_is_told_of_about_ten_times_a_second() {
         for (_, message) in actions.iter().flat_map(Action::said).filter(|said| said.0 == Generation(2)) {
             let From::Delta(delta) = message else { continue };
             listed = !delta.added.is_empty();
-            told.push(ms);
+            sent.push(ms);
         }
         differs = if listed == offers { 0 } else { differs + 1 };
-        assert!(differs <= 100, "at {ms} ms what stands has not been told for {differs} ms");
+        assert!(differs <= 100, "at {ms} ms the subscriber has been stale for {differs} ms");
     }
-    assert!((100..=105).contains(&told.len()), "{} deltas in 10 s", told.len());
-    let within = |from: u64| told.iter().filter(|&&ms: &&u64| (from..from + 1_000).contains(&ms)).count();
-    let most = told.iter().map(|&from| within(from)).max();
+    assert!((100..=105).contains(&sent.len()), "{} deltas in 10 s", sent.len());
+    let within = |from: u64| sent.iter().filter(|&&ms: &&u64| (from..from + 1_000).contains(&ms)).count();
+    let most = sent.iter().map(|&from| within(from)).max();
     assert!(most <= Some(15), "{most:?} deltas within a second");
 }
 
-/// However many keys change between two ticks, only so many are kept; a message carries no more than a page.
+/// Deferred keys are limited, and a message holds at most a page.
 ///
 /// Holds: BI-093.
 #[test]
-fn what_waits_is_bounded() {
+fn deferred_changes_are_bounded() {
     let mut catalog = catalog::Catalog::new(200);
     let mut actions = Vec::new();
     catalog.follow(Generation(1), "/", false, &mut actions);
     let node = NodeId::new("game-1").unwrap();
-    let mut told = std::collections::BTreeSet::new();
+    let mut sent = std::collections::BTreeSet::new();
     let mut longest = 0;
-    let most = pace::OWED_MAX as u64 + 1_000;
+    let most = pace::DEFERRED_MAX as u64 + 1_000;
     let mut absorb = |actions: &mut Vec<Action>| {
         for (_, message) in actions.iter().flat_map(Action::said) {
             let From::Delta(delta) = message else { continue };
             longest = longest.max(delta.added.len() + delta.removed.len());
-            told.extend(delta.removed.iter().map(|key| key.name.clone()));
+            sent.extend(delta.removed.iter().map(|key| key.name.clone()));
         }
         actions.clear();
     };
@@ -150,5 +148,5 @@ fn what_waits_is_bounded() {
     catalog.check();
     absorb(&mut actions);
     assert!(longest <= 100, "a delta of {longest} keys");
-    assert_eq!(told.len() as u64, most);
+    assert_eq!(sent.len() as u64, most);
 }

@@ -1,4 +1,4 @@
-//! Random histories against a follower that believes what it is told.
+//! Random histories, checked against a subscriber's view.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use proptest::prelude::*;
 
 use super::*;
 
-/// What a client believes, fed with what the core sends to one session.
+/// Feeds a message to a client's view. Returns whether it detected a gap.
 fn feed(view: &mut View, message: &From) -> bool {
     let instances = |list: &[msg::Instance]| list.iter().cloned().filter_map(Instance::from_wire).collect();
     let event = match message.clone() {
@@ -187,16 +187,16 @@ fn event_of(line: &str) -> Event {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(512))]
 
-    /// Whatever happens, whoever follows everything by deltas believes a tick later what the directory lists, nobody holds a
-    /// node id beside another, and once all is silent nothing is listed.
+    /// A subscriber to everything matches the registry after each tick, no node ID has two holders, and all
+    /// idle nodes expire.
     ///
     /// Holds: Z-22, Z-24.
     #[test]
-    fn a_follower_always_believes_what_is_listed(steps in steps(), warming in prop_oneof![Just(0u64), Just(15)]) {
+    fn subscriber_view_matches_the_registry(steps in steps(), warming in prop_oneof![Just(0u64), Just(15)]) {
         let mut world = World::new(Span::secs(warming));
         for step in &steps {
             world.play(step);
-            // What comes too fast is told with the next tick.
+            // Rate-limited changes are sent at the next tick.
             world.step(Event::Tick);
             let nodes = node::directory::by_node(&world.watcher.services("/"));
             prop_assert_eq!(nodes, world.core.nodes());
@@ -208,7 +208,7 @@ proptest! {
         prop_assert_eq!(left, ["watcher"]);
     }
 
-    /// Each start of a node gets a larger epoch than every start of it before, however close together.
+    /// Each incarnation gets a larger epoch than all earlier ones, however close together.
     ///
     /// Holds: H-09.
     #[test]
@@ -225,7 +225,7 @@ proptest! {
                 Action::Send { message: From::Welcome(welcome), .. } => Some(welcome.epoch),
                 _ => None,
             });
-            let epoch = epoch.expect("the holder is closed, so a start is admitted at once");
+            let epoch = epoch.expect("the holder is closed, so the node is admitted at once");
             prop_assert!(epoch > last.insert(node, epoch).unwrap_or(100));
             if says_bye {
                 core.step(now, Event::Said { session, message: To::Bye(msg::Bye {}) }, &mut actions);

@@ -1,10 +1,10 @@
-//! Loads go to whoever observes, and the set of the observed follows the subscription.
+//! Load reports reach the observers of matching subscriptions.
 
 use super::*;
 
 /// Holds: Q25.
 #[test]
-fn who_comes_later_is_observed_as_well_and_only_the_newest_load_counts() {
+fn observer_gets_latest_loads_of_new_nodes() {
     check(
         "s1 open
          s1 hello game-1 hostA
@@ -69,7 +69,7 @@ fn who_comes_later_is_observed_as_well_and_only_the_newest_load_counts() {
 }
 
 #[test]
-fn who_observes_no_more_hears_nothing_and_an_old_session_reports_nothing() {
+fn loads_stop_after_unsubscribe_or_supersede() {
     check(
         "s1 open
          s1 hello game-1 hostA
@@ -118,7 +118,7 @@ fn who_observes_no_more_hears_nothing_and_an_old_session_reports_nothing() {
             s2 unfollow m/7
             s3 open
             s3 hello game-1 hostA 101
-              s1 STALE_EPOCH: another session of node game-1 has taken this one's place
+              s1 STALE_EPOCH: another session of node game-1 has replaced this one
               s1 closed
               s3 welcome epoch 101
             s1 load 3

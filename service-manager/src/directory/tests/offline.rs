@@ -1,8 +1,9 @@
-//! What a node leaves behind goes on somewhere else.
+//! Takeover of an offline node's work.
 
 use super::*;
 
-/// The first declines, then nobody is left to ask, the first dies while it is asked, the second takes it.
+/// The first candidate declines and the second times out. In the next round the first disconnects and the
+/// second accepts.
 const IN_TURN: &str = "s1 open
          s1 hello game-1 hostA
          s1 names timers
@@ -39,9 +40,8 @@ const IN_TURN: &str = "s1 open
          s3 takes 4
          +10s";
 
-/// A node that is gone for good: others are asked one after another until one takes over.
 #[test]
-fn others_are_asked_in_turn_until_one_takes_over() {
+fn candidates_are_asked_until_one_takes_over() {
     check(
         IN_TURN,
         expect![[r#"
@@ -102,7 +102,7 @@ fn others_are_asked_in_turn_until_one_takes_over() {
     );
 }
 
-/// game-1 comes back within the 30 s, and says at its end that it leaves nothing.
+/// game-1 returns within the 30 s, and clears its offline IDs before it leaves.
 const BACK_IN_TIME: &str = "s1 open
          s1 hello game-1 hostA
          s1 names timers
@@ -136,7 +136,7 @@ const BACK_IN_TIME: &str = "s1 open
 
 /// Holds: Q23, Q26.
 #[test]
-fn who_comes_back_in_time_keeps_its_own_and_who_names_nothing_leaves_nothing() {
+fn no_takeover_after_return_or_without_ids() {
     check(
         BACK_IN_TIME,
         expect![[r#"
@@ -199,16 +199,16 @@ fn names_are_bounded() {
             s1 hello game-1 hostA
               s1 welcome epoch 101
             s1 names a b c
-              s1 LIMIT: a node names up to 2 offline ids of 1 to 32 bytes
+              s1 LIMIT: a node may register up to 2 offline IDs of 1 to 32 bytes
               s1 closed
         "#]],
     );
 }
 
-/// The start that was given up is back and has not yet said again what it runs: nobody else is asked for that. When it is
-/// given up once more, it has the whole time anew.
+/// The incarnation is back but has not registered its IDs again. If it expires once more, the linger time
+/// restarts.
 #[test]
-fn a_start_that_is_back_has_left_nothing() {
+fn returned_incarnation_is_not_taken_over() {
     let mut core = Directory::new(settings(Span::ZERO), Mono::ZERO);
     let mut now = Mono::ZERO;
     let until_gone = "s1 open

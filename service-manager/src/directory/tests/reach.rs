@@ -28,7 +28,7 @@ const MOVES: &str = "s1 open
 
 /// Holds: H-17.
 #[test]
-fn an_address_is_dialled_once_and_again_only_when_it_fails() {
+fn address_is_redialled_only_after_failure() {
     check(
         MOVES,
         expect![[r#"
@@ -81,7 +81,7 @@ fn an_address_is_dialled_once_and_again_only_when_it_fails() {
 
 /// Holds: H-17.
 #[test]
-fn a_loopback_address_of_another_machine_is_not_believed() {
+fn remote_loopback_address_is_unreachable() {
     check(
         "s1 open away
          s1 hello game-1 hostA

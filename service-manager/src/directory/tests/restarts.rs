@@ -1,8 +1,8 @@
-//! With a store: what is said was saved before, and a restart forgets none of it.
+//! With a store, state is saved before it is sent and survives a restart.
 
 use super::*;
 
-/// What the disk holds after `saves`, as a store would keep it: the last word on each fact.
+/// A model of the store: the latest save for each key.
 #[derive(Debug, Default)]
 struct Disk(BTreeMap<String, Save>);
 
@@ -60,7 +60,7 @@ fn lives(scripts: &[&str]) -> String {
 
 /// Holds: H-09.
 #[test]
-fn epochs_go_on_where_they_were() {
+fn epochs_continue_after_restart() {
     expect![[r#"
         # life 1
         s1 open
@@ -101,7 +101,7 @@ fn epochs_go_on_where_they_were() {
     ]));
 }
 
-/// A ticket and the homes of two keys; then a life in which only the second node comes back.
+/// A ticket and two owned keys, then a restart after which only the second node returns.
 const CLAIMS: [&str; 2] = [
     "s1 open
          s1 hello linkd-1 hostA
@@ -183,7 +183,7 @@ fn claims_stay_held_and_end_with_their_nodes() {
         +15s
           saves owner/7 is free
           saves ticket/1 is free
-          s2 TIMEOUT: nothing was heard from node linkd-2 for 15s
+          s2 TIMEOUT: the lease of node linkd-2 expired: no message for 15s
           s2 closed
           saves owner/8 is free
     "#]]
@@ -192,7 +192,7 @@ fn claims_stay_held_and_end_with_their_nodes() {
 
 /// Holds: Q51.
 #[test]
-fn ids_are_given_once_whatever_happens_between() {
+fn ids_are_unique_across_restarts() {
     expect![[r#"
         # life 1
         s1 open
@@ -209,7 +209,7 @@ fn ids_are_given_once_whatever_happens_between() {
           saves the next id of mail is 1000001
           s1 ids from 1
         s1 ids other 1
-          s1 no ids: LIMIT: this directory counts ids under 2 names
+          s1 no ids: LIMIT: the service manager has reached its limit of 2 ID sequences
         s1 ids guild 0
           s1 no ids: BAD_MESSAGE: 0 ids at once; 1 to 1000000 are given
         s1 ids guild 1000001
@@ -239,7 +239,7 @@ fn ids_are_given_once_whatever_happens_between() {
 
 /// Holds: Q26.
 #[test]
-fn what_was_left_behind_while_the_directory_was_away_is_handed_over() {
+fn takeover_survives_a_restart() {
     expect![[r#"
         # life 1
         s1 open
@@ -306,7 +306,7 @@ fn what_was_left_behind_while_the_directory_was_away_is_handed_over() {
 }
 
 #[test]
-fn without_a_store_nobody_gets_ids() {
+fn id_allocation_needs_a_store() {
     check(
         "s1 open
          s1 hello game-1 hostA
@@ -316,7 +316,7 @@ fn without_a_store_nobody_gets_ids() {
             s1 hello game-1 hostA
               s1 welcome epoch 101
             s1 ids guild 10
-              s1 no ids: NO_STORE: this directory keeps nothing on a disk, so it could give ids twice; set service_manager.store
+              s1 no ids: NO_STORE: the service manager has no persistent store and could allocate IDs twice; set service_manager.store
         "#]],
     );
 }

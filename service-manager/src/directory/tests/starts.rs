@@ -1,4 +1,4 @@
-//! Who is admitted under a node id, and under which epoch.
+//! Admission of nodes and assignment of epochs.
 
 use expect_test::expect;
 
@@ -6,7 +6,7 @@ use super::*;
 
 /// Holds: H-10, Z-24, BI-112.
 #[test]
-fn a_second_start_is_refused_while_the_first_answers() {
+fn duplicate_is_refused_while_holder_responds() {
     check(
         "s1 open
          s1 hello game-1 hostA
@@ -26,10 +26,10 @@ fn a_second_start_is_refused_while_the_first_answers() {
               s1 ping 1
             s3 open
             s3 hello game-1 hostC
-              s3 DUPLICATE_NODE: node game-1 is alive on hostA; a second start on hostC is refused
+              s3 DUPLICATE_NODE: node game-1 is alive on hostA; a second instance on hostC is refused
               s3 closed
             s1 pong 1
-              s2 DUPLICATE_NODE: node game-1 is alive on hostA; a second start on hostB is refused
+              s2 DUPLICATE_NODE: node game-1 is alive on hostA; a second instance on hostB is refused
               s2 closed
             s2 beat 1
             +5s
@@ -39,7 +39,7 @@ fn a_second_start_is_refused_while_the_first_answers() {
 
 /// Holds: H-09, Z-24.
 #[test]
-fn a_second_start_is_admitted_when_the_first_is_silent() {
+fn duplicate_is_admitted_after_probe_timeout() {
     check(
         "s1 open
          s1 hello game-1 hostA
@@ -71,7 +71,7 @@ fn a_second_start_is_admitted_when_the_first_is_silent() {
               s1 ping 1
             +999ms
             +1ms
-              s1 STALE_EPOCH: another session of node game-1 has taken this one's place
+              s1 STALE_EPOCH: another session of node game-1 has replaced this one
               s1 closed
               s2 welcome epoch 103
               s9 / 3->4: game-1:_node@hostB:7700/103 -game-1:m/7
@@ -86,7 +86,7 @@ fn a_second_start_is_admitted_when_the_first_is_silent() {
 
 /// Holds: H-09.
 #[test]
-fn a_second_start_is_admitted_at_once_when_the_first_is_closed() {
+fn duplicate_is_admitted_when_holder_closes() {
     check(
         "s1 open
          s1 hello game-1 hostA
@@ -115,7 +115,7 @@ fn a_second_start_is_admitted_at_once_when_the_first_is_closed() {
 
 /// Holds: Q7, Q22, Q43.
 #[test]
-fn a_late_close_of_the_old_session_leaves_the_new_one() {
+fn late_close_does_not_affect_the_new_session() {
     check(
         "s9 open
          s9 hello watcher hostW
@@ -149,7 +149,7 @@ fn a_late_close_of_the_old_session_leaves_the_new_one() {
               s1 registered at 3
             s2 open
             s2 hello game-1 hostA 102
-              s1 STALE_EPOCH: another session of node game-1 has taken this one's place
+              s1 STALE_EPOCH: another session of node game-1 has replaced this one
               s1 closed
               s2 welcome epoch 102
             s1 register m/8
@@ -166,7 +166,7 @@ fn a_late_close_of_the_old_session_leaves_the_new_one() {
             s2 close
             +15s
               s9 m/7 3->4: -game-1:m/7
-              s9 TIMEOUT: nothing was heard from node watcher for 15s
+              s9 TIMEOUT: the lease of node watcher expired: no message for 15s
               s9 closed
         "#]],
     );
@@ -174,7 +174,7 @@ fn a_late_close_of_the_old_session_leaves_the_new_one() {
 
 /// Holds: H-16, Z-24.
 #[test]
-fn the_newer_epoch_wins_after_a_restart_that_forgot() {
+fn newer_epoch_wins_after_restart_without_store() {
     check(
         "s1 open
          s1 hello game-1 hostA 500
@@ -191,14 +191,14 @@ fn the_newer_epoch_wins_after_a_restart_that_forgot() {
               s1 welcome epoch 500
             s2 open
             s2 hello game-1 hostB 700
-              s1 STALE_EPOCH: another session of node game-1 has taken this one's place
+              s1 STALE_EPOCH: another session of node game-1 has replaced this one
               s1 closed
               s2 welcome epoch 700
             s3 open
             s3 hello game-1 hostA 500
               s2 ping 1
             s2 pong 1
-              s3 DUPLICATE_NODE: node game-1 is alive on hostB; a second start on hostA is refused
+              s3 DUPLICATE_NODE: node game-1 is alive on hostB; a second instance on hostA is refused
               s3 closed
             s4 open
             s4 hello fresh hostD
@@ -207,11 +207,11 @@ fn the_newer_epoch_wins_after_a_restart_that_forgot() {
     );
 }
 
-/// A directory without a store, whose clock was set back: what it gave before it heard of larger epochs is taken back.
+/// The service manager has no store, and its clock was set back.
 ///
 /// Holds: H-09.
 #[test]
-fn an_epoch_given_below_one_that_was_seen_is_taken_back() {
+fn epoch_below_a_reported_one_is_revoked() {
     let mut core = Directory::new(settings(Span::secs(15)), Mono::ZERO);
     let mut now = Mono::ZERO;
     let script = "s1 open
@@ -238,7 +238,7 @@ fn an_epoch_given_below_one_that_was_seen_is_taken_back() {
           s2 welcome epoch 90 warming
         s3 open
         s3 hello linkd-2 hostC 800 900
-          s1 STALE_EPOCH: this directory has restarted and gave node game-1 an epoch too small; join again
+          s1 STALE_EPOCH: the service manager has restarted and gave node game-1 too small an epoch; join again
           s1 closed
           s3 welcome epoch 800 warming
         s1 close
@@ -249,9 +249,9 @@ fn an_epoch_given_below_one_that_was_seen_is_taken_back() {
         s4 beat 1
           s4 beat 1
         +5s
-          s2 TIMEOUT: nothing was heard from node linkd-1 for 15s
+          s2 TIMEOUT: the lease of node linkd-1 expired: no message for 15s
           s2 closed
-          s3 TIMEOUT: nothing was heard from node linkd-2 for 15s
+          s3 TIMEOUT: the lease of node linkd-2 expired: no message for 15s
           s3 closed
           s4 warm at 7
         s5 open
@@ -263,12 +263,11 @@ fn an_epoch_given_below_one_that_was_seen_is_taken_back() {
     .assert_eq(&run(&mut core, &mut now, script));
 }
 
-/// A directory that slept through the time in which others come back gives it to them when it is awake: nothing that
-/// it said before it has heard them is final.
+/// A pause during the warm-up restarts it, so epochs can still be revoked.
 ///
 /// Holds: H-09.
 #[test]
-fn a_directory_that_slept_goes_on_warming() {
+fn pause_extends_the_warm_up() {
     let mut core = Directory::new(settings(Span::secs(15)), Mono::ZERO);
     let script = "pause 16s
          s1 open
@@ -282,18 +281,18 @@ fn a_directory_that_slept_goes_on_warming() {
           s1 welcome epoch 101 warming
         s2 open
         s2 hello linkd-1 hostB 800 900
-          s1 STALE_EPOCH: this directory has restarted and gave node game-1 an epoch too small; join again
+          s1 STALE_EPOCH: the service manager has restarted and gave node game-1 too small an epoch; join again
           s1 closed
           s2 welcome epoch 800 warming
     "#]]
     .assert_eq(&run(&mut core, &mut Mono::ZERO.clone(), script));
 }
 
-/// Two lives that hear of the same epoch and no other do not give the same next.
+/// Both see only the same reported epoch.
 ///
 /// Holds: H-09.
 #[test]
-fn two_lives_count_on_from_different_epochs() {
+fn two_incarnations_issue_different_epochs() {
     let next = |epoch_start| {
         let mut core = Directory::new(Settings { epoch_start, ..settings(Span::secs(15)) }, Mono::ZERO);
         let script = "s1 open\ns1 hello linkd-1 hostA 8000000 9000000\ns2 open\ns2 hello game-1 hostB";
@@ -302,10 +301,10 @@ fn two_lives_count_on_from_different_epochs() {
     assert_ne!(next(100), next(200));
 }
 
-/// Whoever leads several arbiters counts on from its epoch: no later start of an arbiter has one that was counted, also
-/// after a restart of the directory.
+/// A global cache leader counts up from its epoch, and no later node may get one of those, even after a
+/// restart.
 #[test]
-fn an_arbiter_has_room_above_its_epoch() {
+fn epochs_are_reserved_for_the_global_cache() {
     let mut core = Directory::new(Settings { remembers: true, ..settings(Span::ZERO) }, Mono::ZERO);
     let script = "s1 open
          s1 hello arbiter-1 hostA

@@ -1,4 +1,4 @@
-//! The loop over channels: a session that does not read costs only itself.
+//! Tests of the event loop over channels.
 
 use prost::Message;
 use tokio_stream::StreamExt;
@@ -26,12 +26,12 @@ impl World {
         let over = CancellationToken::new();
         let (dials, _) = mpsc::channel(1);
         let core = Directory::new(settings, clock.now());
-        let hub = Hub::new(core, clock, Keeper::Nowhere, dials, Arc::default());
+        let hub = Hub::new(core, clock, Persistence::Nowhere, dials, Arc::default());
         tokio::spawn(hub.decide(receiver, over.clone()));
         Self { inputs, over, sessions: 0 }
     }
 
-    /// A session whose queue holds `outbox_max`, which has said hello.
+    /// Opens a session with a send buffer of `outbox_max` and sends its hello.
     async fn join(
         &mut self,
         node: &str,
@@ -67,7 +67,7 @@ async fn heard(answers: &mut Answers) -> Option<From> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_session_that_does_not_read_is_closed_and_others_are_served() {
+async fn slow_session_is_closed_and_others_are_served() {
     let mut world = World::new();
     let (slow, mut unread) = world.join("slow", 4).await;
     let (quick, mut read) = world.join("quick", 64).await;
@@ -79,7 +79,7 @@ async fn a_session_that_does_not_read_is_closed_and_others_are_served() {
         say(&quick, To::Register(msg::Register { seq, services: vec![service] })).await;
         assert!(matches!(heard(&mut read).await, Some(From::Registered(registered)) if registered.code == 0));
     }
-    // What was queued before is still read, then the stream ends; and the reading half is gone with it.
+    // The queued messages are delivered, then the stream and the reading half end.
     let mut kept = 0;
     while heard(&mut unread).await.is_some() {
         kept += 1;
@@ -89,7 +89,7 @@ async fn a_session_that_does_not_read_is_closed_and_others_are_served() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_end_of_the_loop_ends_every_session() {
+async fn stopping_the_loop_ends_every_session() {
     let mut world = World::new();
     let (to, mut answers) = world.join("game-1", 64).await;
     assert!(matches!(heard(&mut answers).await, Some(From::Welcome(_))));
@@ -98,16 +98,16 @@ async fn the_end_of_the_loop_ends_every_session() {
     to.closed().await;
 }
 
-/// Under a paused clock the whole of H-11: three beats missed and a node is gone, from the loop's own ticks.
+/// With a paused clock, the loop's own ticks expire a node after three missed heartbeats.
 ///
 /// Holds: H-11.
 #[tokio::test(start_paused = true)]
-async fn the_loop_lets_leases_run_out() {
+async fn loop_expires_leases() {
     let mut world = World::new();
     let (_to, mut answers) = world.join("game-1", 64).await;
     let begun = tokio::time::Instant::now();
     assert!(matches!(heard(&mut answers).await, Some(From::Welcome(_))));
-    // At 15 s the directory, itself just started, is warm as well.
+    // The warm-up also ends at 15 s.
     let end = loop {
         match heard(&mut answers).await {
             Some(From::Warm(_)) => {}

@@ -1,4 +1,4 @@
-//! What each life of the core begins with, however many there are in this process.
+//! Creates the core and its hub, once at startup or for each Raft leadership.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -11,26 +11,26 @@ use tokio::sync::mpsc;
 use super::dialer::Dial;
 use super::disk::Disk;
 use super::hub::Hub;
-use super::keeper::Keeper;
+use super::persistence::Persistence;
 use super::{Parts, ServeError};
 use crate::config::{ServiceManagerConfig, StoreKind};
 use crate::directory::{Directory, Save, Settings, Status};
 
-/// See the module.
+/// The resources that all hubs of this process share.
 #[derive(Debug)]
-pub(super) struct Seat {
-    /// For a first life.
+pub(super) struct HubFactory {
+    /// The settings for an empty store.
     settings: Settings,
     store: StoreKind,
     data_dir: PathBuf,
-    /// Whose store it is.
+    /// The node and cluster that own the store.
     owner: String,
     clock: Clock,
     dials: mpsc::Sender<Dial>,
     pub status: Arc<Mutex<Status>>,
 }
 
-impl Seat {
+impl HubFactory {
     pub fn new(config: &ServiceManagerConfig, parts: &Parts, dials: mpsc::Sender<Dial>) -> Self {
         Self {
             settings: config.settings(&parts.cluster, parts.epoch_start),
@@ -43,31 +43,32 @@ impl Seat {
         }
     }
 
-    /// What a store is told before anything else: it counts on above what a directory without one may have given.
+    /// A new store's initial state: epochs start above any that were issued without a store.
     pub fn first(&self) -> Vec<Save> {
         vec![Save::EpochMax { epoch: self.settings.epoch_start }]
     }
 
-    /// The core with what earlier lives have saved.
-    pub fn hub(&self, saved: Vec<Save>, keeper: Keeper) -> Hub {
+    /// Creates a hub from the saved state.
+    pub fn hub(&self, saved: Vec<Save>, persistence: Persistence) -> Hub {
         let mut settings = self.settings.clone();
         if !saved.is_empty() {
-            // It counts on.
+            // Continue from the saved epoch.
             settings.epoch_start = 0;
         }
         let now = self.clock.now();
         let mut core = Directory::new(settings, now);
         core.restore(now, saved);
-        Hub::new(core, self.clock, keeper, self.dials.clone(), self.status.clone())
+        Hub::new(core, self.clock, persistence, self.dials.clone(), self.status.clone())
     }
 
-    /// The same for a directory that is alone, with its own store.
-    pub async fn remember(&self) -> Result<Hub, ServeError> {
+    /// Creates the hub of an unreplicated service manager, opening its store if it has one.
+    pub async fn open(&self) -> Result<Hub, ServeError> {
         let Some(kind) = self.store.on_disk() else {
             tracing::warn!(
-                "service_manager.store is \"memory\": a restart forgets everything and is told again"
+                "service_manager.store is \"memory\": state is lost on a restart, and nodes must \
+                     register again"
             );
-            return Ok(self.hub(Vec::new(), Keeper::Nowhere));
+            return Ok(self.hub(Vec::new(), Persistence::Nowhere));
         };
         let (dir, owner) = (self.data_dir.clone(), self.owner.clone());
         let opening = tokio::task::spawn_blocking(move || Disk::open(&dir, kind, owner)).await;
@@ -75,7 +76,7 @@ impl Seat {
         if saved.is_empty() {
             disk.save(self.first()).await?;
         }
-        tracing::info!(store = self.store.as_str(), facts = saved.len(), "the store is open");
-        Ok(self.hub(saved, Keeper::Disk(disk)))
+        tracing::info!(store = self.store.as_str(), facts = saved.len(), "service manager store opened");
+        Ok(self.hub(saved, Persistence::Disk(disk)))
     }
 }

@@ -1,36 +1,35 @@
-//! Where what a directory knows is kept before anybody hears of it.
+//! Persistence of the service manager's state.
 
-use consensus::{Lead, Lost};
+use consensus::{Leadership, LeadershipLost};
 use store::StoreError;
 
 use super::disk::Disk;
 use super::facts;
 use crate::directory::Save;
 
-/// See the module.
+/// Where state is committed before responses are sent.
 #[derive(Debug)]
-pub(super) enum Keeper {
-    /// A restart forgets everything and is told again.
+pub(super) enum Persistence {
+    /// Memory only. Nodes register again after a restart.
     Nowhere,
     Disk(Disk),
-    /// With a majority of several directories, for as long as this one leads them.
-    Group(Lead),
+    /// The Raft group, while this node is its leader.
+    Group(Leadership),
 }
 
-/// What was to be saved may be lost, so nothing that depends on it may be said.
+/// A commit failed, so nothing that depends on it may be sent.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum NotKept {
+pub(super) enum CommitError {
     #[error(transparent)]
     Store(#[from] StoreError),
     #[error(transparent)]
-    Lost(#[from] Lost),
+    Lost(#[from] LeadershipLost),
 }
 
-impl Keeper {
-    /// Returns when everything outlives a crash, and whoever speaks may: of several directories the one that leads, which is
-    /// asked for even when there is nothing to save. One that was deposed while it was cut off or stood still would else keep
-    /// its nodes for ever.
-    pub async fn keep(&self, saves: Vec<Save>) -> Result<(), NotKept> {
+impl Persistence {
+    /// Returns once the saves are durable. In a Raft group it confirms leadership even without saves;
+    /// otherwise a partitioned or paused ex-leader would keep its nodes forever.
+    pub async fn commit(&self, saves: Vec<Save>) -> Result<(), CommitError> {
         match self {
             Self::Group(lead) if saves.is_empty() => lead.confirm().await?,
             Self::Group(lead) => lead.save(&facts::batch(saves)).await?,
@@ -40,7 +39,7 @@ impl Keeper {
         Ok(())
     }
 
-    /// `None`: it takes no room.
+    /// The stored size, or `None` in memory mode.
     pub fn size_bytes(&self) -> Option<u64> {
         match self {
             Self::Nowhere => None,

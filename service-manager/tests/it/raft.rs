@@ -1,4 +1,4 @@
-//! Three directories, of which one may be lost.
+//! A Raft group of three service managers.
 
 use std::time::Duration;
 
@@ -36,7 +36,7 @@ impl Directories {
         join_at(all, node, "hostA", "linkstead")
     }
 
-    /// Ends whoever leads, as its operators see it.
+    /// Kills the leader, as found through the ops ports.
     async fn lose_the_leader(&mut self) {
         let leads = async {
             loop {
@@ -63,11 +63,11 @@ fn ticket(value: &str) -> Claim {
     Claim { key: "ticket/1".to_owned(), value: value.into(), ttl, outlives_node: true }
 }
 
-/// Nodes go on with the next directory as if nothing had happened, and nothing is given twice.
+/// Nodes continue with the next leader, and nothing is issued twice.
 ///
 /// Holds: Z-61, H-09, S7.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_was_answered_outlives_the_directory_that_answered() {
+async fn acknowledged_state_survives_failover() {
     let mut directories = Directories::start().await;
     let (game, linkd) = (directories.join("game-1"), directories.join("linkd-1"));
     game.offer(&["m/7"]);
@@ -87,7 +87,7 @@ async fn what_was_answered_outlives_the_directory_that_answered() {
     );
     assert!(late.directory.epoch().await.unwrap() > epochs.0.max(epochs.1));
     assert_eq!((game.directory.current_epoch(), linkd.directory.current_epoch()), epochs);
-    // The answer may be lost with the directory; the same claim again is safe.
+    // The response may be lost in the failover; repeating the claim is safe.
     let second = loop {
         match late.directory.claim(ticket("game-2"), LIMIT).await {
             Err(ClaimError::NotNow | ClaimError::Unknown) => tokio::task::yield_now().await,
@@ -98,11 +98,11 @@ async fn what_was_answered_outlives_the_directory_that_answered() {
     assert_eq!(late.directory.allocate_ids("guild", 1, LIMIT).await.unwrap(), ids.end..ids.end + 1);
 }
 
-/// Without a majority nobody is told anything, and all that was known stays.
+/// Existing nodes keep their epochs.
 ///
 /// Holds: H-15.
 #[tokio::test(flavor = "multi_thread")]
-async fn one_of_three_alone_lets_nobody_in() {
+async fn minority_admits_no_node() {
     let mut directories = Directories::start().await;
     let game = directories.join("game-1");
     let epoch = game.directory.epoch().await.unwrap();
