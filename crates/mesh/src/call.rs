@@ -1,4 +1,4 @@
-//! The calling side: whose method it is, whether it can be reached, and what came of it.
+//! The calling side: resolves the target, checks reachability, and maps the outcome.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,27 +14,27 @@ use wire::code;
 use wire::mesh::{self, Form, NAME_BYTES_MAX, Target};
 use wire::node::{FRAME_BYTES_MAX, HEADER_BYTES, Meta};
 
-use crate::board::Traffic;
 use crate::callee::{self, TIMEOUT_MAX, TIMEOUT_MIN};
 use crate::config::Dial;
 use crate::error::{Error, Failure, Unreachable};
 use crate::handle::{Hub, Mesh};
-use crate::meters::Meters;
+use crate::meters::Metrics;
 use crate::peers::State;
 use crate::services::{Method, Service};
+use crate::snapshot::Traffic;
 
-/// How long a call waits for a node that is dialled only when it is called.
+/// How long a call waits for a lazily dialled node.
 const LAZY_WAIT: Duration = Duration::from_secs(2);
 
 /// Where a call goes.
-enum Whose {
-    Here(Method),
-    There { link: Arc<Link>, traffic: Arc<Traffic>, node: NodeId, service: String },
+enum Route {
+    Local(Method),
+    Remote { link: Arc<Link>, traffic: Arc<Traffic>, node: NodeId, service: String },
 }
 
 impl Mesh {
-    /// Calls `method` of the service `target`: `room` at this node, or `node-b:room`. A service of this node whose whole
-    /// name is `target` is always meant first. `timeout` is 1 ms to 5 min; none at all is a time-out at once.
+    /// Calls `method` of the service `target`: `room` on this node, or `node-b:room`. A local service named
+    /// exactly `target` takes precedence. `timeout` is clamped to 1 ms to 5 min; zero times out immediately.
     pub async fn call<Q, A>(
         &self,
         target: &str,
@@ -51,7 +51,7 @@ impl Mesh {
         callee::read(Form::MessagePack, &result).map_err(Error::Result)
     }
 
-    /// As [`call`](Self::call), as operators do: arguments and result are JSON, and the method must be
+    /// Like [`call`](Self::call), for operators: arguments and result are JSON, and the method must be
     /// [operable](Service::operable).
     pub async fn call_json(
         &self,
@@ -65,7 +65,7 @@ impl Mesh {
         String::from_utf8(result.into()).map_err(|error| Error::Result(error.to_string()))
     }
 
-    /// As [`call`](Self::call), for threads outside of a runtime; inside of one it panics.
+    /// Like [`call`](Self::call), for threads outside a runtime. Panics inside one.
     pub fn call_blocking<Q, A>(
         &self,
         target: &str,
@@ -82,7 +82,7 @@ impl Mesh {
         let (done, wait) = oneshot::channel();
         self.hub.runtime.spawn(async move {
             let result = mesh.call_bytes(Form::MessagePack, &target, &method, args, timeout).await;
-            // Whoever waits can't go away.
+            // The caller is blocked, so the receiver exists.
             let _ = done.send(result);
         });
         // Without its runtime the mesh is gone too.
@@ -90,23 +90,23 @@ impl Mesh {
         callee::read(Form::MessagePack, &result).map_err(Error::Result)
     }
 
-    /// Runs a method and waits for nothing: it happens once or not at all. An error says that nothing was sent.
+    /// Sends a one-way call, which runs at most once. An error means that nothing was sent.
     pub fn send<Q: Serialize + ?Sized>(&self, target: &str, method: &str, args: &Q) -> Result<(), Error> {
         let args = callee::write(Form::MessagePack, &args).map_err(Error::Arguments)?;
         if self.hub.stop.is_cancelled() {
             return Err(Error::Stopped);
         }
         check(method, &args)?;
-        match self.whose(target, method, Form::MessagePack)? {
-            Whose::Here(run) => {
+        match self.resolve(target, method, Form::MessagePack)? {
+            Route::Local(run) => {
                 let running = run.run(Form::MessagePack, &args);
                 let stop = self.hub.stop.clone();
                 self.hub.runtime.spawn(async move {
-                    // Nobody hears how it ended.
+                    // The outcome of a one-way call is discarded.
                     let _ = stop.run_until_cancelled(running).await;
                 });
             }
-            Whose::There { link, traffic, node, service } => {
+            Route::Remote { link, traffic, node, service } => {
                 let head = Target { form: Form::MessagePack, service: &service, method }.encode();
                 match link.notice(mesh::SEND, &head, &args) {
                     Ok(()) => traffic.sent(),
@@ -133,15 +133,15 @@ impl Mesh {
         let timeout = timeout.clamp(TIMEOUT_MIN, TIMEOUT_MAX);
         let until = tokio::time::Instant::now() + timeout;
         let call = async {
-            match self.whose_waiting(target, method, form).await? {
-                Whose::Here(run) => here(&self.hub, run, form, args, until).await,
-                Whose::There { link, traffic, node, service } => {
+            match self.resolve_waiting(target, method, form).await? {
+                Route::Local(run) => here(&self.hub, run, form, args, until).await,
+                Route::Remote { link, traffic, node, service } => {
                     let head = Target { form, service: &service, method }.encode();
                     there(&self.hub, &link, &traffic, node, (head, args), until).await
                 }
             }
         };
-        // A stop wakes all who wait, wherever they do.
+        // A stop wakes every waiting caller.
         tokio::select! {
             biased;
             () = self.hub.stop.cancelled() => Err(Error::Stopped),
@@ -149,10 +149,10 @@ impl Mesh {
         }
     }
 
-    /// As `whose`; a node that is dialled only when it is called is waited for.
-    async fn whose_waiting(&self, target: &str, method: &str, form: Form) -> Result<Whose, Error> {
+    /// Like `resolve`, and waits for a lazily dialled node.
+    async fn resolve_waiting(&self, target: &str, method: &str, form: Form) -> Result<Route, Error> {
         let mut changes = self.changes();
-        let first = self.whose(target, method, form);
+        let first = self.resolve(target, method, form);
         let Err(Error::Unreachable(_)) = &first else { return first };
         let Some(node) = self.to_be_dialled(target) else { return first };
         if self.hub.wanted.try_send(node).is_err() {
@@ -160,7 +160,7 @@ impl Mesh {
         }
         let waited = async {
             loop {
-                let now = self.whose(target, method, form);
+                let now = self.resolve(target, method, form);
                 // Its dial has neither succeeded nor failed so far.
                 let open = matches!(now, Err(Error::Unreachable(_))) && self.to_be_dialled(target).is_some();
                 if !open || changes.changed().await.is_err() {
@@ -174,20 +174,20 @@ impl Mesh {
     fn to_be_dialled(&self, target: &str) -> Option<NodeId> {
         let (node, _) = target.split_once(':')?;
         let node = NodeId::new(node).ok().filter(|_| self.hub.config.dial == Dial::Lazy)?;
-        let board = self.hub.board.load();
-        let never_tried = match board.nodes.get(&node) {
+        let snapshot = self.hub.snapshot.load();
+        let never_tried = match snapshot.nodes.get(&node) {
             Some(seen) => seen.state == State::Connecting && !seen.failed,
-            None => board.unknown_places,
+            None => snapshot.unknown_endpoints,
         };
         never_tried.then_some(node)
     }
 
-    /// Whose method it is, in this order: this node's service of the whole name; then the node, if it can be reached; then
-    /// its service, if it offers it.
-    fn whose(&self, target: &str, method: &str, form: Form) -> Result<Whose, Error> {
+    /// Resolves a target: a local service with the whole name first, otherwise the named node if it is
+    /// reachable and offers the service.
+    fn resolve(&self, target: &str, method: &str, form: Form) -> Result<Route, Error> {
         let hub = &self.hub;
         let ours = |service: &Service| {
-            service.find(method, form).map(Whose::Here).ok_or_else(|| no_method(target, method))
+            service.find(method, form).map(Route::Local).ok_or_else(|| no_method(target, method))
         };
         if let Some(service) = hub.services.find(target) {
             return ours(&service);
@@ -205,30 +205,33 @@ impl Mesh {
             };
         }
         let node = NodeId::new(name).map_err(|_| Unreachable::NotFound(name.to_owned()))?;
-        let board = hub.board.load();
-        let (seen, link) = board.reach(&node)?;
-        // What a node that has just connected offers it may not have said yet: then it is asked.
+        let snapshot = hub.snapshot.load();
+        let (seen, link) = snapshot.reach(&node)?;
+        // A newly connected node may not have sent its table yet; the call then goes to it anyway.
         if !(1..=NAME_BYTES_MAX).contains(&service.len())
             || seen.names.as_ref().is_some_and(|names| !names.contains(service))
         {
             return no_service(&node, service);
         }
         let (link, traffic) = (link.clone(), seen.traffic.clone());
-        Ok(Whose::There { link, traffic, node, service: service.to_owned() })
+        Ok(Route::Remote { link, traffic, node, service: service.to_owned() })
     }
 }
 
-/// What the callee would refuse, or drop without a word.
+/// Rejects a call that the callee would reject or silently drop.
 fn check(method: &str, args: &[u8]) -> Result<(), Error> {
     if !(1..=NAME_BYTES_MAX).contains(&method.len()) {
         return Err(Error::Arguments(format!(
-            "the method's name has {} bytes, 1 to {NAME_BYTES_MAX}",
+            "the method's name has {} bytes; it must have 1 to {NAME_BYTES_MAX}",
             method.len()
         )));
     }
     let most = FRAME_BYTES_MAX - HEADER_BYTES - 2 - 2 * NAME_BYTES_MAX;
     if args.len() > most {
-        return Err(Error::Arguments(format!("they have {} bytes, at most {most}", args.len())));
+        return Err(Error::Arguments(format!(
+            "the arguments have {} bytes; the limit is {most}",
+            args.len()
+        )));
     }
     Ok(())
 }
@@ -240,7 +243,7 @@ pub(crate) fn no_method(service: &str, method: &str) -> Error {
     ))
 }
 
-/// In the runtime of the mesh, as calls from elsewhere are. Dropped, it cancels what runs.
+/// Runs a local call on the mesh's runtime, like a remote one. Dropping the future cancels it.
 async fn here(
     hub: &Hub,
     run: Method,
@@ -257,7 +260,7 @@ async fn here(
     }
 }
 
-/// Drops a task's future with itself.
+/// Aborts a task when dropped.
 struct Cancel(tokio::task::AbortHandle);
 
 impl Drop for Cancel {
@@ -276,11 +279,11 @@ async fn there(
 ) -> Result<Bytes, Error> {
     let left = until.saturating_duration_since(tokio::time::Instant::now()).max(TIMEOUT_MIN);
     hub.meters.calls.increment(1);
-    // Also when whoever calls gives up.
+    // Counted even if the caller gives up.
     let mut sent = Sent(Some(traffic));
     let result = link.call_for_bytes(Meta::call(mesh::CALL, 0, 0), &head, &args, left).await;
     match &result {
-        // Nothing was.
+        // Nothing was sent.
         Err(CallError::Busy) => sent.0 = None,
         Err(CallError::Timeout | CallError::Broken) => {}
         Ok(_) | Err(CallError::Refused(_) | CallError::BadAnswer) => traffic.received(),
@@ -305,9 +308,9 @@ fn lost(node: NodeId, error: &CallError) -> Error {
         CallError::Timeout => Error::Timeout,
         CallError::Broken => Error::Lost(node),
         CallError::Busy => {
-            Meters::dropped("busy");
+            Metrics::dropped("busy");
             Error::Busy(node)
         }
-        CallError::BadAnswer => Error::Result("the answer could not be read".to_owned()),
+        CallError::BadAnswer => Error::Result("the reply is malformed".to_owned()),
     }
 }

@@ -1,5 +1,5 @@
-//! The called side: methods that run for other nodes. What runs for a connection is bounded, is forgotten at its end, and
-//! ends with the connection.
+//! The callee side: methods that run for other nodes. Each connection's calls are bounded in number and end
+//! with the connection.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,19 +15,19 @@ use wire::node::Frame;
 
 use crate::error::Failure;
 use crate::handle::Hub;
-use crate::meters::Meters;
+use crate::meters::Metrics;
 use crate::services::{Method, Outcome};
 pub(crate) use crate::services::{read, write};
 
-/// How long a call may take, and the shortest time it is given.
+/// The bounds of a call's timeout.
 pub(crate) const TIMEOUT_MIN: Duration = Duration::from_millis(1);
 pub(crate) const TIMEOUT_MAX: Duration = Duration::from_secs(5 * 60);
-/// How much longer than its caller waits a method may run, if the caller does not say that it gave up.
+/// How long a method may outlive its caller's deadline if no cancellation arrives.
 const GRACE: Duration = Duration::from_secs(30);
 
-/// What runs for one connection.
+/// The running calls of one connection.
 #[derive(Debug)]
-pub(crate) struct Proxied {
+pub(crate) struct InboundCalls {
     link: Link,
     hub: Arc<Hub>,
     running: Mutex<Running>,
@@ -35,31 +35,31 @@ pub(crate) struct Proxied {
 
 #[derive(Debug, Default)]
 struct Running {
-    /// `None`: it is just being started.
+    /// `None` while the task is being spawned.
     tasks: BTreeMap<Key, Option<AbortHandle>>,
     sends: u64,
     closed: bool,
 }
 
-/// A call by its number, and what was sent one way by ours.
+/// A call by its caller's number, or a one-way message by a local one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Key {
     Call(u64),
     Send(u64),
 }
 
-impl Proxied {
+impl InboundCalls {
     pub fn new(hub: Arc<Hub>, link: Link) -> Arc<Self> {
         Arc::new(Self { link, hub, running: Mutex::default() })
     }
 
-    /// A call, or what was sent one way.
+    /// Handles a call or a one-way message.
     pub fn frame(self: &Arc<Self>, frame: Frame<'_>) -> Result<(), Closed> {
         let bad = |text: String| Closed::Refused { code: &code::BAD_MESSAGE, text };
         let target = Target::decode(frame.head).map_err(|error| bad(error.to_string()))?;
         let call = frame.meta.call;
         if (call == 0) != (frame.meta.kind == SEND) {
-            return Err(bad("a call without a number, or a number where nothing is answered".to_owned()));
+            return Err(bad("a call without a number, or a one-way message with one".to_owned()));
         }
         self.hub.meters.called.increment(1);
         let method = match self.method(&target) {
@@ -102,12 +102,12 @@ impl Proxied {
             Key::Call(call)
         };
         if running.tasks.contains_key(&key) {
-            let text = format!("call {call} came twice");
+            let text = format!("call {call} arrived twice");
             return Err(Closed::Refused { code: &code::BAD_MESSAGE, text });
         }
         if running.tasks.len() >= self.hub.config.proxied_max {
             drop(running);
-            let text = format!("{} calls of this node run here already", self.hub.config.proxied_max);
+            let text = format!("{} calls from this node are already running", self.hub.config.proxied_max);
             self.answer(call, Err(Failure::of(&code::BUSY, text)));
             return Ok(());
         }
@@ -117,7 +117,7 @@ impl Proxied {
         let (form, body, method) = (target.form, bytes::Bytes::copy_from_slice(body), method.clone());
         let end = End { proxied: self.clone(), key, outcome: None };
         let task = self.hub.runtime.spawn(async move {
-            let late = || Err(Failure::of(&code::TIMEOUT, "the method did not end in time"));
+            let late = || Err(Failure::of(&code::TIMEOUT, "the method timed out"));
             let running = async { method.run(form, &body).await };
             let outcome = tokio::time::timeout(left + GRACE, running).await;
             end.with(outcome.unwrap_or_else(|_| late()));
@@ -129,7 +129,7 @@ impl Proxied {
         Ok(())
     }
 
-    /// The caller no longer waits: its method ends where it stands.
+    /// Aborts a method whose caller has cancelled.
     pub fn cancel(&self, call: u64) {
         let task = self.running.lock().tasks.remove(&Key::Call(call));
         if let Some(task) = task.flatten() {
@@ -137,7 +137,7 @@ impl Proxied {
         }
     }
 
-    /// The connection is over: so is all that runs for it.
+    /// Aborts all methods, because the connection has ended.
     pub fn close(&self) {
         let mut running = self.running.lock();
         running.closed = true;
@@ -149,8 +149,8 @@ impl Proxied {
     fn answer(&self, call: u64, outcome: Outcome) {
         if call == 0 {
             if outcome.is_err() {
-                // Nobody hears why.
-                Meters::dropped("send_failed");
+                // A one-way message has no reply that could carry the error.
+                Metrics::dropped("send_failed");
             }
             return;
         }
@@ -165,7 +165,7 @@ impl Proxied {
             }
         };
         if sent.is_err() {
-            Meters::dropped("answer");
+            Metrics::dropped("answer");
         }
     }
 }
@@ -173,9 +173,9 @@ impl Proxied {
 /// The largest result that fits into a frame.
 const ANSWER_BYTES_MAX: usize = wire::node::FRAME_BYTES_MAX - wire::node::HEADER_BYTES;
 
-/// Takes a method out of the list and answers, however it ended: with its outcome, by a panic, or with its runtime.
+/// Unregisters a method and replies, whether it returned, panicked or was dropped with its runtime.
 struct End {
-    proxied: Arc<Proxied>,
+    proxied: Arc<InboundCalls>,
     key: Key,
     outcome: Option<Outcome>,
 }
@@ -192,7 +192,7 @@ impl Drop for End {
         let waited_for = running.tasks.remove(&self.key).is_some() && !running.closed;
         drop(running);
         self.proxied.hub.meters.running.decrement(1.0);
-        // Who was cancelled is not in the list any more, and nobody waits.
+        // A cancelled call is already unregistered and needs no reply.
         if !waited_for {
             return;
         }

@@ -1,4 +1,4 @@
-//! How a mesh is configured, and the surroundings that it starts in.
+//! The configuration and environment of a mesh.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -11,21 +11,21 @@ use node::config::{BadSetting, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Links to other nodes of the same kind.
+/// Direct connections to other nodes of the same role.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Config {
-    /// Where this node takes other nodes' connections, such as `127.0.0.1:7740`. Nothing: there is no mesh.
+    /// Address for other nodes' connections, such as `127.0.0.1:7740`. Not set: the mesh is off.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub listen: Option<SocketAddr>,
-    /// The other nodes as `host:port`. None: the directory lists them.
+    /// The other nodes as `host:port`. Empty: they are discovered through the service manager.
     pub peers: Vec<String>,
     /// When to connect to another node: `eager` (as soon as it is known) or `lazy` (when it is called).
     pub dial: Dial,
-    /// How often each node is asked whether it is there. Twice as long without an answer makes it suspect, three times
-    /// offline. At most 10s.
+    /// Heartbeat interval, at most 10s. Two intervals without an acknowledgement make a node suspect, three
+    /// offline.
     pub heartbeat: Time,
-    /// Calls of one other node that may run here at once; the next one is answered Busy.
+    /// Maximum concurrent calls from one other node. Further ones are rejected with BUSY.
     pub proxied_max: usize,
 }
 
@@ -51,14 +51,14 @@ impl Default for Config {
 }
 
 impl Config {
-    /// Refuses what can't work, naming the key. `section` is where these settings stand: `provider.mesh`.
+    /// Validates the settings. `section` prefixes the key in errors, such as `provider.mesh`.
     pub fn check(&self, section: &str) -> Result<(), BadSetting> {
         let bad = |key: &str, why: String| Err(BadSetting::new(section, key, why));
         if !(Span::millis(10)..=Span::secs(10)).contains(&self.heartbeat.span()) {
             return bad("heartbeat", "must be 10ms to 10s".into());
         }
         if self.proxied_max == 0 {
-            return bad("proxied_max", "0 would refuse every call".into());
+            return bad("proxied_max", "0 would reject every call".into());
         }
         let mut seen = BTreeSet::new();
         for peer in &self.peers {
@@ -76,22 +76,22 @@ impl Config {
     }
 }
 
-/// The surroundings of a mesh.
+/// The environment of a mesh.
 #[derive(Debug, Clone)]
 pub struct Env {
-    /// Must be the others' too.
+    /// Must match the other nodes' cluster name.
     pub cluster: String,
     /// This node's name, unique in the cluster.
     pub node: NodeId,
-    /// What this node is; nodes of other roles are refused.
+    /// This node's role. Nodes of other roles are rejected.
     pub role: Role,
-    /// This start of the node.
+    /// This node's epoch.
     pub epoch: Epoch,
-    /// How nodes prove to each other who they are.
+    /// How nodes authenticate each other.
     pub security: Security,
-    /// Where the other nodes are listed, unless the configuration does.
+    /// The service manager that lists the other nodes, unless the configuration does.
     pub directory: Option<Directory>,
-    /// What the directory tells the others about this node beside its address.
+    /// Metadata that is registered with this node's address.
     pub extra: BTreeMap<String, String>,
 }
 
@@ -101,7 +101,7 @@ mod tests {
 
     /// Holds: C-03.
     #[test]
-    fn settings_that_cannot_work_are_refused_by_name() {
+    fn invalid_settings_are_rejected_by_key() {
         let refused = |change: fn(&mut Config)| {
             let mut config = Config::default();
             change(&mut config);

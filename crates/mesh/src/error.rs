@@ -1,4 +1,4 @@
-//! Why a mesh did not start, a node can't be reached, or a call came to nothing.
+//! Errors of starting a mesh, reaching a node, and calling it.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -10,12 +10,12 @@ use wire::hello::Refusal;
 
 use crate::peers::State;
 
-/// Why there is no mesh. The operator's to mend.
+/// The reason a mesh failed to start.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum StartError {
     #[error(transparent)]
     Setting(#[from] BadSetting),
-    #[error("mesh.listen: not set, so that this node has no mesh")]
+    #[error("mesh.listen: not set, so this node has no mesh")]
     Off,
     #[error("mesh.listen: {0}")]
     Listen(String),
@@ -23,20 +23,20 @@ pub enum StartError {
     NotLoopback(SocketAddr),
     #[error("the node has no epoch yet")]
     NoEpoch,
-    #[error("the system gives no thread: {0}")]
+    #[error("failed to start the mesh thread: {0}")]
     Thread(String),
 }
 
-/// Why nothing can be sent to a node now. Nothing was sent.
+/// The reason a node is unreachable. Nothing was sent.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Unreachable {
     #[error("no node {0} is known")]
     NotFound(String),
-    #[error("node {0} has not answered for a while")]
+    #[error("node {0} has missed heartbeats")]
     Suspect(NodeId),
-    #[error("node {0} can't be reached")]
+    #[error("node {0} is unreachable")]
     Offline(NodeId),
-    #[error("node {0} is not listed any more")]
+    #[error("node {0} is no longer registered")]
     Removed(NodeId),
 }
 
@@ -62,14 +62,14 @@ impl Unreachable {
     }
 }
 
-/// What a method answers instead of a result: a code, of the registry or of the game's own, and a text. The caller gets
-/// both as they are.
+/// A method's error: a code, from the registry or the game's own, and a text. The caller receives both
+/// unchanged.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("code {code}: {text}")]
+#[error("{}: {text}", Code::find(*code).map_or_else(|| format!("code {code}"), |known| known.name.to_owned()))]
 pub struct Failure {
     /// A number of the registry, or one of the game's own from 10,000 on.
     pub code: i32,
-    /// For people.
+    /// A human-readable description.
     pub text: String,
 }
 
@@ -91,7 +91,7 @@ impl From<Refusal> for Failure {
     }
 }
 
-/// Why a call came to nothing.
+/// The reason a call failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     /// Nothing was sent.
@@ -100,26 +100,26 @@ pub enum Error {
     /// The node can be reached and offers no such service. Nothing was sent.
     #[error("node {node} offers no service {service:?}")]
     NoService { node: NodeId, service: String },
-    /// What the callee answered, unchanged.
+    /// The callee's error, unchanged.
     #[error("{0}")]
     Failed(Failure),
-    /// The outcome is unknown: repeat only what may happen twice.
-    #[error("no answer within the time given; the outcome is unknown")]
+    /// The outcome is unknown: retry only idempotent calls.
+    #[error("the call timed out; the outcome is unknown")]
     Timeout,
-    /// The node was lost while its answer was waited for. The outcome is unknown: repeat only what may happen twice.
-    #[error("node {0} was lost while its answer was waited for; the outcome is unknown")]
+    /// The node was lost before it replied. The outcome is unknown: retry only idempotent calls.
+    #[error("node {0} was lost before it replied; the outcome is unknown")]
     Lost(NodeId),
-    /// Too much waits for the node. Nothing was sent.
-    #[error("too much waits for node {0}; nothing was sent")]
+    /// The node's send queue is full. Nothing was sent.
+    #[error("too many calls are queued for node {0}; nothing was sent")]
     Busy(NodeId),
-    /// This node is stopping; what was sent may have happened.
+    /// This node is stopping. A call that was already sent may have run.
     #[error("the mesh of this node has stopped")]
     Stopped,
-    /// The caller's: the arguments can't be written, or a name is too long.
-    #[error("the call can't be made: {0}")]
+    /// The arguments cannot be encoded, or a name is too long.
+    #[error("invalid call: {0}")]
     Arguments(String),
-    /// The result is not what the caller takes it for.
-    #[error("the result can't be read: {0}")]
+    /// The result does not have the type that the caller expects.
+    #[error("failed to decode the result: {0}")]
     Result(String),
 }
 
@@ -139,7 +139,7 @@ impl Error {
         }
     }
 
-    /// Whether it may have happened all the same.
+    /// Returns whether the call may have run despite the error.
     pub fn outcome_unknown(&self) -> bool {
         matches!(self, Error::Timeout | Error::Lost(_) | Error::Stopped | Error::Result(_))
     }

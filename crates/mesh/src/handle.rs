@@ -1,4 +1,4 @@
-//! The handle on a mesh.
+//! The public handle of a mesh.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -7,43 +7,42 @@ use arc_swap::ArcSwap;
 use base::{Epoch, NodeId};
 use net::NetIo;
 use net::link::Link;
-use node::{Clock, Home};
+use node::{Clock, Placement};
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 
-use crate::board::Board;
 use crate::config::{Config, Dial, Env};
 use crate::error::{StartError, Unreachable};
-use crate::meters::Meters;
+use crate::meters::Metrics;
 use crate::peers::{Peers, Rules, State};
 use crate::services::Services;
 use crate::shell::{self, Inbound};
+use crate::snapshot::Snapshot;
 
-/// Nodes that somebody waits for and that are still to be dialled. When it is full, whoever comes next is answered that the
-/// node can't be reached.
+/// Size of the queue of nodes to dial lazily. When it is full, further callers get an unreachable error.
 const WANTED_MAX: usize = 256;
 
-/// The links of this node to others. A clone is the same mesh. It works until it is [stopped](Mesh::stop).
+/// This node's connections to its peers. Clones share the mesh, which runs until it is [stopped](Mesh::stop).
 #[derive(Debug, Clone)]
 pub struct Mesh {
     pub(crate) hub: Arc<Hub>,
 }
 
-/// What the handle and the thread both touch.
+/// State shared by the handle and the mesh thread.
 #[derive(Debug)]
 pub(crate) struct Hub {
     pub env: Env,
     pub config: Config,
     pub clock: Clock,
     pub services: Services,
-    pub board: ArcSwap<Board>,
-    /// Stepped by the mesh's thread alone; others only look.
+    pub snapshot: ArcSwap<Snapshot>,
+    /// Only the mesh thread steps it; other threads read it.
     pub peers: Mutex<Peers>,
     pub changes: watch::Sender<u64>,
     pub wanted: mpsc::Sender<NodeId>,
-    pub meters: Meters,
+    pub meters: Metrics,
     /// Where methods run.
     pub runtime: Handle,
     pub stop: CancellationToken,
@@ -65,7 +64,7 @@ impl Mesh {
     /// are not the mesh's own, on connections that others dialled, go to `inbound`; `()` refuses them.
     pub async fn start<N: NetIo, I: Inbound>(
         net: N,
-        home: Home,
+        home: Placement,
         config: &Config,
         env: Env,
         inbound: I,
@@ -87,7 +86,7 @@ impl Mesh {
         };
         home.run("linkstead-mesh", work, move |()| drop(after))
             .map_err(|error| StartError::Thread(error.to_string()))?;
-        let started = start.await.map_err(|_| StartError::Thread("it ended at once".to_owned()))?;
+        let started = start.await.map_err(|_| StartError::Thread("it exited immediately".to_owned()))?;
         let hub = started.map_err(|error| StartError::Listen(error.to_string()))?;
         Ok(Mesh { hub })
     }
@@ -104,24 +103,24 @@ impl Mesh {
 
     /// The connection to `node`, on which it may be called. No lock is taken.
     pub fn reach(&self, node: &NodeId) -> Result<Arc<Link>, Unreachable> {
-        self.hub.board.load().reach(node).map(|(_, link)| link.clone())
+        self.hub.snapshot.load().reach(node).map(|(_, link)| link.clone())
     }
 
     /// The nodes that are known, without this one and in the order of their ids; removed ones among them.
     pub fn nodes(&self) -> Vec<Node> {
-        let board = self.hub.board.load();
-        let node = |(node, seen): (&NodeId, &crate::board::Seen)| Node {
+        let snapshot = self.hub.snapshot.load();
+        let node = |(node, seen): (&NodeId, &crate::snapshot::PeerView)| Node {
             node: node.clone(),
             state: seen.state,
             epoch: seen.epoch,
         };
-        board.nodes.iter().map(node).collect()
+        snapshot.nodes.iter().map(node).collect()
     }
 
     /// The nodes that offer the service `name`, in the order of their ids; this one among them.
     pub fn query(&self, name: &str) -> Vec<NodeId> {
-        let board = self.hub.board.load();
-        let offers = board
+        let snapshot = self.hub.snapshot.load();
+        let offers = snapshot
             .nodes
             .iter()
             .filter(|(_, seen)| seen.names.as_ref().is_some_and(|names| names.contains(name)));
@@ -133,25 +132,25 @@ impl Mesh {
         nodes
     }
 
-    /// What this node offers.
+    /// Returns this node's services.
     pub fn services(&self) -> &Services {
         &self.hub.services
     }
 
-    /// Shows a number that grows whenever a node is in another state or offers something else.
+    /// Returns a counter that grows whenever a node's state or services change.
     pub fn changes(&self) -> watch::Receiver<u64> {
         self.hub.changes.subscribe()
     }
 
-    /// Ends it: nobody is dialled or let in any more, other nodes are told, and whoever waits for an answer gets
-    /// [`Error::Stopped`](crate::Error::Stopped). Returns when nothing of it runs any more; may be called again.
+    /// Stops the mesh: it no longer dials or accepts, peers are notified, and waiting callers get
+    /// [`Error::Stopped`](crate::Error::Stopped). Returns when everything has ended. Idempotent.
     pub async fn stop(&self) {
         self.hub.stop.cancel();
         self.hub.ended.cancelled().await;
     }
 }
 
-/// Everything but the thread, once the port is known; and where nodes come that are to be dialled.
+/// Builds the shared state once the port is known, and the receiver of nodes to dial.
 fn hub(
     config: Config,
     env: Env,
@@ -171,11 +170,11 @@ fn hub(
         config,
         clock: Clock::start(),
         services: Services::default(),
-        board: ArcSwap::default(),
+        snapshot: ArcSwap::default(),
         peers: Mutex::new(Peers::new(rules)),
         changes: watch::Sender::new(0),
         wanted,
-        meters: Meters::new(),
+        meters: Metrics::new(),
         runtime,
         stop: CancellationToken::new(),
         ended,

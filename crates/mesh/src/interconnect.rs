@@ -1,5 +1,5 @@
-//! What somebody needs of other nodes who only hands on what operators ask: who is there, and a call by name. The mesh is one;
-//! a test has one that says what it likes.
+//! The interface for forwarding operators' requests to other nodes: a peer list and calls by name. The mesh
+//! implements it, and tests can fake it.
 
 use std::future::Future;
 use std::time::Duration;
@@ -11,11 +11,13 @@ use crate::handle::{Mesh, Node};
 
 /// The nodes that can be reached, as an operator's tool sees them.
 pub trait Interconnect: Send + Sync + 'static {
-    /// Calls `method` of `service` at `node`, which may be this one. Arguments and result are JSON, and the method must be
-    /// [operable](crate::Service::operable). `timeout`: 1 ms to 5 min.
+    /// Calls `method` of `service` at `node`, which may be this one. Arguments and result are JSON, and the
+    /// method must be [operable](crate::Service::operable). `timeout`: 1 ms to 5 min.
     ///
-    /// Errors: the node can't be reached, and how it is; it has no such method; what the method said; and
-    /// [`Error::Timeout`] and [`Error::Lost`], of which the outcome is unknown.
+    /// # Errors
+    ///
+    /// The node is unreachable, has no such method, or the method failed. After [`Error::Timeout`] and
+    /// [`Error::Lost`] the outcome is unknown.
     fn forward(
         &self,
         node: &NodeId,
@@ -38,7 +40,7 @@ impl Interconnect for Mesh {
         json: &str,
         timeout: Duration,
     ) -> Result<String, Error> {
-        // With the node's name no other node is ever meant, whatever the service is called.
+        // The node prefix keeps a service name with a colon from selecting another node.
         self.call_json(&format!("{node}:{service}"), method, json, timeout).await
     }
 

@@ -1,17 +1,16 @@
-//! Links between nodes: who is there, which services they offer, and calls of those by name.
+//! The node mesh (Zeze's ProviderDirect): failure detection by heartbeats, service tables, and calls by name.
 //!
-//! | module | is |
+//! | module | purpose |
 //! |---|---|
-//! | [`peers`] | core: which nodes are known, how they are, and what they offer |
-//! | [`services`] | what this node offers |
-//! | [`Mesh`] | the handle: calls, who offers what, who is there |
-//! | [`Interconnect`] | what who hands on calls of operators needs of it |
-//! | [`Inbound`] | where frames of other conversations go that come over the same connections |
+//! | [`peers`] | the core: known nodes, their state and their services |
+//! | [`services`] | this node's services |
+//! | [`Mesh`] | the handle: calls, service lookup, peer list |
+//! | [`Interconnect`] | the subset for forwarding operators' calls |
+//! | [`Inbound`] | the receiver of other protocols' frames on the same connections |
 //!
-//! Each node dials every other one and calls only on connections that it dialled; answers return where the call came. So
-//! between two nodes stand two connections, one for the calls of each, and each node judges the other by its own.
+//! Each node dials every other one and calls only on its outbound connections; replies return on the same
+//! connection. Two nodes therefore have two connections, and each monitors the other on its own.
 
-mod board;
 mod call;
 mod callee;
 mod config;
@@ -23,6 +22,7 @@ pub mod peers;
 pub mod services;
 mod shell;
 mod show;
+mod snapshot;
 
 pub use config::{Config, Dial, Env};
 pub use error::{Error, Failure, StartError, Unreachable};

@@ -1,4 +1,4 @@
-//! What is measured. No label names a node.
+//! The mesh's metrics. No label names a node.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -7,7 +7,7 @@ use metrics::{Counter, Gauge};
 use crate::peers::Ignored;
 
 /// The mesh's metrics.
-pub(crate) struct Meters {
+pub(crate) struct Metrics {
     pub online: Gauge,
     pub not_online: Gauge,
     pub callers: Gauge,
@@ -17,20 +17,20 @@ pub(crate) struct Meters {
     pub called: Counter,
     pub beats: Counter,
     pub reconnects: Counter,
-    pub late: Late,
+    pub late: LateReplies,
 }
 
-/// Answers for which nobody waited any more.
+/// Counts replies that arrived after their caller stopped waiting.
 #[derive(Debug, Default)]
-pub(crate) struct Late(AtomicU64);
+pub(crate) struct LateReplies(AtomicU64);
 
-impl std::fmt::Debug for Meters {
+impl std::fmt::Debug for Metrics {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("Meters")
     }
 }
 
-impl Meters {
+impl Metrics {
     pub fn new() -> Self {
         Self {
             online: metrics::gauge!("linkstead_mesh_nodes_online"),
@@ -42,30 +42,30 @@ impl Meters {
             called: metrics::counter!("linkstead_mesh_called_total"),
             beats: metrics::counter!("linkstead_mesh_beats_total"),
             reconnects: metrics::counter!("linkstead_mesh_reconnects_total"),
-            late: Late::default(),
+            late: LateReplies::default(),
         }
     }
 
-    /// A connection that was not let in, or a dial that came to nothing.
+    /// Counts a rejected connection or a failed dial.
     pub fn refused(cause: &'static str) {
         metrics::counter!("linkstead_mesh_refused_total", "cause" => cause).increment(1);
     }
 
-    /// Something that came over a connection and changed nothing.
+    /// Counts a received message that had no effect.
     pub fn ignored(why: Ignored) {
         Self::dropped(why.label());
     }
 
-    /// Something that is lost.
+    /// Counts a dropped message.
     pub fn dropped(cause: &'static str) {
         metrics::counter!("linkstead_mesh_dropped_total", "cause" => cause).increment(1);
     }
 }
 
-impl Late {
+impl LateReplies {
     pub fn count(&self) {
         self.0.fetch_add(1, Ordering::Relaxed);
-        Meters::dropped("late_answer");
+        Metrics::dropped("late_answer");
     }
 
     pub fn get(&self) -> u64 {

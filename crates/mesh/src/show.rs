@@ -1,5 +1,5 @@
-//! What an operator sees of the mesh: one builder for every outlet. 64-bit numbers are decimal texts, since not every
-//! reader of JSON has such numbers.
+//! The mesh's status as JSON, for every output. 64-bit numbers are decimal strings, since not every JSON
+//! reader supports them.
 
 use base::Span;
 use serde_json::{Value, json};
@@ -12,12 +12,13 @@ impl Mesh {
     /// Everything at this instant, as `/status`, `linkstead status` and `linkstead topology` show it.
     pub fn json(&self) -> Value {
         let hub = &self.hub;
-        let (peers, board) = (hub.peers.lock(), hub.board.load());
-        let (nodes, places) = peers.show(hub.clock.now());
+        let (peers, snapshot) = (hub.peers.lock(), hub.snapshot.load());
+        let (nodes, endpoints) = peers.show(hub.clock.now());
         let node = |peer: &ShownPeer| {
-            let traffic = board.nodes.get(&peer.node).map(|seen| &seen.traffic);
-            let count =
-                |of: fn(&crate::board::Traffic) -> u64| traffic.map_or(0, |traffic| of(traffic)).to_string();
+            let traffic = snapshot.nodes.get(&peer.node).map(|seen| &seen.traffic);
+            let count = |of: fn(&crate::snapshot::Traffic) -> u64| {
+                traffic.map_or(0, |traffic| of(traffic)).to_string()
+            };
             json!({
                 "node": peer.node.as_str(),
                 "state": peer.state.as_str(),
@@ -36,7 +37,7 @@ impl Mesh {
             })
         };
         let removed: Vec<&str> = peers.removed().map(|node| node.as_str()).collect();
-        let unknown = places.iter().filter(|place| !place.ourselves).map(|place| place.address.as_str());
+        let unknown = endpoints.iter().filter(|place| !place.ourselves).map(|place| place.address.as_str());
         let (version, names) = hub.services.names();
         json!({
             "node": hub.env.node.as_str(),

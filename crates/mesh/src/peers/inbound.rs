@@ -1,4 +1,4 @@
-//! Core: the connections that others dialled to us, one per node: the newest.
+//! Core: the inbound connections, of which each node has one, the newest.
 
 use std::collections::BTreeMap;
 
@@ -8,12 +8,12 @@ use base::{Epoch, Generation, NodeId};
 #[derive(Debug, Default)]
 pub struct Callers {
     nodes: Owned<NodeId, Epoch>,
-    /// Whose connection each is, while it is the node's newest.
+    /// The node of each connection, while it is that node's newest.
     connections: BTreeMap<Generation, NodeId>,
 }
 
 impl Callers {
-    /// Answers the connection whose place this one took.
+    /// Returns the connection that this one replaced.
     pub fn insert(&mut self, node: NodeId, generation: Generation, epoch: Epoch) -> Option<Generation> {
         let old = self.nodes.insert(node.clone(), generation, epoch).map(|(old, _)| old);
         if let Some(old) = old {

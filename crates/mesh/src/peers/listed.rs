@@ -1,4 +1,4 @@
-//! Core: where nodes are listed, and when each place is dialled.
+//! Core: the listed addresses, and when each is dialled.
 
 use std::collections::BTreeSet;
 
@@ -7,28 +7,28 @@ use base::{Epoch, Mono, NodeId};
 use super::peer::Peer;
 use super::{Action, Listed, Peers, REMOVED_MAX, Slot, State};
 
-/// A place that is listed, or was when its connection began.
+/// An address that is listed, or was when its connection began.
 #[derive(Debug)]
-pub struct Place {
+pub struct Endpoint {
     pub address: String,
-    /// Who is listed here, and under which epoch at least.
+    /// The node listed at this address, and its minimum epoch.
     pub listed: Option<(NodeId, Epoch)>,
-    /// Who answered here last.
+    /// The node that last answered here.
     pub found: Option<NodeId>,
     pub is_listed: bool,
     /// It is this node's own address.
     pub ourselves: bool,
-    /// Somebody wants to call its node.
+    /// A caller is waiting for its node.
     pub wanted: bool,
     /// A dial is under way.
     pub dialling: bool,
-    /// The last dial came to nothing.
+    /// The last dial failed.
     pub failed: bool,
-    /// Not dialled before.
+    /// The earliest time of the next dial.
     pub dial_at: Mono,
 }
 
-impl Place {
+impl Endpoint {
     fn new(listed: &Listed) -> Self {
         Self {
             address: listed.address.clone(),
@@ -43,7 +43,7 @@ impl Place {
         }
     }
 
-    /// Whose place it is, as far as that is known.
+    /// Returns the node at this address, if it is known.
     pub fn node(&self) -> Option<&NodeId> {
         self.listed.as_ref().map(|(node, _)| node).or(self.found.as_ref())
     }
@@ -59,23 +59,24 @@ impl Place {
 
 impl Peers {
     pub(super) fn listed(&mut self, listed: &[Listed]) {
-        for place in self.places.values_mut() {
+        for place in self.endpoints.values_mut() {
             place.is_listed = false;
         }
         for one in listed {
             if one.node.as_ref().is_some_and(|(node, _)| *node == self.rules.node) {
                 continue;
             }
-            if let Some(place) = self.places.values_mut().find(|place| place.is(one)) {
+            if let Some(place) = self.endpoints.values_mut().find(|place| place.is(one)) {
                 place.is_listed = true;
                 if place.address != one.address || place.listed != one.node {
                     place.address.clone_from(&one.address);
                     place.listed.clone_from(&one.node);
-                    // There may be another start of the node: it is looked at now, not when the old one is missed.
+                    // The node may have restarted, so dial now instead of waiting for the old connection to
+                    // time out.
                     place.dial_at = Mono::ZERO;
                 }
             } else {
-                self.places.insert(Slot(self.next_slot), Place::new(one));
+                self.endpoints.insert(Slot(self.next_slot), Endpoint::new(one));
                 self.next_slot += 1;
             }
             if let Some((node, _)) = &one.node {
@@ -85,23 +86,23 @@ impl Peers {
         }
     }
 
-    /// The epoch that `node` has at least, as it is listed.
+    /// Returns the minimum epoch of `node` according to the list.
     pub(super) fn listed_epoch(&self, node: &NodeId) -> Option<Epoch> {
-        let listed = self.places.values().filter_map(|place| place.listed.as_ref());
+        let listed = self.endpoints.values().filter_map(|place| place.listed.as_ref());
         listed.filter(|(listed, _)| listed == node).map(|(_, epoch)| *epoch).max()
     }
 
     pub(super) fn wanted(&mut self, node: &NodeId) {
-        for place in self.places.values_mut() {
-            // Who is behind an address that was never reached is seen when it is.
+        for place in self.endpoints.values_mut() {
+            // An address that was never reached may belong to any node.
             if place.node().is_none_or(|known| known == node) {
                 place.wanted = true;
             }
         }
     }
 
-    /// Whether a place has no connection and should have one, or a better one.
-    pub(super) fn is_dialled(&self, place: &Place) -> bool {
+    /// Returns whether an address needs a connection, or a newer one.
+    pub(super) fn is_dialled(&self, place: &Endpoint) -> bool {
         let peer = place.node().and_then(|node| self.nodes.get(node));
         let outdated = |peer: &Peer| place.listed.as_ref().is_some_and(|(_, epoch)| *epoch > peer.epoch);
         let needed = peer.is_none_or(|peer| !peer.state.is_live() || outdated(peer));
@@ -110,10 +111,10 @@ impl Peers {
     }
 
     pub(super) fn dial(&mut self, now: Mono, actions: &mut Vec<Action>) {
-        let due = |(_, place): &(&Slot, &Place)| self.is_dialled(place) && place.dial_at <= now;
-        let slots: Vec<Slot> = self.places.iter().filter(due).map(|(slot, _)| *slot).collect();
+        let due = |(_, place): &(&Slot, &Endpoint)| self.is_dialled(place) && place.dial_at <= now;
+        let slots: Vec<Slot> = self.endpoints.iter().filter(due).map(|(slot, _)| *slot).collect();
         for slot in slots {
-            if let Some(place) = self.places.get_mut(&slot) {
+            if let Some(place) = self.endpoints.get_mut(&slot) {
                 place.dialling = true;
                 place.dial_at = now + self.rules.heartbeat;
                 actions.push(Action::Dial { slot, address: place.address.clone() });
@@ -121,15 +122,15 @@ impl Peers {
         }
     }
 
-    /// Lets go of places that are not listed and not in use, and of nodes that have no place any more.
+    /// Removes unlisted addresses that are not in use, and nodes that no longer have an address.
     pub(super) fn tidy(&mut self, actions: &mut Vec<Action>) {
         let live: BTreeSet<&NodeId> =
             self.nodes.iter().filter(|(_, peer)| peer.state.is_live()).map(|(node, _)| node).collect();
-        if self.places.values().any(|place| !place.is_listed) {
-            self.places
+        if self.endpoints.values().any(|place| !place.is_listed) {
+            self.endpoints
                 .retain(|_, place| place.is_listed || place.node().is_some_and(|node| live.contains(node)));
         }
-        let homeless = |node: &NodeId| !self.places.values().any(|place| place.node() == Some(node));
+        let homeless = |node: &NodeId| !self.endpoints.values().any(|place| place.node() == Some(node));
         let gone = self.nodes.iter().filter(|(node, peer)| !peer.state.is_live() && homeless(node));
         let gone: Vec<(NodeId, State)> = gone.map(|(node, peer)| (node.clone(), peer.state)).collect();
         for (node, from) in gone {

@@ -1,6 +1,8 @@
-//! Core: which nodes are known, how each of them is, and what it offers. Everything that is known of a node comes from the
-//! connection that we dialled to it: who it is from its hello there, how it is from the echoes of our beats, what it offers
-//! from its tables. A connection that it dialled to us says only where to send our table.
+//! Core: a heartbeat failure detector with a service table per node.
+//!
+//! All knowledge of a node comes from the outbound connection to it: identity from its hello, liveness from
+//! heartbeat acknowledgements, services from its tables. An inbound connection only determines where this
+//! node's table is sent.
 
 mod inbound;
 mod listed;
@@ -12,30 +14,30 @@ use std::sync::Arc;
 
 use base::{Epoch, Generation, Mono, NodeId, Span};
 use wire::code::{self, Code};
-use wire::mesh::{Beat, Echo, Table};
+use wire::mesh::{Heartbeat, HeartbeatAck, Table};
 
 use inbound::Callers;
-use listed::Place;
+use listed::Endpoint;
 use peer::{Conn, Peer};
 pub use show::{ShownPeer, ShownPlace};
 
-/// Nodes that are remembered as removed; beyond that the one removed first is forgotten.
+/// Maximum number of tombstones of removed nodes. The oldest is dropped first.
 pub const REMOVED_MAX: usize = 1_024;
-/// Missed beats that make a node suspect, and that make it offline.
+/// Missed heartbeats that make a node suspect, and offline.
 const SUSPECT_BEATS: u64 = 2;
 const OFFLINE_BEATS: u64 = 3;
 
-/// How a node is, as this node sees it.
+/// A node's state, as this node sees it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum State {
     /// Never reached so far.
     Connecting,
     Online,
-    /// It missed two beats.
+    /// It missed two heartbeats.
     Suspect,
-    /// It missed three beats, or its connection closed.
+    /// It missed three heartbeats, or its connection closed.
     Offline,
-    /// It is not listed any more and was not online.
+    /// It is no longer listed and was not online.
     Removed,
 }
 
@@ -51,62 +53,62 @@ impl State {
         }
     }
 
-    /// A connection stands.
+    /// Returns whether a connection is established.
     pub const fn is_live(self) -> bool {
         matches!(self, State::Online | State::Suspect)
     }
 }
 
-/// One place that is dialled.
+/// Identifies one dialled address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Slot(pub u64);
 
 /// A node as it is listed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Listed {
-    /// Who is there and under which epoch at least, as the directory says. A list of addresses does not know.
+    /// The node and its minimum epoch, according to the service manager. A static address list has neither.
     pub node: Option<(NodeId, Epoch)>,
     /// `host:port`.
     pub address: String,
 }
 
-/// What happened.
+/// An input.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Event {
     /// All nodes that are listed now.
     Listed(Vec<Listed>),
-    /// Somebody wants to call this node.
+    /// A caller wants to reach this node.
     Wanted { node: NodeId },
-    /// A dial has become a connection, and its other end said who it is.
+    /// A dial succeeded and the peer identified itself.
     Dialled { slot: Slot, generation: Generation, node: NodeId, epoch: Epoch },
-    /// A dial came to nothing.
+    /// A dial failed.
     DialFailed { slot: Slot },
-    /// A node has connected to us.
+    /// A node connected to this one.
     Accepted { generation: Generation, node: NodeId, epoch: Epoch },
-    /// A connection is over, whoever dialled it.
+    /// A connection ended, in either direction.
     Closed { generation: Generation },
-    /// On a connection that was dialled to us.
-    Beat { generation: Generation, beat: Beat },
-    /// On a connection that we dialled.
-    Echo { generation: Generation, echo: Echo },
-    /// On a connection that we dialled.
+    /// A heartbeat on an inbound connection.
+    Beat { generation: Generation, beat: Heartbeat },
+    /// A heartbeat acknowledgement on an outbound connection.
+    Echo { generation: Generation, echo: HeartbeatAck },
+    /// A service table on an outbound connection.
     Table { generation: Generation, table: Table, names: Arc<BTreeSet<String>> },
-    /// What this node offers has changed: the version of its table.
+    /// This node's services changed; the new version of its table.
     Published { version: u64 },
     /// Time has passed.
     Tick,
 }
 
-/// Why something that came changes nothing.
+/// The reason a received message has no effect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Ignored {
-    /// A connection that is not the node's any more, or one of the other direction.
+    /// The connection is no longer the node's current one, or has the wrong direction.
     Connection,
-    /// It speaks of another epoch than the one adopted on this connection.
+    /// The epoch differs from the one adopted on this connection.
     Epoch,
-    /// A table that is not newer than the one that is there.
+    /// The table is not newer than the current one.
     OldTable,
-    /// An echo of no beat that waits for one.
+    /// The acknowledgement matches no pending heartbeat.
     Echo,
 }
 
@@ -122,7 +124,7 @@ impl Ignored {
     }
 }
 
-/// What is to be done.
+/// An output for the I/O shell.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Action {
     /// Answered with [`Event::Dialled`] or [`Event::DialFailed`], within the limit of a dial.
@@ -130,7 +132,7 @@ pub enum Action {
         slot: Slot,
         address: String,
     },
-    /// Say goodbye and close.
+    /// Send a goodbye and close.
     Close {
         generation: Generation,
         code: &'static Code,
@@ -138,56 +140,56 @@ pub enum Action {
     },
     Beat {
         generation: Generation,
-        beat: Beat,
+        beat: Heartbeat,
     },
     Echo {
         generation: Generation,
-        echo: Echo,
+        echo: HeartbeatAck,
     },
     /// Send the whole table of this node.
     SendTable {
         generation: Generation,
     },
-    /// A node is in another state.
+    /// A node's state changed.
     Changed {
         node: NodeId,
         from: State,
         to: State,
     },
-    /// Nobody has answered at this address since it is listed, or since its node was lost. Said once.
+    /// This address has been unreachable since it was listed or its node was lost. Reported once.
     NotReached {
         address: String,
     },
-    /// What a node offers is another thing now.
+    /// A node's services changed.
     Offers {
         node: NodeId,
     },
-    /// Two addresses are of one node; this one is left.
+    /// Two addresses belong to one node; this one is skipped.
     SameNode {
         address: String,
         node: NodeId,
     },
-    /// An address is this node's own; it is left.
+    /// An address is this node's own and is skipped.
     Ourselves {
         address: String,
     },
-    /// Another node answers than the one that is listed.
+    /// A node other than the listed one answered.
     OtherNode {
         address: String,
         listed: NodeId,
         is: NodeId,
     },
-    /// Something changed nothing.
+    /// A message had no effect.
     Ignored(Ignored),
 }
 
-/// What this node is, and how it looks after others.
+/// This node's identity and its heartbeat settings.
 #[derive(Debug, Clone)]
 pub struct Rules {
     pub node: NodeId,
     pub epoch: Epoch,
     pub heartbeat: Span,
-    /// Dial a node only once somebody wants to call it.
+    /// Dial a node only when a caller needs it.
     pub lazy: bool,
 }
 
@@ -195,16 +197,16 @@ pub struct Rules {
 #[derive(Debug)]
 pub struct Peers {
     rules: Rules,
-    places: BTreeMap<Slot, Place>,
+    endpoints: BTreeMap<Slot, Endpoint>,
     next_slot: u64,
     nodes: BTreeMap<NodeId, Peer>,
-    /// Connections that we dialled and that are not over, with whose they are. Some are not in use any more.
+    /// Open outbound connections and their nodes. Some are no longer in use.
     dialled: BTreeMap<Generation, NodeId>,
     callers: Callers,
     removed: VecDeque<NodeId>,
-    /// The version of our own table.
+    /// The version of this node's table.
     version: u64,
-    /// When something happened last.
+    /// The time of the last step.
     stepped: Mono,
 }
 
@@ -212,7 +214,7 @@ impl Peers {
     pub fn new(rules: Rules) -> Self {
         Self {
             rules,
-            places: BTreeMap::new(),
+            endpoints: BTreeMap::new(),
             next_slot: 1,
             nodes: BTreeMap::new(),
             dialled: BTreeMap::new(),
@@ -223,9 +225,9 @@ impl Peers {
         }
     }
 
-    /// What `event` leads to.
+    /// Handles one event.
     pub fn step(&mut self, now: Mono, event: Event, actions: &mut Vec<Action>) {
-        self.forgive(now);
+        self.discount_pause(now);
         match event {
             Event::Listed(listed) => self.listed(&listed),
             Event::Wanted { node } => self.wanted(&node),
@@ -235,9 +237,11 @@ impl Peers {
             Event::DialFailed { slot } => self.dial_failed(slot, actions),
             Event::Accepted { generation, node, epoch } => self.accepted(generation, node, epoch, actions),
             Event::Closed { generation } => self.closed(generation, actions),
-            Event::Beat { generation, beat } => self.beaten(generation, beat, actions),
+            Event::Beat { generation, beat } => self.heartbeat_received(generation, beat, actions),
             Event::Echo { generation, echo } => self.echoed(now, generation, echo, actions),
-            Event::Table { generation, table, names } => self.told(generation, table, names, actions),
+            Event::Table { generation, table, names } => {
+                self.table_received(generation, table, names, actions)
+            }
             Event::Published { version } => {
                 self.version = version;
                 actions.extend(self.callers.all().map(|generation| Action::SendTable { generation }));
@@ -252,8 +256,9 @@ impl Peers {
     pub fn due(&self) -> Option<Mono> {
         let heartbeat = self.rules.heartbeat;
         let nodes = self.nodes.values().filter_map(|peer| Some(peer.due(peer.conn.as_ref()?, heartbeat)));
-        let places = self.places.values().filter(|place| self.is_dialled(place)).map(|place| place.dial_at);
-        nodes.chain(places).min()
+        let endpoints =
+            self.endpoints.values().filter(|place| self.is_dialled(place)).map(|place| place.dial_at);
+        nodes.chain(endpoints).min()
     }
 
     fn dialled(
@@ -264,8 +269,8 @@ impl Peers {
         actions: &mut Vec<Action>,
     ) {
         let close = |code, why| Action::Close { generation, code, why };
-        let Some(place) = self.places.get_mut(&slot) else {
-            return actions.push(close(&code::SUPERSEDED, "this node is not listed any more"));
+        let Some(place) = self.endpoints.get_mut(&slot) else {
+            return actions.push(close(&code::SUPERSEDED, "this node is no longer listed"));
         };
         (place.dialling, place.failed) = (false, false);
         let address = place.address.clone();
@@ -280,13 +285,14 @@ impl Peers {
                 return actions.push(close(&code::IDENTITY_MISMATCH, "another node is listed here"));
             }
             if epoch < at_least {
-                return actions.push(close(&code::STALE_EPOCH, "a later start of this node is listed"));
+                return actions.push(close(&code::STALE_EPOCH, "a newer epoch of this node is listed"));
             }
         }
         place.found = Some(node.clone());
         let peer = self.nodes.entry(node.clone()).or_default();
         if epoch < peer.epoch {
-            return actions.push(close(&code::STALE_EPOCH, "a later start of this node was here"));
+            return actions
+                .push(close(&code::STALE_EPOCH, "a newer epoch of this node has already connected"));
         }
         if let Some(conn) = &peer.conn
             && conn.slot != slot
@@ -300,7 +306,7 @@ impl Peers {
         let peer = self.nodes.entry(node.clone()).or_default();
         if let Some(old) = peer.conn.take() {
             let (generation, code) = (old.generation, &code::SUPERSEDED);
-            actions.push(Action::Close { generation, code, why: "a newer connection took this one's place" });
+            actions.push(Action::Close { generation, code, why: "a newer connection replaced this one" });
         }
         peer.adopt(Conn::new(slot, generation, epoch, now));
         peer.enter(&node, State::Online, actions);
@@ -309,7 +315,7 @@ impl Peers {
     }
 
     fn dial_failed(&mut self, slot: Slot, actions: &mut Vec<Action>) {
-        let Some(place) = self.places.get_mut(&slot) else { return };
+        let Some(place) = self.endpoints.get_mut(&slot) else { return };
         place.dialling = false;
         if !std::mem::replace(&mut place.failed, true) {
             actions.push(Action::NotReached { address: place.address.clone() });
@@ -335,22 +341,22 @@ impl Peers {
         let adopted = self.nodes.get(&node).map(|peer| peer.epoch);
         let known = adopted.max(self.callers.epoch(&node)).max(self.listed_epoch(&node));
         if known.is_some_and(|known| epoch < known) {
-            let why = "a later start of this node was here";
+            let why = "a newer epoch of this node has already connected";
             return actions.push(close(generation, &code::STALE_EPOCH, why));
         }
         if let Some(old) = self.callers.insert(node, generation, epoch) {
-            actions.push(close(old, &code::SUPERSEDED, "a newer connection took this one's place"));
+            actions.push(close(old, &code::SUPERSEDED, "a newer connection replaced this one"));
         }
         actions.push(Action::SendTable { generation });
     }
 
-    fn beaten(&mut self, generation: Generation, beat: Beat, actions: &mut Vec<Action>) {
+    fn heartbeat_received(&mut self, generation: Generation, beat: Heartbeat, actions: &mut Vec<Action>) {
         match self.callers.epoch_of(generation) {
             None => return actions.push(Action::Ignored(Ignored::Connection)),
             Some(epoch) if epoch.0 != beat.epoch => return actions.push(Action::Ignored(Ignored::Epoch)),
             Some(_) => {}
         }
-        let echo = Echo { seq: beat.seq, epoch: self.rules.epoch.0 };
+        let echo = HeartbeatAck { seq: beat.seq, epoch: self.rules.epoch.0 };
         actions.push(Action::Echo { generation, echo });
         if beat.known != self.version {
             actions.push(Action::SendTable { generation });
@@ -365,7 +371,7 @@ impl Peers {
         its_own.then_some((node, peer))
     }
 
-    fn echoed(&mut self, now: Mono, generation: Generation, echo: Echo, actions: &mut Vec<Action>) {
+    fn echoed(&mut self, now: Mono, generation: Generation, echo: HeartbeatAck, actions: &mut Vec<Action>) {
         let heartbeat = self.rules.heartbeat;
         let Some((node, peer)) = self.owner(generation) else {
             return actions.push(Action::Ignored(Ignored::Connection));
@@ -380,7 +386,7 @@ impl Peers {
         }
     }
 
-    fn told(
+    fn table_received(
         &mut self,
         generation: Generation,
         table: Table,
@@ -393,7 +399,7 @@ impl Peers {
         let node = node.clone();
         if table.epoch != peer.epoch.0 {
             actions.push(Action::Ignored(Ignored::Epoch));
-        } else if table.version <= peer.version && table.epoch == peer.epoch.0 {
+        } else if table.version <= peer.version {
             actions.push(Action::Ignored(Ignored::OldTable));
         } else {
             (peer.version, peer.names) = (table.version, names);
@@ -401,9 +407,9 @@ impl Peers {
         }
     }
 
-    /// Who was stopped for a while heard nobody meanwhile, and that is nobody's silence: while there is a connection,
-    /// something happens at each heartbeat.
-    fn forgive(&mut self, now: Mono) {
+    /// Discounts a pause of this process, which must not make peers look dead. While a connection exists, a
+    /// step happens at every heartbeat, so a longer gap is such a pause.
+    fn discount_pause(&mut self, now: Mono) {
         let gap = now.since(self.stepped);
         self.stepped = now;
         if gap > self.rules.heartbeat.times(2) {
@@ -424,7 +430,7 @@ impl Peers {
                 peer.enter(node, State::Suspect, actions);
             }
             if silent >= heartbeat.times(OFFLINE_BEATS) {
-                let why = "the node does not answer";
+                let why = "the node missed three heartbeats";
                 actions.extend(generation.map(|generation| Action::Close {
                     generation,
                     code: &code::UNAVAILABLE,
@@ -438,18 +444,18 @@ impl Peers {
         }
     }
 
-    /// How `node` is; `None`: nobody knows it.
+    /// Returns the state of `node`, or `None` if it is unknown.
     pub fn node(&self, node: &NodeId) -> Option<State> {
         let removed = || self.removed.contains(node).then_some(State::Removed);
         self.nodes.get(node).map(|peer| peer.state).or_else(removed)
     }
 
-    /// What `node` offers, as its last table said; `None`: nothing was said since it was connected to.
+    /// Returns the services in `node`'s last table, or `None` if no table has arrived on its connection.
     pub fn names(&self, node: &NodeId) -> Option<&Arc<BTreeSet<String>>> {
         self.nodes.get(node).filter(|peer| peer.version != 0).map(|peer| &peer.names)
     }
 
-    /// What always holds between two steps.
+    /// Asserts the invariants.
     pub fn check(&self) {
         for (node, peer) in &self.nodes {
             assert_eq!(
@@ -469,13 +475,10 @@ impl Peers {
                     "{node}'s connection is another's"
                 );
             } else {
-                assert!(
-                    peer.names.is_empty() && peer.version == 0,
-                    "{node} offers something and is not here"
-                );
+                assert!(peer.names.is_empty() && peer.version == 0, "{node} has services but no connection");
             }
         }
-        for place in self.places.values() {
+        for place in self.endpoints.values() {
             assert!(
                 place.is_listed || place.node().is_some_and(|node| self.is_live(node)),
                 "{place:?} is left over"
@@ -490,13 +493,13 @@ impl Peers {
     }
 }
 
-/// Beats on the connection of `peer`.
+/// Sends a heartbeat on the connection of `peer`.
 fn beat(rules: &Rules, now: Mono, peer: &mut Peer, actions: &mut Vec<Action>) {
     let known = peer.version;
     if let Some(conn) = &mut peer.conn {
         let seq = conn.beat(now, rules.heartbeat);
         peer.stats.beats += 1;
-        let beat = Beat { seq, epoch: rules.epoch.0, known };
+        let beat = Heartbeat { seq, epoch: rules.epoch.0, known };
         actions.push(Action::Beat { generation: conn.generation, beat });
     }
 }

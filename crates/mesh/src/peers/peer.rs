@@ -1,14 +1,14 @@
-//! Core: one node, its connection and what it offers.
+//! Core: one peer, its connection and its services.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use base::{Epoch, Generation, Mono, NodeId, Span};
-use wire::mesh::Echo;
+use wire::mesh::HeartbeatAck;
 
 use super::{Action, Ignored, OFFLINE_BEATS, SUSPECT_BEATS, Slot, State};
 
-/// Beats whose echo is waited for; older ones are given up.
+/// Maximum number of unacknowledged heartbeats that are tracked.
 const BEATS_KEPT: usize = 8;
 
 /// A node.
@@ -18,21 +18,21 @@ pub struct Peer {
     /// The epoch of the last connection to it; [`Epoch::NONE`] before the first.
     pub epoch: Epoch,
     pub conn: Option<Conn>,
-    /// Of its table; 0: none came since it was connected to.
+    /// The version of its table; 0 until one arrives on the current connection.
     pub version: u64,
     pub names: Arc<BTreeSet<String>>,
     pub stats: Stats,
 }
 
-/// What is counted of a node, over all connections to it.
+/// A node's counters over all connections to it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Stats {
     pub connections: u64,
     pub beats: u64,
     pub echoes: u64,
-    /// From the sending of a beat to its echo: the last, and smoothed.
+    /// The heartbeat round-trip time: the last, and smoothed.
     pub rtt: Option<(Span, Span)>,
-    /// When an echo came last.
+    /// The time of the last acknowledgement.
     pub echo_at: Option<Mono>,
 }
 
@@ -42,11 +42,11 @@ pub struct Conn {
     pub slot: Slot,
     pub generation: Generation,
     pub epoch: Epoch,
-    /// When the last beat was sent that was answered; at first, when the connection began.
+    /// The send time of the last acknowledged heartbeat; initially the start of the connection.
     pub answered: Mono,
     pub beat_at: Mono,
     last: u64,
-    /// Beats without an echo so far, and when they were sent.
+    /// Unacknowledged heartbeats and their send times.
     waiting: VecDeque<(u64, Mono)>,
 }
 
@@ -55,7 +55,7 @@ impl Conn {
         Self { slot, generation, epoch, answered: now, beat_at: now, last: 0, waiting: VecDeque::new() }
     }
 
-    /// The number of the next beat, which is sent now.
+    /// Records a heartbeat that is sent now, and returns its number.
     pub fn beat(&mut self, now: Mono, heartbeat: Span) -> u64 {
         self.last += 1;
         self.beat_at = now + heartbeat;
@@ -81,7 +81,7 @@ impl Default for Peer {
 }
 
 impl Peer {
-    /// A connection to it stands: what another one said is forgotten.
+    /// Adopts a new connection and discards the previous one's table.
     pub fn adopt(&mut self, conn: Conn) {
         self.epoch = conn.epoch;
         self.conn = Some(conn);
@@ -105,27 +105,27 @@ impl Peer {
         }
     }
 
-    /// Its connection is over, or given up.
+    /// Marks the connection as ended or abandoned.
     pub fn lose(&mut self, node: &NodeId, actions: &mut Vec<Action>) {
         self.conn = None;
         self.forget();
         self.enter(node, State::Offline, actions);
     }
 
-    /// How long nothing that we sent has been answered. Counted from the sending, so that an echo that is late does not
-    /// make a node look alive for longer than it was.
+    /// Returns the time without an acknowledgement. It counts from the send time, so a late acknowledgement
+    /// cannot extend a node's apparent life.
     pub fn silence(&self, now: Mono) -> Span {
         self.conn.as_ref().map_or(Span::ZERO, |conn| now.since(conn.answered))
     }
 
-    /// When something is to be done about it next.
+    /// Returns the time of its next heartbeat or state change.
     pub fn due(&self, conn: &Conn, heartbeat: Span) -> Mono {
         let beats = if self.state == State::Online { SUSPECT_BEATS } else { OFFLINE_BEATS };
         conn.beat_at.min(conn.answered + heartbeat.times(beats))
     }
 
-    /// An echo came over its connection.
-    pub fn echoed(&mut self, now: Mono, echo: Echo) -> Result<(), Ignored> {
+    /// Handles a heartbeat acknowledgement.
+    pub fn echoed(&mut self, now: Mono, echo: HeartbeatAck) -> Result<(), Ignored> {
         let conn = self.conn.as_mut().ok_or(Ignored::Connection)?;
         if echo.epoch != conn.epoch.0 {
             return Err(Ignored::Epoch);

@@ -1,4 +1,4 @@
-//! Core: what there is to see of the nodes, as values.
+//! Core: status snapshots of the peers.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -7,51 +7,51 @@ use base::{Epoch, Generation, Mono, NodeId, Span};
 
 use super::{Peers, State};
 
-/// A node, to be shown.
+/// The status of one node.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ShownPeer {
     pub node: NodeId,
     pub state: State,
     pub epoch: Epoch,
-    /// Where it is listed; empty when it is not any more.
+    /// Its listed address; empty if it is no longer listed.
     pub address: String,
-    /// The last dial of it came to nothing.
+    /// The last dial failed.
     pub failed: bool,
     /// The connection to it.
     pub generation: Option<Generation>,
     pub connections: u64,
-    /// Beats sent, and those answered.
+    /// Heartbeats sent, and those acknowledged.
     pub beats: u64,
     pub echoes: u64,
-    /// Of the last beat that was answered, and smoothed.
+    /// The round-trip time of the last acknowledged heartbeat, and the smoothed one.
     pub rtt: Option<(Span, Span)>,
-    /// Since an echo came last.
+    /// The time since the last acknowledgement.
     pub echo_age: Option<Span>,
-    /// `None`: it has not said yet.
+    /// Its services; `None` until its table arrives.
     pub names: Option<Arc<BTreeSet<String>>>,
 }
 
-/// An address that nobody has answered from so far, or that is left for a reason.
+/// An address with no known node behind it, or one that is skipped.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ShownPlace {
     pub address: String,
     /// It is this node's own.
     pub ourselves: bool,
-    /// The last dial came to nothing.
+    /// The last dial failed.
     pub failed: bool,
 }
 
 impl Peers {
-    /// The nodes in the order of their ids; then addresses behind which nobody is known.
+    /// Returns the nodes in id order, and the addresses without a known node.
     pub fn show(&self, now: Mono) -> (Vec<ShownPeer>, Vec<ShownPlace>) {
-        let places = self.places.values().filter(|place| place.node().is_none());
-        let place = |place: &super::Place| ShownPlace {
+        let endpoints = self.endpoints.values().filter(|place| place.node().is_none());
+        let place = |place: &super::Endpoint| ShownPlace {
             address: place.address.clone(),
             ourselves: place.ourselves,
             failed: place.failed,
         };
         let nodes = self.nodes.iter().map(|(node, peer)| {
-            let place = self.places.values().find(|place| place.node() == Some(node) && place.is_listed);
+            let place = self.endpoints.values().find(|place| place.node() == Some(node) && place.is_listed);
             ShownPeer {
                 node: node.clone(),
                 state: peer.state,
@@ -67,20 +67,20 @@ impl Peers {
                 names: (peer.version != 0).then(|| peer.names.clone()),
             }
         });
-        (nodes.collect(), places.map(place).collect())
+        (nodes.collect(), endpoints.map(place).collect())
     }
 
-    /// Nodes that were there once and are listed no more.
+    /// Returns the nodes that are no longer listed.
     pub fn removed(&self) -> impl Iterator<Item = &NodeId> {
         self.removed.iter()
     }
 
-    /// Places that should have a connection and whose node is not online.
+    /// Returns the number of addresses that should have a connection but whose node is not online.
     pub fn not_online(&self) -> usize {
         let online = |node: &NodeId| self.nodes.get(node).is_some_and(|peer| peer.state == State::Online);
-        let places = self.places.values().filter(|place| place.is_listed && !place.ourselves);
-        let places = places.filter(|place| !self.rules.lazy || place.wanted);
-        places.filter(|place| !place.node().is_some_and(online)).count()
+        let endpoints = self.endpoints.values().filter(|place| place.is_listed && !place.ourselves);
+        let endpoints = endpoints.filter(|place| !self.rules.lazy || place.wanted);
+        endpoints.filter(|place| !place.node().is_some_and(online)).count()
     }
 
     /// How often `node` was connected to.
@@ -88,7 +88,7 @@ impl Peers {
         self.nodes.get(node).map_or(0, |peer| peer.stats.connections)
     }
 
-    /// Nodes that have a connection to us.
+    /// Returns the number of nodes with an inbound connection.
     pub fn callers(&self) -> usize {
         self.callers.len()
     }

@@ -1,10 +1,10 @@
-//! Scripts: what happens to one node's view, and what it does about it.
+//! Scripted tests of one node's view of its peers.
 
 use expect_test::{Expect, expect};
 
 use super::*;
 
-mod places;
+mod endpoints;
 mod random;
 
 fn id(name: &str) -> NodeId {
@@ -19,7 +19,7 @@ fn rules() -> Rules {
     Rules { node: id("a"), epoch: Epoch(9), heartbeat: Span::secs(1), lazy: false }
 }
 
-/// A view, and what it has done so far.
+/// The core, and a log of its actions.
 pub struct Script {
     pub peers: Peers,
     now: Mono,
@@ -78,7 +78,7 @@ impl Script {
     }
 
     fn echo(&mut self, generation: u64, seq: u64, epoch: u64) {
-        self.step(Event::Echo { generation: Generation(generation), echo: Echo { seq, epoch } });
+        self.step(Event::Echo { generation: Generation(generation), echo: HeartbeatAck { seq, epoch } });
     }
 
     fn table(&mut self, generation: u64, epoch: u64, version: u64, list: &[&str]) {
@@ -116,10 +116,11 @@ fn show(action: &Action) -> String {
     }
 }
 
-/// Never shown online before it was reached, then suspect after two beats and offline after three; back by a handshake.
+/// A node is never online before it was reached, is suspect after two missed heartbeats and offline after
+/// three, and returns by a handshake.
 /// Holds: C-04, C-05, C-06, D24.
 #[test]
-fn silence_makes_suspect_and_then_offline() {
+fn missed_heartbeats_make_suspect_then_offline() {
     let mut script = Script::by_addresses(&["h:1"]);
     assert_eq!(script.peers.node(&id("b")), None);
     script.step(Event::DialFailed { slot: Slot(1) });
@@ -151,10 +152,10 @@ fn silence_makes_suspect_and_then_offline() {
     "#]]);
 }
 
-/// An echo brings a suspect node back; one of another epoch, of another connection or twice does not.
+/// An acknowledgement revives a suspect node, unless it has another epoch or connection, or is a duplicate.
 /// Holds: C-04, C-15, BI-068.
 #[test]
-fn only_an_echo_of_the_adopted_epoch_counts() {
+fn only_an_ack_of_the_adopted_epoch_counts() {
     let mut script = Script::by_addresses(&["h:1"]);
     script.dialled(1, 1, "b", 5);
     script.echo(1, 1, 5);
@@ -175,7 +176,7 @@ fn only_an_echo_of_the_adopted_epoch_counts() {
 
 /// Holds: C-14, C-22, C-38, D25, D27.
 #[test]
-fn a_restart_voids_what_was_known() {
+fn restart_discards_the_old_epochs_services() {
     let mut script = Script::by_addresses(&["h:1"]);
     script.dialled(1, 1, "b", 5);
     script.table(1, 5, 3, &["room"]);
@@ -186,12 +187,12 @@ fn a_restart_voids_what_was_known() {
     assert!(script.offers("b").is_empty());
     script.wait(900);
     script.dialled(1, 2, "b", 6);
-    // What the old start said comes late, or on the wrong connection.
+    // The old epoch's table arrives late, or on the wrong connection.
     script.table(1, 5, 9, &["old"]);
     script.table(2, 5, 9, &["old"]);
     assert!(script.offers("b").is_empty());
     script.table(2, 6, 1, &["new"]);
-    // The old start can't come back.
+    // The old epoch cannot return.
     script.step(Event::Closed { generation: Generation(2) });
     script.wait(1_000);
     script.dialled(1, 3, "b", 5);
@@ -218,7 +219,7 @@ fn a_table_is_replaced_whole_and_never_by_an_older_one() {
     let mut script = Script::by_addresses(&["h:1"]);
     script.table(1, 5, 1, &["early"]);
     script.dialled(1, 1, "b", 5);
-    assert!(script.offers("b").is_empty(), "what came before the hello is nobody's");
+    assert!(script.offers("b").is_empty(), "a table before the hello must be ignored");
     script.table(1, 5, 2, &["x", "y"]);
     script.table(1, 5, 4, &["y", "z"]);
     script.table(1, 5, 3, &["x"]);
@@ -242,12 +243,12 @@ fn a_table_is_replaced_whole_and_never_by_an_older_one() {
 
 /// Holds: C-10, BI-067.
 #[test]
-fn identity_is_what_the_dialled_connection_says() {
+fn identity_comes_from_the_outbound_connection() {
     let mut script = Script::by_directory(&[("b", 5, "h:1"), ("a", 9, "h:0"), ("c", 1, "h:2")]);
     script.dialled(1, 1, "x", 5);
     script.dialled(2, 2, "a", 9);
     assert_eq!(script.peers.node(&id("b")), Some(State::Connecting));
-    // A caller adopts nothing here.
+    // An inbound connection does not make a node online.
     let accepted = |generation, node, epoch| Event::Accepted {
         generation: Generation(generation),
         node: id(node),
@@ -270,7 +271,7 @@ fn identity_is_what_the_dialled_connection_says() {
     "#]]);
 }
 
-/// Newest wins among what others dialled; a late close of the old one takes nothing from the new one.
+/// The newest inbound connection wins, and a late close of the old one leaves it alone.
 /// Holds: Q47.
 #[test]
 fn callers_have_one_connection_each() {
@@ -281,7 +282,7 @@ fn callers_have_one_connection_each() {
         epoch: Epoch(epoch),
     };
     let beat = |generation, epoch, known| {
-        let beat = Beat { seq: 1, epoch, known };
+        let beat = Heartbeat { seq: 1, epoch, known };
         Event::Beat { generation: Generation(generation), beat }
     };
     script.step(beat(1, 5, 0));
@@ -313,14 +314,14 @@ fn callers_have_one_connection_each() {
     assert_eq!(script.peers.callers(), 1);
 }
 
-/// The old connection's close comes after the new one stands.
+/// The old connection's close arrives after the new one is established.
 /// Holds: Q47, D27.
 #[test]
 fn a_late_close_removes_only_itself() {
     let mut script = Script::by_directory(&[("b", 5, "h:1")]);
     script.dialled(1, 1, "b", 5);
     script.wait(1_100);
-    // The directory knows of a later start before the old connection is missed.
+    // The service manager lists a newer epoch before the old connection times out.
     script.list(&[("b", 6, "h:2")]);
     script.dialled(1, 2, "b", 6);
     script.step(Event::Closed { generation: Generation(1) });
@@ -339,7 +340,7 @@ fn a_late_close_removes_only_itself() {
 }
 
 #[test]
-fn a_pause_of_our_own_is_nobodys_silence() {
+fn local_pause_does_not_make_peers_suspect() {
     let mut script = Script::by_addresses(&["h:1"]);
     script.dialled(1, 1, "b", 5);
     script.echo(1, 1, 5);
@@ -347,14 +348,14 @@ fn a_pause_of_our_own_is_nobodys_silence() {
     script.now += Span::secs(60);
     script.step(Event::Tick);
     assert_eq!(script.peers.node(&id("b")), Some(State::Online));
-    // One that really is gone is noticed all the same.
+    // A node that really is gone is still detected.
     script.wait(3_000);
     assert_eq!(script.peers.node(&id("b")), Some(State::Offline));
 }
 
 /// Holds: C-39.
 #[test]
-fn round_trips_are_measured_by_echoes() {
+fn round_trip_time_is_measured_by_acks() {
     let mut script = Script::by_addresses(&["h:1"]);
     script.dialled(1, 1, "b", 5);
     let shown = |script: &Script| script.peers.show(script.now).0.remove(0);

@@ -1,29 +1,28 @@
-//! JSON has texts that readers take differently: an object with one name twice, a number beyond what any type holds, half
-//! of a surrogate pair. Arguments with one of these are refused, wherever in them it stands and whatever reads them, so
-//! that nobody is understood otherwise than meant.
+//! Rejects ambiguous JSON, which parsers read differently: a duplicate key, a number out of range, or half of
+//! a surrogate pair. The whole argument is checked, regardless of the type that reads it.
 
 use std::collections::BTreeSet;
 use std::fmt;
 
 use serde::de::{Deserialize, Deserializer, Error, MapAccess, SeqAccess, Visitor};
 
-/// A JSON text that has one reading.
+/// An unambiguous JSON text.
 struct Plain;
 
-/// Looks through all of `bytes`. Errors: why they have no reading, or more than one.
+/// Checks that all of `bytes` is valid, unambiguous JSON.
 pub fn check(bytes: &[u8]) -> Result<(), serde_json::Error> {
     serde_json::from_slice::<Plain>(bytes).map(|_| ())
 }
 
 impl<'de> Deserialize<'de> for Plain {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_any(Look)
+        deserializer.deserialize_any(Checker)
     }
 }
 
-struct Look;
+struct Checker;
 
-impl<'de> Visitor<'de> for Look {
+impl<'de> Visitor<'de> for Checker {
     type Value = Plain;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

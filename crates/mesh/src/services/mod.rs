@@ -1,5 +1,5 @@
-//! What this node offers: services by name, each a set of methods. Whoever registers one withdraws it by dropping what it
-//! got for it, so that an initialisation that fails half-way withdraws exactly what it had registered.
+//! This node's named services, each a set of methods. Dropping a registration withdraws its service, so an
+//! initialisation that fails half-way withdraws exactly its own.
 
 mod json;
 mod service;
@@ -14,7 +14,7 @@ use wire::mesh::{NAME_BYTES_MAX, NAMES_MAX};
 pub use service::Service;
 pub(crate) use service::{Method, Outcome, read, write};
 
-/// A service was not registered. The programmer's to mend.
+/// The reason a service was not registered.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BadService {
     #[error("a service needs a name of 1 to {NAME_BYTES_MAX} bytes, and {0:?} has {len}", len = .0.len())]
@@ -23,11 +23,11 @@ pub enum BadService {
     Taken(String),
     #[error("service {service:?} has a method {method:?}; names of methods have 1 to {NAME_BYTES_MAX} bytes")]
     Method { service: String, method: String },
-    #[error("this node offers {NAMES_MAX} services, and no more can be registered")]
+    #[error("this node has reached its limit of {NAMES_MAX} services")]
     Full,
 }
 
-/// The services of this node. A clone is the same.
+/// The services of this node. Clones share them.
 #[derive(Clone)]
 pub struct Services(Arc<Shared>);
 
@@ -72,7 +72,8 @@ impl std::fmt::Debug for Registration {
 }
 
 impl Services {
-    /// Offers `service` under `name` until what this answers is dropped. Other nodes see it at once.
+    /// Offers `service` under `name` until the returned registration is dropped. Other nodes see it
+    /// immediately.
     pub fn register(&self, name: &str, service: Service) -> Result<Registration, BadService> {
         if !(1..=NAME_BYTES_MAX).contains(&name.len()) {
             return Err(BadService::Name(name.to_owned()));
@@ -97,7 +98,7 @@ impl Services {
         Ok(Registration { services: self.clone(), name, number })
     }
 
-    /// Shows the version of the list: it grows with each change. Nothing is locked while somebody looks.
+    /// Watches the version of the list, which grows with each change. Watchers hold no lock.
     pub fn changes(&self) -> watch::Receiver<u64> {
         self.0.version.subscribe()
     }
@@ -112,8 +113,8 @@ impl Services {
         self.0.table.lock().services.get(name).map(|(_, service)| service.clone())
     }
 
-    /// Outside of the lock: whoever is woken may register again. The version is read anew, so that of two changes at once
-    /// the later one is shown last.
+    /// Called outside the lock, because a woken task may register again. The version is read again, so that
+    /// the later of two concurrent changes is published last.
     fn wake(&self) {
         self.0.version.send_modify(|shown| *shown = self.0.table.lock().version);
     }
@@ -122,7 +123,7 @@ impl Services {
 impl Drop for Registration {
     fn drop(&mut self) {
         let mut table = self.services.0.table.lock();
-        // Another one of this name is not ours to withdraw.
+        // A later registration of the same name must stay.
         let gone = match table.services.get(&self.name) {
             Some((number, _)) if *number == self.number => table.services.remove(&self.name),
             _ => None,
@@ -134,7 +135,7 @@ impl Drop for Registration {
         if gone.is_some() {
             self.services.wake();
         }
-        // The service itself may hold registrations, so that it goes only now.
+        // The service may itself hold registrations, so it is dropped only after the lock is released.
         drop(gone);
     }
 }

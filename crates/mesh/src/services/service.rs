@@ -13,7 +13,7 @@ use wire::mesh::{Form, NAME_BYTES_MAX};
 
 use crate::error::Failure;
 
-/// What came of a call: the result's bytes, in the form of the arguments.
+/// The outcome of a call: the result in the same encoding as the arguments.
 pub(crate) type Outcome = Result<Bytes, Failure>;
 type Running = Pin<Box<dyn Future<Output = Outcome> + Send>>;
 type Run = dyn Fn(Form, &[u8]) -> Running + Send + Sync;
@@ -41,7 +41,7 @@ pub struct Service {
     methods: BTreeMap<Box<str>, Method>,
 }
 
-/// One method. A clone is the same.
+/// One method. Clones share it.
 #[derive(Clone)]
 pub(crate) struct Method {
     run: Arc<Run>,
@@ -55,8 +55,8 @@ impl Service {
         Self::default()
     }
 
-    /// A method that other nodes call. A later one of the same name takes its place. When its caller gives up or is gone,
-    /// its future is dropped where it waits.
+    /// Adds a method that other nodes can call, replacing one of the same name. Its future is dropped if the
+    /// caller gives up or disconnects.
     pub fn method<Q, R, F, Fut>(self, name: &str, run: F) -> Self
     where
         Q: DeserializeOwned + 'static,
@@ -89,7 +89,7 @@ impl Service {
             match read::<Q>(form, arguments) {
                 Err(why) => {
                     let failure =
-                        Failure::of(&code::DECODE_ERROR, format!("the arguments can't be read: {why}"));
+                        Failure::of(&code::DECODE_ERROR, format!("failed to decode the arguments: {why}"));
                     Box::pin(std::future::ready(Err(failure)))
                 }
                 Ok(arguments) => {
@@ -97,7 +97,7 @@ impl Service {
                     Box::pin(async move {
                         let written = write(form, &running.await?);
                         written.map_err(|why| {
-                            Failure::of(&code::EXCEPTION, format!("the result can't be written: {why}"))
+                            Failure::of(&code::EXCEPTION, format!("failed to encode the result: {why}"))
                         })
                     })
                 }
@@ -124,7 +124,7 @@ impl Method {
     }
 }
 
-/// What is written as `form`.
+/// Encodes a value as `form`.
 pub(crate) fn write<T: Serialize>(form: Form, value: &T) -> Result<Bytes, String> {
     match form {
         Form::MessagePack => {

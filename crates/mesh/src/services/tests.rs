@@ -1,4 +1,4 @@
-//! Registrations and their list.
+//! Tests of service registration and argument encoding.
 
 use super::*;
 use crate::error::Failure;
@@ -31,7 +31,7 @@ fn a_registration_withdraws_itself_and_nothing_else() {
 
 /// Holds: C-21.
 #[test]
-fn names_that_cannot_travel_are_refused() {
+fn invalid_names_are_rejected() {
     let services = Services::default();
     let refused = |name: &str| services.register(name, Service::new()).unwrap_err();
     assert_eq!(refused(""), BadService::Name(String::new()));
@@ -45,10 +45,10 @@ fn names_that_cannot_travel_are_refused() {
     assert!(services.register("one more", Service::new()).is_ok());
 }
 
-/// Whoever hears of a change may register again, and hears of that too: nothing is locked meanwhile.
+/// A task woken by a change may register again and sees that change too, because no lock is held.
 /// Holds: C-20.
 #[tokio::test]
-async fn whoever_is_woken_may_register() {
+async fn woken_watcher_may_register() {
     let services = Services::default();
     let mut changes = services.changes();
     let (again, done) = (services.clone(), tokio::sync::oneshot::channel());
@@ -97,7 +97,7 @@ async fn numbers_of_64_bits_and_fields_by_name_arrive_exactly() {
         let answer = run(&service, Form::Json, "twice", text.as_bytes()).await.unwrap().unwrap();
         assert_eq!(answer, format!("{{\"id\":{id},\"note\":\"\"}}"));
     }
-    // A version that knows one field more, and one that knows it not.
+    // A newer version has one more field and lacks another.
     #[derive(Serialize)]
     struct Later {
         more: u8,
@@ -110,7 +110,7 @@ async fn numbers_of_64_bits_and_fields_by_name_arrive_exactly() {
 /// One documented reading or DECODE_ERROR.
 /// Holds: BI-080.
 #[tokio::test]
-async fn json_with_two_readings_has_none() {
+async fn ambiguous_json_is_rejected() {
     let service = Service::new()
         .operable("big", |big: Big| async move { Ok(big) })
         .operable("float", |x: f64| async move { Ok(x) })
@@ -120,11 +120,11 @@ async fn json_with_two_readings_has_none() {
         .operable("names", |names: BTreeMap<String, u8>| async move { Ok(names) })
         .operable("any", |any: serde_json::Value| async move { Ok(any) });
     let cases: [(&str, &[u8]); 11] = [
-        // Where a reader would take the last one.
+        // A parser would silently take the last duplicate.
         ("names", br#"{"a":1,"b":2,"a":3}"#),
         ("names", br#"{"a":1,"\u0061":3}"#),
         ("any", br#"[{"a":{"b":1,"b":1}}]"#),
-        // Where a reader looks at nothing.
+        // The ambiguity is in a field that the type ignores.
         ("big", br#"{"id":1,"other":{"a":1,"a":2}}"#),
         ("big", br#"{"id":1,"other":[-1e400]}"#),
         ("big", br#"{"id":1,"other":"\udc00"}"#),

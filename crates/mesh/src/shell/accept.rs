@@ -1,4 +1,4 @@
-//! Connections that others dial: bounded while nobody knows who they are, judged by their hello.
+//! Inbound connections: limited while unauthenticated, and validated by their hello.
 
 use std::future::Future;
 use std::io;
@@ -6,9 +6,9 @@ use std::net::SocketAddr;
 use std::rc::Rc;
 use std::time::Duration;
 
+use net::admission::{HandshakeLimit, HandshakeSlot};
 use net::hello::{self, HELLO_TIMEOUT, HelloError};
 use net::io::is_transient;
-use net::strangers::{Place, Strangers};
 use net::tls::HANDSHAKE_TIMEOUT;
 use net::{Peer, Secured};
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -16,57 +16,63 @@ use tokio::task::JoinSet;
 
 use super::state::Shell;
 use super::{Inbound, caller, dial};
-use crate::meters::Meters;
+use crate::meters::Metrics;
 
-/// How long accepting rests when the system has no room for another connection.
+/// Delay after a failed accept.
 const REST: Duration = Duration::from_millis(50);
 
-/// Takes in one connection, or rests when there is none to be had.
+/// Starts serving an accepted connection, or pauses after a failed accept.
 pub(super) async fn take<S, F: Future<Output = ()> + 'static>(
     connections: &mut JoinSet<()>,
-    strangers: &Strangers,
+    handshakes: &HandshakeLimit,
     accepted: io::Result<(S, SocketAddr)>,
-    serve: impl FnOnce(S, SocketAddr, Place) -> F,
+    serve: impl FnOnce(S, SocketAddr, HandshakeSlot) -> F,
 ) {
     match accepted {
-        Ok((stream, addr)) => match strangers.enter(addr.ip()) {
+        Ok((stream, addr)) => match handshakes.enter(addr.ip()) {
             Ok(place) => drop(connections.spawn_local(serve(stream, addr, place))),
-            Err(full) => Meters::refused(full.label()),
+            Err(full) => Metrics::refused(full.label()),
         },
         Err(error) => {
-            Meters::refused("accept");
+            Metrics::refused("accept");
             if !is_transient(&error) {
-                tracing::error!(%error, "accepting fails");
+                tracing::error!(%error, "failed to accept a mesh connection; retrying");
             }
             tokio::time::sleep(REST).await;
         }
     }
 }
 
-/// One connection, to its end.
-pub(super) async fn serve<S, I>(stream: S, addr: SocketAddr, place: Place, shell: Rc<Shell>, inbound: I)
-where
+/// Serves one connection until it ends.
+pub(super) async fn serve<S, I>(
+    stream: S,
+    addr: SocketAddr,
+    place: HandshakeSlot,
+    shell: Rc<Shell>,
+    inbound: I,
+) where
     S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
     I: Inbound,
 {
     let log = place.log();
-    let greeted = tokio::time::timeout(HANDSHAKE_TIMEOUT + HELLO_TIMEOUT, greet(stream, addr, place, &shell));
-    match greeted.await.unwrap_or(Err(HelloError::Timeout)) {
+    let handshaken =
+        tokio::time::timeout(HANDSHAKE_TIMEOUT + HELLO_TIMEOUT, handshake(stream, addr, place, &shell));
+    match handshaken.await.unwrap_or(Err(HelloError::Timeout)) {
         Ok((stream, peer)) => caller::serve(stream, peer, shell, inbound).await,
         Err(error) => {
-            Meters::refused(error.label());
+            Metrics::refused(error.label());
             if let Some(not_logged) = log.turn() {
-                tracing::warn!(%addr, %error, not_logged, "a node was not let into the mesh");
+                tracing::warn!(%addr, %error, not_logged, "rejected a mesh connection");
             }
         }
     }
 }
 
-/// TLS and hello. The place among the strangers is free when it ends.
-async fn greet<S>(
+/// Performs TLS and hello, then frees the handshake slot.
+async fn handshake<S>(
     stream: S,
     addr: SocketAddr,
-    _place: Place,
+    _place: HandshakeSlot,
     shell: &Shell,
 ) -> Result<(Secured<S>, Peer), HelloError>
 where

@@ -1,4 +1,4 @@
-//! A connection that another node dialled: its beats are echoed, its calls run, and what is not the mesh's own goes on.
+//! An inbound connection: acknowledges heartbeats, runs calls, and passes other protocols' frames on.
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -8,13 +8,13 @@ use net::inbox::SCRATCH_BYTES;
 use net::link::{Closed, Handler, Link};
 use net::{Peer, Secured};
 use tokio::io::{AsyncRead, AsyncWrite};
-use wire::mesh::{self, Beat};
+use wire::mesh::{self, Heartbeat};
 use wire::node::Frame;
 
 use super::Inbound;
 use super::dial::{FAREWELL, bad};
 use super::state::Shell;
-use crate::callee::Proxied;
+use crate::callee::InboundCalls;
 use crate::peers::Event;
 
 /// Serves it until it is over.
@@ -27,8 +27,8 @@ where
     let (node, epoch, generation) = (peer.node.clone(), peer.epoch, shell.begin());
     let link = Link::new(peer, generation, write);
     let close = shell.open(&link);
-    let proxied = Proxied::new(shell.hub.clone(), link.clone());
-    // However this ends.
+    let proxied = InboundCalls::new(shell.hub.clone(), link.clone());
+    // Aborts the connection's methods however this task ends.
     let ends = Ends(proxied.clone());
     let other = inbound.open(&link);
     let mut caller = Caller { shell: shell.clone(), generation, proxied, other };
@@ -42,12 +42,12 @@ where
     drop(ends);
     link.calls.close();
     link.outbox.abandon();
-    tracing::debug!(%node, %epoch, %closed, "a connection from a node of the mesh is over");
+    tracing::debug!(%node, %epoch, %closed, "an inbound mesh connection ended");
     shell.closed(generation);
 }
 
-/// Ends what runs for a connection with it.
-struct Ends(Arc<Proxied>);
+/// Aborts a connection's methods when dropped.
+struct Ends(Arc<InboundCalls>);
 
 impl Drop for Ends {
     fn drop(&mut self) {
@@ -58,7 +58,7 @@ impl Drop for Ends {
 struct Caller<H> {
     shell: Rc<Shell>,
     generation: Generation,
-    proxied: Arc<Proxied>,
+    proxied: Arc<InboundCalls>,
     other: H,
 }
 
@@ -66,13 +66,13 @@ impl<H: Handler> Handler for Caller<H> {
     fn frame(&mut self, frame: Frame<'_>) -> Result<(), Closed> {
         match frame.meta.kind {
             mesh::BEAT => {
-                let beat = Beat::decode(frame.head).map_err(bad)?;
+                let beat = Heartbeat::decode(frame.head).map_err(bad)?;
                 self.shell.step(Event::Beat { generation: self.generation, beat });
                 Ok(())
             }
             mesh::CALL | mesh::SEND => self.proxied.frame(frame),
             kind if mesh::KINDS.contains(&kind.0) => {
-                Err(bad(format!("kind {} is not for who was dialled", kind.0)))
+                Err(bad(format!("frame kind {} is not valid on an inbound connection", kind.0)))
             }
             _ => self.other.frame(frame),
         }

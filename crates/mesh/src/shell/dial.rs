@@ -1,4 +1,4 @@
-//! A connection that we dial: calls go out on it, echoes and tables come in.
+//! An outbound connection: sends calls, and receives heartbeat acknowledgements and service tables.
 
 use std::collections::BTreeSet;
 use std::rc::Rc;
@@ -6,32 +6,32 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::Generation;
-use net::hello::{self, HelloError, Ours};
+use net::hello::{self, HelloError, LocalIdentity};
 use net::inbox::SCRATCH_BYTES;
 use net::io::DIAL_TIMEOUT;
 use net::link::{Closed, Handler, Link};
 use net::{NetIo, Peer, Secured};
 use tokio::task::JoinSet;
 use wire::code;
-use wire::mesh::{self, Echo, Table};
+use wire::mesh::{self, HeartbeatAck, Table};
 use wire::node::Frame;
 
 use super::state::Shell;
-use crate::board::Traffic;
-use crate::meters::Meters;
+use crate::meters::Metrics;
 use crate::peers::{Event, Slot};
+use crate::snapshot::Traffic;
 
-/// How long a connection that is to end has for its last words.
+/// Time that a closing connection has to send its goodbye.
 pub(super) const FAREWELL: Duration = Duration::from_millis(50);
 
-/// Dials, and serves what comes of it until it is over.
+/// Dials, and serves the connection until it ends.
 pub(super) async fn connect<N: NetIo>(net: N, shell: Rc<Shell>, slot: Slot, address: String) {
-    let greeted = tokio::time::timeout(DIAL_TIMEOUT, greet(net, &shell, &address)).await;
-    let (stream, peer) = match greeted.unwrap_or(Err(HelloError::Timeout)) {
-        Ok(greeted) => greeted,
+    let handshaken = tokio::time::timeout(DIAL_TIMEOUT, handshake(net, &shell, &address)).await;
+    let (stream, peer) = match handshaken.unwrap_or(Err(HelloError::Timeout)) {
+        Ok(handshaken) => handshaken,
         Err(error) => {
-            Meters::refused(error.label());
-            tracing::debug!(%address, %error, "a node of the mesh can't be reached");
+            Metrics::refused(error.label());
+            tracing::debug!(%address, %error, "failed to dial a mesh node; retrying");
             return shell.step(Event::DialFailed { slot });
         }
     };
@@ -52,11 +52,11 @@ pub(super) async fn connect<N: NetIo>(net: N, shell: Rc<Shell>, slot: Slot, addr
     };
     link.calls.close();
     link.outbox.abandon();
-    tracing::debug!(%node, %epoch, %closed, "a connection to a node of the mesh is over");
+    tracing::debug!(%node, %epoch, %closed, "an outbound mesh connection ended");
     shell.closed(generation);
 }
 
-async fn greet<N: NetIo>(
+async fn handshake<N: NetIo>(
     net: N,
     shell: &Shell,
     address: &str,
@@ -65,10 +65,16 @@ async fn greet<N: NetIo>(
     hello::dial(&net, &env.security, address, &ours(shell), env.role).await
 }
 
-/// How this node introduces itself.
-pub(super) fn ours(shell: &Shell) -> Ours {
+/// Returns this node's identity for the hello.
+pub(super) fn ours(shell: &Shell) -> LocalIdentity {
     let env = &shell.hub.env;
-    Ours { cluster: env.cluster.clone(), node: env.node.clone(), role: env.role, epoch: env.epoch, worker: 0 }
+    LocalIdentity {
+        cluster: env.cluster.clone(),
+        node: env.node.clone(),
+        role: env.role,
+        epoch: env.epoch,
+        worker: 0,
+    }
 }
 
 struct Dialled {
@@ -82,7 +88,7 @@ impl Handler for Dialled {
         let generation = self.generation;
         match frame.meta.kind {
             mesh::ECHO => {
-                let echo = Echo::decode(frame.head).map_err(bad)?;
+                let echo = HeartbeatAck::decode(frame.head).map_err(bad)?;
                 self.shell.step(Event::Echo { generation, echo });
             }
             mesh::TABLE => {
@@ -92,10 +98,10 @@ impl Handler for Dialled {
                     names.insert(name.to_owned());
                 });
                 let skipped = skipped.map_err(|error| refused(&code::LIMIT, error))?;
-                (0..skipped).for_each(|_| Meters::dropped("bad_name"));
+                (0..skipped).for_each(|_| Metrics::dropped("bad_name"));
                 self.shell.step(Event::Table { generation, table, names: Arc::new(names) });
             }
-            kind => return Err(bad(format!("kind {} is not for who dialled to hear", kind.0))),
+            kind => return Err(bad(format!("frame kind {} is not valid on an outbound connection", kind.0))),
         }
         Ok(())
     }

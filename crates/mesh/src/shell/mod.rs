@@ -1,4 +1,5 @@
-//! The shell around [`Peers`]: one thread that listens, dials, beats, and does what the core says.
+//! The I/O shell of [`Peers`]: one thread that listens, dials, sends heartbeats and performs the core's
+//! actions.
 
 mod accept;
 mod caller;
@@ -12,8 +13,8 @@ use std::sync::Arc;
 
 use base::NodeId;
 use net::NetIo;
+use net::admission::HandshakeLimit;
 use net::link::{Closed, Handler, Link};
-use net::strangers::Strangers;
 use node::{Directory, Services};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
@@ -24,13 +25,13 @@ use crate::handle::Hub;
 use crate::peers::{Event, Listed};
 use state::Shell;
 
-/// The name under which the directory lists where meshes listen.
+/// The service name under which mesh addresses are registered.
 pub(crate) const SERVICE: &str = "mesh";
-/// Connections that have not said yet who they are, in all and from one address.
-const STRANGERS_MAX: usize = 256;
-const STRANGERS_PER_ADDRESS_MAX: usize = 64;
+/// Maximum pending handshakes, in total and per address.
+const HANDSHAKES_MAX: usize = 256;
+const HANDSHAKES_PER_ADDRESS_MAX: usize = 64;
 
-/// Frames of kinds that are not the mesh's own, on each connection that another node dialled.
+/// The receiver of other protocols' frames on each inbound connection.
 pub trait Inbound: Clone + Send + 'static {
     /// Handles the frames of one connection, on the mesh's thread.
     type Handler: Handler + 'static;
@@ -38,7 +39,7 @@ pub trait Inbound: Clone + Send + 'static {
     fn open(&self, link: &Link) -> Self::Handler;
 }
 
-/// Refuses such frames.
+/// Rejects such frames.
 impl Inbound for () {
     type Handler = Refuses;
 
@@ -47,7 +48,7 @@ impl Inbound for () {
     }
 }
 
-/// Of a mesh that carries nothing but calls of services.
+/// The handler of a mesh that carries only service calls.
 #[derive(Debug, Clone, Copy)]
 pub struct Refuses;
 
@@ -58,7 +59,7 @@ impl Handler for Refuses {
     }
 }
 
-/// Runs a mesh until it is stopped. `started` hears of its port, or why there is none.
+/// Runs a mesh until it is stopped. `started` receives the running mesh or the listen error.
 pub(crate) async fn run<N: NetIo, I: Inbound>(
     net: N,
     listen: SocketAddr,
@@ -68,7 +69,7 @@ pub(crate) async fn run<N: NetIo, I: Inbound>(
 ) {
     let listener = match net.bind(listen).await {
         Ok(listener) => listener,
-        // Whoever asked may be gone; then nobody is told.
+        // The caller may be gone.
         Err(error) => return drop(started.send(Err(error))),
     };
     let addr = match net.local_addr(&listener) {
@@ -76,7 +77,7 @@ pub(crate) async fn run<N: NetIo, I: Inbound>(
         Err(error) => return drop(started.send(Err(error))),
     };
     let (hub, wants) = hub(addr);
-    // However this ends: whoever waits is not left waiting.
+    // Wakes all waiting callers however this task ends.
     let _stop = hub.stop.clone().drop_guard();
     let directory = hub.env.directory.clone().filter(|_| hub.config.peers.is_empty());
     let listed = directory.as_ref().map(|directory| offer(directory, &hub));
@@ -85,7 +86,7 @@ pub(crate) async fn run<N: NetIo, I: Inbound>(
         let fixed = hub.config.peers.iter().map(|address| Listed { node: None, address: address.clone() });
         shell.step(Event::Listed(fixed.collect()));
     }
-    tracing::info!(%addr, "the mesh listens");
+    tracing::info!(%addr, "the mesh is listening");
     if started.send(Ok(hub.clone())).is_err() {
         hub.stop.cancel();
     }
@@ -97,7 +98,7 @@ pub(crate) async fn run<N: NetIo, I: Inbound>(
     tracing::info!("the mesh has stopped");
 }
 
-/// Says where this node listens, and follows where others do.
+/// Registers this node's address and subscribes to the others'.
 fn offer(directory: &Directory, hub: &Hub) -> watch::Receiver<Arc<Services>> {
     let service = node::Service {
         name: SERVICE.to_owned(),
@@ -130,9 +131,9 @@ async fn work<N: NetIo, I: Inbound>(
     mut listed: Option<watch::Receiver<Arc<Services>>>,
 ) {
     let (hub, mut connections) = (shell.hub.clone(), JoinSet::new());
-    let strangers = Strangers::new(STRANGERS_MAX, STRANGERS_PER_ADDRESS_MAX);
+    let handshakes = HandshakeLimit::new(HANDSHAKES_MAX, HANDSHAKES_PER_ADDRESS_MAX);
     let mut offered = hub.services.changes();
-    // Whoever started the mesh may have registered something before this thread came to look.
+    // A service may have been registered before this thread subscribed.
     offered.mark_changed();
     loop {
         for (slot, address) in shell.take_dials() {
@@ -142,12 +143,12 @@ async fn work<N: NetIo, I: Inbound>(
         tokio::select! {
             biased;
             () = hub.stop.cancelled() => break,
-            // Before what strangers can bring about: nobody is found silent because others knock.
+            // Before accepting, so that a flood of connections cannot make a peer time out.
             () = tokio::time::sleep_until(due) => shell.step(Event::Tick),
-            () = shell.looked_for() => {}
+            () = shell.woken() => {}
             Some(joined) = connections.join_next(), if !connections.is_empty() => {
                 if let Err(error) = joined {
-                    tracing::error!(%error, "a connection's task panicked");
+                    tracing::error!(%error, "a mesh connection task panicked; its connection is closed");
                 }
             }
             Ok(()) = offered.changed() => {
@@ -158,7 +159,7 @@ async fn work<N: NetIo, I: Inbound>(
             Some(node) = wants.recv() => shell.step(Event::Wanted { node }),
             accepted = net.accept(&listener) => {
                 let (shell, inbound) = (shell.clone(), inbound.clone());
-                accept::take(&mut connections, &strangers, accepted, |stream, addr, place| {
+                accept::take(&mut connections, &handshakes, accepted, |stream, addr, place| {
                     accept::serve(stream, addr, place, shell, inbound)
                 }).await;
             }
@@ -169,7 +170,7 @@ async fn work<N: NetIo, I: Inbound>(
     dial::farewell(connections).await;
 }
 
-/// The list, when it is another one.
+/// Waits for a change of the node list and returns it.
 async fn changed(listed: &mut Option<watch::Receiver<Arc<Services>>>) -> Option<Vec<Listed>> {
     let Some(services) = listed else { return std::future::pending().await };
     if services.changed().await.is_err() {

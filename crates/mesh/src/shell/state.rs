@@ -1,4 +1,4 @@
-//! What the thread holds beside the core, and how it does what the core says.
+//! The mesh thread's state outside the core, and the execution of the core's actions.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -13,20 +13,20 @@ use tokio_util::sync::CancellationToken;
 use wire::code;
 use wire::mesh::{self, Table};
 
-use crate::board::{Board, Seen, Traffic};
 use crate::handle::Hub;
-use crate::meters::Meters;
+use crate::meters::Metrics;
 use crate::peers::{Action, Event, Slot, State};
+use crate::snapshot::{PeerView, Snapshot, Traffic};
 
 /// How long the loop sleeps at most.
 const NOTHING_DUE: Span = Span::secs(60);
 
-/// The thread's own.
+/// The state of the mesh thread.
 pub(super) struct Shell {
     pub hub: Arc<Hub>,
     own: RefCell<Own>,
-    /// The loop has to look: there are new dials, or a tick is due earlier.
-    look: Notify,
+    /// Wakes the loop for new dials or an earlier tick.
+    wake: Notify,
     /// Until when the loop sleeps.
     asleep: Cell<Mono>,
 }
@@ -34,11 +34,11 @@ pub(super) struct Shell {
 #[derive(Default)]
 struct Own {
     generations: Generations,
-    /// Connections that are not over.
+    /// The open connections.
     links: BTreeMap<Generation, Open>,
     dials: Vec<(Slot, String)>,
     traffic: BTreeMap<NodeId, Arc<Traffic>>,
-    /// Our table as it was published last.
+    /// This node's last published table.
     version: u64,
     table: Vec<u8>,
 }
@@ -50,7 +50,7 @@ struct Open {
 
 impl Shell {
     pub fn new(hub: Arc<Hub>) -> Self {
-        let shell = Self { hub, own: RefCell::default(), look: Notify::new(), asleep: Cell::new(Mono::ZERO) };
+        let shell = Self { hub, own: RefCell::default(), wake: Notify::new(), asleep: Cell::new(Mono::ZERO) };
         shell.publish();
         shell
     }
@@ -60,7 +60,7 @@ impl Shell {
         self.own.borrow_mut().generations.begin()
     }
 
-    /// A connection stands. The token is cancelled when it is to end.
+    /// Registers an established connection. The token is cancelled when it must end.
     pub fn open(&self, link: &Link) -> CancellationToken {
         let (close, link) = (CancellationToken::new(), Arc::new(link.clone()));
         let open = Open { link: link.clone(), close: close.clone() };
@@ -79,10 +79,10 @@ impl Shell {
         self.own.borrow_mut().traffic.entry(node.clone()).or_default().clone()
     }
 
-    /// What happened goes to the core, and what it says is done.
+    /// Steps the core and performs its actions.
     pub fn step(&self, event: Event) {
         let mut actions = Vec::new();
-        let places = matches!(event, Event::Listed(_) | Event::Wanted { .. });
+        let endpoints = matches!(event, Event::Listed(_) | Event::Wanted { .. });
         {
             let mut peers = self.hub.peers.lock();
             peers.step(self.hub.clock.now(), event, &mut actions);
@@ -90,14 +90,14 @@ impl Shell {
                 peers.check();
             }
             if peers.due().is_some_and(|due| due < self.asleep.get()) {
-                self.look.notify_one();
+                self.wake.notify_one();
             }
         }
         let seen = |action: &Action| {
             matches!(action, Action::Changed { .. } | Action::Offers { .. } | Action::NotReached { .. })
         };
-        if places || actions.iter().any(seen) {
-            // Before anything is closed: who then looks finds what is true by now.
+        if endpoints || actions.iter().any(seen) {
+            // Publish before closing anything, so that a woken caller sees the new state.
             self.show();
         }
         actions.into_iter().for_each(|action| self.perform(action));
@@ -107,12 +107,12 @@ impl Shell {
         match action {
             Action::Dial { slot, address } => {
                 self.own.borrow_mut().dials.push((slot, address));
-                self.look.notify_one();
+                self.wake.notify_one();
             }
             Action::Close { generation, code, why } => {
                 if let Some(open) = self.own.borrow().links.get(&generation) {
                     open.link.goodbye(code, why);
-                    // Nobody waits for what can't come any more.
+                    // Fail the calls whose replies can no longer arrive.
                     open.link.calls.close();
                     open.close.cancel();
                 }
@@ -128,30 +128,30 @@ impl Shell {
                 if let Some(open) = own.links.get(&generation)
                     && open.link.notice(mesh::TABLE, &head, &own.table).is_err()
                 {
-                    // The next beat asks for it again.
-                    Meters::dropped("table");
+                    // The next heartbeat requests it again.
+                    Metrics::dropped("table");
                 }
             }
             Action::Changed { node, from, to } => {
                 if to == State::Online && self.connections(&node) > 1 && from != State::Suspect {
                     self.hub.meters.reconnects.increment(1);
                 }
-                tracing::info!(%node, from = from.as_str(), to = to.as_str(), "a node of the mesh changed its state");
+                tracing::info!(%node, from = from.as_str(), to = to.as_str(), "a mesh node changed state");
             }
             Action::Offers { .. } => {}
             Action::NotReached { address } => {
-                tracing::warn!(%address, "no node answers here so far; it is dialled again and again");
+                tracing::warn!(%address, "failed to reach a mesh node at this address; retrying");
             }
             Action::SameNode { address, node } => {
-                tracing::warn!(%address, %node, "this address is of a node that has a connection already; it is left");
+                tracing::warn!(%address, %node, "this address belongs to an already connected node; skipping it");
             }
             Action::Ourselves { address } => {
-                tracing::info!(%address, "this address is this node's own; it is left")
+                tracing::info!(%address, "this address is this node's own; skipping it")
             }
             Action::OtherNode { address, listed, is } => {
-                tracing::warn!(%address, %listed, %is, "another node answers than the one that is listed");
+                tracing::warn!(%address, %listed, %is, "an unexpected node answered at a listed address; closing the connection");
             }
-            Action::Ignored(why) => Meters::ignored(why),
+            Action::Ignored(why) => Metrics::ignored(why),
         }
     }
 
@@ -163,12 +163,12 @@ impl Shell {
         if let Some(open) = self.own.borrow().links.get(&generation)
             && open.link.notice(kind, head, body).is_err()
         {
-            // A beat that is not sent is one that is not answered.
-            Meters::dropped("beat");
+            // A dropped heartbeat simply goes unacknowledged.
+            Metrics::dropped("beat");
         }
     }
 
-    /// Reads anew what this node offers, and tells everybody.
+    /// Rebuilds this node's service table and sends it to all peers.
     pub fn publish(&self) {
         let (version, names) = self.hub.services.names();
         let mut table = Vec::new();
@@ -181,23 +181,23 @@ impl Shell {
         self.hub.changes.send_modify(|count| *count += 1);
     }
 
-    /// Puts what the core knows where everybody can look.
+    /// Publishes a snapshot of the core's state for other threads.
     fn show(&self) {
-        let (shown, removed, unknown_places) = {
+        let (shown, removed, unknown_endpoints) = {
             let peers = self.hub.peers.lock();
-            let (nodes, places) = peers.show(self.hub.clock.now());
+            let (nodes, endpoints) = peers.show(self.hub.clock.now());
             let removed: Vec<NodeId> = peers.removed().cloned().collect();
             self.hub.meters.not_online.set(peers.not_online() as f64);
             self.hub.meters.callers.set(peers.callers() as f64);
-            (nodes, removed, places.iter().any(|place| !place.ourselves && !place.failed))
+            (nodes, removed, endpoints.iter().any(|place| !place.ourselves && !place.failed))
         };
-        let mut board = Board { unknown_places, ..Board::default() };
+        let mut snapshot = Snapshot { unknown_endpoints, ..Snapshot::default() };
         let mut own = self.own.borrow_mut();
         let Own { links, traffic, .. } = &mut *own;
         traffic.retain(|node, _| shown.iter().any(|peer| peer.node == *node));
         for node in removed {
             let epoch = Epoch::NONE;
-            let seen = Seen {
+            let seen = PeerView {
                 state: State::Removed,
                 epoch,
                 failed: false,
@@ -205,13 +205,13 @@ impl Shell {
                 names: None,
                 traffic: Arc::default(),
             };
-            board.nodes.insert(node, seen);
+            snapshot.nodes.insert(node, seen);
         }
         for peer in shown {
             let link =
                 peer.generation.and_then(|generation| links.get(&generation)).map(|open| open.link.clone());
             let traffic = traffic.entry(peer.node.clone()).or_default().clone();
-            let seen = Seen {
+            let seen = PeerView {
                 state: peer.state,
                 epoch: peer.epoch,
                 failed: peer.failed,
@@ -219,11 +219,11 @@ impl Shell {
                 names: peer.names,
                 traffic,
             };
-            board.nodes.insert(peer.node, seen);
+            snapshot.nodes.insert(peer.node, seen);
         }
-        let online = board.nodes.values().filter(|seen| seen.state == State::Online).count();
+        let online = snapshot.nodes.values().filter(|seen| seen.state == State::Online).count();
         self.hub.meters.online.set(online as f64);
-        self.hub.board.store(Arc::new(board));
+        self.hub.snapshot.store(Arc::new(snapshot));
         drop(own);
         self.hub.changes.send_modify(|count| *count += 1);
     }
@@ -240,23 +240,23 @@ impl Shell {
         std::mem::take(&mut self.own.borrow_mut().dials)
     }
 
-    /// Waits until something happened on a connection that the loop has to look at.
-    pub async fn looked_for(&self) {
-        self.look.notified().await;
+    /// Waits until a connection task wakes the loop.
+    pub async fn woken(&self) {
+        self.wake.notified().await;
     }
 
-    /// Tells everybody that this node stops.
+    /// Notifies all peers that this node is stopping.
     pub fn goodbye(&self) {
         for open in self.own.borrow().links.values() {
-            open.link.goodbye(&code::SHUTTING_DOWN, "this node stops");
+            open.link.goodbye(&code::SHUTTING_DOWN, "this node is stopping");
             open.link.calls.close();
             open.close.cancel();
         }
     }
 
-    /// Nobody is there any more.
+    /// Clears the snapshot and the gauges.
     pub fn end(&self) {
-        self.hub.board.store(Arc::default());
+        self.hub.snapshot.store(Arc::default());
         self.hub.changes.send_modify(|count| *count += 1);
         let meters = &self.hub.meters;
         for gauge in [&meters.online, &meters.not_online, &meters.callers] {

@@ -1,11 +1,11 @@
-//! Calls: whose method it is, what comes back, and when.
+//! Tests of calls: target resolution, results and timing.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use mesh::{Config, Error, Failure, Mesh, Service};
-use node::Home;
+use node::Placement;
 use tokio::time::Instant;
 use wire::code;
 
@@ -21,7 +21,7 @@ async fn two(net: &Net) -> (Mesh, Mesh) {
     (a, b)
 }
 
-/// Errors of a callee come back as they are; ours say which of node, service and method is not there.
+/// A callee's errors come back unchanged, and the mesh's own distinguish a missing node, service and method.
 /// Holds: C-23, C-25, C-28, C-29, BI-070, D104, D108.
 #[tokio::test(start_paused = true)]
 async fn each_cause_keeps_its_own_code() {
@@ -55,10 +55,10 @@ async fn each_cause_keeps_its_own_code() {
             assert_eq!(error.code(), code.number, "{target} {method}: {error}");
             assert!(!error.outcome_unknown(), "{error}");
         }
-        // What the callee can't read.
+        // Arguments that the callee cannot decode.
         let answer: Answer = a.call("b:room", "echo", &7, SECOND).await;
         assert_eq!(answer.unwrap_err().code(), code::DECODE_ERROR.number);
-        // What the caller can't.
+        // A result that the caller cannot decode.
         let answer: Result<u8, Error> = a.call("b:room", "echo", "hi", SECOND).await;
         assert!(matches!(answer, Err(Error::Result(_))), "{answer:?}");
     })
@@ -67,7 +67,7 @@ async fn each_cause_keeps_its_own_code() {
 
 /// Holds: C-02, C-24, C-25.
 #[tokio::test(start_paused = true)]
-async fn a_local_name_wins_and_calls_of_oneself_stay_here() {
+async fn local_name_wins_and_local_calls_stay_local() {
     here(async {
         let net = Net::default();
         let (a, b) = two(&net).await;
@@ -79,7 +79,7 @@ async fn a_local_name_wins_and_calls_of_oneself_stay_here() {
             assert_eq!(a.call(target, "echo", "x", SECOND).await, Ok(expected.to_owned()));
         }
         assert_eq!(a.query("hall"), [id("a")]);
-        assert_eq!(a.services().names().1.len(), 2, "remote names are not among ours");
+        assert_eq!(a.services().names().1.len(), 2, "remote services are not listed as local");
         let panicked: Answer = a.call("hall", "panic", &(), SECOND).await;
         assert_eq!(panicked.unwrap_err().code(), code::EXCEPTION.number);
         assert_eq!(crate::nodes::shown(&a, "b")["messages_out"], "0");
@@ -89,7 +89,7 @@ async fn a_local_name_wins_and_calls_of_oneself_stay_here() {
 
 /// Holds: C-08.
 #[tokio::test(start_paused = true)]
-async fn operators_call_what_is_operable_with_json() {
+async fn operable_methods_take_json() {
     here(async {
         let net = Net::default();
         let (a, b) = two(&net).await;
@@ -117,7 +117,7 @@ fn slow(running: &Arc<AtomicUsize>, ms: u64) -> Service {
         async move {
             running.fetch_add(1, Ordering::SeqCst);
             let _gone = Gone(running);
-            // Sleep: what the method does; the clock is not a real one.
+            // Sleep: the method's work; time is paused.
             tokio::time::sleep(Duration::from_millis(ms)).await;
             Ok(())
         }
@@ -128,7 +128,7 @@ fn slow(running: &Arc<AtomicUsize>, ms: u64) -> Service {
 async fn runs(running: &AtomicUsize, count: usize) {
     let looking = async {
         while running.load(Ordering::SeqCst) != count {
-            // Sleep: the count says nothing when it changes; the clock is not a real one.
+            // Sleep: the counter has no notification; time is paused.
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
     };
@@ -138,7 +138,7 @@ async fn runs(running: &AtomicUsize, count: usize) {
 /// A caller that gives up, or is gone, ends the method where it waits.
 /// Holds: C-32, C-33.
 #[tokio::test(start_paused = true)]
-async fn who_gives_up_cancels_what_runs() {
+async fn abandoned_call_aborts_its_method() {
     here(async {
         let net = Net::default();
         let (a, b) = two(&net).await;
@@ -150,7 +150,7 @@ async fn who_gives_up_cancels_what_runs() {
         assert_eq!(answer, Err(Error::Timeout));
         assert_eq!(started.elapsed().as_millis(), 50);
         runs(&running, 0).await;
-        // It ran to its end for one who waits.
+        // With a waiting caller it runs to completion.
         assert_eq!(a.call("b:slow", "wait", &(), SECOND).await, Ok(()));
         // The caller is dropped.
         let call = a.call::<_, ()>("b:slow", "wait", &(), SECOND);
@@ -169,11 +169,11 @@ async fn who_gives_up_cancels_what_runs() {
 
 /// Holds: C-34, C-33.
 #[tokio::test(start_paused = true)]
-async fn what_runs_for_one_node_is_bounded() {
+async fn concurrent_calls_per_node_are_bounded() {
     here(async {
         let net = Net::default();
         let small = Config { proxied_max: 2, ..config(2, &[1]) };
-        let b = Mesh::start(net.clone(), Home::Here, &small, env("b", 1), ()).await.unwrap();
+        let b = Mesh::start(net.clone(), Placement::Here, &small, env("b", 1), ()).await.unwrap();
         let a = start(&net, "a", 1, 1, &[2]).await;
         let c = start(&net, "c", 1, 3, &[2]).await;
         let running = Arc::new(AtomicUsize::new(0));
@@ -188,7 +188,7 @@ async fn what_runs_for_one_node_is_bounded() {
         let two = [wait(&a), wait(&a)];
         runs(&running, 2).await;
         assert_eq!(wait(&a).await.unwrap().unwrap_err().code(), code::BUSY.number);
-        // Another node has its own room.
+        // Each node has its own limit.
         assert_eq!(wait(&c).await.unwrap(), Ok(()));
         for call in two {
             assert_eq!(call.await.unwrap(), Ok(()));
@@ -233,7 +233,7 @@ async fn equal_numbers_never_cross() {
 
 /// Holds: BI-071.
 #[tokio::test(start_paused = true)]
-async fn times_are_clamped_and_none_is_over_at_once() {
+async fn timeouts_are_clamped_and_zero_expires_at_once() {
     here(async {
         let net = Net::default();
         let (a, b) = two(&net).await;
@@ -253,19 +253,19 @@ async fn times_are_clamped_and_none_is_over_at_once() {
 
 /// Holds: C-37, C-39.
 #[tokio::test(start_paused = true)]
-async fn what_is_sent_happens_once_or_not_at_all() {
+async fn one_way_message_runs_at_most_once() {
     here(async {
         let net = Net::default();
         let (a, b) = two(&net).await;
-        let (told, mut heard) = tokio::sync::mpsc::channel(64);
-        let told = Service::new().method("tell", move |text: String| {
-            let told = told.clone();
+        let (outcome, mut heard) = tokio::sync::mpsc::channel(64);
+        let outcome = Service::new().method("tell", move |text: String| {
+            let outcome = outcome.clone();
             async move {
-                told.send(text).await.map_err(|error| Failure::new(1, error))?;
+                outcome.send(text).await.map_err(|error| Failure::new(1, error))?;
                 Ok(())
             }
         });
-        let _b = b.services().register("ear", told).unwrap();
+        let _b = b.services().register("ear", outcome).unwrap();
         until(&a, |a| !a.query("ear").is_empty()).await;
         a.send("b:ear", "tell", "one").unwrap();
         a.send("b:ear", "tell", &2).unwrap();
@@ -275,7 +275,7 @@ async fn what_is_sent_happens_once_or_not_at_all() {
             ("one".into(), "three".into())
         );
         assert_eq!(a.send("b:nose", "tell", "x").unwrap_err().code(), code::SERVICE_NOT_FOUND.number);
-        assert_eq!(crate::nodes::shown(&a, "b")["messages_out"], "3", "what was not sent is not counted");
+        assert_eq!(crate::nodes::shown(&a, "b")["messages_out"], "3", "an unsent message is not counted");
         b.stop().await;
         until(&a, |a| a.reach(&id("b")).is_err()).await;
         let refused = a.send("b:ear", "tell", "four").unwrap_err();

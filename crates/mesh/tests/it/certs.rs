@@ -1,4 +1,4 @@
-//! Certificates that say which node is which, and those that say something else.
+//! A test CA that issues node certificates.
 
 use net::hello::Role;
 use net::tls::{Material, NODE_NAME, NodeTls, Security};
@@ -14,19 +14,19 @@ impl Authority {
         Self(CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap())
     }
 
-    /// Shows a certificate of this authority's and believes it.
+    /// Presents a certificate of this CA and trusts this CA.
     pub fn security(&self, role: Role, node: &str) -> Security {
-        self.believing(self, "dev", role, node)
+        self.trusting(self, "dev", role, node)
     }
 
-    /// Shows a certificate of this authority's and believes another one.
-    pub fn believing(&self, believed: &Self, cluster: &str, role: Role, node: &str) -> Security {
+    /// Presents a certificate of this CA and trusts another.
+    pub fn trusting(&self, trusted: &Self, cluster: &str, role: Role, node: &str) -> Security {
         let mut params = CertificateParams::new(vec![NODE_NAME.to_owned()]).unwrap();
         let uri = format!("linkstead://{cluster}/{}/{node}", role.as_str());
         params.subject_alt_names.push(SanType::URI(uri.as_str().try_into().unwrap()));
         let key = KeyPair::generate().unwrap();
         let (cert, key) = (params.signed_by(&key, &self.0).unwrap().pem(), key.serialize_pem());
-        let material = Material::node(believed.0.pem().as_bytes(), cert.as_bytes(), key.as_bytes());
+        let material = Material::node(trusted.0.pem().as_bytes(), cert.as_bytes(), key.as_bytes());
         Security::Tls(NodeTls::new(&material.unwrap()).unwrap())
     }
 }

@@ -1,4 +1,4 @@
-//! A mesh whose nodes a directory lists.
+//! A mesh that discovers its nodes through the service manager.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use mesh::{Env, Error, Mesh, State};
 use net::dial::Backoff;
 use net::{NetIo, Security};
 use node::directory::{End, PROTO, session};
-use node::{Directory, Home, Join};
+use node::{Directory, Join, Placement};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use wire::code;
@@ -20,7 +20,7 @@ use crate::net::Net;
 use crate::nodes::{SECOND, at, config, env, here, id, online, room, start, state, until};
 use crate::raw::accept;
 
-/// The directory's side of one node's session.
+/// The service manager's side of one node's session.
 struct Session {
     to: mpsc::Sender<Result<msg::FromDirectory, Infallible>>,
     from: mpsc::Receiver<msg::ToDirectory>,
@@ -61,7 +61,7 @@ impl Session {
         self.from.recv().await.unwrap().kind.unwrap()
     }
 
-    /// What the node says it offers.
+    /// Returns the node's next registration.
     async fn registered(&mut self) -> Vec<msg::Service> {
         loop {
             if let To::Register(register) = self.heard().await {
@@ -84,11 +84,11 @@ impl Session {
     }
 }
 
-/// The directory lists where meshes are and under which epoch; a node that it forgets stays for as long as its connection,
+/// The service manager lists mesh addresses with their epochs. An unlisted node stays while it is connected,
 /// and is removed afterwards.
 /// Holds: C-26, D104.
 #[tokio::test(start_paused = true)]
-async fn nodes_are_found_by_the_directory_and_lost_by_their_connections() {
+async fn nodes_are_discovered_and_removed_once_offline() {
     here(async {
         let net = Net::default();
         let (directory, mut listing) = join("a", 7).await;
@@ -99,7 +99,7 @@ async fn nodes_are_found_by_the_directory_and_lost_by_their_connections() {
             extra: [("server_id".into(), "3".into())].into(),
             ..env("a", 7)
         };
-        let a = Mesh::start(net.clone(), Home::Here, &config(1, &[]), by_directory, ()).await.unwrap();
+        let a = Mesh::start(net.clone(), Placement::Here, &config(1, &[]), by_directory, ()).await.unwrap();
         let offered = listing.registered().await;
         let names: Vec<_> =
             offered.iter().map(|service| (service.name.as_str(), service.address.as_str())).collect();
@@ -112,7 +112,7 @@ async fn nodes_are_found_by_the_directory_and_lost_by_their_connections() {
         assert_eq!((state(&a, "c"), net.dials(at(1))), (Some(State::Connecting), 0));
         let call = async |target: &str| a.call::<_, String>(target, "echo", "x", SECOND).await;
         assert_eq!(call("c:room").await.unwrap_err().code(), code::NODE_OFFLINE.number);
-        // The directory forgets everybody: who is there stays.
+        // The list becomes empty; connected nodes stay.
         listing.list(&[]).await;
         until(&a, |a| state(a, "c") == Some(State::Removed)).await;
         assert_eq!(call("c:room").await.unwrap_err().code(), code::NODE_REMOVED.number);
@@ -126,7 +126,7 @@ async fn nodes_are_found_by_the_directory_and_lost_by_their_connections() {
         let _again = start(&net, "b", 5, 4, &[]).await;
         listing.list(&[("b", 5, 4)]).await;
         online(&a, "b").await;
-        // What it offers goes with it.
+        // A stop withdraws the mesh's registration.
         a.stop().await;
         let left: Vec<_> = listing.registered().await.into_iter().map(|service| service.name).collect();
         assert_eq!(left, ["module/7"]);
@@ -134,16 +134,16 @@ async fn nodes_are_found_by_the_directory_and_lost_by_their_connections() {
     .await;
 }
 
-/// Whoever answers where another node is listed is not taken for it.
+/// A node at another node's listed address is rejected.
 /// Holds: C-38.
 #[tokio::test(start_paused = true)]
-async fn another_node_than_the_listed_one_is_left() {
+async fn unexpected_node_at_a_listed_address_is_rejected() {
     here(async {
         let net = Net::default();
         let (directory, mut listing) = join("a", 7).await;
         let by_directory = Env { directory: Some(directory), ..env("a", 7) };
         let other = net.bind(at(2)).await.unwrap();
-        let a = Mesh::start(net.clone(), Home::Here, &config(1, &[]), by_directory, ()).await.unwrap();
+        let a = Mesh::start(net.clone(), Placement::Here, &config(1, &[]), by_directory, ()).await.unwrap();
         listing.list(&[("b", 4, 2)]).await;
         assert_eq!(accept(&net, &other, "c", 4).await.why().await, code::IDENTITY_MISMATCH.number);
         assert_eq!((state(&a, "b"), state(&a, "c")), (Some(State::Connecting), None));
@@ -151,15 +151,15 @@ async fn another_node_than_the_listed_one_is_left() {
     .await;
 }
 
-/// A later start that is listed elsewhere is connected to before the old one is missed.
+/// A newer epoch at another address is connected before the old connection times out.
 /// Holds: C-14.
 #[tokio::test(start_paused = true)]
-async fn a_later_start_is_taken_before_the_old_one_is_missed() {
+async fn newer_epoch_replaces_a_live_connection() {
     here(async {
         let net = Net::default();
         let (directory, mut listing) = join("a", 7).await;
         let by_directory = Env { directory: Some(directory), ..env("a", 7) };
-        let a = Mesh::start(net.clone(), Home::Here, &config(1, &[]), by_directory, ()).await.unwrap();
+        let a = Mesh::start(net.clone(), Placement::Here, &config(1, &[]), by_directory, ()).await.unwrap();
         let _old = start(&net, "b", 4, 2, &[]).await;
         listing.list(&[("b", 4, 2)]).await;
         online(&a, "b").await;

@@ -1,4 +1,4 @@
-//! What hardly ever happens, and is answered all the same.
+//! Rare cases and their errors.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -18,7 +18,7 @@ const TOO_MUCH: usize = 1 << 26;
 
 /// Holds: C-41, BI-070.
 #[tokio::test(start_paused = true)]
-async fn what_is_too_large_is_refused_on_either_side() {
+async fn oversized_arguments_and_results_are_rejected() {
     here(async {
         let net = Net::default();
         let (a, b) = (start(&net, "a", 1, 1, &[2]).await, start(&net, "b", 1, 2, &[1]).await);
@@ -53,13 +53,13 @@ async fn a_node_sends_to_itself_as_to_others() {
         let _room = a.services().register("room", room("a")).unwrap();
         let waited = a.call::<_, ()>("room", "never", &(), SECOND).await;
         assert_eq!(waited, Err(Error::Timeout));
-        // What logs show of them names what they offer.
+        // The `Debug` output names the services.
         assert!(format!("{mine:?}").contains("mine") && format!("{:?}", a.services()).contains("room"));
     })
     .await;
 }
 
-/// Who only hands on what operators ask sees the same.
+/// The operator interface reaches the same nodes and services.
 ///
 /// Holds: C-41, C-43.
 #[tokio::test(start_paused = true)]
@@ -92,11 +92,11 @@ async fn a_port_that_fails_once_is_listened_to_again() {
     .await;
 }
 
-/// What is said wrongly by who was called ends a call or the connection, and never the node.
+/// A callee's malformed frame ends a call or the connection, never the node.
 ///
 /// Holds: C-40, C-41.
 #[tokio::test(start_paused = true)]
-async fn a_callee_that_answers_nonsense_is_told_apart() {
+async fn malformed_reply_fails_only_the_call() {
     here(async {
         let net = Net::default();
         let listener = net.bind(at(2)).await.unwrap();
@@ -111,7 +111,7 @@ async fn a_callee_that_answers_nonsense_is_told_apart() {
         let (answer, ()) = tokio::join!(a.call::<_, ()>("b:room", "echo", &(), SECOND), answers);
         assert_eq!(answer.unwrap_err().code(), code::BAD_MESSAGE.number);
         b.link.notice(SEND, &[], &[]).unwrap();
-        assert_eq!(b.why().await, code::BAD_MESSAGE.number, "who was dialled does not call");
+        assert_eq!(b.why().await, code::BAD_MESSAGE.number, "the accepting side may not call");
         assert!(format!("{a:?}").contains("Mesh"));
     })
     .await;
@@ -119,7 +119,7 @@ async fn a_callee_that_answers_nonsense_is_told_apart() {
 
 /// Holds: C-41, C-43.
 #[tokio::test(start_paused = true)]
-async fn a_result_that_can_t_be_written_is_the_methods_fault() {
+async fn unencodable_result_is_the_methods_error() {
     here(async {
         let net = Net::default();
         let (a, b) = (start(&net, "a", 1, 1, &[2]).await, start(&net, "b", 1, 2, &[]).await);
@@ -141,7 +141,7 @@ async fn a_result_that_can_t_be_written_is_the_methods_fault() {
 ///
 /// Holds: C-41, C-38.
 #[tokio::test(start_paused = true)]
-async fn a_second_address_of_a_node_is_left() {
+async fn second_address_of_a_node_is_skipped() {
     here(async {
         let net = Net::default();
         let other = net.bind(at(3)).await.unwrap();
@@ -154,7 +154,7 @@ async fn a_second_address_of_a_node_is_left() {
     .await;
 }
 
-/// A frame that is neither a call nor a message one way ends its connection; an answer that nobody waits for does not.
+/// A frame that is neither a call nor a one-way message ends its connection; a stray reply does not.
 ///
 /// Holds: C-40, C-41.
 #[tokio::test(start_paused = true)]
@@ -177,7 +177,7 @@ async fn numbers_are_for_calls_alone() {
     .await;
 }
 
-/// Each way in which a call comes to nothing has its code.
+/// Every call error maps to a code.
 ///
 /// Holds: C-23, C-41.
 #[test]

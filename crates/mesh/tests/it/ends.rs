@@ -1,11 +1,11 @@
-//! How a mesh begins and ends.
+//! Starting and stopping a mesh.
 
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use mesh::{Config, Env, Error, Mesh};
 use net::{Security, Tcp};
-use node::Home;
+use node::Placement;
 use wire::code;
 
 use crate::net::Net;
@@ -17,13 +17,13 @@ async fn threaded(name: &str, peers: Vec<SocketAddr>) -> Mesh {
     let peers = peers.iter().map(ToString::to_string).collect();
     let config = Config { peers, ..config(net::port::reserve().unwrap().port(), &[]) };
     let env = Env { security: Security::Insecure, ..env(name, 1) };
-    Mesh::start(Tcp, Home::Threads, &config, env, ()).await.unwrap()
+    Mesh::start(Tcp, Placement::Threads, &config, env, ()).await.unwrap()
 }
 
-/// Whoever waits is woken within 100 ms, tasks and threads; nothing of it runs afterwards, and stopping again is fine.
+/// A stop wakes waiting tasks and threads within 100 ms, leaves nothing running, and is idempotent.
 /// Holds: C-13, C-36.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_stop_wakes_everybody() {
+async fn stop_wakes_every_waiting_caller() {
     let b = threaded("b", vec![]).await;
     let a = threaded("a", vec![b.addr()]).await;
     let (_here, _there) = (
@@ -48,7 +48,7 @@ async fn a_stop_wakes_everybody() {
         let never = mesh.call::<_, ()>("b:room", "never", &(), Duration::from_secs(60)).await;
         (never, Instant::now())
     });
-    // Sleep: all of them wait by then; real threads say nothing of it.
+    // Sleep: all callers are waiting by then; real threads give no signal for that.
     tokio::time::sleep(Duration::from_millis(300)).await;
     let stopped = Instant::now();
     a.stop().await;
@@ -69,11 +69,11 @@ async fn a_stop_wakes_everybody() {
     b.stop().await;
 }
 
-/// The thread of a mesh may come to look at what there is to offer only after it was registered.
+/// A service may be registered before the mesh thread subscribes to changes.
 ///
 /// Holds: C-18, C-19.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_is_offered_as_soon_as_a_mesh_starts_is_seen_by_others() {
+async fn service_registered_right_after_start_is_seen() {
     let mut started = Vec::new();
     for _ in 0..200 {
         let b = threaded("b", vec![]).await;
@@ -93,12 +93,12 @@ async fn what_is_offered_as_soon_as_a_mesh_starts_is_seen_by_others() {
 
 /// Holds: C-03.
 #[tokio::test(start_paused = true)]
-async fn what_cannot_work_does_not_start() {
+async fn invalid_settings_prevent_the_start() {
     here(async {
         let net = Net::default();
         let a = start(&net, "a", 1, 1, &[]).await;
         let refused = async |config: Config, env: Env| {
-            let started = Mesh::start(net.clone(), Home::Here, &config, env, ()).await;
+            let started = Mesh::start(net.clone(), Placement::Here, &config, env, ()).await;
             started.err().map(|error| error.to_string()).unwrap_or_default()
         };
         let busy = refused(config(1, &[]), env("b", 1)).await;

@@ -1,9 +1,9 @@
-//! Links: who finds whom, what is seen of whom, and what breaks.
+//! Connections: discovery, status and failures.
 
 use std::time::Duration;
 
 use mesh::{Config, Dial, Error, Mesh, State};
-use node::Home;
+use node::Placement;
 use tokio::time::Instant;
 use wire::code;
 
@@ -25,7 +25,7 @@ async fn nodes_find_each_other_both_ways() {
         assert_eq!(a.reach(&id("b")).unwrap().peer.epoch.0, u64::MAX);
         let of_b = shown(&a, "b");
         assert_eq!((&of_b["epoch"], &of_b["reconnects"]), (&"18446744073709551615".into(), &"0".into()));
-        // Nobody is at the third address, and the first is its own.
+        // The third address has no node, and the first is its own.
         assert_eq!((&a.json()["not_online"], &a.json()["callers"]), (&1.into(), &1.into()));
         assert_eq!(a.json()["never_reached"], serde_json::json!(["127.0.0.1:3"]));
         assert_eq!(net.dials(at(1)), 2, "itself once, and b");
@@ -62,7 +62,8 @@ async fn names_come_and_go_within_a_heartbeat() {
     .await;
 }
 
-/// A node that can't be heard any more: calls that wait fail in three seconds, new ones at once, and all heals.
+/// When a node is cut off, waiting calls fail within three seconds and new ones immediately, and it
+/// reconnects after healing.
 /// Holds: C-06, C-22, C-26, C-27, D24.
 #[tokio::test(start_paused = true)]
 async fn a_node_cut_off_is_noticed_and_comes_back() {
@@ -99,7 +100,7 @@ async fn a_node_cut_off_is_noticed_and_comes_back() {
 
 /// Holds: C-14, C-38, D25, D27.
 #[tokio::test(start_paused = true)]
-async fn a_restart_on_the_same_port_is_another_start() {
+async fn restart_on_the_same_port_has_a_new_epoch() {
     here(async {
         let net = Net::default();
         let (a, b) = (start(&net, "a", 1, 1, &[2]).await, start(&net, "b", 4, 2, &[1]).await);
@@ -117,7 +118,7 @@ async fn a_restart_on_the_same_port_is_another_start() {
         // The earlier start is refused when it comes again.
         again.stop().await;
         let stale = start(&net, "b", 4, 2, &[1]).await;
-        // Sleep: whoever would let it in has the time to.
+        // Sleep: time for a wrong admission to happen.
         tokio::time::sleep(3 * SECOND).await;
         assert_eq!(state(&a, "b"), Some(State::Offline));
         assert_eq!(a.json()["callers"], 0);
@@ -128,7 +129,7 @@ async fn a_restart_on_the_same_port_is_another_start() {
 
 /// Holds: C-12.
 #[tokio::test(start_paused = true)]
-async fn a_black_hole_holds_up_nobody_else() {
+async fn black_hole_address_delays_no_other() {
     here(async {
         let net = Net::default();
         net.cut(at(3));
@@ -150,18 +151,18 @@ async fn a_black_hole_holds_up_nobody_else() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn lazy_meshes_dial_who_is_called() {
+async fn lazy_mesh_dials_on_the_first_call() {
     here(async {
         let net = Net::default();
         let b = start(&net, "b", 1, 2, &[]).await;
         let _room = b.services().register("room", room("b")).unwrap();
         let lazy = Config { dial: Dial::Lazy, ..config(1, &[2]) };
-        let a = Mesh::start(net.clone(), Home::Here, &lazy, env("a", 1), ()).await.unwrap();
+        let a = Mesh::start(net.clone(), Placement::Here, &lazy, env("a", 1), ()).await.unwrap();
         // Sleep: an eager one would dial meanwhile.
         tokio::time::sleep(3 * SECOND).await;
         assert_eq!((net.dials(at(2)), &a.json()["not_online"]), (0, &0.into()));
         assert_eq!(a.call("b:room", "echo", "x", SECOND).await, Ok("b: x".to_owned()));
-        // Whoever is not there is not waited for for long.
+        // A call to an unknown node does not wait.
         let started = Instant::now();
         let answer: Result<(), Error> = a.call("c:room", "echo", "x", 60 * SECOND).await;
         assert_eq!(answer.unwrap_err().code(), code::NODE_NOT_FOUND.number);

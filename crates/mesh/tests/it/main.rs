@@ -1,5 +1,4 @@
-//! Whole meshes over a network in memory, under a clock that stands still while anybody works; and, where threads matter,
-//! over real sockets.
+//! Whole meshes over an in-memory network with a paused clock, and over real sockets where threads matter.
 #![allow(clippy::unwrap_used, reason = "a test that can't go on fails")]
 
 mod calls;

@@ -1,4 +1,4 @@
-//! A network in memory: places that can be cut off without a word, swallow dials, or break.
+//! An in-memory network whose addresses can be partitioned, swallow dials, or fail.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -24,14 +24,14 @@ struct World {
     listeners: BTreeMap<SocketAddr, mpsc::Sender<(Pipe, SocketAddr)>>,
     /// Dials of these are never answered.
     black: BTreeSet<SocketAddr>,
-    /// Connections by whom they lead to.
+    /// Connections by destination.
     cuts: Vec<(SocketAddr, Arc<AtomicBool>)>,
     dials: BTreeMap<SocketAddr, u64>,
     /// Ports at which the next wait for a connection fails.
     failing: BTreeSet<SocketAddr>,
 }
 
-/// One end of a connection. Once it is cut nothing arrives any more, and nobody is told.
+/// One end of a connection. After a cut nothing arrives, and no error is raised.
 pub struct Pipe {
     io: DuplexStream,
     cut: Arc<AtomicBool>,
@@ -152,7 +152,7 @@ impl AsyncRead for Pipe {
             return Poll::Pending;
         }
         let read = Pin::new(&mut self.io).poll_read(cx, buf);
-        // What was on its way when the line was cut is lost with its end.
+        // Bytes in flight at the cut are lost.
         if self.is_cut() { Poll::Pending } else { read }
     }
 }

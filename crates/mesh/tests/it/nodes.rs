@@ -8,7 +8,7 @@ use base::{Epoch, NodeId};
 use mesh::{Config, Env, Failure, Mesh, Service, State};
 use net::hello::Role;
 use net::{NetIo, Security};
-use node::Home;
+use node::Placement;
 use serde_json::Value;
 use tokio::task::LocalSet;
 
@@ -46,10 +46,10 @@ pub fn config(port: u16, peers: &[u16]) -> Config {
 
 /// A mesh that listens at `port` and knows of the others by their ports.
 pub async fn start<N: NetIo>(net: &N, name: &str, epoch: u64, port: u16, peers: &[u16]) -> Mesh {
-    Mesh::start(net.clone(), Home::Here, &config(port, peers), env(name, epoch), ()).await.unwrap()
+    Mesh::start(net.clone(), Placement::Here, &config(port, peers), env(name, epoch), ()).await.unwrap()
 }
 
-/// Waits until `mesh` sees what it should.
+/// Waits until `seen` holds for `mesh`.
 pub async fn until(mesh: &Mesh, seen: impl Fn(&Mesh) -> bool) {
     let mut changes = mesh.changes();
     let looking = async {
@@ -69,14 +69,14 @@ pub async fn online(mesh: &Mesh, name: &str) {
     until(mesh, |mesh| state(mesh, name) == Some(State::Online)).await;
 }
 
-/// What `mesh` shows of the node `name`.
+/// Returns the status of node `name` in `mesh`.
 pub fn shown(mesh: &Mesh, name: &str) -> Value {
     let json = mesh.json();
     let nodes = json["nodes"].as_array().unwrap();
     nodes.iter().find(|node| node["node"] == name).cloned().unwrap_or_default()
 }
 
-/// Answers with what it is told and by whom, fails as it is told, or never ends.
+/// A service that echoes its argument with the node's name, fails on request, panics, or never returns.
 pub fn room(name: &'static str) -> Service {
     Service::new()
         .operable("echo", move |text: String| async move { Ok(format!("{name}: {text}")) })

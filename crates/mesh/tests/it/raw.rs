@@ -1,4 +1,4 @@
-//! Others that are no mesh: foreign bytes, late answers, lists that are too long, and frames of other conversations.
+//! Hand-written peers: foreign bytes, late replies, oversized lists, and other protocols' frames.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -6,16 +6,16 @@ use std::time::Duration;
 
 use base::Generation;
 use mesh::{Error, Inbound, Mesh};
-use net::hello::{self, Ours, Proof, Role};
+use net::hello::{self, LocalIdentity, Proof, Role};
 use net::link::{self, Closed, Handler, Link};
 use net::{NetIo, Peer};
-use node::Home;
+use node::Placement;
 use parking_lot::Mutex;
 use std::sync::Arc;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::mpsc;
 use wire::code;
-use wire::mesh::{BEAT, Beat, CALL, ECHO, Echo, Form, TABLE, Table, Target};
+use wire::mesh::{BEAT, CALL, ECHO, Form, Heartbeat, HeartbeatAck, TABLE, Table, Target};
 use wire::node::{Frame, Kind, Meta, Owned};
 
 use crate::net::{Listener, Net};
@@ -26,17 +26,23 @@ struct Frames(mpsc::Sender<Owned>);
 
 impl Handler for Frames {
     fn frame(&mut self, frame: Frame<'_>) -> Result<(), Closed> {
-        // A test that looks no more has seen enough.
+        // The test may have stopped reading.
         let _ = self.0.try_send(frame.into());
         Ok(())
     }
 }
 
-pub fn ours(name: &str, epoch: u64) -> Ours {
-    Ours { cluster: "dev".into(), node: id(name), role: Role::Provider, epoch: base::Epoch(epoch), worker: 0 }
+pub fn ours(name: &str, epoch: u64) -> LocalIdentity {
+    LocalIdentity {
+        cluster: "dev".into(),
+        node: id(name),
+        role: Role::Provider,
+        epoch: base::Epoch(epoch),
+        worker: 0,
+    }
 }
 
-/// A connection, what comes over it, and why it ends.
+/// A connection, its received frames, and the reason it ended.
 pub struct Wire {
     pub link: Link,
     frames: mpsc::Receiver<Owned>,
@@ -48,7 +54,7 @@ fn wire(stream: crate::net::Pipe, peer: Peer) -> Wire {
     heard(read, Link::new(peer, Generation(1), write))
 }
 
-/// Listens from now on to who is at the other end of `link`.
+/// Starts receiving on `link`.
 pub fn heard(mut read: tokio::io::ReadHalf<crate::net::Pipe>, link: Link) -> Wire {
     let ((sender, frames), ours) = (mpsc::channel(64), link.clone());
     let closed = tokio::task::spawn_local(async move {
@@ -122,7 +128,7 @@ async fn late_answers_are_dropped_and_counted() {
 /// Foreign bytes, frames out of order and wrong ones close their connection and change nothing.
 /// Holds: C-40, C-09, BI-067, BI-068, BI-069.
 #[tokio::test(start_paused = true)]
-async fn what_is_no_mesh_changes_nothing() {
+async fn invalid_input_closes_only_its_connection() {
     here(async {
         let net = Net::default();
         let a = start(&net, "a", 1, 1, &[]).await;
@@ -130,7 +136,7 @@ async fn what_is_no_mesh_changes_nothing() {
             let mut stream = net.connect(&at(1).to_string()).await.unwrap();
             stream.write_all(bytes).await.unwrap();
             let mut rest = Vec::new();
-            // A stranger is hung up on.
+            // The mesh closes the connection.
             let _ = stream.read_to_end(&mut rest).await;
         }
         for proto in [0, u32::MAX] {
@@ -153,9 +159,9 @@ async fn what_is_no_mesh_changes_nothing() {
                 "our own version is named"
             );
         }
-        // One that says to be us.
+        // A peer that claims this node's id.
         assert_eq!(dial(&net, 1, "a", 9).await.why().await, code::IDENTITY_MISMATCH.number);
-        // Frames that are not for who was dialled, that can't be read, and of kinds that nobody serves.
+        // Frames in the wrong direction, malformed frames, and unknown kinds.
         let frames: [(Kind, &[u8]); 5] =
             [(ECHO, &[0; 16]), (TABLE, &[0; 16]), (BEAT, &[1]), (CALL, &[9]), (Kind(70), &[])];
         for (kind, head) in frames {
@@ -163,12 +169,12 @@ async fn what_is_no_mesh_changes_nothing() {
             b.link.notice(kind, head, &[]).unwrap();
             assert_eq!(b.why().await, code::BAD_MESSAGE.number, "{kind:?}");
         }
-        // A beat of another epoch is passed over, one of its own is echoed.
+        // A heartbeat of another epoch is ignored, and one of the right epoch is acknowledged.
         let mut b = dial(&net, 1, "b", 5).await;
-        b.link.notice(BEAT, &Beat { seq: 1, epoch: 4, known: 1 }.encode(), &[]).unwrap();
-        b.link.notice(BEAT, &Beat { seq: 2, epoch: 5, known: 1 }.encode(), &[]).unwrap();
-        let echo = Echo::decode(&b.next(ECHO).await.head);
-        assert_eq!(echo, Ok(Echo { seq: 2, epoch: 1 }));
+        b.link.notice(BEAT, &Heartbeat { seq: 1, epoch: 4, known: 1 }.encode(), &[]).unwrap();
+        b.link.notice(BEAT, &Heartbeat { seq: 2, epoch: 5, known: 1 }.encode(), &[]).unwrap();
+        let echo = HeartbeatAck::decode(&b.next(ECHO).await.head);
+        assert_eq!(echo, Ok(HeartbeatAck { seq: 2, epoch: 1 }));
         // An earlier start of it is refused, a later one takes its place.
         assert_eq!(dial(&net, 1, "b", 4).await.why().await, code::STALE_EPOCH.number);
         let mut later = dial(&net, 1, "b", 6).await;
@@ -177,7 +183,7 @@ async fn what_is_no_mesh_changes_nothing() {
         assert_eq!(
             (a.nodes(), &a.json()["callers"]),
             (vec![], &1.into()),
-            "nobody was adopted by calling here"
+            "an inbound connection must not add a peer"
         );
     })
     .await;
@@ -195,11 +201,7 @@ async fn lists_that_are_too_long_end_the_connection() {
         let table = |version| Table { epoch: 3, version }.encode();
         b.link.notice(TABLE, &table(1), b"\x00\x01x\x02\xff\xff").unwrap();
         until(&a, |a| a.query("x") == [id("b")]).await;
-        assert_eq!(
-            shown(&a, "b")["services"],
-            serde_json::json!(["x"]),
-            "what can't be a name is passed over"
-        );
+        assert_eq!(shown(&a, "b")["services"], serde_json::json!(["x"]), "invalid names are skipped");
         b.link.notice(TABLE, &table(2), &b"\x01x".repeat(10_001)).unwrap();
         assert_eq!(b.why().await, code::LIMIT.number);
         until(&a, |a| state(a, "b") == Some(mesh::State::Offline)).await;
@@ -208,10 +210,10 @@ async fn lists_that_are_too_long_end_the_connection() {
     .await;
 }
 
-/// A caller that waits for 50 ms and never says that it gave up is answered, and forgotten, 30 s later.
+/// A call with a 50 ms deadline that is never cancelled times out 30 s later.
 /// Holds: C-33.
 #[tokio::test(start_paused = true)]
-async fn what_nobody_cancels_ends_all_the_same() {
+async fn uncancelled_call_times_out_at_the_callee() {
     here(async {
         let net = Net::default();
         let b = start(&net, "b", 1, 2, &[]).await;
@@ -234,26 +236,26 @@ async fn what_nobody_cancels_ends_all_the_same() {
     .await;
 }
 
-/// Another conversation over the same connections.
+/// Another protocol on the same connections.
 #[derive(Clone, Default)]
 struct Other(Arc<Mutex<Vec<String>>>);
 
-struct Talk {
+struct OtherHandler {
     log: Arc<Mutex<Vec<String>>>,
     link: Link,
     batch: Rc<RefCell<Vec<u64>>>,
 }
 
 impl Inbound for Other {
-    type Handler = Talk;
+    type Handler = OtherHandler;
 
-    fn open(&self, link: &Link) -> Talk {
+    fn open(&self, link: &Link) -> OtherHandler {
         self.0.lock().push(format!("open {}", link.peer.node));
-        Talk { log: self.0.clone(), link: link.clone(), batch: Rc::default() }
+        OtherHandler { log: self.0.clone(), link: link.clone(), batch: Rc::default() }
     }
 }
 
-impl Handler for Talk {
+impl Handler for OtherHandler {
     fn frame(&mut self, frame: Frame<'_>) -> Result<(), Closed> {
         self.log.lock().push(format!("frame {}", frame.meta.call));
         self.batch.borrow_mut().push(frame.meta.call);
@@ -279,11 +281,12 @@ impl Handler for Talk {
 }
 
 #[tokio::test(start_paused = true)]
-async fn frames_of_other_conversations_are_passed_on_whole() {
+async fn other_protocols_frames_are_passed_on() {
     here(async {
         let (net, other) = (Net::default(), Other::default());
-        let b =
-            Mesh::start(net.clone(), Home::Here, &config(2, &[]), env("b", 1), other.clone()).await.unwrap();
+        let b = Mesh::start(net.clone(), Placement::Here, &config(2, &[]), env("b", 1), other.clone())
+            .await
+            .unwrap();
         let _room = b.services().register("room", room("b")).unwrap();
         let a = dial(&net, 2, "a", 1).await;
         // One read brings all of them.

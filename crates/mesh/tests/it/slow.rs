@@ -1,4 +1,4 @@
-//! Peers that stop reading: what waits for them is bounded, and they cost nobody else anything.
+//! Peers that stop reading: their queues are bounded, and other peers are unaffected.
 
 use ::net::hello::{self, Proof, Role};
 use ::net::link::Link;
@@ -6,7 +6,7 @@ use ::net::{NetIo, Peer};
 use base::Generation;
 use mesh::{Error, Failure, Service, State};
 use tokio::io::AsyncReadExt;
-use wire::mesh::{BEAT, Beat, CALL, Form, TABLE, Table, Target};
+use wire::mesh::{BEAT, CALL, Form, Heartbeat, TABLE, Table, Target};
 use wire::node::Meta;
 
 use crate::net::{Net, Pipe};
@@ -16,8 +16,8 @@ use crate::raw::{heard, ours};
 /// A quarter of the largest frame.
 const MUCH: usize = 1 << 20;
 
-/// Who is dialled and does not read is refused more once its queue is full, which says that nothing was sent; it is missed
-/// like anybody who is silent, and the next one is called as ever.
+/// Calls to a callee that does not read fail unsent once its queue is full. It then goes offline, and other
+/// nodes stay callable.
 ///
 /// Holds: C-41, C-22.
 #[tokio::test(start_paused = true)]
@@ -31,7 +31,7 @@ async fn a_callee_that_does_not_read_is_busy_and_then_missed() {
         hello::accept(&mut stream, &Proof::Simulated, &ours("b", 3), &[Role::Provider]).await.unwrap();
         online(&a, "b").await;
         let (mut much, mut sent) = (MUCH, 0);
-        // To the last byte, so that not even a beat has room.
+        // Fill the queue to the last byte, so that not even a heartbeat fits.
         while much > 0 {
             match a.send("b:room", "echo", &"x".repeat(much)) {
                 Ok(()) => sent += much,
@@ -40,7 +40,7 @@ async fn a_callee_that_does_not_read_is_busy_and_then_missed() {
                     much /= 2;
                 }
             }
-            assert!(sent < 100 * MUCH, "what waits for a node has no bound");
+            assert!(sent < 100 * MUCH, "the send queue has no limit");
         }
         while a.send("b:r", "e", &()).is_ok() {}
         let called = a.call::<_, ()>("b:room", "echo", "x", SECOND).await;
@@ -58,7 +58,8 @@ async fn dial(net: &Net, port: u16) -> (Pipe, Peer) {
     (stream, peer)
 }
 
-/// Who calls and does not read loses what has no room, and hears of new services as soon as it reads again.
+/// A caller that does not read loses the replies that do not fit, and receives new services once it reads
+/// again.
 ///
 /// Holds: C-41, C-18.
 #[tokio::test(start_paused = true)]
@@ -93,7 +94,7 @@ async fn a_caller_that_does_not_read_loses_answers_and_no_names() {
         }
         assert!((10 * MUCH..20 * MUCH).contains(&answered), "{answered} bytes of 40 MiB came");
         let mut again = heard(read, link);
-        again.link.notice(BEAT, &Beat { seq: 1, epoch: 1, known: 2 }.encode(), &[]).unwrap();
+        again.link.notice(BEAT, &Heartbeat { seq: 1, epoch: 1, known: 2 }.encode(), &[]).unwrap();
         let table = again.next(TABLE).await;
         assert_eq!(Table::decode(&table.head), Ok(Table { epoch: 1, version: 3 }));
         assert!(table.body.windows(4).any(|name| name == b"late"));
@@ -101,12 +102,11 @@ async fn a_caller_that_does_not_read_loses_answers_and_no_names() {
     .await;
 }
 
-/// Who connects and says nothing takes a place, of which there are few; whoever finds none is hung up on, and the others are
-/// let in as soon as there is one.
+/// Idle connections take a few handshake slots. Further ones are closed until a slot is free.
 ///
 /// Holds: C-41, BI-067.
 #[tokio::test(start_paused = true)]
-async fn the_silent_take_few_places() {
+async fn pending_handshakes_are_limited() {
     here(async {
         let net = Net::default();
         let _b = start(&net, "b", 1, 2, &[]).await;

@@ -1,27 +1,27 @@
-//! Meshes that prove to each other who they are, and strangers at either end of a connection.
+//! Mutual TLS in the mesh, with untrusted peers on either side of a connection.
 
 use mesh::{Env, Mesh};
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
-use net::hello::{self, HelloError, Ours, Role};
+use net::hello::{self, HelloError, LocalIdentity, Role};
 use net::tls::Security;
 use net::{NetIo, Peer};
-use node::Home;
+use node::Placement;
 
 use crate::certs::Authority;
 use crate::net::Net;
 use crate::nodes::{SECOND, at, config, env, here, id, online, room, shown, until};
 
-/// A mesh that proves who it is.
+/// Starts a mesh with a certificate.
 async fn proven(net: &Net, security: Security, name: &str, port: u16, peers: &[u16]) -> Mesh {
     let env = Env { security, ..env(name, 1) };
-    Mesh::start(net.clone(), Home::Here, &config(port, peers), env, ()).await.unwrap()
+    Mesh::start(net.clone(), Placement::Here, &config(port, peers), env, ()).await.unwrap()
 }
 
-fn ours(role: Role, name: &str) -> Ours {
-    Ours { cluster: "dev".into(), node: id(name), role, epoch: base::Epoch(9), worker: 0 }
+fn ours(role: Role, name: &str) -> LocalIdentity {
+    LocalIdentity { cluster: "dev".into(), node: id(name), role, epoch: base::Epoch(9), worker: 0 }
 }
 
-/// What `linkstead_mesh_refused_total` counts for a cause.
+/// Returns `linkstead_mesh_refused_total` for a cause.
 fn refused(metrics: &PrometheusHandle, cause: &str) -> u64 {
     let head = format!("linkstead_mesh_refused_total{{cause=\"{cause}\"}} ");
     let text = metrics.render();
@@ -29,18 +29,18 @@ fn refused(metrics: &PrometheusHandle, cause: &str) -> u64 {
     line.map_or(0, |count| count.parse().unwrap())
 }
 
-/// Dials a mesh with a certificate and a hello; the cause that comes of it.
-async fn knock(net: &Net, port: u16, security: &Security, ours: &Ours) -> String {
+/// Dials a mesh with a certificate and a hello, and returns the outcome's label.
+async fn try_connect(net: &Net, port: u16, security: &Security, ours: &LocalIdentity) -> String {
     let dialled = async {
         let addr = at(port).to_string();
         let stream = net.connect(&addr).await?;
         let (mut stream, proof) = security.dial(stream, &addr, 5 * SECOND).await.map_err(HelloError::Tls)?;
         hello::offer(&mut stream, &proof, ours, &[Role::Provider]).await
     };
-    told(dialled.await)
+    outcome(dialled.await)
 }
 
-fn told(met: Result<Peer, HelloError>) -> String {
+fn outcome(met: Result<Peer, HelloError>) -> String {
     match met {
         Ok(_) => "admitted".to_owned(),
         Err(HelloError::RefusedByPeer(refusal)) => wire::Code::find(refusal.code).unwrap().name.to_owned(),
@@ -48,12 +48,12 @@ fn told(met: Result<Peer, HelloError>) -> String {
     }
 }
 
-/// Calls go both ways between nodes whose certificates are of one authority; strangers are refused with the code of what is
-/// wrong with them, are counted under it, and nobody notices.
+/// Nodes of one CA call each other. Untrusted peers are rejected with the matching code and counted under it,
+/// without affecting the others.
 ///
 /// Holds: C-10, C-40, D91, D92, BI-050, BI-051.
 #[tokio::test(start_paused = true)]
-async fn who_is_not_what_he_says_is_let_into_no_mesh() {
+async fn peer_with_a_false_identity_is_rejected() {
     let recorder = PrometheusBuilder::new().build_recorder();
     let metrics = recorder.handle();
     let _measured = metrics::set_default_local_recorder(&recorder);
@@ -74,44 +74,44 @@ async fn who_is_not_what_he_says_is_let_into_no_mesh() {
         both_call().await;
         let before = (a.nodes(), a.json()["callers"].clone());
         let cases = [
-            // Of another authority, whatever it says.
+            // A certificate of another CA.
             (
-                stranger.believing(&authority, "dev", Role::Provider, "c"),
+                stranger.trusting(&authority, "dev", Role::Provider, "c"),
                 ours(Role::Provider, "c"),
                 "unknown_authority",
             ),
-            // Of ours and of another role, which its hello says or denies.
+            // The right CA and the wrong role, which the hello admits or hides.
             (authority.security(Role::Linkd, "c"), ours(Role::Linkd, "c"), "ROLE_VIOLATION"),
             (authority.security(Role::Arbiter, "c"), ours(Role::Provider, "c"), "ROLE_VIOLATION"),
-            // Another node than its hello says: one that is there, and one that is not.
+            // A hello that claims another node, existing or not.
             (authority.security(Role::Provider, "c"), ours(Role::Provider, "b"), "IDENTITY_MISMATCH"),
             (authority.security(Role::Provider, "c"), ours(Role::Provider, "d"), "IDENTITY_MISMATCH"),
             (
-                authority.believing(&authority, "live", Role::Provider, "c"),
+                authority.trusting(&authority, "live", Role::Provider, "c"),
                 ours(Role::Provider, "c"),
                 "IDENTITY_MISMATCH",
             ),
         ];
         for (security, says, cause) in &cases {
             let counted = refused(&metrics, cause);
-            assert_eq!(knock(&net, 1, security, says).await, *cause, "{says:?}");
+            assert_eq!(try_connect(&net, 1, security, says).await, *cause, "{says:?}");
             assert_eq!(refused(&metrics, cause), counted + 1, "{cause} is counted once");
             assert_eq!((a.nodes(), a.json()["callers"].clone()), before, "{says:?} has changed something");
             both_call().await;
         }
-        // One that belongs is let in by the same door.
+        // A valid peer is accepted on the same port.
         let game = authority.security(Role::Provider, "c");
-        assert_eq!(knock(&net, 1, &game, &ours(Role::Provider, "c")).await, "admitted");
+        assert_eq!(try_connect(&net, 1, &game, &ours(Role::Provider, "c")).await, "admitted");
         assert_eq!(shown(&a, "b")["reconnects"], "0");
     })
     .await;
 }
 
-/// Who is dialled has to prove as much as who dials.
+/// The accepting side must authenticate too.
 ///
 /// Holds: C-05, C-10, D91, D92, BI-051.
 #[tokio::test(start_paused = true)]
-async fn who_answers_in_another_ones_place_is_not_taken_for_it() {
+async fn impostor_at_a_dialled_address_is_rejected() {
     let recorder = PrometheusBuilder::new().build_recorder();
     let metrics = recorder.handle();
     let _measured = metrics::set_default_local_recorder(&recorder);
@@ -128,10 +128,10 @@ async fn who_answers_in_another_ones_place_is_not_taken_for_it() {
         for (security, says, cause) in &cases {
             let counted = refused(&metrics, cause);
             let (stream, from) = net.accept(&listener).await.unwrap();
-            // A stranger takes whoever comes; what it is told is the other end's affair.
+            // The impostor accepts any peer; the dialling side must reject it.
             if let Ok((mut stream, _)) = security.accept(stream, from, 5 * SECOND).await {
                 let met = hello::accept(&mut stream, &hello::Proof::Simulated, says, &[Role::Provider]).await;
-                assert_eq!(told(met), "admitted", "{says:?}");
+                assert_eq!(outcome(met), "admitted", "{says:?}");
             }
             until_refused(&metrics, cause, counted + 1).await;
             assert_eq!((a.nodes(), &a.json()["callers"]), (vec![], &0.into()), "{says:?} was adopted");
@@ -144,11 +144,11 @@ async fn who_answers_in_another_ones_place_is_not_taken_for_it() {
     .await;
 }
 
-/// Waits until a refusal is counted: nothing else tells of it.
+/// Waits until a rejection is counted, which is its only visible effect.
 async fn until_refused(metrics: &PrometheusHandle, cause: &str, count: u64) {
     let counted = async {
         while refused(metrics, cause) < count {
-            // Sleep: the counter says nothing when it changes; the clock is not a real one.
+            // Sleep: the counter has no notification; time is paused.
             tokio::time::sleep(SECOND / 100).await;
         }
     };

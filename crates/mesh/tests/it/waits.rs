@@ -1,4 +1,4 @@
-//! Callers between asking and hearing: nobody is resumed before he waits, and everybody after that.
+//! Wake-ups of callers: none before a caller waits, and always one after.
 
 use std::pin::{Pin, pin};
 use std::sync::Arc;
@@ -17,19 +17,19 @@ use crate::nodes::{SECOND, at, here, id, online, room, shown, start, state, unti
 #[derive(Default)]
 struct Wakes {
     count: AtomicUsize,
-    told: Notify,
+    outcome: Notify,
 }
 
 impl Wake for Wakes {
     fn wake(self: Arc<Self>) {
         self.count.fetch_add(1, Ordering::SeqCst);
-        self.told.notify_one();
+        self.outcome.notify_one();
     }
 }
 
 type Answer = Result<String, Error>;
 
-/// Lets a caller begin; what it has heard by then. It was not woken while it began.
+/// Polls a call once and asserts that it was not woken meanwhile.
 fn begin(call: Pin<&mut impl Future<Output = Answer>>, wakes: &Arc<Wakes>) -> Poll<Answer> {
     let waker = wakes.clone().into();
     let polled = call.poll(&mut Context::from_waker(&waker));
@@ -37,14 +37,14 @@ fn begin(call: Pin<&mut impl Future<Output = Answer>>, wakes: &Arc<Wakes>) -> Po
     polled
 }
 
-/// Lets a caller begin, which has to wait; then something happens, which wakes it and ends the call.
+/// Starts a call that must wait, then runs `happens`, which must wake it and end it.
 async fn fails(call: impl Future<Output = Answer>, happens: impl AsyncFnOnce()) -> Error {
     let (mut call, wakes) = (pin!(call), Arc::new(Wakes::default()));
     assert!(begin(call.as_mut(), &wakes).is_pending(), "it ended before it waited");
     happens().await;
     let ended = async {
         loop {
-            wakes.told.notified().await;
+            wakes.outcome.notified().await;
             let waker = wakes.clone().into();
             if let Poll::Ready(answer) = call.as_mut().poll(&mut Context::from_waker(&waker)) {
                 return answer;
@@ -52,14 +52,14 @@ async fn fails(call: impl Future<Output = Answer>, happens: impl AsyncFnOnce()) 
         }
     };
     let answer = tokio::time::timeout(10 * SECOND, ended).await;
-    answer.expect("nobody woke a caller whose call has ended").unwrap_err()
+    answer.expect("the caller was not woken when its call ended").unwrap_err()
 }
 
-/// Nothing is sent by a call that nobody has begun to wait for.
+/// A call sends nothing until it is polled.
 ///
 /// Holds: C-31.
 #[tokio::test(start_paused = true)]
-async fn what_fails_before_it_is_sent_fails_where_it_is_waited_for() {
+async fn unsent_call_fails_on_its_first_poll() {
     here(async {
         let net = Net::default();
         let (a, b) = (start(&net, "a", 1, 1, &[2, 3]).await, start(&net, "b", 1, 2, &[]).await);
@@ -71,7 +71,7 @@ async fn what_fails_before_it_is_sent_fails_where_it_is_waited_for() {
         until(&a, |a| state(a, "c") == Some(mesh::State::Suspect)).await;
         let at_once = |target: &str, method: &str, code: &wire::Code| {
             let call = pin!(a.call(target, method, "x", 60 * SECOND));
-            assert_eq!(shown(&a, "b")["messages_out"], "0", "something was sent that nobody waits for");
+            assert_eq!(shown(&a, "b")["messages_out"], "0", "an unpolled call sent something");
             match begin(call, &Arc::new(Wakes::default())) {
                 Poll::Ready(answer) => assert_eq!(answer.unwrap_err().code(), code.number, "{target}"),
                 Poll::Pending => panic!("{target} {method} waits for nothing"),
@@ -95,7 +95,7 @@ async fn what_fails_before_it_is_sent_fails_where_it_is_waited_for() {
 
 /// Holds: C-31, C-35.
 #[tokio::test(start_paused = true)]
-async fn what_fails_after_it_is_sent_wakes_who_waits() {
+async fn sent_call_wakes_its_caller_when_it_fails() {
     here(async {
         let net = Net::default();
         let a = start(&net, "a", 1, 1, &[2, 3]).await;
@@ -109,7 +109,7 @@ async fn what_fails_after_it_is_sent_wakes_who_waits() {
         };
         let nothing = async || ();
         for target in ["b:room", "room"] {
-            // It can't read what it is told; it panics, which is not what it was asked for; it has no such method.
+            // Undecodable arguments, a panic, and a missing method.
             let failed = fails(call(target, "echo"), nothing).await;
             assert_eq!(failed.code(), code::DECODE_ERROR.number, "{target}: {failed}");
             let failed = fails(call(target, "panic"), nothing).await;

@@ -1,4 +1,4 @@
-//! Any order of any events keeps what a view of others promises.
+//! Property tests: the invariants hold for any order of events.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use proptest::prelude::*;
 
 use super::*;
 
-/// What may come: of two nodes, three slots and six connections.
+/// Arbitrary events for two nodes, three slots and six connections.
 fn events() -> impl Strategy<Value = Event> {
     let node = || (0..3_usize).prop_map(|n| id(["a", "b", "c"][n]));
     let generation = || (1..7_u64).prop_map(Generation);
@@ -30,22 +30,22 @@ fn events() -> impl Strategy<Value = Event> {
             .prop_map(|(generation, node, epoch)| Event::Accepted { generation, node, epoch }),
         2 => generation().prop_map(|generation| Event::Closed { generation }),
         1 => (generation(), 1..4_u64, 0..3_u64).prop_map(|(generation, epoch, known)| {
-            Event::Beat { generation, beat: Beat { seq: 1, epoch, known } }
+            Event::Beat { generation, beat: Heartbeat { seq: 1, epoch, known } }
         }),
         2 => (generation(), 1..9_u64, 1..4_u64)
-            .prop_map(|(generation, seq, epoch)| Event::Echo { generation, echo: Echo { seq, epoch } }),
+            .prop_map(|(generation, seq, epoch)| Event::Echo { generation, echo: HeartbeatAck { seq, epoch } }),
         4 => table,
         1 => Just(Event::Tick),
         1 => node().prop_map(|node| Event::Wanted { node }),
     ]
 }
 
-/// The connections that really stand: what a view may believe in.
+/// The connections that really exist.
 #[derive(Default)]
 struct Truth(BTreeMap<Generation, (NodeId, Epoch)>);
 
 impl Truth {
-    /// False: this can't happen, as a connection's number is used once and what is said needs a connection.
+    /// Returns false for an impossible event: a connection number is used only once.
     fn is_possible(&mut self, used: &mut BTreeSet<Generation>, event: &Event) -> bool {
         match event {
             Event::Dialled { generation, node, epoch, .. } => {
@@ -66,11 +66,11 @@ impl Truth {
 }
 
 proptest! {
-    /// Nobody is online without a connection to them that stands, and what a node offers was said under the epoch that is
-    /// adopted. States follow their order.
+    /// A node is online only with an established connection, its services belong to the adopted epoch, and
+    /// state changes follow their order.
     /// Holds: C-04, C-05, C-10, C-14, C-15, C-21, C-22.
     #[test]
-    fn a_view_believes_in_nothing_that_is_not(steps in prop::collection::vec((events(), 0..1_500_u64), 1..80)) {
+    fn view_matches_the_real_connections(steps in prop::collection::vec((events(), 0..1_500_u64), 1..80)) {
         let (mut script, mut truth, mut used) = (Script::by_addresses(&["h:1"]), Truth::default(), BTreeSet::new());
         for (event, ms) in steps {
             script.wait(ms);

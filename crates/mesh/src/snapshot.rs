@@ -1,4 +1,4 @@
-//! What every thread may look at without a lock: the nodes as they are now, and the connection to each.
+//! A lock-free snapshot of the peers and their connections, readable from every thread.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -10,29 +10,29 @@ use net::link::Link;
 use crate::error::Unreachable;
 use crate::peers::State;
 
-/// One look at everybody.
+/// A snapshot of all peers.
 #[derive(Debug, Default)]
-pub struct Board {
-    pub nodes: BTreeMap<NodeId, Seen>,
-    /// Somewhere nobody has answered so far and no dial has failed, so that a node that is not known may be there.
-    pub unknown_places: bool,
+pub struct Snapshot {
+    pub nodes: BTreeMap<NodeId, PeerView>,
+    /// Some listed address has neither answered nor failed, so an unknown node may be behind it.
+    pub unknown_endpoints: bool,
 }
 
 /// One node.
 #[derive(Debug, Clone)]
-pub struct Seen {
+pub struct PeerView {
     pub state: State,
     pub epoch: Epoch,
-    /// The last dial of it came to nothing.
+    /// The last dial failed.
     pub failed: bool,
-    /// The connection that we dialled, while the node is online or suspect.
+    /// The outbound connection, while the node is online or suspect.
     pub link: Option<Arc<Link>>,
-    /// What it offers; `None`: it has not said since it was connected to.
+    /// Its services; `None` until its table arrives on the current connection.
     pub names: Option<Arc<BTreeSet<String>>>,
     pub traffic: Arc<Traffic>,
 }
 
-/// Messages to and from one node: calls, what is sent one way, answers. Beats and tables are none.
+/// Counts of calls, one-way messages and replies for one node. Heartbeats and tables are not counted.
 #[derive(Debug, Default)]
 pub struct Traffic {
     pub sent: AtomicU64,
@@ -49,9 +49,9 @@ impl Traffic {
     }
 }
 
-impl Board {
-    /// The node, if something can be sent to it now.
-    pub fn reach(&self, node: &NodeId) -> Result<(&Seen, &Arc<Link>), Unreachable> {
+impl Snapshot {
+    /// Returns the node and its connection, if it is reachable now.
+    pub fn reach(&self, node: &NodeId) -> Result<(&PeerView, &Arc<Link>), Unreachable> {
         let seen = self.nodes.get(node).ok_or_else(|| Unreachable::NotFound(node.to_string()))?;
         if let Some(why) = Unreachable::of(node, seen.state) {
             return Err(why);

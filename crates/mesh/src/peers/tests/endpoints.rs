@@ -1,4 +1,4 @@
-//! Scripts about places: which are dialled, when, and what becomes of those that are listed no more.
+//! Scripted tests of addresses: which are dialled, when, and how unlisted ones are removed.
 
 use expect_test::expect;
 
@@ -6,7 +6,7 @@ use super::*;
 
 /// Holds: C-12.
 #[test]
-fn each_place_is_dialled_once_a_heartbeat_and_waits_for_no_other() {
+fn each_address_is_redialled_independently() {
     let mut script = Script::by_addresses(&["black:1", "h:2"]);
     script.step(Event::DialFailed { slot: Slot(2) });
     script.wait(1_000);
@@ -26,7 +26,7 @@ fn each_place_is_dialled_once_a_heartbeat_and_waits_for_no_other() {
 }
 
 #[test]
-fn two_addresses_of_one_node_and_our_own_are_left() {
+fn duplicate_and_own_addresses_are_skipped() {
     let mut script = Script::by_addresses(&["h:1", "h:2", "h:3"]);
     script.dialled(1, 1, "b", 5);
     script.dialled(2, 2, "b", 5);
@@ -55,7 +55,7 @@ fn two_addresses_of_one_node_and_our_own_are_left() {
 /// A list without a node cuts no healthy connection.
 /// Holds: C-26.
 #[test]
-fn who_is_listed_no_more_stays_while_it_is_there() {
+fn unlisted_node_stays_while_connected() {
     let mut script = Script::by_directory(&[("b", 5, "h:1"), ("c", 1, "h:2")]);
     script.dialled(1, 1, "b", 5);
     script.forget();
@@ -85,7 +85,7 @@ fn tombstones_are_bounded() {
     assert_eq!((script.peers.node(&id("n0")), script.peers.node(&id("n1"))), (None, Some(State::Removed)));
 }
 
-/// Who is never called is neither dialled nor unhealthy.
+/// A node that is never called is neither dialled nor unhealthy.
 #[test]
 fn lazy_nodes_are_dialled_when_they_are_wanted() {
     let mut script = Script::new(Rules { lazy: true, ..rules() });
