@@ -1,4 +1,4 @@
-//! `linkstead bot run`: the bots of an example game against a cluster that runs already.
+//! `linkstead bot run`: runs an example game's bots against a running cluster.
 
 use std::path::PathBuf;
 
@@ -9,15 +9,15 @@ use serde::Serialize;
 
 use crate::Failed;
 use crate::game::Game;
-use crate::ticket::{self, Booth};
+use crate::ticket::{self, TicketIssuer};
 
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Play until the time is up and print one summary.
+    /// Run the bots for a fixed time and print a summary.
     Run(Options),
 }
 
-/// How many, how long, where.
+/// Bot options.
 #[derive(Debug, Clone, Args)]
 pub struct Options {
     /// The game that the cluster serves.
@@ -30,19 +30,19 @@ pub struct Options {
     pub bots: u32,
     #[arg(long, default_value_t = 10)]
     pub seconds: u64,
-    /// The same seed makes each bot draw the same numbers.
+    /// Seed for the bots' random choices.
     #[arg(long, default_value_t = 1)]
     pub seed: u64,
-    /// One JSON object.
+    /// Print one JSON object.
     #[arg(long)]
     pub json: bool,
-    /// Log in with tickets that this private key signs.
+    /// Log in with tickets signed by this private key.
     #[arg(long)]
     pub ticket_key: Option<PathBuf>,
     /// The cluster's name, for the tickets.
     #[arg(long, default_value = "linkstead")]
     pub audience: String,
-    /// Connect inside TLS, and believe the authorities in this file; without it everything goes in clear.
+    /// Connect over TLS, trusting the CA certificates in this file. Without it, traffic is unencrypted.
     #[arg(long)]
     pub tls_ca: Option<PathBuf>,
     /// The name that a gateway's certificate must carry.
@@ -51,7 +51,7 @@ pub struct Options {
 }
 
 impl Options {
-    /// What each bot's connection is made with.
+    /// Returns the connection options for each bot.
     fn client(&self) -> Result<client::Options, Failed> {
         let options = client::Options::new(&self.addrs, "bot");
         let Some(path) = &self.tls_ca else { return Ok(options) };
@@ -65,8 +65,9 @@ pub async fn run(command: Command) -> Result<(), Failed> {
     let Command::Run(options) = command;
     let tokens = match &options.ticket_key {
         Some(key) => {
-            let booth = Booth { signer: ticket::read_signer(key)?, audience: options.audience.clone() };
-            Some(booth.tokens())
+            let issuer =
+                TicketIssuer { signer: ticket::read_signer(key)?, audience: options.audience.clone() };
+            Some(issuer.tokens())
         }
         None => None,
     };
@@ -75,7 +76,7 @@ pub async fn run(command: Command) -> Result<(), Failed> {
     report(&summary, None, options.json)
 }
 
-/// Lets the bots play to the end.
+/// Runs the bots to completion.
 pub async fn play(options: &Options, client: client::Options, tokens: Option<Tokens>) -> Summary {
     let plan = Plan {
         bots: options.bots,
@@ -88,7 +89,7 @@ pub async fn play(options: &Options, client: client::Options, tokens: Option<Tok
     options.game.play(plan.ramped_within_a_fifth()).await
 }
 
-/// A summary, and what the game's records say to it.
+/// The bots' summary and the audit of the game's records.
 #[derive(Serialize)]
 struct Report<'a> {
     #[serde(flatten)]
@@ -97,7 +98,7 @@ struct Report<'a> {
     audit: Option<&'a Audit>,
 }
 
-/// Prints the summary; an error when any bot saw something wrong.
+/// Prints the summary. Fails if any bot saw an error.
 pub fn report(summary: &Summary, audit: Option<&Audit>, json: bool) -> Result<(), Failed> {
     if json {
         let report = Report { summary, audit };

@@ -1,4 +1,4 @@
-//! `linkstead call`: a method that a provider offers to operators, with arguments and result in JSON.
+//! `linkstead call`: calls a provider's operable method, with JSON arguments and result.
 
 use std::time::Duration;
 
@@ -7,25 +7,25 @@ use node::admin::{self, CallFailure, Client};
 use serde_json::{Value, json};
 
 use crate::Failed;
-use crate::operate::{Ask, nodes, text, unreachable};
+use crate::operate::{OpsArgs, nodes, text, unreachable};
 
-/// What to call.
+/// Options of `call`.
 #[derive(Debug, Clone, Args)]
 pub struct Call {
-    /// The provider's node id, as `topology` shows it, and the service that it offers.
+    /// The provider's node id, as shown by `topology`, and the service name.
     #[arg(value_name = "NODE:SERVICE", value_parser = target)]
     target: Target,
-    /// A method that is operable.
+    /// The name of an operable method.
     #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
     method: String,
-    /// The arguments, one JSON text.
+    /// The arguments, as one JSON value.
     #[arg(value_name = "JSON", default_value = "null", value_parser = arguments)]
     arguments: String,
-    /// How long the method may take, 1 ms to 5 min.
+    /// Timeout of the call, from 1 ms to 5 min.
     #[arg(long, default_value_t = 5_000, value_parser = clap::value_parser!(u32).range(1..=300_000))]
     timeout_ms: u32,
     #[command(flatten)]
-    ask: Ask,
+    args: OpsArgs,
 }
 
 /// A service of a node.
@@ -35,25 +35,25 @@ struct Target {
     service: String,
 }
 
-/// A node's id has no colon; the name of a service may.
+/// Splits at the first colon: a service name may contain colons, a node id cannot.
 fn target(text: &str) -> Result<Target, String> {
     match text.split_once(':') {
         Some((node, service)) if !node.is_empty() && !service.is_empty() => {
             Ok(Target { node: node.to_owned(), service: service.to_owned() })
         }
-        _ => Err("a node's id and the name of its service, such as game-1:room".to_owned()),
+        _ => Err("expected a node id and a service name, such as game-1:room".to_owned()),
     }
 }
 
-/// They are sent as they were written: reading and writing again could change numbers.
+/// Validates the JSON but keeps its text, since re-encoding could change numbers.
 fn arguments(text: &str) -> Result<String, String> {
     let read = serde_json::from_str::<Value>(text);
     read.map(|_| text.to_owned()).map_err(|error| format!("it is not JSON: {error}"))
 }
 
 /// The ops address of a provider.
-async fn address(ask: &Ask, wanted: &str) -> Result<String, Failed> {
-    let nodes = nodes(ask).await?;
+async fn address(args: &OpsArgs, wanted: &str) -> Result<String, Failed> {
+    let nodes = nodes(args).await?;
     let providers: Vec<_> = nodes.iter().filter(|node| text(node, "role") == "provider").collect();
     let names = || providers.iter().map(|node| text(node, "node")).collect::<Vec<_>>().join(", ");
     let found = providers.iter().find(|node| text(node, "node") == wanted);
@@ -62,9 +62,9 @@ async fn address(ask: &Ask, wanted: &str) -> Result<String, Failed> {
     Ok(text(node, "ops").to_owned())
 }
 
-/// Calls, and prints the result. What the method answers instead is an error, and with `--json` printed too.
+/// Calls the method and prints its result. A failure is returned as an error, and also printed with `--json`.
 pub async fn run(call: &Call) -> Result<(), Failed> {
-    let addr = address(&call.ask, &call.target.node).await?;
+    let addr = address(&call.args, &call.target.node).await?;
     let mut client = Client::connect(&addr).await.map_err(unreachable)?;
     let asked = admin::Call {
         service: call.target.service.clone(),
@@ -73,10 +73,10 @@ pub async fn run(call: &Call) -> Result<(), Failed> {
         timeout: Duration::from_millis(call.timeout_ms.into()),
     };
     match client.call(asked).await.map_err(unreachable)? {
-        Ok(result) if call.ask.json => println!("{{\"result\":{result}}}"),
+        Ok(result) if call.args.json => println!("{{\"result\":{result}}}"),
         Ok(result) => println!("{result}"),
         Err(failure) => {
-            if call.ask.json {
+            if call.args.json {
                 println!("{}", json!({ "code": failure.code, "text": failure.text }));
             }
             return Err(failed(&failure));
@@ -97,7 +97,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_target_is_a_node_and_the_whole_rest() {
+    fn target_splits_at_the_first_colon() {
         let named = |node: &str, service: &str| Target { node: node.into(), service: service.into() };
         assert_eq!(target("game-1:room"), Ok(named("game-1", "room")));
         assert_eq!(target("game-1:room:7"), Ok(named("game-1", "room:7")));

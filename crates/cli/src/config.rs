@@ -1,4 +1,4 @@
-//! The whole configuration, and how a command line names its sources.
+//! The root configuration and the flags that select its sources.
 
 use std::path::PathBuf;
 
@@ -23,16 +23,16 @@ pub struct Config {
     pub provider: linkstead::Config,
 }
 
-/// Where a command takes its configuration from.
+/// The configuration sources given on the command line.
 #[derive(Debug, Clone, Default, Args)]
 pub struct Given {
-    /// A TOML file; may be given more than once, later ones win.
+    /// A TOML file. Can be repeated; later files take precedence.
     #[arg(long)]
     pub config: Vec<PathBuf>,
-    /// The profile to lay over the files; `dev` is built in.
+    /// The profile to apply on top of the files; `dev` is built in.
     #[arg(long)]
     pub profile: Option<String>,
-    /// One setting, such as `linkd.listen=127.0.0.1:7810`; may be given more than once.
+    /// One setting, such as `linkd.listen=127.0.0.1:7810`. Can be repeated.
     #[arg(long, value_name = "KEY=VALUE")]
     pub set: Vec<String>,
 }
@@ -51,7 +51,7 @@ impl Given {
         }
     }
 
-    /// Reads and judges everything; all mistakes come out together.
+    /// Loads and validates the configuration, reporting all errors together.
     pub fn load(&self) -> Result<Loaded<Config>, Failed> {
         let lines = |problems: Vec<Problem>| {
             let lines: Vec<_> = problems.iter().map(Problem::to_string).collect();
@@ -84,7 +84,8 @@ impl Given {
         if problems.is_empty() { Ok(loaded) } else { Err(lines(problems)) }
     }
 
-    /// As [`load`](Self::load), and judges the certificates that it names. With `role`, as that role's start does.
+    /// Like [`load`](Self::load), but also validates the certificates; with `role`, as that role does at
+    /// startup.
     pub fn check(&self, role: Option<Role>) -> Result<(), Failed> {
         let loaded = self.load()?;
         let (node, linkd) = (&loaded.config.node, &loaded.config.linkd);
@@ -110,7 +111,7 @@ impl Given {
     }
 }
 
-/// The id of a node that is given none.
+/// Returns a role's default node id.
 pub fn default_id(role: Role) -> &'static str {
     match role {
         Role::Directory => "service-manager-1",

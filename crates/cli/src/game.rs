@@ -2,14 +2,14 @@
 
 use client::bots::{self, Plan, Summary};
 
-/// Which one.
+/// An example game.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum Game {
     /// Chat rooms.
     Tavern,
-    /// Coins, items and a market, kept in records.
+    /// Coins, items and a market, stored in records.
     Bazaar,
-    /// Everybody's best points, in one list.
+    /// A ranking of each player's best score.
     Leaderboard,
 }
 
@@ -23,7 +23,7 @@ impl Game {
         }
     }
 
-    /// Lets its bots play to the end.
+    /// Runs its bots to completion.
     pub async fn play(self, plan: Plan) -> Summary {
         match self {
             Self::Tavern => bots::run(tavern::bots(), plan).await,

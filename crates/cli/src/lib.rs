@@ -1,7 +1,7 @@
-//! The commands of the `linkstead` binary. Each role is a command, and so is everything an operator asks.
+//! The `linkstead` binary: one subcommand per role, and the operator commands.
 //!
-//! Exit codes: 0 it worked; 1 it failed while running; 2 the command line or the configuration is wrong, nothing was
-//! started; 3 a node could not be reached or refused.
+//! Exit codes: 0 success; 1 runtime failure; 2 invalid command line or configuration, nothing was started; 3
+//! a node was unreachable or refused the request.
 
 mod bench;
 #[cfg(feature = "examples")]
@@ -9,6 +9,7 @@ mod bot;
 mod call;
 pub mod cert;
 pub mod config;
+mod control;
 #[cfg(feature = "examples")]
 mod game;
 mod locks;
@@ -19,7 +20,6 @@ mod raft;
 mod regroup;
 mod role;
 mod slots;
-mod steer;
 mod store;
 mod ticket;
 #[cfg(feature = "examples")]
@@ -38,7 +38,7 @@ pub use role::join;
 #[command(
     name = "linkstead",
     version,
-    about = "A distributed game server framework: gateways, providers, directory."
+    about = "A distributed game server framework: gateways, providers, service manager and global cache."
 )]
 struct Cli {
     #[command(subcommand)]
@@ -50,58 +50,58 @@ enum Command {
     /// Start a whole cluster with the example game in this process.
     #[cfg(feature = "examples")]
     Up(up::Options),
-    /// Run the directory.
+    /// Run a service manager (service registry).
     ServiceManager(Given),
-    /// Run the arbiter of records.
+    /// Run a global cache (distributed lock manager for records).
     GlobalCache(Given),
     /// Run a gateway.
     Linkd(Given),
-    /// Read the configuration and say what is wrong with it.
+    /// Validate the configuration and report every error.
     CheckConfig(Check),
-    /// Print the configuration in effect, secrets masked.
+    /// Print the effective configuration, with secrets masked.
     PrintConfig(Given),
-    /// Make the certificates with which nodes prove who they are.
+    /// Create a certificate authority and node certificates for mutual TLS.
     #[command(subcommand)]
     Cert(cert::Command),
-    /// Ask every node of the cluster how it is.
-    Status(operate::Ask),
-    /// Show which nodes there are and what they offer.
-    Topology(operate::Ask),
-    /// End the sessions of an account, wherever they are.
+    /// Show the status of every node.
+    Status(operate::OpsArgs),
+    /// List the nodes and their services.
+    Topology(operate::OpsArgs),
+    /// Disconnect an account's sessions on all gateways.
     Kick(operate::Kick),
-    /// Close a provider to new players; who is there stays.
-    Drain(steer::Drain),
-    /// Open a provider to new players again.
-    Undrain(steer::Drain),
-    /// Call a method that a provider offers to operators.
+    /// Stop routing new players to a provider. Existing sessions stay.
+    Drain(control::Drain),
+    /// Resume routing new players to a provider.
+    Undrain(control::Drain),
+    /// Call a provider's operable method.
     Call(call::Call),
-    /// Show where an account is logged in, or who holds a record.
-    Lookup(steer::Lookup),
+    /// Find an account's sessions or a record's holders.
+    Lookup(control::Lookup),
     /// Show the records that providers contend for.
     #[command(subcommand)]
     Locks(locks::Command),
-    /// Look at a group of several directories or arbiters, or change it.
+    /// Inspect or change a Raft group of service managers or global caches.
     #[command(subcommand)]
     Raft(raft::Command),
-    /// Look at which records a group of arbiters decides over, or give some to another group.
+    /// Show a global cache group's slots, or migrate them to another group.
     #[command(subcommand)]
     Slots(slots::Command),
     /// Stop a node, or the whole cluster in order.
-    Stop(steer::Stop),
+    Stop(control::Stop),
     /// Run a benchmark and its baseline with `linkstead-bench`.
     #[command(disable_help_flag = true)]
     Bench(bench::Arguments),
-    /// Play with many scripted players.
+    /// Run scripted players against a cluster.
     #[cfg(feature = "examples")]
     #[command(subcommand)]
     Bot(bot::Command),
-    /// Make keys and tickets for logging in.
+    /// Create login tickets and their signing keys.
     #[command(subcommand)]
     Ticket(ticket::Command),
-    /// Check the store of a stopped node, save it to a file, or make one of a file.
+    /// Verify, export or import the store of a stopped node.
     #[command(subcommand)]
     Store(store::Command),
-    /// Divide a leaderboard into another number of groups, while no provider runs.
+    /// Change a leaderboard's number of partitions while all providers are stopped.
     Regroup(regroup::Options),
     /// Print the version.
     Version {
@@ -110,17 +110,18 @@ enum Command {
     },
 }
 
-/// What `check-config` reads.
+/// Options of `check-config`.
 #[derive(Debug, clap::Args)]
 struct Check {
     #[command(flatten)]
     given: Given,
-    /// Judge the certificates as this role's start does: directory, arbiter, linkd, provider.
+    /// Validate the certificates as this role does at startup: service-manager, global-cache, linkd or
+    /// provider.
     #[arg(long, value_parser = cert::role)]
     role: Option<net::hello::Role>,
 }
 
-/// Why a command failed, as far as the exit code tells.
+/// A command's failure, classified by exit code.
 #[derive(Debug, thiserror::Error)]
 pub enum Failed {
     /// Exit code 2.
@@ -149,7 +150,7 @@ pub fn main() -> ExitCode {
     let cli = match Cli::try_parse() {
         Ok(cli) => cli,
         Err(error) => {
-            // Clap prints help and version to standard output and mistakes to standard error.
+            // Clap prints help and version to standard output and errors to standard error.
             let _ = error.print();
             return ExitCode::from(if error.use_stderr() { 2 } else { 0 });
         }
@@ -189,17 +190,17 @@ async fn run_async(command: Command) -> Result<(), Failed> {
         Command::ServiceManager(given) => role::service_manager(&given).await,
         Command::GlobalCache(given) => role::global_cache(&given).await,
         Command::Linkd(given) => role::linkd(&given).await,
-        Command::Status(ask) => operate::status(&ask).await,
-        Command::Topology(ask) => operate::topology(&ask).await,
+        Command::Status(args) => operate::status(&args).await,
+        Command::Topology(args) => operate::topology(&args).await,
         Command::Kick(kick) => operate::kick(&kick).await,
-        Command::Drain(drain) => steer::drain(&drain, true).await,
-        Command::Undrain(drain) => steer::drain(&drain, false).await,
+        Command::Drain(drain) => control::drain(&drain, true).await,
+        Command::Undrain(drain) => control::drain(&drain, false).await,
         Command::Call(call) => call::run(&call).await,
-        Command::Lookup(lookup) => steer::lookup(&lookup).await,
+        Command::Lookup(lookup) => control::lookup(&lookup).await,
         Command::Locks(command) => locks::run(command).await,
         Command::Raft(command) => raft::run(command).await,
         Command::Slots(command) => slots::run(command).await,
-        Command::Stop(stop) => steer::stop(&stop).await,
+        Command::Stop(stop) => control::stop(&stop).await,
         #[cfg(feature = "examples")]
         Command::Bot(command) => bot::run(command).await,
         Command::CheckConfig(_)
@@ -224,5 +225,42 @@ fn version(json: bool) {
         println!("{}", serde_json::json!({ "version": build.version, "profile": build.profile }));
     } else {
         println!("linkstead {} ({})", build.version, build.profile);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use net::hello::Role;
+
+    use super::*;
+
+    fn parse(args: &[&str]) -> Command {
+        Cli::try_parse_from([&["linkstead"], args].concat()).unwrap().command
+    }
+
+    #[cfg(feature = "examples")]
+    #[test]
+    fn up_accepts_new_and_old_flag_names() {
+        for [managers, caches] in [["--service-managers", "--global-caches"], ["--directories", "--arbiters"]]
+        {
+            let Command::Up(up) = parse(&["up", managers, "3", caches, "5"]) else { panic!("not `up`") };
+            assert_eq!((up.service_managers, up.global_caches), (3, 5), "{managers} {caches}");
+        }
+    }
+
+    #[test]
+    fn role_accepts_service_names_and_wire_names() {
+        for (name, role) in [
+            ("service-manager", Role::Directory),
+            ("directory", Role::Directory),
+            ("global-cache", Role::Arbiter),
+            ("arbiter", Role::Arbiter),
+            ("linkd", Role::Linkd),
+        ] {
+            let Command::CheckConfig(check) = parse(&["check-config", "--role", name]) else {
+                panic!("not `check-config`")
+            };
+            assert_eq!(check.role, Some(role), "{name}");
+        }
     }
 }

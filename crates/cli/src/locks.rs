@@ -1,32 +1,32 @@
-//! What operators ask of the arbiter: which records are waited for, and who has one.
+//! Queries to the global cache: contended records and their holders.
 
 use clap::{Args, Subcommand};
 use node::admin::{AdminError, Client};
 use serde_json::Value;
 
 use crate::Failed;
-use crate::operate::{Ask, nodes, text, unreachable};
+use crate::operate::{OpsArgs, nodes, text, unreachable};
 
-/// What to ask about locks.
+/// Subcommands of `locks`.
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Show the records that are waited for most, over the last minute.
+    /// Show the most contended records of the last minute.
     Top(Top),
 }
 
 #[derive(Debug, Args)]
 pub struct Top {
-    /// How many at most.
+    /// Maximum number of records to show.
     #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..=100))]
     count: u32,
     #[command(flatten)]
-    ask: Ask,
+    args: OpsArgs,
 }
 
-/// What else `lookup` looks for.
+/// Subcommands of `lookup`.
 #[derive(Debug, Clone, Subcommand)]
 pub enum Lookup {
-    /// Show who holds a record, and who waits for it.
+    /// Show a record's holders and waiters.
     Record(Record),
 }
 
@@ -34,11 +34,11 @@ pub enum Lookup {
 pub struct Record {
     /// The table's number, as `locks top` shows it.
     table: u32,
-    /// The record's key as `locks top` shows it: text, or 0x and its bytes.
+    /// The record's key as shown by `locks top`: text, or 0x followed by hex bytes.
     #[arg(value_parser = key)]
     key: Key,
     #[command(flatten)]
-    ask: Ask,
+    args: OpsArgs,
 }
 
 /// The bytes of a key.
@@ -53,13 +53,13 @@ fn key(text: &str) -> Result<Key, String> {
         digits.then(|| u8::from_str_radix(pair, 16).ok())?
     };
     let bytes: Option<Vec<u8>> = hex.as_bytes().chunks(2).map(byte).collect();
-    bytes.map(Key).ok_or_else(|| "after 0x come two hexadecimal digits for each byte".to_owned())
+    bytes.map(Key).ok_or_else(|| "expected two hexadecimal digits per byte after 0x".to_owned())
 }
 
-/// The arbiter of the cluster: of several the one that leads.
-async fn arbiter(ask: &Ask) -> Result<(String, Client), Failed> {
-    let nodes = nodes(ask).await?;
-    let mut last = Failed::Unreachable("the directory lists no arbiter of records".to_owned());
+/// Connects to the cluster's global cache, or to its Raft leader.
+async fn arbiter(args: &OpsArgs) -> Result<(String, Client), Failed> {
+    let nodes = nodes(args).await?;
+    let mut last = Failed::Unreachable("the service manager lists no global cache".to_owned());
     for node in nodes.iter().filter(|node| text(node, "role") == "arbiter") {
         let asked = async {
             let mut client = Client::connect(text(node, "ops")).await?;
@@ -71,7 +71,8 @@ async fn arbiter(ask: &Ask) -> Result<(String, Client), Failed> {
                 return Ok((text(node, "node").to_owned(), client));
             }
             Ok(_) => {
-                last = Failed::Unreachable("none of the arbiters leads the others now; try again".to_owned())
+                last =
+                    Failed::Unreachable("the global cache has no leader; retry after the election".to_owned())
             }
             Err(error) => last = unreachable(error),
         }
@@ -81,9 +82,9 @@ async fn arbiter(ask: &Ask) -> Result<(String, Client), Failed> {
 
 pub async fn run(command: Command) -> Result<(), Failed> {
     let Command::Top(top) = command;
-    let (_, mut arbiter) = arbiter(&top.ask).await?;
+    let (_, mut arbiter) = arbiter(&top.args).await?;
     let records = arbiter.locks(top.count).await.map_err(unreachable)?;
-    if top.ask.json {
+    if top.args.json {
         println!("{records}");
         return Ok(());
     }
@@ -96,17 +97,17 @@ pub async fn run(command: Command) -> Result<(), Failed> {
     Ok(())
 }
 
-/// Shows who holds a record.
+/// Prints a record's holders and waiters.
 pub async fn lookup(lookup: &Lookup) -> Result<(), Failed> {
-    let Lookup::Record(Record { table, key, ask }) = lookup;
-    let (node, mut arbiter) = arbiter(ask).await?;
+    let Lookup::Record(Record { table, key, args }) = lookup;
+    let (node, mut arbiter) = arbiter(args).await?;
     let whole = [&table.to_be_bytes()[..], &key.0].concat();
     let record = arbiter.record(whole).await.map_err(unreachable)?;
-    if ask.json {
+    if args.json {
         println!("{record}");
         return Ok(());
     }
-    println!("{}  {}, says {node}", name(&record), state(&record));
+    println!("{}  {}, reported by {node}", name(&record), state(&record));
     for holder in record["holders"].as_array().into_iter().flatten() {
         println!(
             "    {:<20} {:<8} grant {}",
@@ -132,7 +133,7 @@ fn state(record: &Value) -> String {
     let count = |key: &str| record[key].as_u64().unwrap_or_default();
     let first = record["holders"].get(0).map_or("", |holder| text(holder, "node"));
     let held = match (text(record, "mode"), count("holders_count")) {
-        (_, 0) => "held by nobody".to_owned(),
+        (_, 0) => "no holders".to_owned(),
         (mode, 1) => format!("{mode} at {first}"),
         (mode, others) => format!("{mode} at {first} and {} more", others - 1),
     };
@@ -147,7 +148,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_is_read_as_it_is_shown() {
+    fn key_parses_as_text_or_hex() {
         for (text, bytes) in [("role/1", &b"role/1"[..]), ("0x", b""), ("0x00fF", &[0, 255]), ("ab", b"ab")] {
             assert_eq!(key(text), Ok(Key(bytes.to_vec())));
         }

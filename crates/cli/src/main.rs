@@ -1,6 +1,6 @@
 //! The `linkstead` binary.
 
-/// A request at a provider makes and frees a few small objects; this allocator does it in half the instructions.
+/// A provider request allocates and frees a few small objects; mimalloc needs half the instructions for that.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

@@ -1,11 +1,11 @@
-//! What the allocator is told.
+//! Allocator options.
 
 use libmimalloc_sys::{mi_option_set, mi_option_t};
 
 /// `mi_option_purge_delay`, which the crate does not name. `bench connections` shows whether it still means that.
 const PURGE_DELAY: mi_option_t = 15;
-/// A tenth of the wait, in milliseconds, until free memory goes back to the system. The allocator's own is ten seconds,
-/// and it looks only when it is used: after players have left, nothing would come back.
+/// A tenth of the delay, in milliseconds, before free memory is returned to the system. The default delay is
+/// ten seconds and is checked only on allocator use, so nothing would be returned after the players leave.
 const PURGE_DELAY_MS: std::ffi::c_long = 10;
 
 /// Free memory goes back to the system within a tenth of a second.

@@ -1,4 +1,4 @@
-//! What operators ask: every node is found through the directory's ops port and asked itself.
+//! `status`, `topology` and `kick`. Nodes are discovered through an ops port and then queried directly.
 
 use base::{Account, LinkSid};
 use clap::Args;
@@ -7,9 +7,9 @@ use serde_json::{Value, json};
 
 use crate::Failed;
 
-/// Whom to ask.
+/// Options shared by the commands that use an ops port.
 #[derive(Debug, Clone, Args)]
-pub struct Ask {
+pub struct OpsArgs {
     /// The ops address of any node of the cluster.
     #[arg(long, default_value = "127.0.0.1:7700")]
     pub ops: String,
@@ -17,32 +17,35 @@ pub struct Ask {
     pub json: bool,
 }
 
-/// Whom to end.
+/// Options of `kick`.
 #[derive(Debug, Clone, Args)]
 pub struct Kick {
-    /// The account to end.
+    /// The account to disconnect.
     #[arg(required_unless_present = "sid")]
     pub account: Option<String>,
-    /// One session, as a number; linkds number sessions each for itself, so give `--ops` of its linkd.
+    /// A session id. Ids are unique only per linkd, so pass that linkd's `--ops`.
     #[arg(long, conflicts_with = "account")]
     pub sid: Option<u64>,
-    /// What the client is told.
+    /// The message sent to the client.
     #[arg(long, default_value = "")]
     pub text: String,
     #[command(flatten)]
-    pub ask: Ask,
+    pub args: OpsArgs,
 }
 
 pub fn unreachable(error: AdminError) -> Failed {
     Failed::Unreachable(error.to_string())
 }
 
-/// Every node that the directory lists.
-pub async fn nodes(ask: &Ask) -> Result<Vec<Value>, Failed> {
-    let mut client = Client::connect(&ask.ops).await.map_err(unreachable)?;
+/// Returns every node that the service manager lists.
+pub async fn nodes(args: &OpsArgs) -> Result<Vec<Value>, Failed> {
+    let mut client = Client::connect(&args.ops).await.map_err(unreachable)?;
     match client.topology().await.map_err(unreachable)? {
         Value::Array(nodes) => Ok(nodes),
-        other => Err(Failed::Unreachable(format!("the node at {} answers {other} for a topology", ask.ops))),
+        other => Err(Failed::Unreachable(format!(
+            "the node at {} returned an invalid topology: {other}",
+            args.ops
+        ))),
     }
 }
 
@@ -51,13 +54,19 @@ pub fn text<'a>(value: &'a Value, key: &str) -> &'a str {
     value.get(key).and_then(Value::as_str).unwrap_or("")
 }
 
-/// Asks each node for its status. A node that does not answer is shown as that.
-pub async fn status(ask: &Ask) -> Result<(), Failed> {
+/// Returns a node's role for display, under its service name.
+fn role_name(node: &Value) -> &str {
+    let role = text(node, "role");
+    net::hello::Role::parse(role).map_or(role, |role| role.service_name())
+}
+
+/// Prints each node's status, or its error if it does not respond.
+pub async fn status(args: &OpsArgs) -> Result<(), Failed> {
     let mut all = serde_json::Map::new();
-    let mut own = Client::connect(&ask.ops).await.map_err(unreachable)?;
+    let mut own = Client::connect(&args.ops).await.map_err(unreachable)?;
     let own = own.status().await.map_err(unreachable)?;
     let mut silent = 0;
-    for node in nodes(ask).await? {
+    for node in nodes(args).await? {
         let (name, ops) = (text(&node, "node").to_string(), text(&node, "ops").to_string());
         let answer = match Client::connect(&ops).await {
             Ok(mut client) => client.status().await,
@@ -70,27 +79,27 @@ pub async fn status(ask: &Ask) -> Result<(), Failed> {
         all.insert(name, status);
     }
     all.entry(text(&own, "node").to_string()).or_insert(own);
-    if ask.json {
+    if args.json {
         println!("{}", Value::Object(all));
     } else {
         for (name, status) in &all {
             println!("{:<20} {}", name, line(status));
         }
     }
-    if silent == 0 { Ok(()) } else { Err(Failed::Unreachable(format!("{silent} nodes did not answer"))) }
+    if silent == 0 { Ok(()) } else { Err(Failed::Unreachable(format!("{silent} nodes did not respond"))) }
 }
 
-/// The few figures that tell whether a node is well.
+/// Formats a node's main health figures.
 fn line(status: &Value) -> String {
     if let Some(error) = status.get("error") {
-        return format!("{:<16} {error}", text(status, "role"));
+        return format!("{:<16} {error}", role_name(status));
     }
-    let mut words = vec![format!("{:<16}", text(status, "role"))];
+    let mut words = vec![format!("{:<16}", role_name(status))];
     let figures = ["epoch", "sessions", "authed", "online", "in_flight", "nodes", "services", "revision"];
     for key in figures.into_iter().chain(["records", "waited_for"]) {
         match status.get(key) {
             Some(Value::Number(value)) => words.push(format!("{key} {value}")),
-            // Numbers of 64 bits are texts.
+            // 64-bit numbers are JSON strings.
             Some(Value::String(value)) => words.push(format!("{key} {value}")),
             _ => {}
         }
@@ -108,10 +117,10 @@ fn line(status: &Value) -> String {
     words.join("  ")
 }
 
-/// Shows the directory's list.
-pub async fn topology(ask: &Ask) -> Result<(), Failed> {
-    let nodes = nodes(ask).await?;
-    if ask.json {
+/// Prints the service manager's node list.
+pub async fn topology(args: &OpsArgs) -> Result<(), Failed> {
+    let nodes = nodes(args).await?;
+    if args.json {
         println!("{}", Value::Array(nodes));
         return Ok(());
     }
@@ -119,7 +128,7 @@ pub async fn topology(ask: &Ask) -> Result<(), Failed> {
         println!(
             "{:<20} {:<16} epoch {:<18} ops {:<22} on {}",
             text(node, "node"),
-            text(node, "role"),
+            role_name(node),
             text(node, "epoch"),
             text(node, "ops"),
             text(node, "host")
@@ -134,11 +143,11 @@ pub async fn topology(ask: &Ask) -> Result<(), Failed> {
 /// Ends sessions at every linkd, or one session at one linkd.
 pub async fn kick(kick: &Kick) -> Result<(), Failed> {
     let (target, addrs) = match (&kick.account, kick.sid) {
-        (_, Some(sid)) => (Target::LinkSid(LinkSid(sid)), vec![kick.ask.ops.clone()]),
+        (_, Some(sid)) => (Target::LinkSid(LinkSid(sid)), vec![kick.args.ops.clone()]),
         (account, None) => {
             let account = account.as_deref().unwrap_or_default();
             let account = Account::new(account).map_err(|error| Failed::Usage(error.to_string()))?;
-            let linkds = nodes(&kick.ask).await?;
+            let linkds = nodes(&kick.args).await?;
             let linkds = linkds.iter().filter(|node| text(node, "role") == "linkd");
             (Target::Account(account), linkds.map(|node| text(node, "ops").to_string()).collect())
         }
@@ -149,7 +158,7 @@ pub async fn kick(kick: &Kick) -> Result<(), Failed> {
         let order = admin::Kick { target: target.clone(), code: wire::code::KICKED, text: kick.text.clone() };
         kicked += client.kick(order).await.map_err(unreachable)?;
     }
-    if kick.ask.json {
+    if kick.args.json {
         println!("{}", json!({ "kicked": kicked, "linkds": addrs.len() }));
     } else {
         println!("{kicked} sessions ended at {} linkds", addrs.len());

@@ -1,5 +1,5 @@
-//! What operators do with a group of several directories or arbiters: look at it, change who is in it, write down what it
-//! knows, and begin anew from that.
+//! `linkstead raft`: status, membership changes, snapshots and restore for a Raft group of service managers
+//! or global caches.
 
 use std::path::PathBuf;
 
@@ -16,70 +16,75 @@ use crate::operate::{text, unreachable};
 
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Show who leads, who is a member, and how far each is.
-    Status(Ask),
-    /// Take a node in. Its process runs already, and lists no members.
+    /// Show the leader, the members and their replication progress.
+    Status(OpsArgs),
+    /// Add a member. Its process must already be running with an empty member list.
     Add(Add),
-    /// Remove a node, for good or before it is added with another address.
+    /// Remove a member, permanently or before adding it with a new address.
     Remove(Named),
-    /// Let another member lead.
+    /// Transfer leadership to another member.
     Transfer(Named),
-    /// Have a member write down what it knows, and copy that to a file.
+    /// Take a snapshot on a member and copy it to a file.
     Snapshot(Snapshot),
-    /// Make the folder of a first directory of a snapshot, or of the folder of one that is stopped.
+    /// Create the data directory for the first member of a new service manager group, from a snapshot or from
+    /// a stopped member's data directory.
     Restore(Restore),
 }
 
-/// Which member to ask.
+/// The member to contact.
 #[derive(Debug, Args)]
-pub struct Ask {
-    /// The ops address of the member: a directory has 7700, an arbiter 7701. Only whoever leads changes the group.
+pub struct OpsArgs {
+    /// The member's ops address: port 7700 for a service manager, 7701 for a global cache. Only the leader
+    /// accepts changes.
     #[arg(long, default_value = "127.0.0.1:7700")]
     ops: String,
-    /// One JSON object.
+    /// Print one JSON object.
     #[arg(long)]
     json: bool,
 }
 
 #[derive(Debug, Args)]
 pub struct Add {
-    /// NODE=HOST:PORT, where HOST:PORT is what the others dial.
+    /// NODE=HOST:PORT, where HOST:PORT is the address that other members dial.
     #[arg(value_parser = member)]
     member: Member,
     #[command(flatten)]
-    ask: Ask,
+    args: OpsArgs,
 }
 
 #[derive(Debug, Args)]
 pub struct Named {
-    /// The name of the node.
+    /// The node id.
     #[arg(value_parser = node)]
     node: NodeId,
     #[command(flatten)]
-    ask: Ask,
+    args: OpsArgs,
 }
 
 #[derive(Debug, Args)]
 pub struct Snapshot {
-    /// The file to write; one that is there is replaced. Without it the snapshot stays where the member has it.
+    /// The file to write, replacing any existing one. Without it, the snapshot stays in the member's data
+    /// directory.
     file: Option<PathBuf>,
     #[command(flatten)]
-    ask: Ask,
+    args: OpsArgs,
 }
 
 #[derive(Debug, Args)]
 pub struct Restore {
-    /// A snapshot's file, or the `raft.data_dir` of a directory that is stopped.
+    /// A snapshot file, or the `raft.data_dir` of a stopped service manager.
     from: PathBuf,
-    /// The folder to make, which must not hold anything: the new directory's `raft.data_dir`.
+    /// The new service manager's `raft.data_dir`. Must be empty or not exist.
     to: PathBuf,
-    /// The new directory, as NODE=HOST:PORT, where HOST:PORT is what the others will dial.
+    /// The new service manager, as NODE=HOST:PORT, where HOST:PORT is the address that other members will
+    /// dial.
     #[arg(long, value_parser = member)]
     member: Member,
-    /// Ids of each name that are never given, since others may have had them after this was written.
+    /// Number of IDs to skip in each named sequence, because they may have been allocated after the backup
+    /// was taken.
     #[arg(long, default_value_t = 1_000_000)]
     skip_ids: u64,
-    /// One JSON object.
+    /// Print one JSON object.
     #[arg(long)]
     json: bool,
 }
@@ -95,54 +100,54 @@ fn member(text: &str) -> Result<Member, String> {
 
 pub async fn run(command: Command) -> Result<(), Failed> {
     match command {
-        Command::Status(ask) => {
-            let status = connect(&ask).await?.status().await.map_err(unreachable)?;
+        Command::Status(args) => {
+            let status = connect(&args).await?.status().await.map_err(unreachable)?;
             match status.get("raft").filter(|raft| !raft.is_null()) {
-                Some(raft) => show(&ask, raft),
+                Some(raft) => show(&args, raft),
                 None => {
-                    let why = format!("the node at {} is in no group: it is alone", ask.ops);
+                    let why = format!("the node at {} is not a member of a Raft group", args.ops);
                     return Err(Failed::Unreachable(why));
                 }
             }
         }
-        Command::Add(Add { member: Member { node, address }, ask }) => {
+        Command::Add(Add { member: Member { node, address }, args }) => {
             let node = self::node(&node).map_err(Failed::Usage)?;
-            change(&ask, Change::Add { node, address }).await?;
+            change(&args, Change::Add { node, address }).await?;
         }
-        Command::Remove(Named { node, ask }) => drop(change(&ask, Change::Remove(node)).await?),
-        Command::Transfer(Named { node, ask }) => drop(change(&ask, Change::Transfer(node)).await?),
-        Command::Snapshot(Snapshot { file, ask }) => snapshot(file, &ask).await?,
+        Command::Remove(Named { node, args }) => drop(change(&args, Change::Remove(node)).await?),
+        Command::Transfer(Named { node, args }) => drop(change(&args, Change::Transfer(node)).await?),
+        Command::Snapshot(Snapshot { file, args }) => snapshot(file, &args).await?,
         Command::Restore(options) => restore(options)?,
     }
     Ok(())
 }
 
-async fn connect(ask: &Ask) -> Result<Client, Failed> {
-    Client::connect(&ask.ops).await.map_err(unreachable)
+async fn connect(args: &OpsArgs) -> Result<Client, Failed> {
+    Client::connect(&args.ops).await.map_err(unreachable)
 }
 
-async fn change(ask: &Ask, change: Change) -> Result<Value, Failed> {
-    let raft = connect(ask).await?.group(change).await.map_err(unreachable)?;
-    show(ask, &raft);
+async fn change(args: &OpsArgs, change: Change) -> Result<Value, Failed> {
+    let raft = connect(args).await?.group(change).await.map_err(unreachable)?;
+    show(args, &raft);
     Ok(raft)
 }
 
-fn show(ask: &Ask, raft: &Value) {
-    if ask.json {
+fn show(args: &OpsArgs, raft: &Value) {
+    if args.json {
         return println!("{raft}");
     }
     println!("group {}, term {}: {}", text(raft, "group"), text(raft, "term"), leads(raft));
     if let Some(why) = raft["waits"].as_str() {
-        println!("this member takes no part yet: {why}");
+        println!("this member is not participating yet: {why}");
     }
     if raft["disk_full"] == true {
-        println!("this member takes no entries: its disk is full");
+        println!("this member is rejecting log entries: its disk is full");
     }
     for member in raft["members"].as_array().into_iter().flatten() {
         let votes = if member["votes"] == true { "votes" } else { "learns" };
         let silent = raft["silent"].as_array().is_some_and(|silent| silent.contains(&member["node"]));
         let far = match member["matched"].as_u64() {
-            _ if silent => "SILENT: it does not answer, or refuses".to_owned(),
+            _ if silent => "SILENT: not responding, or rejecting entries".to_owned(),
             Some(entry) => format!("has entry {entry} of {}", raft["last_entry"]),
             None => String::new(),
         };
@@ -151,32 +156,34 @@ fn show(ask: &Ask, raft: &Value) {
 }
 
 fn leads(raft: &Value) -> String {
-    let heard = match raft["millis_since_quorum_ack"].as_u64() {
-        Some(ms) => format!(", and heard a majority {ms} ms ago"),
+    let acked = match raft["millis_since_quorum_ack"].as_u64() {
+        Some(ms) => format!(", last acknowledged by a majority {ms} ms ago"),
         None => String::new(),
     };
     match text(raft, "leader") {
-        "" => "nobody leads; a majority of the members must be there".to_owned(),
-        leader => format!("{leader} leads{heard}"),
+        "" => "no leader; a majority of the members must be reachable".to_owned(),
+        leader => format!("the leader is {leader}{acked}"),
     }
 }
 
-async fn snapshot(to: Option<PathBuf>, ask: &Ask) -> Result<(), Failed> {
-    let raft = connect(ask).await?.group(Change::Snapshot).await.map_err(unreachable)?;
+async fn snapshot(to: Option<PathBuf>, args: &OpsArgs) -> Result<(), Failed> {
+    let raft = connect(args).await?.group(Change::Snapshot).await.map_err(unreachable)?;
     let from = PathBuf::from(text(&raft, "snapshot_file"));
     let at = match to {
-        // The ops port is this machine's, and so is the member's folder.
+        // The ops port is loopback-only, so the member's data directory is on this machine.
         Some(to) => {
-            // The backup before stays until this one is whole.
-            store::home::replace(&to, |copy| std::io::copy(&mut std::fs::File::open(&from)?, copy).map(drop))
-                .with_context(|| format!("copying {} to {}", from.display(), to.display()))?;
+            // The previous backup stays until the new one is complete.
+            store::data_dir::replace(&to, |copy| {
+                std::io::copy(&mut std::fs::File::open(&from)?, copy).map(drop)
+            })
+            .with_context(|| format!("failed to copy {} to {}", from.display(), to.display()))?;
             to
         }
         None => from,
     };
-    match ask.json {
+    match args.json {
         true => println!("{}", json!({ "file": at, "entry": raft["snapshot"] })),
-        false => println!("{} has everything up to entry {}", at.display(), raft["snapshot"]),
+        false => println!("{} holds the state up to log entry {}", at.display(), raft["snapshot"]),
     }
     Ok(())
 }
@@ -193,7 +200,7 @@ fn restore(options: Restore) -> Result<(), Failed> {
     match json {
         true => println!("{}", json!({ "data_dir": to, "facts": facts })),
         false => println!(
-            "{} holds {facts} facts; start {} with it and with no members, then add the others",
+            "{} holds {facts} keys; start {} with it and an empty member list, then add the other members",
             to.display(),
             member.node
         ),

@@ -1,4 +1,5 @@
-//! `linkstead regroup`: what is divided into groups, in another number of groups, at a storage that no provider uses.
+//! `linkstead regroup`: changes the number of partitions of partitioned data, in storage that no provider is
+//! using.
 
 use std::sync::Arc;
 
@@ -10,26 +11,27 @@ use tables::rank::regroup::{RegroupError, Regrouped, regroup};
 use tables::{Backend, Local};
 
 use crate::Failed;
-use crate::store::{Access, Place, open, refused};
+use crate::store::{Access, Location, open, refused};
 
 #[derive(Debug, Args)]
 pub struct Options {
-    /// The folder (data_dir) of the records of providers that are stopped, or a database, as postgres://USER@HOST/DATABASE or
-    /// mysql://…, that no provider uses.
+    /// The data_dir of stopped providers, or a database that no provider is using
+    /// (postgres://USER@HOST/DATABASE or mysql://…).
     #[arg(long, value_name = "PLACE")]
-    pub store: Place,
-    /// The leaderboard, or what else is divided into groups.
+    pub store: Location,
+    /// The name of the leaderboard or other partitioned data.
     #[arg(long)]
     pub name: String,
-    /// Into how many: 1 to 4096.
+    /// The new number of partitions, 1 to 4096.
     #[arg(long)]
     pub groups: u32,
-    /// Every provider of the database is stopped: a database does not say so itself, as a folder does.
+    /// Confirm that every provider using the database is stopped. Unlike a data directory, a database cannot
+    /// show this.
     #[arg(long)]
     pub offline: bool,
     #[command(flatten)]
     pub access: Access,
-    /// One JSON object.
+    /// Print one JSON object.
     #[arg(long)]
     pub json: bool,
 }
@@ -37,37 +39,39 @@ pub struct Options {
 pub fn run(options: Options) -> Result<(), Failed> {
     let Options { store, name, groups, offline, access, json } = options;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let runtime = runtime.context("a runtime")?;
+    let runtime = runtime.context("failed to start the async runtime")?;
     let backend: Arc<dyn Backend> = match store {
-        Place::Folder(dir) => Arc::new(Local::new(&open(&dir)?).context("the storage's thread")?),
-        Place::Database(_) if !offline => {
-            let why = "--offline: several providers may use a database, and it does not say whether one does; stop every \
-                       provider, and say so with --offline";
+        Location::Dir(dir) => {
+            Arc::new(Local::new(&open(&dir)?).context("failed to start the storage thread")?)
+        }
+        Location::Database(_) if !offline => {
+            let why = "cannot detect whether a provider is using this database; stop every provider and pass \
+                 --offline";
             return Err(Failed::Usage(why.to_owned()));
         }
-        Place::Database(url) => {
+        Location::Database(url) => {
             let settings = access.settings(url)?;
             Arc::new(runtime.block_on(Database::open(&settings)).map_err(refused)?)
         }
     };
     let done = runtime.block_on(regroup(&*backend, &name, groups)).map_err(not_done)?;
-    say(&name, done, json);
+    report(&name, done, json);
     Ok(())
 }
 
 fn not_done(error: RegroupError) -> Failed {
     match error {
         RegroupError::Unknown { .. } | RegroupError::Count { .. } => Failed::Usage(error.to_string()),
-        RegroupError::Storage(error) => {
-            Failed::Running(anyhow::Error::from(error).context("not done, or not to the end; run it again"))
-        }
+        RegroupError::Storage(error) => Failed::Running(
+            anyhow::Error::from(error).context("failed to finish regrouping; run the command again"),
+        ),
         RegroupError::Unreadable(_) | RegroupError::InUse | RegroupError::Wrong(_) => {
             Failed::Running(error.into())
         }
     }
 }
 
-fn say(name: &str, done: Regrouped, json: bool) {
+fn report(name: &str, done: Regrouped, json: bool) {
     let Regrouped { before, after, periods, members, let_go, leftovers } = done;
     if json {
         let line = json!({ "name": name, "before": before, "after": after, "periods": periods, "members": members, "let_go": let_go, "leftovers": leftovers });
@@ -80,9 +84,9 @@ fn say(name: &str, done: Regrouped, json: bool) {
         println!("{name}: {after} groups, {before} before; {periods} periods, {members} members");
     }
     if let_go > 0 {
-        println!("  {let_go} members are not kept any more: fewer groups keep fewer");
+        println!("  dropped {let_go} members: fewer groups hold fewer members");
     }
     if leftovers > 0 {
-        println!("  {leftovers} groups that an earlier run had left are gone");
+        println!("  removed {leftovers} groups left by an earlier run");
     }
 }

@@ -1,4 +1,5 @@
-//! One role as a process of its own: configuration, logs, signals, the ops port, the service, and an orderly end.
+//! Runs one role as a process: configuration, logging, signals, the ops port, the service and graceful
+//! shutdown.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -9,8 +10,8 @@ use linkd::StartError;
 use net::hello::Role;
 use net::{Security, Tcp};
 use node::config::NodeConfig;
-use node::ops::{self, Late, Ops, Readiness};
-use node::tls::Proven;
+use node::ops::{self, Ops, Readiness, RoleSlot};
+use node::tls::NodeSecurity;
 use node::{Clock, Directory, Join, Shutdown, descriptors, signal, telemetry};
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
@@ -19,10 +20,10 @@ use tokio_util::sync::CancellationToken;
 use crate::Failed;
 use crate::config::{Given, default_id};
 
-/// The ops port of a linkd that names none.
+/// Default ops port of a linkd.
 const LINKD_OPS_PORT: u16 = 7702;
 
-/// Runs the directory until it is told to stop.
+/// Runs a service manager until it is stopped.
 pub async fn service_manager(given: &Given) -> Result<(), Failed> {
     let config = given.load()?.config;
     begin(&config.node)?;
@@ -30,13 +31,16 @@ pub async fn service_manager(given: &Given) -> Result<(), Failed> {
     let proven = secure(&config.node, Role::Directory, &node)?;
     let listener = listen("service_manager.listen", config.service_manager.listen)?;
     let ops = listen("node.ops", config.node.ops_or(service_manager::config::OPS_PORT))?;
-    let metrics = telemetry::metrics().context("metrics")?;
-    let mut parts =
-        service_manager::server::Parts::new(&config.node, Some(ops), Some(metrics)).context("starting")?;
+    let metrics = telemetry::metrics().context("failed to set up metrics")?;
+    let mut parts = service_manager::server::Parts::new(&config.node, Some(ops), Some(metrics))
+        .context("failed to start")?;
     parts.security = proven.security.clone();
     let _keeping = proven.keep(parts.readiness.clone());
-    signal::take_over(parts.shutdown.clone()).context("signals")?;
-    let (addr, readiness) = (listener.local_addr().context("the directory's port")?, parts.readiness.clone());
+    signal::take_over(parts.shutdown.clone()).context("failed to install signal handlers")?;
+    let (addr, readiness) = (
+        listener.local_addr().context("failed to read the service manager's listen address")?,
+        parts.readiness.clone(),
+    );
     let saying = tokio::spawn(async move {
         readiness.ready().await;
         println!("service-manager ready on {addr}");
@@ -44,10 +48,10 @@ pub async fn service_manager(given: &Given) -> Result<(), Failed> {
     let ended =
         service_manager::run(&config.service_manager, listener, parts, CancellationToken::new()).await;
     saying.abort();
-    Ok(ended.context("the directory failed")?)
+    Ok(ended.context("the service manager failed")?)
 }
 
-/// Runs a gateway until it is told to stop.
+/// Runs a gateway until it is stopped.
 pub async fn linkd(given: &Given) -> Result<(), Failed> {
     let config = given.load()?.config;
     begin(&config.node)?;
@@ -55,12 +59,12 @@ pub async fn linkd(given: &Given) -> Result<(), Failed> {
     let proven = secure(&config.node, Role::Linkd, &node)?;
     let players = config.linkd.tls.load().map_err(|bad| Failed::Usage(bad.to_string()))?;
     let (clock, readiness) = (Clock::start(), Readiness::new(&["epoch"]));
-    readiness.unmet("epoch", "the directory has not let this node in yet");
+    readiness.unmet("epoch", "the service manager has not admitted this node yet");
     let shutdown = Shutdown::new(config.node.budgets(), clock).context("node.grace")?;
-    signal::take_over(shutdown.clone()).context("signals")?;
+    signal::take_over(shutdown.clone()).context("failed to install signal handlers")?;
     take_descriptors("linkd.connections_max", config.linkd.connections_max, &readiness);
     let ops_listener = listen("node.ops", config.node.ops_or(LINKD_OPS_PORT))?;
-    let ops_address = ops_listener.local_addr().context("the ops port")?.to_string();
+    let ops_address = ops_listener.local_addr().context("failed to read the ops port's address")?.to_string();
     let cancel = CancellationToken::new();
     let security = proven.security.clone();
     let directory = join(&config.node, &node, Role::Linkd, ops_address, security.clone(), cancel.clone());
@@ -71,9 +75,9 @@ pub async fn linkd(given: &Given) -> Result<(), Failed> {
         ..linkd::Env::insecure(&config.node.cluster, node.clone(), directory.clone())
     };
     let _keeping = (proven.keep(readiness.clone()), players.map(|players| players.keep(readiness.clone())));
-    let metrics = Some(telemetry::metrics().context("metrics")?);
+    let metrics = Some(telemetry::metrics().context("failed to set up metrics")?);
     let ops = Ops { shutdown: shutdown.clone(), readiness: readiness.clone(), metrics };
-    let late = Arc::new(Late::new(node, Role::Linkd, shutdown.clone()));
+    let late = Arc::new(RoleSlot::new(node, Role::Linkd, shutdown.clone()));
     let serving = tokio::spawn(ops::serve_late(ops_listener, ops, late.clone(), cancel.clone()));
     let started = tokio::select! {
         biased;
@@ -87,13 +91,13 @@ pub async fn linkd(given: &Given) -> Result<(), Failed> {
         directory: directory.clone(),
         shutdown: shutdown.clone(),
     });
-    let outlived = Outlived::watch(&directory, &shutdown);
+    let outlived = SupersededWatch::watch(&directory, &shutdown);
     let ws = linkd.ws_addr.map_or(String::new(), |addr| format!(", WebSocket on {addr}"));
     println!("linkd ready, clients on {}{ws}, providers on {}", linkd.client_addr, linkd.provider_addr);
     let close = || async { linkd.close_port() };
     let save = || async { Ok(()) };
     if let Err(error) = shutdown.run(close, save).await {
-        tracing::warn!(%error, "the stop was not clean");
+        tracing::warn!(%error, "failed to stop gracefully; exiting anyway");
     }
     linkd.stop().await;
     directory.leave().await;
@@ -103,35 +107,35 @@ pub async fn linkd(given: &Given) -> Result<(), Failed> {
     outlived.end()
 }
 
-/// Runs the arbiter of records until it is told to stop.
+/// Runs a global cache until it is stopped.
 pub async fn global_cache(given: &Given) -> Result<(), Failed> {
     let config = given.load()?.config;
     begin(&config.node)?;
     let node = node_id(&config.node, default_id(Role::Arbiter))?;
     let proven = secure(&config.node, Role::Arbiter, &node)?;
     let (clock, readiness) = (Clock::start(), Readiness::new(&["epoch"]));
-    readiness.unmet("epoch", "the directory has not let this node in yet");
+    readiness.unmet("epoch", "the service manager has not admitted this node yet");
     let shutdown = Shutdown::new(config.node.budgets(), clock).context("node.grace")?;
-    signal::take_over(shutdown.clone()).context("signals")?;
+    signal::take_over(shutdown.clone()).context("failed to install signal handlers")?;
     take_descriptors("global_cache.sessions_max", config.global_cache.sessions_max, &readiness);
     let ops_listener = listen("node.ops", config.node.ops_or(global_cache::config::OPS_PORT))?;
-    let ops_address = ops_listener.local_addr().context("the ops port")?.to_string();
+    let ops_address = ops_listener.local_addr().context("failed to read the ops port's address")?.to_string();
     let cancel = CancellationToken::new();
     let security = proven.security.clone();
     let directory = join(&config.node, &node, Role::Arbiter, ops_address, security.clone(), cancel.clone());
     let _keeping = proven.keep(readiness.clone());
-    let metrics = Some(telemetry::metrics().context("metrics")?);
+    let metrics = Some(telemetry::metrics().context("failed to set up metrics")?);
     let ops = Ops { shutdown: shutdown.clone(), readiness: readiness.clone(), metrics };
-    let late = Arc::new(Late::new(node.clone(), Role::Arbiter, shutdown.clone()));
+    let late = Arc::new(RoleSlot::new(node.clone(), Role::Arbiter, shutdown.clone()));
     let serving = tokio::spawn(ops::serve_late(ops_listener, ops, late.clone(), cancel.clone()));
     let epoch = tokio::select! {
         biased;
-        epoch = directory.epoch() => epoch.context("starting")?,
+        epoch = directory.epoch() => epoch.context("failed to start")?,
         () = shutdown.stopping().cancelled_owned() => return Ok(()),
     };
     let env = global_cache::Env { cluster: config.node.cluster.clone(), node: node.clone(), epoch, security };
     let started = global_cache::start(&config.global_cache, env).await;
-    let server = Arc::new(started.map_err(arbiter_not_started)?);
+    let server = Arc::new(started.map_err(global_cache_not_started)?);
     server.announce(&directory);
     readiness.met("epoch");
     let (of_server, of_directory) = (server.clone(), directory.clone());
@@ -141,9 +145,9 @@ pub async fn global_cache(given: &Given) -> Result<(), Failed> {
         directory: of_directory,
         shutdown: shutdown.clone(),
     });
-    let outlived = Outlived::watch(&directory, &shutdown);
+    let outlived = SupersededWatch::watch(&directory, &shutdown);
     println!("global-cache ready, providers on {}{}", server.addr, grace(&server));
-    // One of several that can't go on is started again, rather than left to follow nobody.
+    // A Raft member that cannot continue exits, so that its supervisor restarts it.
     let watching = tokio::spawn({
         let (server, shutdown) = (server.clone(), shutdown.clone());
         async move {
@@ -153,7 +157,7 @@ pub async fn global_cache(given: &Given) -> Result<(), Failed> {
     });
     let (close, save) = (|| async {}, || async { Ok(()) });
     if let Err(error) = shutdown.run(close, save).await {
-        tracing::warn!(%error, "the stop was not clean");
+        tracing::warn!(%error, "failed to stop gracefully; exiting anyway");
     }
     let ended_by_itself = watching.is_finished();
     watching.abort();
@@ -162,12 +166,14 @@ pub async fn global_cache(given: &Given) -> Result<(), Failed> {
     cancel.cancel();
     let _ = serving.await;
     if ended_by_itself {
-        return Err(Failed::Running(anyhow::anyhow!("the arbiter could not go on; its log says why")));
+        return Err(Failed::Running(anyhow::anyhow!(
+            "the global cache stopped after a fatal error; see its log"
+        )));
     }
     outlived.end()
 }
 
-/// Says until when an arbiter that has just started grants nothing.
+/// Formats the remaining grace period, during which a new global cache grants nothing.
 fn grace(server: &global_cache::Server) -> String {
     match server.opens_after().as_millis() {
         0 => String::new(),
@@ -175,13 +181,13 @@ fn grace(server: &global_cache::Server) -> String {
     }
 }
 
-/// Stops a node of which another start was admitted.
-struct Outlived {
+/// Stops the node when a newer instance with the same id is admitted.
+struct SupersededWatch {
     outlived: CancellationToken,
     watching: JoinHandle<()>,
 }
 
-impl Outlived {
+impl SupersededWatch {
     fn watch(directory: &Directory, shutdown: &Shutdown) -> Self {
         let outlived = CancellationToken::new();
         let watching = tokio::spawn({
@@ -190,7 +196,8 @@ impl Outlived {
                 directory.outlived().await;
                 outlived.cancel();
                 tracing::error!(
-                    "another start of this node was admitted since; this one stops, start it again"
+                    "superseded by a newer instance of this node; stopping (restart this process to \
+                         rejoin)"
                 );
                 shutdown.stop();
             }
@@ -198,19 +205,19 @@ impl Outlived {
         Self { outlived, watching }
     }
 
-    /// How the process ends.
+    /// Returns an error if the node was superseded.
     fn end(self) -> Result<(), Failed> {
         self.watching.abort();
         match self.outlived.is_cancelled() {
-            true => Err(Failed::Running(anyhow::anyhow!(
-                "another start of this node was admitted; this one has ended"
-            ))),
+            true => {
+                Err(Failed::Running(anyhow::anyhow!("stopped: superseded by a newer instance of this node")))
+            }
             false => Ok(()),
         }
     }
 }
 
-/// Takes all files that this process may have, and says when they are too few.
+/// Raises the file descriptor limit and warns if it is still too low.
 fn take_descriptors(key: &str, connections_max: usize, readiness: &Readiness) {
     if let Some(few) = descriptors::too_few(descriptors::raise(), key, connections_max) {
         tracing::warn!("{few}");
@@ -223,28 +230,30 @@ fn listen(key: &str, addr: SocketAddr) -> Result<TcpListener, Failed> {
     Tcp::listen(addr).map_err(|error| Failed::Usage(format!("{key}: {error}")))
 }
 
-/// A setting is the operator's to mend; whatever else it was may pass.
+/// Maps a start error to its exit code: 2 for a setting, 1 for anything that may be transient.
 fn not_started(error: StartError) -> Failed {
     match error {
         StartError::Setting(_) | StartError::Listen { .. } => Failed::Usage(error.to_string()),
         StartError::Join(_) | StartError::Thread(_) => {
-            Failed::Running(anyhow::Error::new(error).context("starting"))
+            Failed::Running(anyhow::Error::new(error).context("failed to start"))
         }
     }
 }
 
 /// As [`not_started`].
-fn arbiter_not_started(error: global_cache::StartError) -> Failed {
+fn global_cache_not_started(error: global_cache::StartError) -> Failed {
     match error {
         global_cache::StartError::Config(_) | global_cache::StartError::Listen(_) => {
             Failed::Usage(error.to_string())
         }
         global_cache::StartError::Group(error) => Failed::Usage(error.to_string()),
-        global_cache::StartError::Thread(_) => Failed::Running(anyhow::Error::new(error).context("starting")),
+        global_cache::StartError::Thread(_) => {
+            Failed::Running(anyhow::Error::new(error).context("failed to start"))
+        }
     }
 }
 
-/// Logs as configured.
+/// Sets up logging and checks the clock.
 fn begin(node: &NodeConfig) -> Result<(), Failed> {
     telemetry::logs(&node.log).map_err(|error| Failed::Usage(error.to_string()))?;
     node::clock::warn_if_behind();
@@ -256,12 +265,12 @@ fn node_id(node: &NodeConfig, default: &str) -> Result<NodeId, Failed> {
     NodeId::new(id).map_err(|error| Failed::Usage(format!("node.id: {error}")))
 }
 
-/// How the node proves who it is, as configured.
-fn secure(config: &NodeConfig, role: Role, node: &NodeId) -> Result<Proven, Failed> {
+/// Loads the node's TLS credentials.
+fn secure(config: &NodeConfig, role: Role, node: &NodeId) -> Result<NodeSecurity, Failed> {
     node::tls::secure(config, role, node).map_err(|bad| Failed::Usage(bad.to_string()))
 }
 
-/// Joins the directory as configured.
+/// Joins the service manager as configured.
 pub fn join(
     config: &NodeConfig,
     node: &NodeId,

@@ -1,4 +1,4 @@
-//! What operators do with several groups of arbiters: look at which records each decides over, and move some of them.
+//! `linkstead slots`: shows and migrates the slots of a sharded global cache.
 
 use clap::{Args, Subcommand};
 use global_cache::slots::Slots;
@@ -9,39 +9,39 @@ use crate::operate::{text, unreachable};
 
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Show the slots of the records that an arbiter's group has, of 256.
-    Show(Ask),
-    /// Give slots to another group, one after another, while players play.
+    /// Show which of the 256 slots a global cache group owns.
+    Show(OpsArgs),
+    /// Migrate slots to another group one at a time, without downtime.
     Move(Move),
 }
 
-/// Which arbiter to ask.
+/// The global cache to contact.
 #[derive(Debug, Args)]
-pub struct Ask {
-    /// The ops address of the arbiter that leads its group.
+pub struct OpsArgs {
+    /// The ops address of the global cache group's leader.
     #[arg(long, default_value = "127.0.0.1:7701")]
     ops: String,
-    /// One JSON object.
+    /// Print one JSON object.
     #[arg(long)]
     json: bool,
 }
 
 #[derive(Debug, Args)]
 pub struct Move {
-    /// Such as 0-127 or 3,7,200-255.
+    /// The slots to move, such as 0-127 or 3,7,200-255.
     slots: Slots,
-    /// The name of the other group, its `global_cache.group`.
+    /// The destination group, as named by its `global_cache.group`.
     to: String,
     #[command(flatten)]
-    ask: Ask,
+    args: OpsArgs,
 }
 
 pub async fn run(command: Command) -> Result<(), Failed> {
     match command {
-        Command::Show(ask) => {
-            let status = Client::connect(&ask.ops).await.map_err(unreachable)?.status().await;
+        Command::Show(args) => {
+            let status = Client::connect(&args.ops).await.map_err(unreachable)?.status().await;
             let status = status.map_err(unreachable)?;
-            if ask.json {
+            if args.json {
                 println!(
                     "{}",
                     serde_json::json!({ "slots": status["slots"], "group": status["raft"]["group"] })
@@ -49,17 +49,17 @@ pub async fn run(command: Command) -> Result<(), Failed> {
             } else if status["slots"].is_string() {
                 println!("{}", text(&status, "slots"));
             } else {
-                let why = format!("the node at {} leads no group of arbiters", ask.ops);
+                let why = format!("the node at {} is not the leader of a global cache group", args.ops);
                 return Err(Failed::Unreachable(why));
             }
         }
-        Command::Move(Move { slots, to, ask }) => {
-            let mut client = Client::connect(&ask.ops).await.map_err(unreachable)?;
+        Command::Move(Move { slots, to, args }) => {
+            let mut client = Client::connect(&args.ops).await.map_err(unreachable)?;
             let moved = client.move_slots(slots.to_string(), to.clone()).await.map_err(unreachable)?;
-            match ask.json {
+            match args.json {
                 true => println!("{moved}"),
                 false => println!(
-                    "{} slots are with {to}; none was away for longer than {} ms",
+                    "moved {} slots to {to}; each was unavailable for at most {} ms",
                     moved["moved"], moved["longest_ms"]
                 ),
             }

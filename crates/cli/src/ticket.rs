@@ -1,5 +1,5 @@
-//! `linkstead ticket`: makes keys, and tickets for trying things out. A game's login service makes its own; the format is
-//! in docs/guides/authentication.md.
+//! `linkstead ticket`: creates signing keys and test tickets. A game's login service issues its own; the
+//! format is in docs/guides/authentication.md.
 
 use std::fs::OpenOptions;
 use std::io::{Read, Write};
@@ -19,15 +19,15 @@ use crate::Failed;
 
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Make a key pair: ticket-KID.key for the login service, ticket-KID.pub for every linkd.
+    /// Create a key pair: ticket-KID.key for the login service, ticket-KID.pub for every linkd.
     Keygen(Keygen),
     /// Sign a ticket and print it. It is a secret until it is used.
     Issue(Issue),
-    /// Print what a ticket says. Does not check its signature.
+    /// Print a ticket's fields without verifying its signature.
     Show {
         /// The ticket; `-` reads it from standard input.
         text: String,
-        /// One JSON object.
+        /// Print one JSON object.
         #[arg(long)]
         json: bool,
     },
@@ -35,10 +35,10 @@ pub enum Command {
 
 #[derive(Debug, Args)]
 pub struct Keygen {
-    /// The key's number; each key of a cluster has its own.
+    /// The key id, unique within the cluster.
     #[arg(long)]
     pub kid: u16,
-    /// Where the two files go.
+    /// The directory for the two files.
     #[arg(long, default_value = ".")]
     pub dir: PathBuf,
 }
@@ -48,24 +48,24 @@ pub struct Issue {
     /// The private key's file.
     #[arg(long)]
     pub key: PathBuf,
-    /// Who may log in with it.
+    /// The account that the ticket logs in.
     #[arg(long)]
     pub account: String,
     /// The cluster's name, as in node.cluster.
     #[arg(long, default_value = "linkstead")]
     pub audience: String,
-    /// How long it is good; at most 12 hours.
+    /// Validity in seconds, at most 12 hours.
     #[arg(long, default_value_t = LIFE_SECONDS)]
     pub seconds: u64,
-    /// The client's main version that it is good for; 0 is any.
+    /// The client main version that it is valid for; 0 is any.
     #[arg(long, default_value_t = 0)]
     pub app_main: u16,
-    /// One JSON object.
+    /// Print one JSON object.
     #[arg(long)]
     pub json: bool,
 }
 
-/// How long a login ticket is good unless told otherwise.
+/// Default validity of a ticket.
 const LIFE_SECONDS: u64 = 300;
 
 pub fn run(command: Command) -> Result<(), Failed> {
@@ -91,7 +91,7 @@ fn make_keys(keygen: &Keygen) -> Result<(), Failed> {
 fn write_new(path: &Path, mode: u32, text: &str) -> Result<(), Failed> {
     let opened = OpenOptions::new().write(true).create_new(true).mode(mode).open(path);
     let mut file = opened.map_err(|error| Failed::Usage(format!("{}: {error}", path.display())))?;
-    file.write_all(text.as_bytes()).with_context(|| format!("writing {}", path.display()))?;
+    file.write_all(text.as_bytes()).with_context(|| format!("failed to write {}", path.display()))?;
     Ok(())
 }
 
@@ -114,7 +114,11 @@ fn show(text: String, json: bool) -> Result<(), Failed> {
     let mut given = Secret::new(text);
     if given.expose() == b"-" {
         let mut read = String::new();
-        std::io::stdin().lock().take(4_096).read_to_string(&mut read).context("standard input")?;
+        std::io::stdin()
+            .lock()
+            .take(4_096)
+            .read_to_string(&mut read)
+            .context("failed to read standard input")?;
         given = Secret::new(read);
     }
     let text = String::from_utf8_lossy(given.expose());
@@ -144,7 +148,7 @@ fn show(text: String, json: bool) -> Result<(), Failed> {
 /// A new key from the system's random source.
 pub fn new_signer(kid: u16) -> Result<Signer, Failed> {
     let mut secret = [0; 32];
-    getrandom::fill(&mut secret).map_err(|error| anyhow!("the system gives no random numbers: {error}"))?;
+    getrandom::fill(&mut secret).map_err(|error| anyhow!("failed to get random bytes: {error}"))?;
     Ok(Signer::new(kid, &secret))
 }
 
@@ -163,7 +167,7 @@ fn issue(
     app_main: u16,
 ) -> Result<(Ticket, String), Failed> {
     let mut id = [0; 16];
-    getrandom::fill(&mut id).map_err(|error| anyhow!("the system gives no random numbers: {error}"))?;
+    getrandom::fill(&mut id).map_err(|error| anyhow!("failed to get random bytes: {error}"))?;
     let now = node::clock::unix_seconds();
     let ticket = Ticket {
         kid: signer.kid(),
@@ -179,18 +183,18 @@ fn issue(
     Ok((ticket, text))
 }
 
-/// Makes tickets of one key for one cluster.
+/// Issues tickets with one key for one cluster.
 #[derive(Debug, Clone)]
 #[cfg(feature = "examples")]
-pub struct Booth {
+pub struct TicketIssuer {
     pub signer: Signer,
     pub audience: String,
 }
 
 #[cfg(feature = "examples")]
-impl Booth {
+impl TicketIssuer {
     /// A new ticket for `account`, good for one login within five minutes.
-    pub fn sell(&self, account: &str) -> Result<String, String> {
+    pub fn issue(&self, account: &str) -> Result<String, String> {
         let account = Account::new(account).map_err(|error| error.to_string())?;
         let issued = issue(&self.signer, account, &self.audience, LIFE_SECONDS, 0);
         issued.map(|(_, text)| text).map_err(|error| error.to_string())
@@ -198,6 +202,6 @@ impl Booth {
 
     /// A new ticket for each login of a bot.
     pub fn tokens(self) -> Tokens {
-        Tokens::new(move |account| self.sell(account))
+        Tokens::new(move |account| self.issue(account))
     }
 }

@@ -1,5 +1,4 @@
-//! A small certificate authority: a key that signs, and certificates that say which node is which. In memory; the files
-//! are its neighbour's.
+//! A minimal in-memory certificate authority (CA) that issues node certificates. `files` stores them.
 
 use std::time::Duration;
 
@@ -12,17 +11,17 @@ use rcgen::{
     KeyUsagePurpose, SanType,
 };
 
-/// How long an authority holds.
+/// Validity of a CA certificate.
 const AUTHORITY_DAYS: u32 = 3_650;
-/// New certificates hold from a little before now, for clocks that are behind.
-const BACK: Duration = Duration::from_secs(300);
+/// Certificates are backdated by this much to tolerate clock skew.
+const BACKDATE: Duration = Duration::from_secs(300);
 const DAY: Duration = Duration::from_secs(86_400);
 
 /// Signs certificates for the nodes of one cluster.
 pub struct Authority {
     issuer: Issuer<'static, KeyPair>,
     pub cluster: String,
-    /// The certificate that everybody may see.
+    /// The CA's public certificate.
     pub pem: String,
 }
 
@@ -33,10 +32,13 @@ pub struct Issued {
 }
 
 impl Authority {
-    /// A new one, whose key is not written anywhere.
+    /// Creates a CA in memory and returns it with its private key.
     pub fn new(cluster: &str) -> Result<(Self, String)> {
         NodeId::new(cluster).ok().with_context(|| {
-            format!("the cluster's name {cluster:?} can't stand in certificates: use letters, digits, '.', '_', '-'")
+            format!(
+                "the cluster name {cluster:?} is not valid in certificates: use letters, digits, '.', \
+                 '_', '-'"
+            )
         })?;
         let mut params = CertificateParams::default();
         params.distinguished_name.push(DnType::CommonName, format!("linkstead authority of {cluster}"));
@@ -51,22 +53,22 @@ impl Authority {
         Ok((Self { issuer, cluster: cluster.to_owned(), pem }, secret))
     }
 
-    /// One that was made before.
+    /// Loads an existing CA.
     pub fn read(pem: &str, key: &str) -> Result<Self> {
         let cluster = Identity::cluster_of_authority(pem.as_bytes()).map_err(anyhow::Error::msg)?;
-        // The error of a key that can't be read is not shown: it could quote it.
-        let key = KeyPair::from_pem(key).ok().context("the authority's key can't be read")?;
+        // The parse error is dropped because it could quote the key.
+        let key = KeyPair::from_pem(key).ok().context("failed to parse the CA key")?;
         let issuer = Issuer::from_ca_cert_pem(pem, key)?;
         Ok(Self { issuer, cluster, pem: pem.to_owned() })
     }
 
-    /// A certificate for one node, with further DNS names or addresses for players to check.
+    /// Issues a node certificate, with extra DNS names or addresses for players to verify.
     pub fn issue(&self, role: Role, node: &NodeId, names: &[String], days: u32) -> Result<Issued> {
         let identity = Identity::new(&self.cluster, role, node.clone()).map_err(anyhow::Error::msg)?;
         self.sign(&identity, names, |params| lasts(params, days))
     }
 
-    /// A certificate that says `identity`, changed as the caller likes.
+    /// Issues a certificate for `identity`, after `change` has adjusted its parameters.
     pub fn sign(
         &self,
         identity: &Identity,
@@ -87,7 +89,7 @@ impl Authority {
         Ok(Issued { cert: cert.pem(), key: key.serialize_pem() })
     }
 
-    /// A node of this process, whose key is never written.
+    /// Creates in-memory credentials for a node in this process.
     pub fn security(&self, role: Role, node: &NodeId) -> Result<Security> {
         let issued = self.issue(role, node, &[], 365)?;
         let material = Material::node(self.pem.as_bytes(), issued.cert.as_bytes(), issued.key.as_bytes())?;
@@ -97,6 +99,6 @@ impl Authority {
 
 fn lasts(params: &mut CertificateParams, days: u32) {
     let now = rcgen::date_time_ymd(1970, 1, 1) + Duration::from_micros(node::clock::unix_micros());
-    params.not_before = now - BACK;
+    params.not_before = now - BACKDATE;
     params.not_after = now + DAY * days;
 }

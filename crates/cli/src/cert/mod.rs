@@ -12,12 +12,13 @@ use serde_json::json;
 use crate::Failed;
 pub use authority::{Authority, Issued};
 
-/// What to make.
+/// Subcommands of `cert`.
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
-    /// Make the authority of a cluster: ca.pem for every node, and ca.key, which only issuing needs.
+    /// Create a cluster's certificate authority (CA): ca.pem for every node, and ca.key, needed only for
+    /// issuing.
     Init {
-        /// The folder to make it in.
+        /// The directory to create it in.
         #[arg(long)]
         dir: PathBuf,
         /// The cluster's name, as in node.cluster.
@@ -30,42 +31,38 @@ pub enum Command {
     Issue(Issue),
 }
 
-/// For whom.
+/// Options of `cert issue`.
 #[derive(Debug, clap::Args)]
 pub struct Issue {
-    /// The folder with the authority.
+    /// The directory that holds the CA.
     #[arg(long)]
     dir: PathBuf,
-    /// What the node does: directory, linkd, provider, arbiter or control.
+    /// The node's role: service-manager, global-cache, linkd, provider or control.
     #[arg(long, value_parser = role)]
     role: Role,
     /// The node's id, as in node.id.
     #[arg(long, value_parser = NodeId::new)]
     node: NodeId,
-    /// How long it holds.
+    /// Validity in days.
     #[arg(long, default_value_t = 365, value_parser = clap::value_parser!(u32).range(1..=3_650))]
     days: u32,
-    /// A further DNS name or address in it, for players to check; may be given more than once.
+    /// An extra DNS name or address for players to verify. Can be repeated.
     #[arg(long = "name")]
     names: Vec<String>,
-    /// Exchange the node's certificate for a new one. A running node takes it up by itself.
+    /// Replace the node's existing certificate. A running node reloads it automatically.
     #[arg(long)]
     replace: bool,
     #[arg(long)]
     json: bool,
 }
 
-/// Makes it; nothing that exists is overwritten unless asked.
+/// Runs a `cert` subcommand. Overwrites files only with `--replace`.
 pub fn run(command: Command) -> Result<(), Failed> {
     match command {
         Command::Init { dir, cluster, json } => {
             let [cert, key] = init(&dir, &cluster)?;
             report(json, json!({ "cluster": cluster, "ca": cert, "key": key }), || {
-                format!(
-                    "the authority of {cluster} is in {}; keep {} to yourself",
-                    cert.display(),
-                    key.display()
-                )
+                format!("created the CA of {cluster} in {}; keep {} secret", cert.display(), key.display())
             });
         }
         Command::Issue(issue) => {
@@ -77,8 +74,9 @@ pub fn run(command: Command) -> Result<(), Failed> {
             });
             report(issue.json, about, || {
                 format!(
-                    "{} says {cluster}/{role}/{node} for {} days; its key is {}",
+                    "issued {} for {} {node} of cluster {cluster}, valid for {} days; its key is {}",
                     cert.display(),
+                    issue.role.service_name(),
                     issue.days,
                     key.display()
                 )
@@ -88,25 +86,25 @@ pub fn run(command: Command) -> Result<(), Failed> {
     Ok(())
 }
 
-/// The role of this name, for a command line.
+/// Parses a role on the command line, by service name or by the name used in certificates.
 pub fn role(text: &str) -> Result<Role, String> {
-    Role::parse(text)
-        .ok_or_else(|| "the roles are directory, linkd, provider, arbiter and control".to_owned())
+    let by_service_name =
+        [Role::Directory, Role::Arbiter].into_iter().find(|role| role.service_name() == text);
+    by_service_name
+        .or_else(|| Role::parse(text))
+        .ok_or_else(|| "the roles are service-manager, global-cache, linkd, provider and control".to_owned())
 }
 
-/// Makes the authority of a cluster in `dir`.
+/// Creates a cluster's CA in `dir`.
 fn init(dir: &Path, cluster: &str) -> Result<[PathBuf; 2], Failed> {
     let (authority, key) = Authority::new(cluster).map_err(usage)?;
     files::write(dir, files::AUTHORITY, &authority.pem, &key, false).map_err(usage)
 }
 
-/// The authority in `dir`.
+/// Loads the CA from `dir`.
 fn open(dir: &Path) -> Result<Authority, Failed> {
     let (pem, key) = files::read(dir, files::AUTHORITY).map_err(|error| {
-        Failed::Usage(format!(
-            "{error:#}; make the authority with: linkstead cert init --dir {}",
-            dir.display()
-        ))
+        Failed::Usage(format!("{error:#}; create the CA with: linkstead cert init --dir {}", dir.display()))
     })?;
     Authority::read(&pem, &key).map_err(usage)
 }
@@ -115,14 +113,14 @@ fn write(authority: &Authority, issue: &Issue) -> Result<[PathBuf; 2], Failed> {
     let Issue { dir, role, node, days, names, replace, .. } = issue;
     if node.as_str() == files::AUTHORITY {
         return Err(Failed::Usage(
-            "a node can't be called ca: its files would be the authority's".to_owned(),
+            "a node can't be called ca: its files would overwrite the CA's".to_owned(),
         ));
     }
     let issued = authority.issue(*role, node, names, *days).map_err(usage)?;
     files::write(dir, node.as_str(), &issued.cert, &issued.key, *replace).map_err(usage)
 }
 
-/// Makes sure that `dir` has an authority of `cluster` and a certificate for each of these nodes.
+/// Creates the CA of `cluster` and these nodes' certificates in `dir`, where missing.
 pub fn provide(dir: &Path, cluster: &str, nodes: &[(Role, NodeId)]) -> Result<(), Failed> {
     let [ca, _] = files::paths(dir, files::AUTHORITY);
     if !ca.exists() {

@@ -1,4 +1,4 @@
-//! A whole database of records, to and from a file.
+//! Export and import of a record database.
 
 use std::io;
 use std::path::Path;
@@ -6,13 +6,13 @@ use std::path::Path;
 use store::StoreId;
 use store::dump::{self, Counted};
 use tables::Backend;
-use tables::backend::{BackendError, Database, DatabaseSettings, Trouble};
+use tables::backend::{BackendError, Database, DatabaseSettings, FailureKind};
 use tokio::runtime::Runtime;
 
 use super::failed;
 use crate::Failed;
 
-/// What an export stops with.
+/// Why an export failed.
 enum Stopped {
     Read(BackendError),
     Written(io::Error),
@@ -42,11 +42,11 @@ pub fn export(settings: &DatabaseSettings, file: &Path) -> Result<(StoreId, Coun
             Err(Stopped::Written(error)) => Err(error),
             Err(Stopped::Read(error)) => {
                 unread = Some(error);
-                Err(io::Error::other("the database can't be read"))
+                Err(io::Error::other("failed to read the database"))
             }
         }
     });
-    // Why it could not be read says more than that it was not written.
+    // The read error is the root cause, so it takes precedence.
     match unread {
         Some(error) => Err(refused(error)),
         None => Ok((id, saved.map_err(failed)?)),
@@ -54,7 +54,7 @@ pub fn export(settings: &DatabaseSettings, file: &Path) -> Result<(StoreId, Coun
 }
 
 pub fn import(settings: &DatabaseSettings, file: &Path) -> Result<(StoreId, Counted), Failed> {
-    // First all is checked, then it is read again and believed.
+    // Verify the whole file before importing any of it.
     dump::inspect(file).map_err(failed)?;
     let (runtime, database, id) = open(settings)?;
     let mut import = runtime.block_on(database.import()).map_err(refused)?;
@@ -76,7 +76,7 @@ pub fn import(settings: &DatabaseSettings, file: &Path) -> Result<(StoreId, Coun
 
 pub fn refused(error: BackendError) -> Failed {
     match &error {
-        BackendError::Database { trouble: Trouble::Setting | Trouble::Denied, .. } => {
+        BackendError::Database { trouble: FailureKind::Setting | FailureKind::Denied, .. } => {
             Failed::Usage(error.to_string())
         }
         _ => Failed::Running(error.into()),

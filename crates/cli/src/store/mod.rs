@@ -1,5 +1,4 @@
-//! `linkstead store`: looks at the folder of a stopped node's store or at a database of records, saves it to a file, makes a new
-//! one of a file.
+//! `linkstead store`: verifies, exports and imports a stopped node's store or a record database.
 
 use std::path::{Path, PathBuf};
 
@@ -10,41 +9,41 @@ use clap::{Args, Subcommand};
 use serde_json::json;
 
 pub use self::database::refused;
-pub use self::place::{Access, Place};
+pub use self::location::{Access, Location};
 use crate::Failed;
 
 mod database;
-mod place;
+mod location;
 
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Read every record of a store, or of an export, and check it.
+    /// Read and verify every record of a store or export file.
     Verify(Verify),
-    /// Write everything that a store holds to one file.
+    /// Export a whole store to one file.
     Export(Export),
-    /// Make a new store of an export.
+    /// Create a store from an export file.
     Import(Import),
 }
 
 #[derive(Debug, Args)]
 pub struct Verify {
-    /// The folder (data_dir) of a node that is stopped, or an exported file.
+    /// The data_dir of a stopped node, or an export file.
     pub path: PathBuf,
-    /// One JSON object.
+    /// Print one JSON object.
     #[arg(long)]
     pub json: bool,
 }
 
 #[derive(Debug, Args)]
 pub struct Export {
-    /// The folder (data_dir) of a node that is stopped, or a database of records, as postgres://USER@HOST/DATABASE or
-    /// mysql://…, that nobody writes to.
-    pub from: Place,
-    /// The file to write; one that is there is replaced.
+    /// The data_dir of a stopped node, or a database with no writers (postgres://USER@HOST/DATABASE or
+    /// mysql://…).
+    pub from: Location,
+    /// The file to write, replacing any existing one.
     pub file: PathBuf,
     #[command(flatten)]
     pub access: Access,
-    /// One JSON object.
+    /// Print one JSON object.
     #[arg(long)]
     pub json: bool,
 }
@@ -53,14 +52,14 @@ pub struct Export {
 pub struct Import {
     /// An exported file.
     pub file: PathBuf,
-    /// The folder to make, which must not hold anything; or an empty database, as postgres://USER@HOST/DATABASE or mysql://….
-    pub to: Place,
-    /// Which store to make in the folder.
+    /// An empty or new directory, or an empty database (postgres://USER@HOST/DATABASE or mysql://…).
+    pub to: Location,
+    /// The storage engine, when importing into a directory.
     #[arg(long, value_name = "redb|sled")]
     pub kind: Option<Kind>,
     #[command(flatten)]
     pub access: Access,
-    /// One JSON object.
+    /// Print one JSON object.
     #[arg(long)]
     pub json: bool,
 }
@@ -70,44 +69,46 @@ pub fn run(command: Command) -> Result<(), Failed> {
         Command::Verify(Verify { path, json }) if path.is_dir() => {
             let opened = open(&path)?;
             let counted = dump::verify(&*opened.store).map_err(failed)?;
-            say(json, "good", opened.id, counted)
+            report(json, "good", opened.id, counted)
         }
         Command::Verify(Verify { path, json }) => {
             let (id, counted) = dump::inspect(&path).map_err(failed)?;
-            say(json, "good", id, counted)
+            report(json, "good", id, counted)
         }
         Command::Export(Export { from, file, access, json }) => {
             let (id, counted) = match from {
-                Place::Folder(dir) => {
+                Location::Dir(dir) => {
                     let opened = open(&dir)?;
                     (opened.id, dump::export(&opened, &file).map_err(failed)?)
                 }
-                Place::Database(url) => database::export(&access.settings(url)?, &file)?,
+                Location::Database(url) => database::export(&access.settings(url)?, &file)?,
             };
-            say(json, "exported", id, counted)
+            report(json, "exported", id, counted)
         }
         Command::Import(Import { file, to, kind, access, json }) => {
             let (id, counted) = match (to, kind) {
-                (Place::Folder(dir), Some(kind)) => {
+                (Location::Dir(dir), Some(kind)) => {
                     let counted = dump::import(&file, &dir, kind, &Options::default()).map_err(failed)?;
                     (open(&dir)?.id, counted)
                 }
-                (Place::Folder(_), None) => {
-                    return Err(Failed::Usage("--kind: which store to make in the folder".to_owned()));
+                (Location::Dir(_), None) => {
+                    return Err(Failed::Usage(
+                        "--kind is required when importing into a directory".to_owned(),
+                    ));
                 }
-                (Place::Database(_), Some(_)) => {
-                    return Err(Failed::Usage("--kind: a database is what it is".to_owned()));
+                (Location::Database(_), Some(_)) => {
+                    return Err(Failed::Usage("--kind does not apply to a database".to_owned()));
                 }
-                (Place::Database(url), None) => database::import(&access.settings(url)?, &file)?,
+                (Location::Database(url), None) => database::import(&access.settings(url)?, &file)?,
             };
-            say(json, "imported", id, counted)
+            report(json, "imported", id, counted)
         }
     }
 }
 
-/// Opens what is there; makes nothing.
+/// Opens an existing store; never creates one.
 pub fn open(dir: &Path) -> Result<Opened, Failed> {
-    match store::home::kind(dir).map_err(failed)? {
+    match store::data_dir::kind(dir).map_err(failed)? {
         Some(kind) => store::open(dir, kind, &Options::default()).map_err(failed),
         None => Err(Failed::Usage(format!("{} holds no store", dir.display()))),
     }
@@ -120,7 +121,7 @@ fn failed(error: StoreError) -> Failed {
     }
 }
 
-fn say(json: bool, done: &str, id: store::StoreId, counted: Counted) -> Result<(), Failed> {
+fn report(json: bool, done: &str, id: store::StoreId, counted: Counted) -> Result<(), Failed> {
     let Counted { records, bytes } = counted;
     if json {
         let line = json!({ "store": id.to_string(), "records": records, "bytes": bytes });

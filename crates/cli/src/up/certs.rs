@@ -1,4 +1,4 @@
-//! The certificates of `up`: made in memory for one run, or kept in a folder that other processes use too.
+//! The certificates of `up`: in memory for one run, or in a directory shared with other processes.
 
 use std::path::PathBuf;
 
@@ -6,7 +6,7 @@ use base::NodeId;
 use net::hello::Role;
 use net::tls::Security;
 use node::config::NodeConfig;
-use node::tls::Proven;
+use node::tls::NodeSecurity;
 
 use super::Options;
 use crate::Failed;
@@ -16,11 +16,11 @@ use crate::config::default_id;
 /// Where the nodes of this run get their certificates.
 pub enum Certs {
     Memory(Box<Authority>),
-    Folder(PathBuf),
+    Dir(PathBuf),
 }
 
 impl Certs {
-    /// As the options say; the folder has everything afterwards.
+    /// Creates the certificates. With `--certs`, writes any that are missing from the directory.
     pub fn new(options: &Options, config: &NodeConfig) -> Result<Self, Failed> {
         let Some(dir) = &options.certs else {
             let (authority, _) = Authority::new(&config.cluster)?;
@@ -35,17 +35,17 @@ impl Certs {
             nodes.push((Role::Provider, id(&format!("game-{}", instance + 1))?));
         }
         cert::provide(dir, &config.cluster, &nodes)?;
-        Ok(Self::Folder(dir.clone()))
+        Ok(Self::Dir(dir.clone()))
     }
 
-    /// How this node proves who it is.
-    pub fn prove(&self, config: &NodeConfig, role: Role, node: &NodeId) -> Result<Proven, Failed> {
+    /// Returns this node's TLS credentials.
+    pub fn prove(&self, config: &NodeConfig, role: Role, node: &NodeId) -> Result<NodeSecurity, Failed> {
         match self {
             Self::Memory(authority) => {
                 let security: Security = authority.security(role, node)?;
-                Ok(Proven::without_files(security))
+                Ok(NodeSecurity::without_files(security))
             }
-            Self::Folder(dir) => {
+            Self::Dir(dir) => {
                 let mut config = config.clone();
                 config.tls.dir.clone_from(dir);
                 node::tls::secure(&config, role, node).map_err(|bad| Failed::Usage(bad.to_string()))

@@ -1,8 +1,8 @@
 //! The parts of `up`, each the same code that runs as a process of its own.
 
-mod arbiters;
-mod directories;
+mod global_caches;
 mod group;
+mod service_managers;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -23,15 +23,15 @@ use tempfile::TempDir;
 use tokio_util::sync::CancellationToken;
 use wire::ticket::Signer;
 
-use super::books::Books;
 use super::certs::Certs;
 use super::ports::Ports;
-use super::{AuthWay, Options, READY, Say};
+use super::storage::GameStorage;
+use super::{AuthMode, Options, Progress, READY};
 use crate::Failed;
 use crate::game::Game;
 use crate::role;
-use crate::ticket::{self, Booth};
-use directories::Serving;
+use crate::ticket::{self, TicketIssuer};
+use service_managers::Serving;
 
 /// How long a provider's requests in flight may take to end.
 const DRAIN: Budgets = Budgets {
@@ -48,38 +48,38 @@ pub struct Cluster {
     certs: Certs,
     ports: Ports,
     game: Game,
-    /// What the game's providers share, if it keeps anything.
+    /// The storage shared by the providers, if the game has records.
     storage: Option<Arc<dyn Backend>>,
     /// Signs tickets, when players need some.
     signer: Option<Signer>,
-    directories: Vec<(Part, Serving)>,
-    arbiters: Vec<(Part, Arc<global_cache::Server>)>,
-    /// Where several directories or arbiters keep what they have agreed on, as long as this process lives.
-    kept: Option<TempDir>,
+    service_managers: Vec<(Part, Serving)>,
+    global_caches: Vec<(Part, Arc<global_cache::Server>)>,
+    /// Temporary directory for the Raft members' data.
+    raft_dir: Option<TempDir>,
     linkds: Vec<(Part, Arc<linkd::Linkd>)>,
     providers: Vec<(Part, Running)>,
 }
 
-/// A node of the cluster as such.
+/// State common to every node.
 struct Part {
     node: NodeId,
-    /// `None`: the directory itself.
+    /// `None` for a service manager.
     directory: Option<Directory>,
     ops_addr: SocketAddr,
-    /// How it proves who it is.
+    /// Its TLS credentials.
     security: Security,
     readiness: Readiness,
-    /// Ends what serves its ops port and its membership.
+    /// Stops its ops server and its membership.
     cancel: CancellationToken,
 }
 
 impl Cluster {
-    /// Service manager, then the arbiter, then linkds, then providers; each is ready before the next begins.
+    /// Starts service managers, global caches, linkds and providers, each ready before the next starts.
     pub async fn start(
         options: &Options,
-        books: Option<&Books>,
+        storage: Option<&GameStorage>,
         ports: Ports,
-        say: Say,
+        progress: Progress,
     ) -> Result<Self, Failed> {
         let fast = Reconnect { first: Time::millis(10), max: Time::millis(200) };
         let mut config = NodeConfig { reconnect: fast, ..NodeConfig::default() };
@@ -87,10 +87,10 @@ impl Cluster {
         config.stop.propagation = Time::millis(0);
         let (linkds, providers) = (Vec::new(), Vec::new());
         let signer = match options.auth {
-            AuthWay::Open => None,
-            AuthWay::Ticket => Some(ticket::new_signer(1)?),
+            AuthMode::Open => None,
+            AuthMode::Ticket => Some(ticket::new_signer(1)?),
         };
-        let (game, storage) = (options.game, books.map(Books::storage));
+        let (game, storage) = (options.game, storage.map(GameStorage::storage));
         let mut cluster = Self {
             config,
             certs,
@@ -98,22 +98,22 @@ impl Cluster {
             game,
             storage,
             signer,
-            directories: Vec::new(),
-            arbiters: Vec::new(),
-            kept: None,
+            service_managers: Vec::new(),
+            global_caches: Vec::new(),
+            raft_dir: None,
             linkds,
             providers,
         };
-        cluster.start_directories(options.directories, say)?;
-        let raft = cluster.arbiters_group(options.arbiters)?;
-        for instance in 0..options.arbiters {
-            cluster.start_arbiter(instance, &raft, say).await?;
+        cluster.start_service_managers(options.service_managers, progress)?;
+        let raft = cluster.global_cache_group(options.global_caches)?;
+        for instance in 0..options.global_caches {
+            cluster.start_global_cache(instance, &raft, progress).await?;
         }
         for instance in 0..options.linkds {
-            cluster.start_linkd(instance, say).await?;
+            cluster.start_linkd(instance, progress).await?;
         }
         for instance in 0..options.providers {
-            cluster.start_provider(instance, say).await?;
+            cluster.start_provider(instance, progress).await?;
         }
         Ok(cluster)
     }
@@ -130,14 +130,14 @@ impl Cluster {
         let cancel = CancellationToken::new();
         let proven = self.certs.prove(&self.config, role, &node)?;
         let (security, readiness) = (proven.security.clone(), Readiness::new(&[]));
-        // It ends with the process, which is when the cluster ends.
+        // The reload task runs until the process exits.
         drop(proven.keep(readiness.clone()));
         let ops = ops_addr.to_string();
         let directory = role::join(&self.config, &node, role, ops, security.clone(), cancel.clone());
         Ok((Part { node, directory: Some(directory), ops_addr, security, readiness, cancel }, listener))
     }
 
-    async fn start_linkd(&mut self, instance: u16, say: Say) -> Result<(), Failed> {
+    async fn start_linkd(&mut self, instance: u16, progress: Progress) -> Result<(), Failed> {
         let name = format!("linkd-{}", instance + 1);
         let (part, listener) = self.part(&name, Role::Linkd, self.ports.linkd_ops(instance))?;
         let config = linkd::Config {
@@ -159,10 +159,15 @@ impl Cluster {
         let shutdown = Shutdown::new(Budgets::NONE, Clock::start()).context("budgets")?;
         let (closing, stopping) = (linkd.clone(), linkd.clone());
         let stop = || async move { stopping.stop().await };
-        tokio::spawn(end_when_told(shutdown.clone(), directory.clone(), move || closing.close_port(), stop));
+        tokio::spawn(stop_on_request(
+            shutdown.clone(),
+            directory.clone(),
+            move || closing.close_port(),
+            stop,
+        ));
         let operator = linkd::Operator { linkd: linkd.clone(), directory, shutdown: shutdown.clone() };
         part.serve_ops(listener, shutdown, operator)?;
-        say.line(&format!(
+        progress.line(&format!(
             "{name:<17} ready   clients {}{}  providers {}  ops {}",
             linkd.client_addr,
             linkd.ws_addr.map_or(String::new(), |addr| format!("  ws {addr}")),
@@ -173,7 +178,7 @@ impl Cluster {
         Ok(())
     }
 
-    async fn start_provider(&mut self, instance: u16, say: Say) -> Result<(), Failed> {
+    async fn start_provider(&mut self, instance: u16, progress: Progress) -> Result<(), Failed> {
         let name = format!("game-{}", instance + 1);
         let (part, listener) = self.part(&name, Role::Provider, self.ports.provider_ops(instance))?;
         let directory = part.directory()?;
@@ -185,26 +190,27 @@ impl Cluster {
         let config = linkstead::Config {
             records: RecordsConfig { arbiter, ..RecordsConfig::default() },
             server_id: u32::from(instance) + 1,
-            // On one machine nobody needs to be spared a rush of logins, and an account always finds its own provider.
+            // No login rate limit on one machine, so an account always maps to the same provider.
             max_online_new: u32::MAX,
             mesh: MeshConfig { listen: Some(self.ports.provider_mesh(instance)), ..MeshConfig::default() },
             ..linkstead::Config::default()
         };
         let starting = self.game.provider().start(config, env, part.cancel.clone());
         let running = within(&name, starting).await?.map_err(|error| match error {
-            // The operator's to mend: it says how.
+            // A configuration error; the message gives the remedy.
             linkstead::Error::Start(linkstead::StartError::Schema(words)) => Failed::Usage(words),
             linkstead::Error::Start(error @ linkstead::StartError::Mesh(_)) => {
                 Failed::Usage(error.to_string())
             }
-            error => Failed::Running(anyhow::Error::from(error).context("starting a provider")),
+            error => Failed::Running(anyhow::Error::from(error).context("failed to start a provider")),
         })?;
         within(&name, running.ready()).await?;
         let shutdown = running.shutdown().clone();
         let operator = linkstead::Operator { status: running.reader(), directory };
         part.serve_ops(listener, shutdown, operator)?;
         let mesh = running.nodes().addr().map_or(String::new(), |addr| format!("  mesh {addr}"));
-        say.line(&format!("{name:<17} ready   modules of the {}{mesh}  ops {}", self.game, part.ops_addr));
+        progress
+            .line(&format!("{name:<17} ready   modules of the {}{mesh}  ops {}", self.game, part.ops_addr));
         self.providers.push((part, running));
         Ok(())
     }
@@ -218,40 +224,40 @@ impl Cluster {
         self.linkds.iter().filter_map(|(_, linkd)| linkd.ws_addr).collect()
     }
 
-    /// What tickets are made for.
+    /// The cluster name, which is the tickets' audience.
     pub fn name(&self) -> &str {
         &self.config.cluster
     }
 
-    /// Where tickets are had, when players need some.
-    pub fn booth(&self) -> Option<Booth> {
+    /// Returns the ticket issuer, if logins need tickets.
+    pub fn issuer(&self) -> Option<TicketIssuer> {
         let audience = self.name().to_owned();
-        self.signer.clone().map(|signer| Booth { signer, audience })
+        self.signer.clone().map(|signer| TicketIssuer { signer, audience })
     }
 
-    /// The ops port of the first directory.
+    /// The ops address of the first service manager.
     pub fn ops_addr(&self) -> Option<SocketAddr> {
-        self.directories.first().map(|(part, _)| part.ops_addr)
+        self.service_managers.first().map(|(part, _)| part.ops_addr)
     }
 
-    /// Nobody new comes in; who is inside stays until the providers have ended.
+    /// Stops accepting clients. Existing sessions continue until the providers have stopped.
     pub fn close_ports(&self) {
         for (_, linkd) in &self.linkds {
             linkd.close_port();
         }
     }
 
-    /// The reverse of the start: client ports, providers, linkds, the arbiter, and the directory last.
-    pub async fn stop(&self, say: Say) {
+    /// Stops client ports, providers, linkds, global caches and service managers, in that order.
+    pub async fn stop(&self, progress: Progress) {
         self.close_ports();
         for (part, running) in &self.providers {
             if let Err(error) = running.stop().await {
-                say.line(&format!("{:<17} stopped {error}", part.node));
+                progress.line(&format!("{:<17} stopped {error}", part.node));
             }
             part.leave().await;
-            say.line(&format!("{:<17} stopped", part.node));
+            progress.line(&format!("{:<17} stopped", part.node));
         }
-        // All at once: each waits a moment for its clients to hear why.
+        // Concurrently, since each waits for its clients to receive the close code.
         let stopping = |linkd: &Arc<linkd::Linkd>| {
             let linkd = linkd.clone();
             tokio::spawn(async move { linkd.stop().await })
@@ -261,26 +267,26 @@ impl Cluster {
             // A stop that panicked has stopped too.
             let _ = stop.await;
             part.leave().await;
-            say.line(&format!("{:<17} stopped", part.node));
+            progress.line(&format!("{:<17} stopped", part.node));
         }
-        for (part, server) in &self.arbiters {
+        for (part, server) in &self.global_caches {
             server.stop().await;
             part.leave().await;
-            say.line(&format!("{:<17} stopped", part.node));
+            progress.line(&format!("{:<17} stopped", part.node));
         }
-        for (part, over) in &self.directories {
+        for (part, over) in &self.service_managers {
             part.cancel.cancel();
             while !over.is_finished() {
                 tokio::time::sleep(std::time::Duration::from_millis(5)).await;
             }
-            say.line(&format!("{:<17} stopped", part.node));
+            progress.line(&format!("{:<17} stopped", part.node));
         }
     }
 }
 
 impl Part {
     fn directory(&self) -> Result<Directory, Failed> {
-        self.directory.clone().context("the directory is no member of itself").map_err(Failed::from)
+        self.directory.clone().context("a service manager has no membership of its own").map_err(Failed::from)
     }
 
     fn serve_ops<O: Operate>(
@@ -289,7 +295,7 @@ impl Part {
         shutdown: Shutdown,
         operator: O,
     ) -> Result<(), Failed> {
-        let metrics = Some(telemetry::metrics().context("metrics")?);
+        let metrics = Some(telemetry::metrics().context("failed to set up metrics")?);
         let ops = Ops { shutdown, readiness: self.readiness.clone(), metrics };
         // It ends with the part's token; an error of its listener shows as an ops port that is gone.
         tokio::spawn(ops::serve(listener, ops, Arc::new(operator), self.cancel.clone()));
@@ -307,7 +313,7 @@ impl Part {
 fn listen(addr: SocketAddr) -> Result<(tokio::net::TcpListener, SocketAddr), Failed> {
     let listener =
         Tcp::listen(addr).map_err(|error| Failed::Usage(format!("{error}; is another cluster up?")))?;
-    let addr = listener.local_addr().context("a listener's own address")?;
+    let addr = listener.local_addr().context("failed to read a listener's address")?;
     Ok((listener, addr))
 }
 
@@ -316,15 +322,15 @@ async fn within<T>(name: &str, starting: impl Future<Output = T>) -> Result<T, F
     tokio::time::timeout(READY, starting).await.map_err(|_| late())
 }
 
-/// Stops one node of the cluster when an operator says so; the others go on.
-async fn end_when_told<F: Future<Output = ()>>(
+/// Stops one node on an operator's request; the others keep running.
+async fn stop_on_request<F: Future<Output = ()>>(
     shutdown: Shutdown,
     directory: Directory,
     close: impl FnOnce() + Send,
     stop: impl FnOnce() -> F,
 ) {
     if let Err(error) = shutdown.run(|| async { close() }, || async { Ok(()) }).await {
-        tracing::warn!(%error, "the stop was not clean");
+        tracing::warn!(%error, "failed to stop gracefully; stopping anyway");
     }
     stop().await;
     directory.leave().await;

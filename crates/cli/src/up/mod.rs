@@ -1,9 +1,9 @@
 //! `linkstead up`: a whole cluster in this process, started in the documented order and stopped in its reverse.
 
-mod books;
 mod certs;
 mod cluster;
 mod ports;
+mod storage;
 mod web;
 
 use std::path::PathBuf;
@@ -18,70 +18,69 @@ use node::lifecycle::Budgets;
 use node::{Clock, Shutdown, descriptors, signal, telemetry};
 
 use crate::game::Game;
-use crate::ticket::Booth;
+use crate::ticket::TicketIssuer;
 use crate::{Failed, bot};
-use books::Books;
 use cluster::Cluster;
 use ports::Ports;
+use storage::GameStorage;
 use web::Web;
 
-/// How large, and whether bots play.
+/// Options of `up`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Options {
-    /// Directories. Of three any one may be lost, of five any two.
-    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=7))]
-    pub directories: u16,
-    /// Gateways.
+    /// Number of service managers. Three tolerate one failure, five tolerate two.
+    #[arg(long, alias = "directories", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=7))]
+    pub service_managers: u16,
+    /// Number of gateways.
     #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u16).range(1..=9))]
     pub linkds: u16,
-    /// Arbiters of records. Of three any one may be lost, of five any two.
-    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=7))]
-    pub arbiters: u16,
-    /// Providers of the example game.
+    /// Number of global caches. Three tolerate one failure, five tolerate two.
+    #[arg(long, alias = "arbiters", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=7))]
+    pub global_caches: u16,
+    /// Number of providers.
     #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u16).range(1..=9))]
     pub providers: u16,
-    /// The example game that they serve.
+    /// The example game to serve.
     #[arg(long, value_enum, default_value_t = Game::Tavern)]
     pub game: Game,
-    /// A folder for the records of a game that keeps some, which it has again when it is started again; without it they are lost with this
-    /// process.
+    /// A directory that persists the game's records across restarts. Without it, they are lost on exit.
     #[arg(long)]
     pub data_dir: Option<PathBuf>,
-    /// Bots that play; the cluster stops when they have ended.
+    /// Number of bots to run. The cluster stops when they finish.
     #[arg(long)]
     pub bots: Option<u32>,
     /// How long the bots play.
     #[arg(long, default_value_t = 10)]
     pub seconds: u64,
-    /// The same seed makes each bot draw the same numbers.
+    /// Seed for the bots' random choices.
     #[arg(long, default_value_t = 1)]
     pub seed: u64,
-    /// How players log in: as whoever they say they are, or with tickets of a key that lives in this process only. The
-    /// page gives itself one for any name.
-    #[arg(long, value_enum, default_value_t = AuthWay::Open)]
-    pub auth: AuthWay,
-    /// Only the bots' summary on standard output, as one JSON object.
+    /// How players log in: unauthenticated, or with tickets signed by an in-memory key. The web page gets a
+    /// ticket for any name.
+    #[arg(long, value_enum, default_value_t = AuthMode::Open)]
+    pub auth: AuthMode,
+    /// Print only the bots' summary, as one JSON object.
     #[arg(long)]
     pub json: bool,
-    /// The first of the ports: gateways on +10 and +12, the directory on +20, the arbiter on +30, and +21 and +31 if there
-    /// are several of them, providers among each other on +40, ops from +0. 0 takes free ones.
+    /// Base port. Ops ports start at +0, gateways use +10 to +12, the service manager +20 (Raft +21), the
+    /// global cache +30 (Raft +31) and the provider mesh +40. 0 picks free ports.
     #[arg(long, default_value_t = 7700)]
     pub base_port: u16,
-    /// A folder of certificates, made when it is empty, so that other processes can join. Without it the nodes'
-    /// certificates exist in memory only, and nobody can.
+    /// A certificate directory, filled if empty, so that other processes can join. Without it, certificates
+    /// exist only in memory and no other process can join.
     #[arg(long)]
     pub certs: Option<PathBuf>,
-    /// Where the tavern's page is served, or `off`; +80 unless given.
+    /// Address of the tavern's web page, or `off`. Defaults to the base port +80.
     #[arg(long, value_name = "ADDR|off")]
     web: Option<Web>,
-    /// What is logged to standard error. That the directory keeps nothing is no news here.
+    /// Log filter for standard error. The default hides the warning that the service manager is in-memory.
     #[arg(long, default_value = "warn,service_manager=error")]
     pub log: String,
 }
 
 /// How players of `up` log in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-pub enum AuthWay {
+pub enum AuthMode {
     Open,
     Ticket,
 }
@@ -95,13 +94,13 @@ const STOP: Budgets = Budgets {
     grace: Span::secs(30),
 };
 
-/// Tells the person at the terminal; silent when standard output is for a program.
+/// Prints progress lines, unless standard output is JSON.
 #[derive(Clone, Copy)]
-struct Say {
+struct Progress {
     quiet: bool,
 }
 
-impl Say {
+impl Progress {
     fn line(self, text: &str) {
         if !self.quiet {
             println!("{text}");
@@ -115,28 +114,28 @@ pub async fn run(options: Options) -> Result<(), Failed> {
     telemetry::logs(&log).map_err(|error| Failed::Usage(error.to_string()))?;
     // Players, bots and all nodes are in this process.
     descriptors::raise();
-    let shutdown = Shutdown::new(STOP, Clock::start()).context("the stop's budgets")?;
-    signal::take_over(shutdown.clone()).context("signals")?;
-    // The cluster is one request in flight of its own lifecycle: the drain waits for it, a second signal doesn't. It is
-    // taken before anybody hears that the cluster is up, since who hears it may stop it at once.
+    let shutdown = Shutdown::new(STOP, Clock::start()).context("invalid shutdown budgets")?;
+    signal::take_over(shutdown.clone()).context("failed to install signal handlers")?;
+    // The cluster counts as one in-flight request: the drain waits for it, a second signal does not. Enter
+    // before printing "the cluster is up", since a reader of that line may stop the cluster immediately.
     let Ok(pass) = shutdown.enter() else { return without_summary(&options) };
-    let say = Say { quiet: options.json };
+    let progress = Progress { quiet: options.json };
     let ports = Ports::new(options.base_port);
-    let books = Books::open(&options, say).await?;
+    let storage = GameStorage::open(&options, progress).await?;
     let started = tokio::select! {
         biased;
-        started = Cluster::start(&options, books.as_ref(), ports, say) => started,
+        started = Cluster::start(&options, storage.as_ref(), ports, progress) => started,
         () = shutdown.stopping().cancelled_owned() => return without_summary(&options),
     };
     let cluster = started?;
     let page = match options.web.unwrap_or(Web::At(ports.web())) {
         // The page is the tavern's.
         Web::At(addr) if options.game == Game::Tavern => {
-            Some(web::serve(addr, &cluster.ws_addrs(), cluster.booth())?)
+            Some(web::serve(addr, &cluster.ws_addrs(), cluster.issuer())?)
         }
         Web::At(_) | Web::Off => None,
     };
-    greet(&cluster, page.as_ref(), options.game, say);
+    greet(&cluster, page.as_ref(), options.game, progress);
 
     let live = async {
         let summary = tokio::select! {
@@ -146,23 +145,23 @@ pub async fn run(options: Options) -> Result<(), Failed> {
         };
         shutdown.stop();
         shutdown.stopping().cancelled_owned().await;
-        cluster.stop(say).await;
+        cluster.stop(progress).await;
         drop(pass);
         summary
     };
     let stopped = shutdown.run(|| async { cluster.close_ports() }, || async { Ok(()) });
     let (summary, stopped) = end(live, stopped).await;
     if let Err(error) = stopped {
-        say.line(&format!("stopped without waiting: {error}"));
+        progress.line(&format!("stopped without waiting: {error}"));
     } else {
-        say.line("stopped");
+        progress.line("stopped");
     }
-    let audit = match books {
-        Some(books) => books.audit().await?,
+    let audit = match storage {
+        Some(storage) => storage.audit().await?,
         None => None,
     };
     if let Some(audit) = &audit {
-        say.line(&format!("audit             {audit}"));
+        progress.line(&format!("audit             {audit}"));
     }
     match summary.flatten() {
         Some(summary) => bot::report(&summary, audit.as_ref(), options.json),
@@ -171,7 +170,7 @@ pub async fn run(options: Options) -> Result<(), Failed> {
     check(audit.as_ref())
 }
 
-/// What is not there, or is there twice, is an error of ours.
+/// Fails if the audit found lost or duplicated goods.
 fn check(audit: Option<&Audit>) -> Result<(), Failed> {
     match audit {
         Some(audit) if !audit.holds() => Err(Failed::Running(anyhow::anyhow!("the audit failed: {audit}"))),
@@ -179,7 +178,7 @@ fn check(audit: Option<&Audit>) -> Result<(), Failed> {
     }
 }
 
-/// The end of a run that was interrupted: without bots that is how it ends, with bots something is missing.
+/// The result of an interrupted run: success without bots, failure with them.
 fn without_summary(options: &Options) -> Result<(), Failed> {
     match options.bots {
         Some(_) => Err(Failed::Running(anyhow::anyhow!(
@@ -189,7 +188,7 @@ fn without_summary(options: &Options) -> Result<(), Failed> {
     }
 }
 
-/// Runs both to their ends; when the lifecycle is over first, the cluster is not waited for.
+/// Runs both futures to completion, but abandons `live` if the shutdown finishes first.
 async fn end<A, B>(live: impl Future<Output = A>, stopped: impl Future<Output = B>) -> (Option<A>, B) {
     tokio::pin!(live, stopped);
     tokio::select! {
@@ -202,12 +201,12 @@ async fn end<A, B>(live: impl Future<Output = A>, stopped: impl Future<Output = 
     }
 }
 
-/// Lets the bots play; without bots, for ever.
+/// Runs the bots. Without bots, never returns.
 async fn play(options: &Options, cluster: &Cluster) -> Summary {
     let Some(bots) = options.bots else { return std::future::pending().await };
     let (seconds, seed, json) = (options.seconds, options.seed, options.json);
     let (addrs, audience) = (cluster.client_addrs().join(","), cluster.name().to_owned());
-    let tokens = cluster.booth().map(Booth::tokens);
+    let tokens = cluster.issuer().map(TicketIssuer::tokens);
     let client = client::Options::new(&addrs, "bot");
     let (ticket_key, tls_ca, tls_name) = Default::default();
     let game = options.game;
@@ -216,21 +215,21 @@ async fn play(options: &Options, cluster: &Cluster) -> Summary {
     bot::play(&options, client, tokens).await
 }
 
-fn greet(cluster: &Cluster, page: Option<&web::Page>, game: Game, say: Say) {
+fn greet(cluster: &Cluster, page: Option<&web::Page>, game: Game, progress: Progress) {
     let addrs = cluster.client_addrs();
-    say.line("");
-    say.line(&format!("the cluster is up; clients connect to {}", addrs.join(" or ")));
+    progress.line("");
+    progress.line(&format!("the cluster is up; clients connect to {}", addrs.join(" or ")));
     // The chat in a terminal has no ticket.
-    if let (Some(addr), None, Game::Tavern) = (addrs.first(), cluster.booth(), game) {
-        say.line(&format!("  play:   cargo run --release -p tavern -- chat NAME --addr {addr}"));
+    if let (Some(addr), None, Game::Tavern) = (addrs.first(), cluster.issuer(), game) {
+        progress.line(&format!("  play:   cargo run --release -p tavern -- chat NAME --addr {addr}"));
     }
     if let Some(page) = page {
-        say.line(&format!("  page:   http://{}", page.addr));
+        progress.line(&format!("  page:   http://{}", page.addr));
     }
     if let Some(ops) = cluster.ops_addr() {
-        say.line(&format!("  look:   linkstead status --ops {ops}"));
+        progress.line(&format!("  status: linkstead status --ops {ops}"));
     }
-    say.line("  stop:   Ctrl-C; once more skips the waits");
+    progress.line("  stop:   Ctrl-C; press it again to skip the waits");
 }
 
 /// Longer than any part takes to come up on a busy machine.

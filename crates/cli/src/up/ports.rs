@@ -2,7 +2,7 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 
-/// Ports counted from a base, 100 further for each instance; or whatever is free.
+/// Ports at fixed offsets from a base, plus 100 per instance; or free ports.
 #[derive(Debug, Clone, Copy)]
 pub struct Ports {
     base: u16,
@@ -26,7 +26,7 @@ impl Ports {
         self.at(20, instance)
     }
 
-    /// Where directories take each other's messages.
+    /// A service manager's Raft port.
     pub fn directory_raft(self, instance: u16) -> SocketAddr {
         self.at(21, instance)
     }
@@ -39,7 +39,7 @@ impl Ports {
         self.at(30, instance)
     }
 
-    /// Where arbiters take each other's messages.
+    /// A global cache's Raft port.
     pub fn arbiter_raft(self, instance: u16) -> SocketAddr {
         self.at(31, instance)
     }
@@ -82,7 +82,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn instances_stand_a_hundred_apart() {
+    fn instances_are_100_ports_apart() {
         let ports = Ports::new(7700);
         assert_eq!((ports.linkd_clients(0).port(), ports.linkd_clients(1).port()), (7710, 7810));
         assert_eq!((ports.linkd_websockets(0).port(), ports.linkd_websockets(1).port()), (7711, 7811));

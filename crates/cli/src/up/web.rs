@@ -1,5 +1,5 @@
-//! The tavern's page, served by `up`: its files from this binary, where the gateways are, and tickets for the page if
-//! they want some. Loopback only, as the gateways of `up` are.
+//! Serves the tavern's web page for `up`: embedded files, the gateway addresses and, if needed, tickets.
+//! Loopback only, like the gateways of `up`.
 
 use std::future::IntoFuture;
 use std::net::SocketAddr;
@@ -20,17 +20,17 @@ use tavern::web::FILES;
 use tokio_util::sync::CancellationToken;
 
 use crate::Failed;
-use crate::ticket::Booth;
+use crate::ticket::TicketIssuer;
 
 /// Connections at once; more wait in the kernel's queue.
 const CONNECTIONS_MAX: usize = 64;
-/// Browsers keep connections open without a word.
-const SILENCE_MAX: Duration = Duration::from_secs(10);
-/// How long open connections may hold up the end.
-const GOODBYE: Duration = Duration::from_millis(200);
+/// Idle timeout, since browsers keep unused connections open.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long open connections may delay shutdown.
+const SHUTDOWN_GRACE: Duration = Duration::from_millis(200);
 /// Where the page asks for a ticket. The body of the request is the account.
 const TICKET: &str = "ticket";
-/// More than the longest account has.
+/// Larger than the longest account name.
 const TICKET_REQUEST_BYTES_MAX: usize = 256;
 
 /// Where the page is served: `--web ADDR`, `--web off`.
@@ -60,13 +60,13 @@ impl FromStr for Web {
     }
 }
 
-/// What the page is told.
-struct Told {
+/// State of the request handlers.
+struct PageState {
     config: String,
     policy: HeaderValue,
     /// The names under which this server is reached, with its port.
     hosts: [String; 2],
-    booth: Option<Booth>,
+    issuer: Option<TicketIssuer>,
 }
 
 /// A page that is served until it is dropped.
@@ -81,15 +81,19 @@ impl Drop for Page {
     }
 }
 
-/// Serves the page at `addr`; it connects to `gateways`, in this order, with tickets of `booth`.
-pub fn serve(addr: SocketAddr, gateways: &[SocketAddr], booth: Option<Booth>) -> Result<Page, Failed> {
+/// Serves the page at `addr`; it connects to `gateways`, in this order, with tickets of `issuer`.
+pub fn serve(
+    addr: SocketAddr,
+    gateways: &[SocketAddr],
+    issuer: Option<TicketIssuer>,
+) -> Result<Page, Failed> {
     let taken = |error| {
         Failed::Usage(format!("{error}; serve the page elsewhere with --web ADDR, or not with --web off"))
     };
     let listener = Tcp::listen(addr).map_err(taken)?;
     let addr = listener.local_addr().map_err(|error| Failed::Running(error.into()))?;
     let urls: Vec<String> = gateways.iter().map(|gateway| format!("ws://{gateway}")).collect();
-    // The page may load from here and talk to the gateways, and to nobody else.
+    // The page may load only from this server and connect only to the gateways.
     let policy = format!(
         "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self' {}; \
          base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
@@ -97,32 +101,32 @@ pub fn serve(addr: SocketAddr, gateways: &[SocketAddr], booth: Option<Booth>) ->
     );
     let policy = HeaderValue::from_str(&policy).map_err(|error| Failed::Running(error.into()))?;
     let mut config = json!({ "gateways": urls });
-    if booth.is_some() {
+    if issuer.is_some() {
         config["ticket"] = json!(TICKET);
     }
     let hosts = [addr.to_string(), format!("localhost:{}", addr.port())];
-    let told = Arc::new(Told { config: config.to_string(), policy, hosts, booth });
+    let state = Arc::new(PageState { config: config.to_string(), policy, hosts, issuer });
     let router = Router::new()
-        .route("/", get(|told| file(told, Path(String::new()))))
+        .route("/", get(|state| file(state, Path(String::new()))))
         .route("/{file}", get(file))
         .route(&format!("/{TICKET}"), post(ticket))
         .layer(DefaultBodyLimit::max(TICKET_REQUEST_BYTES_MAX))
-        .with_state(told);
+        .with_state(state);
     let cancel = CancellationToken::new();
     let stop = cancel.clone();
-    let listener = Bounded::new(listener, CONNECTIONS_MAX, SILENCE_MAX);
+    let listener = Bounded::new(listener, CONNECTIONS_MAX, IDLE_TIMEOUT);
     tokio::spawn(async move {
         let stopping = stop.clone();
         let serving = axum::serve(listener, router).with_graceful_shutdown(stopping.cancelled_owned());
         let last = async {
             stop.cancelled().await;
-            tokio::time::sleep(GOODBYE).await;
+            tokio::time::sleep(SHUTDOWN_GRACE).await;
         };
         tokio::select! {
             biased;
             served = serving.into_future() => {
                 if let Err(error) = served {
-                    tracing::warn!(%error, "the page is served no longer");
+                    tracing::warn!(%error, "the web server failed; the page is no longer served");
                 }
             }
             () = last => {}
@@ -131,34 +135,35 @@ pub fn serve(addr: SocketAddr, gateways: &[SocketAddr], booth: Option<Booth>) ->
     Ok(Page { addr, cancel })
 }
 
-async fn file(State(told): State<Arc<Told>>, Path(path): Path<String>) -> Response {
+async fn file(State(state): State<Arc<PageState>>, Path(path): Path<String>) -> Response {
     if path == "config.json" {
-        return answer(&told, "application/json", told.config.clone());
+        return answer(&state, "application/json", state.config.clone());
     }
     match FILES.iter().find(|file| file.path == path) {
-        Some(file) => answer(&told, file.content_type, file.text),
+        Some(file) => answer(&state, file.content_type, file.text),
         None => (StatusCode::NOT_FOUND, "there is no such file here\n").into_response(),
     }
 }
 
-/// A ticket for whoever the page says. Pages of other sites get none: they come under another name or say their own.
-async fn ticket(State(told): State<Arc<Told>>, headers: HeaderMap, account: String) -> Response {
-    let Some(booth) = &told.booth else {
-        return (StatusCode::NOT_FOUND, "nobody needs a ticket here\n").into_response();
+/// Issues a ticket for the account in the body. Other sites' pages are refused by their Host or Origin
+/// header.
+async fn ticket(State(state): State<Arc<PageState>>, headers: HeaderMap, account: String) -> Response {
+    let Some(issuer) = &state.issuer else {
+        return (StatusCode::NOT_FOUND, "this cluster does not use tickets\n").into_response();
     };
     let header = |name| headers.get(name).map(|value| value.to_str().unwrap_or_default());
-    let ours = |said: &str| told.hosts.iter().any(|host| host == said);
+    let ours = |said: &str| state.hosts.iter().any(|host| host == said);
     let origin = header(header::ORIGIN).map(|origin| origin.strip_prefix("http://").unwrap_or_default());
     if !header(header::HOST).is_some_and(ours) || !origin.is_none_or(ours) {
         return (StatusCode::FORBIDDEN, "tickets are for this server's own page\n").into_response();
     }
-    match booth.sell(&account) {
-        Ok(text) => answer(&told, "text/plain; charset=utf-8", text),
+    match issuer.issue(&account) {
+        Ok(text) => answer(&state, "text/plain; charset=utf-8", text),
         Err(why) => (StatusCode::BAD_REQUEST, why).into_response(),
     }
 }
 
-fn answer(told: &Told, content_type: &'static str, body: impl IntoResponse) -> Response {
+fn answer(state: &PageState, content_type: &'static str, body: impl IntoResponse) -> Response {
     const NO_SNIFF: (HeaderName, HeaderValue) =
         (header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     const NO_REFERRER: (HeaderName, HeaderValue) =
@@ -166,7 +171,7 @@ fn answer(told: &Told, content_type: &'static str, body: impl IntoResponse) -> R
     // A newer binary brings newer files under the same names.
     const NO_CACHE: (HeaderName, HeaderValue) = (header::CACHE_CONTROL, HeaderValue::from_static("no-cache"));
     let kind = (header::CONTENT_TYPE, HeaderValue::from_static(content_type));
-    let policy = (header::CONTENT_SECURITY_POLICY, told.policy.clone());
+    let policy = (header::CONTENT_SECURITY_POLICY, state.policy.clone());
     ([kind, policy, NO_SNIFF, NO_REFERRER, NO_CACHE], body).into_response()
 }
 

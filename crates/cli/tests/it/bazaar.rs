@@ -1,4 +1,4 @@
-//! `up --game bazaar`: coins and items are neither made nor lost, whoever trades with whom.
+//! `up --game bazaar` conserves coins and items.
 
 use std::time::Instant;
 
@@ -8,7 +8,7 @@ use crate::process::{PATIENCE, Process, addr_after, output};
 
 const UP: [&str; 5] = ["up", "--game", "bazaar", "--base-port", "0"];
 
-/// Bots trade to the end; what they and the audit say.
+/// Runs the bots and returns their summary and the audit.
 fn trade(more: &[&str]) -> Value {
     let (code, out, err) = output(&[&UP[..], &["--bots", "50", "--seconds", "3", "--json"], more].concat());
     assert_eq!(code, 0, "{out}{err}");
@@ -27,20 +27,20 @@ fn count(summary: &Value, step: &str) -> u64 {
 }
 
 #[test]
-fn traders_at_two_providers_lose_nothing_and_make_nothing() {
+fn trades_across_providers_conserve_goods() {
     let summary = trade(&[]);
     assert_eq!((&summary["bots"], &summary["audit"]["accounts"]), (&50.into(), &50.into()));
     for step in ["Bank.transfer", "Market.offer", "Market.take", "Market.withdraw"] {
-        assert!(count(&summary, step) > 0, "nobody has done {step}: {summary}");
+        assert!(count(&summary, step) > 0, "no bot ran {step}: {summary}");
     }
-    assert!(summary["pushes"].as_u64().unwrap() > 0, "nobody was told of a sale: {summary}");
+    assert!(summary["pushes"].as_u64().unwrap() > 0, "no sale was pushed: {summary}");
 }
 
 /// Started again it has the same accounts, and nothing is granted to them again.
 ///
 /// Holds: S5.
 #[test]
-fn with_a_folder_the_accounts_are_there_again() {
+fn accounts_persist_in_the_data_dir() {
     let dir = tempfile::tempdir().unwrap();
     let data = dir.path().join("records");
     let data = ["--data-dir", data.to_str().unwrap()];
@@ -60,9 +60,8 @@ fn with_a_folder_the_accounts_are_there_again() {
     assert!(up.seen.iter().any(|line| line.starts_with("audit ") && line.ends_with("all there")));
 }
 
-/// What a provider's records come to can be scraped.
 #[tokio::test]
-async fn metrics_tell_of_the_records() {
+async fn record_metrics_can_be_scraped() {
     let mut up = Process::start(&UP);
     let addr = addr_after(&up.wait_for("linkd-1"), "clients ");
     let ops = addr_after(&up.wait_for("game-1"), "ops ");
@@ -91,7 +90,7 @@ async fn metrics_tell_of_the_records() {
 }
 
 #[test]
-fn the_tavern_keeps_nothing() {
+fn tavern_rejects_data_dir() {
     let (code, _, err) = output(&["up", "--data-dir", "nowhere"]);
-    assert!(code == 2 && err.contains("the tavern keeps nothing"), "{code}: {err}");
+    assert!(code == 2 && err.contains("the tavern stores no records"), "{code}: {err}");
 }

@@ -9,7 +9,7 @@ use serde_json::json;
 use crate::cluster::{ANY, Directory, join_with_ops, within};
 use crate::process::output;
 
-/// A provider that offers a room, and what must live as long.
+/// A provider with a room service, and its dependencies.
 struct World {
     ops: String,
     running: Running,
@@ -62,7 +62,7 @@ impl World {
     }
 }
 
-/// The result of what is operable; of what is not, no more than that it is not there.
+/// A method that is not operable is reported as not found.
 #[tokio::test(flavor = "multi_thread")]
 async fn operators_call_what_is_operable_and_nothing_else() {
     let world = World::start().await;
@@ -96,7 +96,7 @@ async fn a_method_s_own_code_and_text_come_unchanged() {
 
 /// Holds: BI-080.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_operators_mistype_is_told_before_anything_runs() {
+async fn invalid_call_arguments_are_usage_errors() {
     let world = World::start().await;
     for (args, part) in [
         (["game-9:room", "add", "[1,2]"], "no provider is called game-9; there are game-1"),

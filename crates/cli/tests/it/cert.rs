@@ -1,4 +1,4 @@
-//! `linkstead cert`, and processes that use what it makes.
+//! `linkstead cert`, and processes that use its certificates.
 
 use std::fs::{self, File};
 use std::os::unix::fs::PermissionsExt;
@@ -60,7 +60,7 @@ fn certificates_are_made_once_and_their_keys_are_private() {
 ///
 /// Holds: BI-115, BI-112.
 #[test]
-fn check_config_judges_certificates() {
+fn check_config_validates_certificates() {
     let dir = tempfile::tempdir().unwrap();
     assert_eq!(cert(&["init"], dir.path()).0, 0);
     assert_eq!(issue(dir.path(), "linkd", "linkd-1").0, 0);
@@ -85,7 +85,7 @@ fn check_config_judges_certificates() {
     assert_eq!(far.0, 2, "{}", far.2);
 }
 
-/// Without certificates nothing starts, and both ways out are told.
+/// The error names both remedies.
 #[test]
 fn a_node_without_certificates_does_not_start() {
     for role in ["service-manager", "linkd"] {
@@ -95,11 +95,11 @@ fn a_node_without_certificates_does_not_start() {
     }
 }
 
-/// A process joins a running `up` with a certificate of its folder; no key shows in what either logs.
+/// A process joins a running `up` with a certificate from its directory, and no key appears in the log.
 ///
 /// Holds: X-10.
 #[test]
-fn a_process_joins_with_a_certificate_of_the_folder() {
+fn process_joins_up_with_a_shared_ca() {
     let dir = tempfile::tempdir().unwrap();
     let certs = dir.path().join("certs");
     let folder = certs.to_str().unwrap();
@@ -127,7 +127,7 @@ fn a_process_joins_with_a_certificate_of_the_folder() {
     let mut linkd = Process::spawn(command);
     linkd.wait_for("linkd ready");
     linkd.signal("HUP");
-    // A provider of the cluster has found it, so both have proven who they are.
+    // A provider has connected, so mutual TLS succeeded.
     let began = std::time::Instant::now();
     while !fs::read_to_string(&log).unwrap().contains("provider connected") {
         assert!(began.elapsed() < crate::process::PATIENCE, "no provider came");
@@ -148,4 +148,23 @@ fn a_process_joins_with_a_certificate_of_the_folder() {
     }
     up.signal("TERM");
     assert!(up.end().success());
+}
+
+#[test]
+fn both_role_spellings_issue_the_wire_role() {
+    let dir = tempfile::tempdir().unwrap();
+    assert_eq!(cert(&["init"], dir.path()).0, 0);
+    for (name, wire) in [
+        ("service-manager", "directory"),
+        ("directory", "directory"),
+        ("global-cache", "arbiter"),
+        ("arbiter", "arbiter"),
+    ] {
+        let (code, out, err) = cert(&["issue", "--role", name, "--node", name, "--json"], dir.path());
+        assert_eq!(code, 0, "{err}");
+        assert_eq!(serde_json::from_str::<Value>(&out).unwrap()["role"], wire);
+        let (certs, id) = (format!("node.tls.dir={}", dir.path().display()), format!("node.id={name}"));
+        let (code, _, err) = output(&["check-config", "--role", wire, "--set", &certs, "--set", &id]);
+        assert_eq!(code, 0, "{err}");
+    }
 }

@@ -1,4 +1,4 @@
-//! Processes whose wall clock stands ten years back, by Debian's `faketime`.
+//! Processes whose wall clock is ten years behind, using Debian's `faketime`.
 
 use std::time::{Duration, Instant};
 
@@ -9,13 +9,14 @@ use wire::ticket::{Signer, Ticket};
 use crate::cluster::{join, within};
 use crate::process::{Process, addr_after, linkstead};
 
-/// What a wrong clock is noticed by.
+/// The log line for a wrong clock.
 const WARNING: &str = "the system clock is earlier than this program's build time";
 
-/// What the program `faketime` loads into another one. It would stand between us and that one, which would outlive it.
+/// The library that `faketime` preloads. Using the wrapper itself would leave the child running when it is
+/// killed.
 const FAKETIME: &str = "/usr/$LIB/faketime/libfaketime.so.1";
 
-/// A role ten years ago. Only the wall clock lies: the monotonic one is what a machine with a wrong date has right.
+/// Starts a role ten years in the past. As on a real machine, the monotonic clock stays correct.
 fn ten_years_ago(role: &str, sets: &[String]) -> Process {
     let mut command = linkstead(&[role, "--profile", "dev"]);
     command.env("LD_PRELOAD", FAKETIME).env("FAKETIME", "-10y");
@@ -27,7 +28,8 @@ fn ten_years_ago(role: &str, sets: &[String]) -> Process {
     Process::spawn_with_log(command)
 }
 
-/// Both say so in their logs. A ticket of today is refused, and a lease of three seconds outlives three times that.
+/// Both processes log a warning. A current ticket is refused, and a three-second lease is still renewed after
+/// nine seconds.
 ///
 /// Holds: BI-119, H-12.
 #[tokio::test(flavor = "multi_thread")]

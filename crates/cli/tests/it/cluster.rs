@@ -90,7 +90,7 @@ async fn linkd(directory: SocketAddr, name: &str) -> Arc<linkd::Linkd> {
     guarded_linkd(directory, name, linkd::config::Auth::Open, Vec::new()).await
 }
 
-/// A linkd that wants more than a name.
+/// Starts a linkd with the given authentication.
 pub async fn guarded_linkd(
     directory: SocketAddr,
     name: &str,
@@ -113,7 +113,7 @@ pub async fn guarded_linkd(
     Arc::new(within(linkd::start(&config, env)).await.unwrap())
 }
 
-/// A provider, and what kills it without a word.
+/// Starts a provider and returns a token that kills it abruptly.
 pub async fn provider(directory: SocketAddr, name: &str, server_id: u32) -> (Running, CancellationToken) {
     let (node, directory, membership) = join(directory, name, "provider");
     let env = Env::new("test", node, Linkds::Directory(directory));
@@ -134,7 +134,7 @@ async fn player(linkd: &linkd::Linkd, account: &str) -> Client {
     client
 }
 
-/// Asks again as long as the refusal says so: a linkd may be up before its providers have found it.
+/// Retries retryable refusals, since a linkd may be up before its providers have connected.
 async fn patiently<Q, A>(client: &Client, rpc: client::Rpc<Q, A>, request: Q) -> A
 where
     Q: prost::Message + Clone,
@@ -151,7 +151,7 @@ where
                     Retry::After(span) => Duration::from(span),
                     _ => Duration::from_millis(10),
                 };
-                // Sleep: the refusal says when to ask again; who asks at once is a flood.
+                // Sleep: the refusal gives the retry delay; retrying at once would flood.
                 tokio::time::sleep(wait).await;
             }
         }
@@ -164,12 +164,12 @@ async fn plays(client: &Client, room: &str) {
     assert!(!who.members.is_empty());
 }
 
-/// The directory dies, and for longer than every lease nobody notices: not those inside, not newcomers. When it is back,
-/// everybody is listed again and a new linkd is found by the providers without any change of configuration.
+/// While the service manager is down for longer than every lease, existing and new players are served. When
+/// it returns, all nodes register again and providers discover a new linkd without reconfiguration.
 ///
 /// Holds: Q30, Z-20, Z-23, H-13, H-15, Z-19.
 #[tokio::test(flavor = "multi_thread")]
-async fn losing_the_directory_cuts_nobody_off() {
+async fn service_manager_outage_disconnects_no_player() {
     let directory = Directory::start();
     let addr = directory.addr;
     let first = linkd(addr, "linkd-1").await;
@@ -183,7 +183,7 @@ async fn losing_the_directory_cuts_nobody_off() {
     // Longer than the lease of every node.
     while dead_since.elapsed() < Duration::from_millis(2_500) {
         plays(&ann, "attic").await;
-        // Sleep: the time without a directory is what is tested.
+        // Sleep: the outage's duration is under test.
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     let bob = player(&first, "bob").await;
@@ -199,12 +199,11 @@ async fn losing_the_directory_cuts_nobody_off() {
     assert!(one.is_ready());
 }
 
-/// A provider is gone without a word: its players hear it, and a new start of the same node serves them, under a newer
-/// epoch.
+/// Players are notified of a crashed provider, and its next instance serves them under a newer epoch.
 ///
 /// Holds: Z-08, H-09, Z-24.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_lost_provider_is_told_and_its_next_start_serves_again() {
+async fn lost_provider_is_reported_and_its_restart_serves() {
     let directory = Directory::start();
     let linkd = linkd(directory.addr, "linkd-1").await;
     let (game, kill) = provider(directory.addr, "game-1", 1).await;
@@ -227,12 +226,12 @@ async fn a_lost_provider_is_told_and_its_next_start_serves_again() {
     plays(&ann, "attic").await;
 }
 
-/// A hundred players on two linkds with two workers each: every account is served by the same provider whichever linkd
-/// it came through, and nobody's room is split.
+/// With a hundred players on two linkds of two workers each, an account reaches the same provider through
+/// either linkd and no room is split.
 ///
 /// Holds: Z-12, Z-05.
 #[tokio::test(flavor = "multi_thread")]
-async fn every_room_is_one_room_whichever_linkd_its_guests_came_through() {
+async fn rooms_are_not_split_across_linkds() {
     let directory = Directory::start();
     let linkds = [linkd(directory.addr, "linkd-1").await, linkd(directory.addr, "linkd-2").await];
     let _games = [provider(directory.addr, "game-1", 1).await, provider(directory.addr, "game-2", 2).await];
@@ -248,8 +247,7 @@ async fn every_room_is_one_room_whichever_linkd_its_guests_came_through() {
     }
 }
 
-/// Who comes is given to the worker with the fewest sessions, each with a thread of its own, so a linkd uses as many cores as
-/// it has workers.
+/// A new client goes to the worker with the fewest sessions, so a linkd uses one core per worker.
 ///
 /// Holds: Q54.
 #[tokio::test(flavor = "multi_thread")]
@@ -260,9 +258,9 @@ async fn the_workers_of_a_linkd_share_its_sessions() {
     let (mut players, mut sessions) = (Vec::new(), [0; 2]);
     for n in 0..20 {
         let account = format!("p{n}");
-        // Each has come before the next one knocks.
+        // Each login completes before the next starts.
         players.push(player(&linkd, &account).await);
-        let who = linkd::router::Who::Account(base::Account::new(&account).unwrap());
+        let who = linkd::router::SessionSelector::Account(base::Account::new(&account).unwrap());
         let found = linkd.lookup(who).await;
         assert_eq!(found.len(), 1, "{found:?}");
         sessions[usize::from(found[0].sid.worker())] += 1;
@@ -270,10 +268,10 @@ async fn the_workers_of_a_linkd_share_its_sessions() {
     assert_eq!(sessions, [10, 10]);
 }
 
-/// A provider that wants a module routed otherwise than the one that is there is refused, and the linkd's status names both,
-/// once, whatever number of workers has refused it.
+/// A provider with a conflicting routing choice is refused. The status names both providers once, however
+/// many workers refused it.
 #[tokio::test(flavor = "multi_thread")]
-async fn two_providers_that_differ_about_a_choice_are_shown_to_the_operator() {
+async fn choice_conflict_is_shown_in_status() {
     let directory = Directory::start();
     let linkd = linkd(directory.addr, "linkd-1").await;
     let _first = provider(directory.addr, "game-1", 1).await;
@@ -297,6 +295,6 @@ async fn two_providers_that_differ_about_a_choice_are_shown_to_the_operator() {
         }
     };
     let text = within(shown).await;
-    assert!(text.contains("game-1 routes module Tavern by") && text.contains("game-2 by Load"), "{text}");
+    assert!(text.contains("game-1 routes module Tavern by") && text.contains("game-2 by load"), "{text}");
     assert!(!second.is_ready());
 }

@@ -1,5 +1,5 @@
-//! The directory's data folder when it is not what it should be: the start is refused with words that help and nothing
-//! is written, and what was acknowledged is there again once the folder is well.
+//! With a bad data directory the service manager refuses to start, explains why and writes nothing.
+//! Acknowledged data is intact once the directory is repaired.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -34,7 +34,7 @@ fn command(store: &str, dir: &Path, sets: &[&str]) -> Command {
     linkstead(&args(store, dir, sets).iter().map(String::as_str).collect::<Vec<_>>())
 }
 
-/// The same with files of at most so many KiB: what it is told then is what a full disk tells.
+/// The same with a file size limit in KiB, which acts like a full disk.
 fn cramped(store: &str, dir: &Path, kib: u64) -> Command {
     let mut command = Command::new("bash");
     let script = format!("trap '' XFSZ; ulimit -f {kib}; exec \"$0\" \"$@\"");
@@ -55,19 +55,19 @@ fn files(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     all
 }
 
-/// Runs until it ends, which must be a refusal with all of these words.
+/// Runs a command that must fail and print all of `says`.
 fn refused(command: Command, says: &[&str]) {
     let mut process = Process::spawn_with_log(command);
     let ended = process.end();
-    let said = process.said().join("\n");
-    assert!(!ended.success(), "it ended well: {said}");
-    assert!(!said.contains("stack backtrace") && !said.contains("ready on"), "{said}");
+    let log = process.said().join("\n");
+    assert!(!ended.success(), "it ended well: {log}");
+    assert!(!log.contains("stack backtrace") && !log.contains("ready on"), "{log}");
     for word in says {
-        assert!(said.contains(word), "{word:?} is not in {said}");
+        assert!(log.contains(word), "{word:?} is not in {log}");
     }
 }
 
-/// Claims keys until `count` are held or one is not answered; answers which are held.
+/// Claims keys until `count` are held or a claim fails, and returns the held keys.
 async fn claim(addr: &str, name: &str, count: u32, bytes: usize) -> Vec<String> {
     let (_, directory, cancel) = join(addr.parse().unwrap(), name, "provider");
     let _gone = cancel.drop_guard();
@@ -108,7 +108,7 @@ fn stop(mut process: Process) {
     assert!(process.end().success());
 }
 
-/// A folder with something in it, of a directory that was stopped.
+/// Fills a data directory and stops its service manager.
 async fn filled(store: &str, dir: &Path) -> Vec<String> {
     let (process, addr) = start(command(store, dir, &[]));
     let held = claim(&addr, "asker", 50, 100).await;
@@ -117,11 +117,12 @@ async fn filled(store: &str, dir: &Path) -> Vec<String> {
     held
 }
 
-/// A folder of a newer release, of another node or cluster, or in use: refused in words that help, and every byte stays.
+/// A data directory that is in use or belongs to a newer release, another node or another cluster is refused
+/// and left unchanged.
 ///
 /// Holds: BI-112, BI-116.
 #[tokio::test]
-async fn a_folder_that_is_not_ours_is_refused_and_nothing_is_written() {
+async fn foreign_data_dir_is_refused_unchanged() {
     for store in STORES {
         let dir = tempfile::tempdir().unwrap();
         let held = filled(store, dir.path()).await;
@@ -151,12 +152,12 @@ fn records(dir: &Path) -> PathBuf {
     largest.unwrap().0
 }
 
-/// Damage in the middle and a file that is gone are refused, naming the folder and the command that tells more; with the
-/// damage undone, or from an export, everything is there.
+/// Corruption and a missing file are refused with the directory and the diagnostic command. An import
+/// restores everything.
 ///
 /// Holds: BI-117.
 #[tokio::test]
-async fn a_damaged_folder_is_refused_and_names_the_command_that_helps() {
+async fn damaged_data_dir_is_refused_with_a_remedy() {
     for store in STORES {
         let dir = tempfile::tempdir().unwrap();
         let (data, backup) = (dir.path().join("data"), dir.path().join("backup"));
@@ -166,7 +167,7 @@ async fn a_damaged_folder_is_refused_and_names_the_command_that_helps() {
         let whole = files(&data);
         let damaged = [data.to_str().unwrap(), "is damaged", "linkstead store verify", "import an export"];
 
-        // Wherever the value of one record stands.
+        // Corrupt every copy of one record's value.
         let path = records(&data);
         let mut bytes = whole[&path].clone();
         let value = [20; 60];
@@ -189,7 +190,7 @@ async fn a_damaged_folder_is_refused_and_names_the_command_that_helps() {
     }
 }
 
-/// A write that a crash tore at the end of the log was never acknowledged: the folder opens with all that was.
+/// A torn write at the end of the log was never acknowledged, so the store opens with all acknowledged data.
 ///
 /// Holds: BI-117.
 #[tokio::test]
@@ -208,12 +209,12 @@ async fn a_torn_tail_costs_nothing_that_was_acknowledged() {
     stop(process);
 }
 
-/// No room at the start: refused. No room later: what can't be saved is not acknowledged, the process ends and says why,
-/// and with room again all is there that was acknowledged.
+/// A full disk fails the start. If it fills later, unsaved writes are not acknowledged and the process exits
+/// with the cause. Acknowledged data survives.
 ///
 /// Holds: BI-118, X-06.
 #[tokio::test]
-async fn without_room_nothing_is_acknowledged_and_with_room_all_is_there_again() {
+async fn full_disk_loses_no_acknowledged_write() {
     for store in STORES {
         let dir = tempfile::tempdir().unwrap();
         refused(cramped(store, &dir.path().join("none"), 0), &["full", "free some space"]);
@@ -223,10 +224,10 @@ async fn without_room_nothing_is_acknowledged_and_with_room_all_is_there_again()
         let room = std::fs::metadata(records(&data)).unwrap().len() / 512 + 1_024;
         let (mut process, addr) = start(cramped(store, &data, room));
         let held = claim(&addr, "late", 20_000, 250).await;
-        assert!(held.len() < 20_000, "{store}: there was room enough");
+        assert!(held.len() < 20_000, "{store}: the disk never filled");
         assert!(!process.end().success());
-        let said = process.said().join("\n");
-        assert!(said.contains("full") && said.contains("free some space"), "{said}");
+        let log = process.said().join("\n");
+        assert!(log.contains("full") && log.contains("free some space"), "{log}");
 
         let (process, addr) = start(command(store, &data, &[]));
         is_held(&addr, &held).await;

@@ -104,7 +104,7 @@ fn the_types_of_every_kind_of_field_are_written() {
     expect_file![folder.join("everything.js")].assert_eq(&here);
 }
 
-/// The values themselves stand in `clients/js/test/message.test.js`, under the same names.
+/// The same values are in `clients/js/test/message.test.js`, under the same names.
 #[test]
 fn the_golden_bytes_are_the_providers() {
     let small = |n: u32| Everything { uint32: n, ..Default::default() };

@@ -1,4 +1,4 @@
-//! `up --game leaderboard`: at the end the list is what was submitted, and it is in another number of groups too.
+//! `up --game leaderboard`: the final ranking matches the submissions and survives regrouping.
 
 use std::path::Path;
 
@@ -13,7 +13,7 @@ use crate::process::output;
 
 const UP: [&str; 5] = ["up", "--game", "leaderboard", "--base-port", "0"];
 
-/// Bots submit, and compare the list with what they know.
+/// Bots submit scores and check the ranking against their own records.
 fn play(more: &[&str]) -> (i32, String) {
     let (code, out, err) = output(&[&UP[..], &["--bots", "40", "--seconds", "2", "--json"], more].concat());
     (code, if code == 0 { out } else { format!("{out}{err}") })
@@ -31,7 +31,7 @@ fn the_list_is_what_was_submitted_at_two_providers() {
     }
 }
 
-/// What stands in a folder, as a provider with so many groups reads it.
+/// Reads the ranking from a data directory with this many groups.
 async fn list(dir: &Path, groups: u32) -> Vec<(String, i64)> {
     let opened = store::open(dir, store::Kind::Sled, &Options::default()).unwrap();
     let backend: std::sync::Arc<dyn Backend> = std::sync::Arc::new(Local::new(&opened).unwrap());
@@ -48,7 +48,7 @@ async fn list(dir: &Path, groups: u32) -> Vec<(String, i64)> {
 
 /// Holds: Z-45.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn points_that_stand_in_a_folder_go_into_another_number_of_groups() {
+async fn regroup_preserves_scores_in_a_data_dir() {
     let dir = tempfile::tempdir().unwrap();
     let data = dir.path().join("records");
     let place = data.to_str().unwrap();
@@ -71,7 +71,7 @@ async fn points_that_stand_in_a_folder_go_into_another_number_of_groups() {
     let (code, text) = regroup("arena", "48", &[]);
     assert_eq!((code, text.trim()), (0, "arena: 48 groups, 128 before; 1 periods, 40 members"));
     assert_eq!(list(&data, 48).await, before);
-    // The game is made for 128: it says what is wrong and serves nobody.
+    // The game declares 128 groups, so it reports the mismatch and does not start.
     let (code, text) = play(&["--data-dir", place]);
     assert!(
         code == 2 && text.contains("`arena` is registered with 48 groups but declared with 128"),
@@ -88,10 +88,10 @@ async fn points_that_stand_in_a_folder_go_into_another_number_of_groups() {
     assert_eq!(code, 0, "{out}");
 }
 
-/// Nobody knows who uses a database, so whoever asks has to say that nobody does.
+/// A database's users cannot be detected, so the operator must confirm that there are none.
 /// Holds: Z-45.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_database_is_divided_when_it_is_said_that_nobody_uses_it() {
+async fn regroup_of_a_database_requires_offline() {
     let server = Server::start(Kind::Postgres).unwrap();
     let url = server.create("game").unwrap();
     let settings = tables::backend::DatabaseSettings::new(&url);

@@ -95,7 +95,7 @@ impl Process {
         }
     }
 
-    /// Everything that it has said so far.
+    /// Returns all output so far.
     pub fn said(&mut self) -> &[String] {
         self.seen.extend(self.lines.try_iter());
         &self.seen
@@ -111,7 +111,7 @@ impl Process {
         let deadline = Instant::now() + PATIENCE;
         loop {
             if let Some(status) = self.child.try_wait().unwrap() {
-                // Its last words may still be in the pipe, which ends with it unless a child of it lives on.
+                // Output may remain in the pipe, which closes with the process unless a child survives it.
                 self.seen.extend(std::iter::from_fn(|| self.lines.recv_timeout(Duration::from_secs(2)).ok()));
                 return status;
             }
@@ -123,7 +123,7 @@ impl Process {
     }
 }
 
-/// What a process says, line by line.
+/// Streams a process's output by line.
 fn lines(from: impl Read + Send + 'static) -> Receiver<String> {
     let (sender, lines) = sync_channel(10_000);
     std::thread::spawn(move || {
@@ -147,7 +147,7 @@ pub fn addr_after(line: &str, label: &str) -> String {
     rest.split_whitespace().next().unwrap().trim_end_matches(',').to_string()
 }
 
-/// Runs to the end and answers exit code, standard output and standard error.
+/// Runs to completion and returns the exit code, standard output and standard error.
 pub fn output(args: &[&str]) -> (i32, String, String) {
     let mut child =
         linkstead(args).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();

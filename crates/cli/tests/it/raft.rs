@@ -1,4 +1,4 @@
-//! A group of directories under its operators' hands, each a process of its own.
+//! Operator commands on a Raft group of service manager processes.
 
 use std::path::Path;
 
@@ -7,10 +7,10 @@ use serde_json::Value;
 
 use crate::process::{PATIENCE, Process, free_addr, output};
 
-/// One directory, and where to find it.
+/// One service manager.
 struct Member {
     name: String,
-    /// Where nodes find it, where the others do, and its ops port.
+    /// Its service, Raft and ops addresses.
     at: [String; 3],
     process: Process,
 }
@@ -59,7 +59,7 @@ fn raft(args: &[&str]) -> (i32, Value, String) {
     (code, serde_json::from_str(&out).unwrap_or_default(), err)
 }
 
-/// Asks each until one says that it leads; its place in the list.
+/// Polls the members and returns the leader's index.
 async fn leader(members: &[Member]) -> usize {
     let leads = async {
         loop {
@@ -71,7 +71,7 @@ async fn leader(members: &[Member]) -> usize {
             }
         }
     };
-    tokio::time::timeout(PATIENCE, leads).await.expect("nobody leads")
+    tokio::time::timeout(PATIENCE, leads).await.expect("no leader was elected")
 }
 
 /// Asks a member for its metrics until they have this line.
@@ -79,7 +79,7 @@ async fn shows(member: &Member, line: &str) {
     let shown = async { while !super::up::get(member.ops(), "/metrics").await.1.contains(line) {} };
     tokio::time::timeout(PATIENCE, shown)
         .await
-        .unwrap_or_else(|_| panic!("{} never says {line}", member.name));
+        .unwrap_or_else(|_| panic!("{} never reported {line}", member.name));
 }
 
 /// A node that joins by any of these, and leaves again: its epoch.
@@ -97,15 +97,16 @@ async fn epoch_by(members: &[Member]) -> u64 {
         security: net::Security::Insecure,
     };
     let directory = node::directory::join(join, cancel);
-    let epoch = tokio::time::timeout(PATIENCE, directory.epoch()).await.expect("nobody lets it in").unwrap();
+    let epoch =
+        tokio::time::timeout(PATIENCE, directory.epoch()).await.expect("the node was not admitted").unwrap();
     directory.leave().await;
     epoch.0
 }
 
-/// The lead is handed over, a lost machine is replaced, and when only one is left a new group begins with what that one knew.
+/// Transfers leadership, replaces a lost member, and restores a new group from the last survivor.
 /// Holds: A61, A64.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_group_of_directories_is_kept_alive_by_hand() {
+async fn raft_commands_maintain_a_service_manager_group() {
     let dir = tempfile::tempdir().unwrap();
     let names = ["directory-1", "directory-2", "directory-3"];
     let places = names.map(|_| places());
@@ -117,7 +118,7 @@ async fn a_group_of_directories_is_kept_alive_by_hand() {
     let first = leader(&members).await;
     let epoch = epoch_by(&members).await;
 
-    // Only whoever leads changes anything, and says who that is.
+    // Only the leader accepts changes; a follower names the leader.
     let next = (first + 1) % 3;
     let (code, _, err) = raft(&["transfer", &members[next].name, "--ops", members[next].ops()]);
     assert!(code == 3 && err.contains(&members[first].name), "{err}");
@@ -147,7 +148,7 @@ async fn a_group_of_directories_is_kept_alive_by_hand() {
     let second = epoch_by(&members).await;
     assert!(second > epoch);
 
-    // Two are lost at once: the last one's folder is where a new group begins. A copy would do as well.
+    // Two members are lost at once. A new group starts from the survivor's data directory or from a snapshot.
     let copy = dir.path().join("copy");
     let at = leader(&members).await;
     let (code, written, err) = raft(&["snapshot", copy.to_str().unwrap(), "--ops", members[at].ops()]);
@@ -157,7 +158,7 @@ async fn a_group_of_directories_is_kept_alive_by_hand() {
     members.drain(..).for_each(Member::kill);
     shows(&left, "linkstead_raft_leaderless{group=\"directory\"} 1").await;
     let (_, out, _) = output(&["raft", "status", "--ops", left.ops()]);
-    assert!(out.contains("nobody leads"), "{out}");
+    assert!(out.contains("no leader"), "{out}");
     left.kill();
     for (from, name) in [(old, "directory-5"), (copy, "directory-6")] {
         let at = self::places();

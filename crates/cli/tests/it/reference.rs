@@ -1,4 +1,5 @@
-//! `docs/reference/config.md` and `docs/reference/errors.md` are written from the code: `UPDATE_EXPECT=1` rewrites them.
+//! Generates `docs/reference/config.md` and `docs/reference/errors.md` from the code. `UPDATE_EXPECT=1`
+//! rewrites them.
 
 use std::fmt::Write;
 use std::path::PathBuf;
@@ -12,32 +13,31 @@ fn page(name: &str) -> PathBuf {
 }
 
 #[test]
-fn the_configuration_page_is_the_code() {
-    let head = "# Configuration\n\n\
-        TOML. Later sources win: built-in profile < files < includes < `[profile.NAME]` < environment \
-        (`LINKSTEAD_LINKD__LISTEN`) < `--set KEY=VALUE`. Unknown keys fail and name the nearest one. Durations are \
-        `5s` or `200ms`, sizes `64KiB`.\n\n\
-        `linkstead check-config` reads it and says what is wrong; `linkstead print-config` prints what is in effect. \
-        This page is written from the code.\n\n";
+fn config_page_matches_the_schema() {
+    let head = "# Configuration\n\nConfiguration is TOML. In increasing precedence, the sources are the built-in \
+         profile, files, includes, `[profile.NAME]`, the environment (`LINKSTEAD_LINKD__LISTEN`) and \
+         `--set KEY=VALUE`. An unknown key is an error, which suggests a similar key if there is one. \
+         Durations are written as `5s` or `200ms`, sizes as `64KiB`.\n\n`linkstead check-config` \
+         validates the configuration, and `linkstead print-config` prints the effective values. This page \
+         is generated from the code.\n\n";
     let keys = node::config::reference(&node::config::schema_of::<cli::config::Config>());
     expect_file![page("config.md")].assert_eq(&format!("{head}{}\n", keys.trim_end()));
 }
 
 #[test]
-fn the_errors_page_is_the_registry() {
+fn errors_page_matches_the_registry() {
     let mut out = String::from(
-        "# Errors\n\n\
-         One registry for the whole wire. A close with a code is a ReportError from the linkd with this number and \
-         name, then the end of the stream; a refused request carries the result. Between nodes the number stands in a \
-         refusal. A game's own codes are `module id << 32 | code`. This page is written from the code.\n\n\
-         | name | number | result | whose fault | retry | what happened | what to do |\n\
-         |---|---|---|---|---|---|---|\n",
+        "# Errors\n\nAll wire protocols share one registry of error codes. When linkd closes a \
+             connection, it first sends a ReportError with the code's number and name. A refused request \
+             gets the code's result. Between nodes, a refusal carries the number. A game's own codes are \
+             `module id << 32 | code`. This page is generated from the code.\n\n| name | number | result \
+             | at fault | retry | cause | remedy |\n|---|---|---|---|---|---|---|\n",
     );
     for code in code::ALL {
         let blame = match code.blame {
-            Blame::Client => "the client's",
-            Blame::Peer => "a peer's",
-            Blame::Us => "ours",
+            Blame::Client => "client",
+            Blame::Peer => "peer",
+            Blame::Us => "server",
         };
         let (name, number, result, retry) = (code.name, code.number, code.result(), code.retry);
         let (what, remedy) = (code.what, code.remedy);
@@ -46,7 +46,7 @@ fn the_errors_page_is_the_registry() {
     expect_file![page("errors.md")].assert_eq(&out);
 }
 
-/// The JavaScript client is one file, so its table of codes stands in it, between two marks.
+/// The JavaScript client is a single file, so its code table is generated between two markers in it.
 #[test]
 fn the_codes_of_the_javascript_client_are_the_registry() {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../clients/js/linkstead.js");
@@ -76,9 +76,9 @@ fn the_codes_of_the_javascript_client_are_the_registry() {
     expect_file![path].assert_eq(&format!("{head}  // codes: begin{first}\n{rows}  // codes: end\n{tail}"));
 }
 
-/// Whoever makes tickets in another language checks himself against the page, so the page must be right.
+/// Ticket issuers in other languages test against the guide's vector, so it must be correct.
 #[test]
-fn the_ticket_of_the_guide_is_what_it_says() {
+fn guide_ticket_vector_is_correct() {
     use wire::ticket::{Expect, Hex, Keys, Signer, Ticket};
     let page = std::fs::read_to_string(page("../guides/authentication.md")).unwrap();
     let (_, vector) = page.split_once("```text\nprivate ").unwrap();

@@ -1,4 +1,4 @@
-//! Each role as a process of its own, in whatever order, with kills in between.
+//! Each role as a separate process, with varied start orders and kills.
 
 use std::process::Command;
 
@@ -49,11 +49,11 @@ fn linkd(directory: &str) -> Process {
     Process::start(&args.iter().map(String::as_str).collect::<Vec<_>>())
 }
 
-/// A linkd that starts before the directory waits for it; a second signal ends even a slow stop.
+/// A linkd started before the service manager waits for it, and both stop cleanly on SIGTERM.
 ///
 /// Holds: Z-66, Z-01, G-09, H-13.
 #[tokio::test]
-async fn a_linkd_waits_for_the_directory_and_stops_on_a_signal() {
+async fn linkd_waits_for_the_service_manager() {
     let addr = free_addr();
     let mut linkd = linkd(&addr);
     let mut directory = directory(&addr);
@@ -83,7 +83,7 @@ async fn a_node_name_has_one_living_process() {
     third.wait_for("linkd ready");
 }
 
-/// One node by its name, then the rest in order, the directory last; each ends as after a signal.
+/// Stops one node by name, then the rest in order with the service manager last. Each exits as on a signal.
 ///
 /// Holds: Z-66.
 #[tokio::test]
@@ -109,7 +109,7 @@ async fn a_node_is_stopped_and_then_the_whole_cluster_in_order() {
     });
     linkds.iter_mut().for_each(|linkd| drop(linkd.wait_for("linkd ready")));
     let mut arbiter = arbiter(&addr);
-    // In the profile `dev` nobody waits for a grace.
+    // The `dev` profile has no grace period.
     let line = arbiter.wait_for("global-cache ready");
     assert!(!line.contains("grants in"), "{line}");
     let (code, out, err) = output(&["stop", "linkd-2", "--json", "--ops", &ops]);
@@ -124,7 +124,7 @@ async fn a_node_is_stopped_and_then_the_whole_cluster_in_order() {
     assert!(linkds[0].end().success() && arbiter.end().success() && directory.end().success());
 }
 
-/// It takes as many files as it may, and says so when they are too few for the connections it would hold.
+/// It raises its descriptor limit and warns if that is too low for `connections_max`.
 #[test]
 fn a_linkd_with_few_files_takes_all_and_warns() {
     let args = linkd_args("127.0.0.1:1");

@@ -42,3 +42,20 @@ fn a_cluster_that_is_not_there_is_exit_code_3() {
         assert!(err.contains("127.0.0.1:1"), "{err}");
     }
 }
+
+#[test]
+fn linkd_config_aliases_equal_the_original_keys() {
+    let print = |set: &str| {
+        let (code, out, err) = output(&["print-config", "--set", set]);
+        assert_eq!(code, 0, "{set}: {err}");
+        out
+    };
+    for (alias, original) in [
+        ("linkd.pending_handshakes_max=7", "linkd.strangers_max=7"),
+        ("linkd.pending_handshakes_per_address_max=7", "linkd.strangers_per_address_max=7"),
+        ("linkd.tls.reload_interval=7s", "linkd.tls.look=7s"),
+        ("linkd.ticket.replay=service_manager", "linkd.ticket.replay=directory"),
+    ] {
+        assert_eq!(print(alias), print(original), "{alias}");
+    }
+}

@@ -1,4 +1,4 @@
-//! Tickets in a whole cluster, the game's own judge, and the commands that make tickets.
+//! Tickets in a whole cluster, game-defined authentication, and the ticket commands.
 
 use std::path::Path;
 
@@ -39,7 +39,7 @@ pub fn ticket_for(cluster: &str, id: u64, account: &str) -> String {
     ticket.sign(&signer()).unwrap()
 }
 
-/// The name of what came of it; "in" for a login.
+/// Returns the refusal's name, or "in" on success.
 async fn log_in(linkd: &linkd::Linkd, account: &str, token: &str) -> (&'static str, Option<Client>) {
     let options = Options::new(&linkd.client_addr.to_string(), account).token(token);
     match within(Client::connect(options)).await {
@@ -49,7 +49,7 @@ async fn log_in(linkd: &linkd::Linkd, account: &str, token: &str) -> (&'static s
     }
 }
 
-/// As a client that is told to wait does.
+/// Logs in, retrying on BUSY.
 async fn patiently(linkd: &linkd::Linkd, account: &str, token: &str) -> &'static str {
     loop {
         let (name, _client) = log_in(linkd, account, token).await;
@@ -64,12 +64,12 @@ async fn patiently(linkd: &linkd::Linkd, account: &str, token: &str) -> &'static
 ///
 /// Holds: BI-022, Q37.
 #[tokio::test(flavor = "multi_thread")]
-async fn two_gateways_that_race_with_one_ticket_let_one_session_in() {
+async fn ticket_raced_at_two_gateways_logs_in_once() {
     let directory = Directory::start();
     let keys = || vec![signer().public()];
     let one = guarded_linkd(directory.addr, "linkd-1", Auth::Ticket, keys()).await;
     let two = guarded_linkd(directory.addr, "linkd-2", Auth::Ticket, keys()).await;
-    // The directory has just started and decides nothing new before everybody could be back.
+    // A new service manager refuses claims while it warms up.
     assert_eq!(patiently(&one, "first", &ticket(1_000, "first")).await, "in");
     assert_eq!(patiently(&two, "second", &ticket(1_001, "second")).await, "in");
     for round in 0..30 {
@@ -86,12 +86,12 @@ async fn two_gateways_that_race_with_one_ticket_let_one_session_in() {
     }
 }
 
-/// Without a directory nobody knows what was used: players are asked to wait. A directory that comes back without a
-/// memory is told what was used, and it stays used.
+/// Without a service manager, logins get BUSY. When one returns with empty state, the linkds replay their
+/// claims, so used tickets stay used.
 ///
 /// Holds: BI-022.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_used_ticket_stays_used_when_the_directory_forgets() {
+async fn used_ticket_stays_used_after_state_loss() {
     let directory = Directory::start();
     let addr = directory.addr;
     let one = guarded_linkd(addr, "linkd-1", Auth::Ticket, vec![signer().public()]).await;
@@ -123,7 +123,7 @@ impl Authenticator for Word {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_games_own_judge_lets_players_in() {
+async fn game_authenticator_logs_players_in() {
     let directory = Directory::start();
     let linkd = guarded_linkd(directory.addr, "linkd-1", Auth::Module, Vec::new()).await;
     let (name, _) = log_in(&linkd, "ann", "mellon").await;
@@ -141,7 +141,7 @@ fn path(dir: &Path, name: &str) -> String {
     dir.join(name).to_str().unwrap().to_owned()
 }
 
-/// A key pair, a ticket, and what it says; and nothing of it shows the key.
+/// Creates a key pair and a ticket, and shows the ticket. No output reveals the private key.
 ///
 /// Holds: BI-115.
 #[test]

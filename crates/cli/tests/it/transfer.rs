@@ -1,5 +1,5 @@
-//! `linkstead store export` and `import`: the records of a game go from a folder to one database and the next and back to a
-//! folder, and are what they were.
+//! `linkstead store export` and `import` preserve a game's records from a directory through two databases and
+//! back.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -22,13 +22,13 @@ fn run(args: &[&str]) -> String {
     text
 }
 
-/// The records, the schema and how far each node's commits go. Fences stand in a database with each node, and elsewhere where
-/// they were raised.
+/// Reads the records, schema and commit positions. Skips fencing tokens, which a database stores for every
+/// node and other stores only where raised.
 fn held(file: &Path) -> BTreeMap<Vec<u8>, Vec<u8>> {
     let mut all = BTreeMap::new();
     dump::read(file, |key, value| {
         if !key.starts_with(b"f") {
-            // The revision of the schema counts where it stands.
+            // The schema revision is local to each store.
             let from = if key == b"s" { 8 } else { 0 };
             all.insert(key.to_vec(), value[from..].to_vec());
         }
@@ -38,7 +38,7 @@ fn held(file: &Path) -> BTreeMap<Vec<u8>, Vec<u8>> {
     all
 }
 
-/// A game that was played, in a folder.
+/// Plays a game into a data directory.
 fn played(dir: &Path) {
     let dir = dir.to_str().unwrap();
     let bots = ["--bots", "20", "--seconds", "1"];
@@ -66,7 +66,7 @@ async fn records_go_from_one_storage_to_the_next() {
         let (now, len) = (held(&dir.path().join((at + 1).to_string())), first.len());
         let other = first.iter().find(|(key, value)| now.get(*key) != Some(*value));
         assert!(now.len() == len && other.is_none(), "{url}: {} of {len}, {other:?}", now.len());
-        // What holds records takes none in.
+        // A non-empty database refuses an import.
         let (code, text) = said(&["store", "import", &before, url]);
         assert!(
             code == 2 && text.contains("it already contains records; import into an empty database"),
@@ -80,7 +80,7 @@ async fn records_go_from_one_storage_to_the_next() {
 }
 
 #[test]
-fn a_wrong_place_is_refused_with_words_that_help() {
+fn invalid_store_location_is_explained() {
     let dir = tempfile::tempdir().unwrap();
     let path = |name: &str| dir.path().join(name).to_str().unwrap().to_owned();
     let cases: [(&[&str], i32, &str); 5] = [

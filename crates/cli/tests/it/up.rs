@@ -51,14 +51,14 @@ fn status_topology_and_kick_find_every_node() {
     let (code, out, err) = output(&["locks", "top", "--json", "--ops", &ops]);
     assert_eq!((code, out.trim()), (0, "[]"), "{err}");
     let (code, out, err) = output(&["lookup", "record", "7", "role/1", "--ops", &ops]);
-    assert_eq!((code, out.trim()), (0, "7 role/1  held by nobody, says global-cache-1"), "{err}");
+    assert_eq!((code, out.trim()), (0, "7 role/1  no holders, reported by global-cache-1"), "{err}");
 }
 
-/// Whoever asks sees the same figures of the mesh, from one place.
+/// Every command reports the same mesh state.
 ///
 /// Holds: C-43.
 #[test]
-fn providers_are_online_to_each_other_and_every_outlet_says_so() {
+fn mesh_state_is_consistent_across_commands() {
     let mut up = Process::start(&FREE);
     let ops = addr_after(&up.wait_for("service-manager-1"), "ops ");
     let lines = ["game-1", "game-2"].map(|name| up.wait_for(name));
@@ -184,7 +184,7 @@ pub async fn get(addr: &str, path: &str) -> (String, String) {
     (head.to_lowercase(), body.to_owned())
 }
 
-/// What `POST /ticket` is answered with: its status and its body.
+/// Sends `POST /ticket` and returns the status and body.
 async fn ask_for_ticket(page: &str, host: &str, more: &str, account: &str) -> (u16, String) {
     let mut stream = net::Tcp::dial(page).await.unwrap();
     let length = account.len();
@@ -226,7 +226,6 @@ async fn the_page_gets_tickets_and_foreign_pages_get_none() {
     assert!(!up.seen.iter().any(|line| line.contains("play:")), "the chat in a terminal has no ticket");
 }
 
-/// Where everybody is believed, there is nothing to be had.
 #[tokio::test]
 async fn without_tickets_the_page_gives_none() {
     let mut up = Process::start(&FREE);

@@ -1,4 +1,4 @@
-//! How several nodes of `up` find each other to agree on something.
+//! Raft settings for the nodes of `up`.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -10,8 +10,8 @@ use super::{Cluster, listen};
 use crate::Failed;
 
 impl Cluster {
-    /// What each of them is told, in their order; nothing for one that is alone. `members`: names and ports; port 0 takes one
-    /// that is free.
+    /// Returns each member's settings, in order; empty for a single node. `members` has names and addresses;
+    /// port 0 picks a free port.
     pub(super) fn group(&mut self, members: Vec<(String, SocketAddr)>) -> Result<Vec<RaftConfig>, Failed> {
         if members.len() == 1 {
             return Ok(Vec::new());
@@ -19,28 +19,28 @@ impl Cluster {
         let mut places = Vec::new();
         for (node, at) in members {
             let at = match at.port() {
-                0 => net::port::reserve().context("a port for a member of a group")?,
-                // One that is taken is named before any member starts.
+                0 => net::port::reserve().context("failed to reserve a port for a Raft member")?,
+                // Report a port in use before any member starts.
                 _ => listen(at)?.1,
             };
             places.push((node, at));
         }
         let members: Vec<String> = places.iter().map(|(node, at)| format!("{node}={at}")).collect();
-        let kept = self.kept()?;
+        let raft_dir = self.raft_dir()?;
         let member = |(node, at): (String, SocketAddr)| RaftConfig {
             listen: Some(at),
-            data_dir: kept.join(node),
+            data_dir: raft_dir.join(node),
             members: members.clone(),
         };
         Ok(places.into_iter().map(member).collect())
     }
 
-    /// A folder that lives as long as the cluster.
-    fn kept(&mut self) -> Result<&Path, Failed> {
-        let kept = match self.kept.take() {
-            Some(kept) => kept,
-            None => tempfile::tempdir().context("a folder for what several nodes agree on")?,
+    /// A temporary directory that lives as long as the cluster.
+    fn raft_dir(&mut self) -> Result<&Path, Failed> {
+        let raft_dir = match self.raft_dir.take() {
+            Some(raft_dir) => raft_dir,
+            None => tempfile::tempdir().context("failed to create a temporary directory for Raft data")?,
         };
-        Ok(self.kept.insert(kept).path())
+        Ok(self.raft_dir.insert(raft_dir).path())
     }
 }

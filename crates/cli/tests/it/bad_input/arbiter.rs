@@ -1,9 +1,9 @@
-//! What providers say to the arbiter of records, which runs as a process beside one that goes on.
+//! Invalid provider input to a global cache process, while a well-behaved provider keeps working.
 
 use base::{Epoch, NodeId};
 use net::Security;
 use net::calls::CallError;
-use net::hello::{Ours, Role};
+use net::hello::{LocalIdentity, Role};
 use wire::cache::{self, Reduced, Refused, mode};
 use wire::code::Code;
 use wire::node::Kind;
@@ -11,18 +11,18 @@ use wire::node::Kind;
 use super::client::Got;
 use super::table::After::{self, Closed, Open};
 use super::table::Table;
-use crate::holder::{Holder, Word};
+use crate::holder::{FromCache, Holder};
 use crate::process::{Process, addr_after, linkstead};
 
 /// Records that one provider may hold here.
 const HELD: u64 = 1_000;
-/// Records that one asks for.
+/// Records acquired in a flood.
 const FLOOD: u64 = 200_000;
-/// Of them before the answers are read.
+/// Acquires sent before their responses are read.
 const AT_ONCE: u64 = 1_000;
 
-/// The arbiter, and a neighbour that holds a record and takes others while each input is tried.
-struct Place {
+/// The global cache, and a neighbour that holds a record and acquires others during each input.
+struct Fixture {
     process: Process,
     addr: String,
     neighbour: Holder,
@@ -31,11 +31,12 @@ struct Place {
 
 async fn dial(addr: &str, node: &str, epoch: u64) -> Holder {
     let node = NodeId::new(node).unwrap();
-    let ours = Ours { cluster: "test".into(), node, role: Role::Provider, epoch: Epoch(epoch), worker: 0 };
+    let ours =
+        LocalIdentity { cluster: "test".into(), node, role: Role::Provider, epoch: Epoch(epoch), worker: 0 };
     Holder::dial(addr, &Security::Insecure, &ours).await.unwrap()
 }
 
-impl Place {
+impl Fixture {
     async fn start(directory: std::net::SocketAddr) -> Self {
         let (directory, held) =
             (format!("node.directory=[\"{directory}\"]"), format!("global_cache.held_max={HELD}"));
@@ -61,21 +62,21 @@ impl Place {
         Self { process, addr, neighbour, asked: 1 }
     }
 
-    /// One that has logged in.
+    /// A logged-in provider.
     async fn holder(&self, epoch: u64) -> Holder {
         let holder = dial(&self.addr, "hostile", epoch).await;
         holder.login().await.unwrap();
         holder
     }
 
-    /// What it has in memory.
+    /// The process's resident memory.
     fn kib(&self) -> i64 {
         let status = std::fs::read_to_string(format!("/proc/{}/status", self.process.id())).unwrap();
         let line = status.lines().find(|line| line.starts_with("VmRSS:")).unwrap();
         line.split_whitespace().nth(1).unwrap().parse().unwrap()
     }
 
-    /// The neighbour has what it had, and gets what it asks for.
+    /// Checks that the neighbour keeps its lease and can acquire records.
     async fn neighbour_is_served(&mut self) {
         self.asked += 1;
         let (asked, key) = (self.asked, format!("another {}", self.asked % 8));
@@ -100,18 +101,18 @@ impl Place {
 /// Why the connection was closed.
 async fn over(holder: Holder) -> Got {
     let why = super::world::within(holder.ended).await.unwrap();
-    let number = why.split(|c: char| !c.is_ascii_digit()).find_map(|word| word.parse().ok());
+    let number = why.split(|c: char| !c.is_ascii_digit()).find_map(|receive| receive.parse().ok());
     Got { code: number.and_then(Code::find).map_or(why, |code| code.name.to_owned()), after: Closed }
 }
 
-/// What was said is answered with nothing, and the session goes on.
+/// The input gets no response and the session continues.
 async fn ignored(mut holder: Holder) -> Got {
     match holder.renew().await {
-        // What it has heard before the answer of its renewal, it was told because of its input.
+        // Anything received before the renewal's response was caused by the input.
         Ok(_) => {
-            let heard = match tokio::time::timeout(std::time::Duration::ZERO, holder.hear()).await {
+            let heard = match tokio::time::timeout(std::time::Duration::ZERO, holder.try_receive()).await {
                 Err(_) => "nothing".to_owned(),
-                Ok(word) => format!("{word:?}"),
+                Ok(receive) => format!("{receive:?}"),
             };
             Got { code: heard, after: Open }
         }
@@ -122,9 +123,9 @@ async fn ignored(mut holder: Holder) -> Got {
 
 /// A request is answered, and the session goes on.
 async fn answered(holder: &mut Holder) -> Got {
-    let code = match holder.word().await {
-        Word::Deny(code) => code.to_owned(),
-        Word::Grant(_) => "answered".to_owned(),
+    let code = match holder.receive().await {
+        FromCache::Deny(code) => code.to_owned(),
+        FromCache::Grant(_) => "answered".to_owned(),
         other => format!("{other:?}"),
     };
     let after = if holder.renew().await.is_ok() { Open } else { Closed };
@@ -132,11 +133,11 @@ async fn answered(holder: &mut Holder) -> Got {
 }
 
 pub async fn run(table: &mut Table, directory: std::net::SocketAddr) {
-    let mut place = Place::start(directory).await;
+    let mut place = Fixture::start(directory).await;
     logins(table, &mut place).await;
     requests(table, &mut place).await;
     flood(table, &mut place).await;
-    words(table, &mut place).await;
+    messages(table, &mut place).await;
     place.neighbour.reduced(b"its own", 1, mode::INVALID);
     assert_eq!(
         place.holder(9).await.modify(1, b"its own").await.mode,
@@ -145,7 +146,7 @@ pub async fn run(table: &mut Table, directory: std::net::SocketAddr) {
     );
 }
 
-async fn logins(table: &mut Table, place: &mut Place) {
+async fn logins(table: &mut Table, place: &mut Fixture) {
     for (input, kind) in [("Acquire", cache::ACQUIRE), ("Renew", cache::RENEW), ("Reassert", cache::REASSERT)]
     {
         let early = dial(&place.addr, "hostile", 1).await;
@@ -160,11 +161,11 @@ async fn logins(table: &mut Table, place: &mut Place) {
         let refused = former.login().await.unwrap_err();
         Got { code: refused.code().name.to_owned(), after: over(former).await.after }
     };
-    place.row(table, ("BI-083", "a login of a former life"), ("STALE_EPOCH", Closed), login).await;
+    place.row(table, ("BI-083", "a login with a stale epoch"), ("STALE_EPOCH", Closed), login).await;
     assert!(newest.renew().await.is_ok(), "the living one has its session");
 }
 
-async fn requests(table: &mut Table, place: &mut Place) {
+async fn requests(table: &mut Table, place: &mut Fixture) {
     for want in [0, 3, 255] {
         let mut holder = place.holder(5).await;
         holder.ask(1, want, b"a record");
@@ -181,7 +182,7 @@ async fn requests(table: &mut Table, place: &mut Place) {
         ("half an Acquire", cache::ACQUIRE, &[1, 2, 3][..]),
         ("half a Reassert", cache::REASSERT, &[1, 2, 3]),
         ("a Reduced without its head", cache::REDUCED, &[]),
-        ("a word of no kind", Kind(99), &[]),
+        ("a message of unknown kind", Kind(99), &[]),
     ] {
         let holder = place.holder(5).await;
         holder.say(kind, &[], body);
@@ -197,7 +198,7 @@ async fn requests(table: &mut Table, place: &mut Place) {
     place.row(table, conflict, ("ID_CONFLICT", Open), answered(&mut holder)).await;
 }
 
-async fn flood(table: &mut Table, place: &mut Place) {
+async fn flood(table: &mut Table, place: &mut Fixture) {
     let mut holder = place.holder(6).await;
     let (mut granted, mut code) = (0, "answered");
     let asks = async {
@@ -206,9 +207,9 @@ async fn flood(table: &mut Table, place: &mut Place) {
                 holder.ask(n, mode::MODIFY, format!("flood {n}").as_bytes());
             }
             for _ in 0..AT_ONCE {
-                match holder.word().await {
-                    Word::Grant(_) => granted += 1,
-                    Word::Deny(denied) => code = denied,
+                match holder.receive().await {
+                    FromCache::Grant(_) => granted += 1,
+                    FromCache::Deny(denied) => code = denied,
                     other => panic!("{other:?}"),
                 }
             }
@@ -220,8 +221,8 @@ async fn flood(table: &mut Table, place: &mut Place) {
     table.demand(granted == HELD, || format!("BI-086: {granted} records were granted of {HELD}"));
 }
 
-/// Words about grants: late, doubled, another's, or none at all.
-async fn words(table: &mut Table, place: &mut Place) {
+/// Messages about grants that are late, duplicated, another provider's or nonexistent.
+async fn messages(table: &mut Table, place: &mut Fixture) {
     let mut holder = place.holder(7).await;
     let held = holder.modify(1, b"lent").await;
     drop(holder);
@@ -229,10 +230,10 @@ async fn words(table: &mut Table, place: &mut Place) {
     let reduced = |record, seq, to| Reduced { record, seq, to, flushed: 1 }.encode();
     for (id, input, head) in [
         ("BI-088", "a release of a record that it never held", reduced(cache::record(b"its own"), 1, 0)),
-        ("BI-088", "a release of a record that nobody knows", reduced(7, 1, 0)),
+        ("BI-088", "a release of an unknown record", reduced(7, 1, 0)),
         ("BI-087", "Reduced under a larger number than was given", reduced(own, u64::MAX, 0)),
         ("BI-087", "Reduced to more than it has", reduced(own, held.seq, mode::MODIFY)),
-        ("BI-087", "Reduced that nobody asked for", reduced(own, held.seq, mode::SHARE)),
+        ("BI-087", "Reduced without a Reduce", reduced(own, held.seq, mode::SHARE)),
         ("BI-087", "Reduced a second time", reduced(own, held.seq, mode::SHARE)),
     ] {
         let holder = place.holder(7).await;
@@ -246,16 +247,16 @@ async fn words(table: &mut Table, place: &mut Place) {
         .await;
     let holder = place.holder(7).await;
     holder.say(cache::REFUSED, &Refused { record: own, seq: held.seq, until_ms: u32::MAX }.encode(), &[]);
-    place.row(table, ("BI-087", "Refused what nobody asked for"), ("nothing", Open), ignored(holder)).await;
-    // The neighbour is asked to let go and says nothing; whoever waits is told so.
+    place.row(table, ("BI-087", "Refused without a Reduce"), ("nothing", Open), ignored(holder)).await;
+    // The neighbour ignores the Reduce, so the waiter times out.
     let mut holder = place.holder(7).await;
     holder.ask(2, mode::MODIFY, b"its own");
     let silent = ("BI-087", "Reduce that is never answered");
     place.row_for_the_silent(table, silent, answered(&mut holder)).await;
 }
 
-impl Place {
-    /// As [`row`](Self::row), while the neighbour itself is what is asked.
+impl Fixture {
+    /// Like [`row`](Self::row), for an input that sends the neighbour a Reduce.
     async fn row_for_the_silent(
         &mut self,
         table: &mut Table,
@@ -264,7 +265,7 @@ impl Place {
     ) {
         let before = self.kib();
         let got = got.await;
-        let Word::Reduce(_) = self.neighbour.word().await else { panic!("nobody asked it") };
+        let FromCache::Reduce(_) = self.neighbour.receive().await else { panic!("no Reduce arrived") };
         self.neighbour_is_served().await;
         table.measured(id, input, ("TIMEOUT", Open), &got, self.kib() - before);
     }

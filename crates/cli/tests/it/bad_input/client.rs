@@ -1,4 +1,4 @@
-//! A player who sends bytes, and what he gets.
+//! A raw client that sends bytes and classifies the outcome.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use wire::report::{REPORT_ERROR, ReportError};
 use super::table::After;
 use super::world::{ECHO, Word, within};
 
-/// What came of an input.
+/// The outcome of an input.
 #[derive(Debug, Clone)]
 pub struct Got {
     /// The name of the last code; `answered` when there was none but an answer, else `nothing`.
@@ -25,7 +25,7 @@ pub struct Got {
 }
 
 /// One frame of linkd's.
-pub struct Heard {
+pub struct Received {
     pub type_id: TypeId,
     pub head: Head,
     pub body: Vec<u8>,
@@ -61,7 +61,7 @@ pub fn keep_alive(session: i64) -> Vec<u8> {
     out.to_vec()
 }
 
-/// The session of the keep-alive that follows an input: its answer says that the connection is open.
+/// RPC session id of the keep-alive sent after an input. Its response shows that the connection is open.
 const ALIVE: i64 = 4_711;
 
 impl Client {
@@ -71,21 +71,21 @@ impl Client {
     }
 
     pub async fn send(&mut self, bytes: &[u8]) {
-        // Whoever is closed while it sends learns so by reading.
+        // A close during the write shows up on the next read.
         let _ = self.stream.write_all(bytes).await;
     }
 
-    /// Says no more, and goes on reading.
+    /// Shuts down the write half.
     pub async fn hang_up(&mut self) {
         self.stream.shutdown().await.unwrap();
     }
 
     /// The next frame; `None` at the end.
-    pub async fn heard(&mut self) -> Option<Heard> {
+    pub async fn heard(&mut self) -> Option<Received> {
         loop {
             if let Decoded::Frame(frame) = frame::decode(&self.buf, 4 << 20).unwrap() {
                 let (head, body) = payload::decode(frame.payload).unwrap();
-                let heard = Heard { type_id: frame.type_id, head, body: body.to_vec() };
+                let heard = Received { type_id: frame.type_id, head, body: body.to_vec() };
                 let used = frame.whole.len();
                 self.buf.advance(used);
                 return Some(heard);
@@ -96,7 +96,7 @@ impl Client {
         }
     }
 
-    /// Logs in and answers whether it was let in.
+    /// Logs in and returns the outcome.
     pub async fn log_in(&mut self, account: &str, token: &[u8]) -> Got {
         self.say(&auth(Auth { account: account.as_bytes(), token, ..Auth::default() })).await
     }

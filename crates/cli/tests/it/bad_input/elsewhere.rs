@@ -1,11 +1,11 @@
-//! Inputs that are in no row of the table, with what holds them or why nothing does.
+//! Inputs that are not in the table, with the test that covers each or the reason that none does.
 
 /// ID, the file whose test names it (empty: none does), and why it is there.
 pub const LIST: &[(&str, &str, &str)] = &[
     (
         "BI-011",
         "linkd/tests/it/bad_input/storms.rs",
-        "thousands who come and go: it counts file descriptors of the gateway's own process",
+        "connection churn: it counts file descriptors of the gateway's own process",
     ),
     ("BI-012", "linkd/src/acceptor.rs", "no file descriptor left: the system's answer is played"),
     (
@@ -33,14 +33,14 @@ pub const LIST: &[(&str, &str, &str)] = &[
     (
         "BI-049",
         "linkd/tests/it/bad_input/frames.rs",
-        "data after a close: only a WebSocket can say that it closes and go on",
+        "data after a close: only a WebSocket can send a close and then more data",
     ),
     ("BI-051", "crates/cli/tests/it/identity/matrix.rs", "certificates: every port, every kind"),
     ("BI-052", "crates/cli/tests/it/identity/matrix.rs", "as BI-051"),
     (
         "BI-063",
         "linkd/tests/it/bad_input/readers.rs",
-        "a provider that does not read: it needs a player who floods it",
+        "a provider that does not read: it needs a client that floods it",
     ),
     ("BI-074", "tests/tests/calls/stranger.rs", "calls between providers: a node of the test's calls them"),
     ("BI-075", "", "a hash is a u32: there is none that is no number or too large"),
@@ -49,9 +49,10 @@ pub const LIST: &[(&str, &str, &str)] = &[
     (
         "BI-082",
         "global-cache/src/arbiter/tests/leaving.rs",
-        "an id in use: the directory lets one start of a node live, and the arbiter tells starts apart",
+        "an id in use: the service manager admits one instance per node, and the global cache \
+             distinguishes instances",
     ),
-    ("BI-116", "crates/cli/tests/it/data.rs", "data folders: the directory's, as a process"),
+    ("BI-116", "crates/cli/tests/it/data.rs", "data directories: tested with a service manager process"),
     ("BI-117", "crates/cli/tests/it/data.rs", "as BI-116"),
     ("BI-118", "crates/cli/tests/it/data.rs", "as BI-116"),
     ("BI-119", "crates/cli/tests/it/clock.rs", "a clock ten years back: processes under faketime"),

@@ -1,4 +1,4 @@
-//! Tickets that are wrong, late, early, used or for somebody else.
+//! Tickets that are forged, expired, early, replayed or for another account.
 
 use base::Account;
 use wire::ticket::{Signer, Ticket};
@@ -8,7 +8,7 @@ use super::table::After::{Closed, Open};
 use super::table::Table;
 use super::world::World;
 
-/// A ticket that holds from now on for a minute, moved by so many seconds.
+/// A ticket valid for one minute, starting `moved` seconds from now.
 fn ticket(id: u8, moved: i64, change: impl FnOnce(&mut Ticket)) -> Ticket {
     let begins = node::clock::unix_seconds().saturating_add_signed(moved);
     let mut ticket = Ticket {
@@ -85,7 +85,7 @@ pub async fn run(world: &World, table: &mut Table) {
         ),
         (
             "BI-025",
-            "signed with a key of nobody's",
+            "signed with an unknown key",
             signed(&Signer::new(1, &[3; 32]), ticket(11, 0, |_| {})),
             invalid,
         ),
@@ -100,7 +100,7 @@ pub async fn run(world: &World, table: &mut Table) {
     unwritten(&world.log(), &shown);
 }
 
-/// The gateway writes all it ever writes, and nothing of what was shown to it: the end of a ticket is its signature.
+/// Checks that the trace-level log contains no ticket signature.
 fn unwritten(log: &str, shown: &[String]) {
     assert!(log.contains("linkd runs"), "nothing was written at all");
     for ticket in shown.iter().filter(|ticket| !ticket.is_empty()) {
@@ -109,7 +109,7 @@ fn unwritten(log: &str, shown: &[String]) {
     }
 }
 
-/// Guesses until no guess is looked at any more.
+/// Guesses until the rate limit refuses.
 async fn guess(world: &World) -> Got {
     loop {
         let got = show(world, b"guess").await;

@@ -1,4 +1,4 @@
-//! What players send.
+//! Invalid client input.
 
 use base::{ModuleId, ProtocolId, TypeId};
 use prost::Message;
@@ -13,7 +13,7 @@ use super::table::Table;
 use super::world::{ECHO, FRAME, NOWHERE, PER_ADDRESS, Word, World, within};
 
 const LIMIT: usize = 64 * 1024;
-/// Below what a session may have in flight at a provider.
+/// Below a session's in-flight limit at a provider.
 const IN_ORDER: i64 = 60;
 
 pub async fn run(world: &World, table: &mut Table) {
@@ -45,7 +45,7 @@ async fn frames(world: &World, table: &mut Table) {
         ("BI-003", "announces one byte more than the limit", header(7, LIMIT as u32 + 1), (large, Closed)),
         ("BI-004", "announces nothing", header(7, 0), ("EMPTY_FRAME", Closed)),
         ("BI-005", "an HTTP request", b"GET / HTTP/1.1\r\nHost: x\r\n\r\n".to_vec(), (large, Closed)),
-        ("BI-005", "a TLS hello on a port in clear", tls.to_vec(), (large, Closed)),
+        ("BI-005", "a TLS hello on a plaintext port", tls.to_vec(), (large, Closed)),
         (
             "BI-005",
             "a family that does not exist",
@@ -103,7 +103,7 @@ async fn slow(world: &World, table: &mut Table) {
         let trickle = async {
             player.send(&whole[..at]).await;
             for byte in whole[at..].chunks(1).take(8) {
-                // Sleep: the trickle is what is tested; its pace is far below the frame's deadline, its sum beyond.
+                // Sleep: each gap is far below the frame deadline, and their sum exceeds it.
                 sleep(FRAME / 5).await;
                 player.send(byte).await;
             }
@@ -144,12 +144,7 @@ async fn requests(world: &World, table: &mut Table) {
     let unknown = TypeId::new(ModuleId(7), ProtocolId(1));
     let word = Word { text: "sid 1".to_owned(), numbers: vec![1, i64::MAX] }.encode_to_vec();
     let cases = [
-        (
-            "BI-013",
-            "a module that nobody knows",
-            frame(NOWHERE, Head::request(1), b""),
-            ("UNKNOWN_MODULE", Open),
-        ),
+        ("BI-013", "an unknown module", frame(NOWHERE, Head::request(1), b""), ("UNKNOWN_MODULE", Open)),
         (
             "BI-014",
             "a known module, an unknown protocol",
@@ -177,7 +172,7 @@ async fn bodies(world: &World, table: &mut Table) {
     let bad = ("DECODE_ERROR", Open);
     let cases = [
         ("BI-028", "groups, 10,000 deep", vec![0x7b; 10_000], bad),
-        ("BI-029", "32,000 fields that nobody knows", [0x78, 1].repeat(32_000), ("answered", Open)),
+        ("BI-029", "32,000 unknown fields", [0x78, 1].repeat(32_000), ("answered", Open)),
         ("BI-030", "a list that announces 2^31 elements", vec![0x12, 0x80, 0x80, 0x80, 0x80, 8, 1], bad),
         ("BI-031", "a number of eleven bytes", [&[0x10][..], &[0xff; 10], &[1]].concat(), bad),
     ];
@@ -210,7 +205,7 @@ async fn logins(world: &World, table: &mut Table) {
         ("BI-041", "no version", version(b""), ("answered", Open)),
         (
             "BI-042",
-            "a main version that nobody serves",
+            "an unserved main version",
             [version(b"2.0.0.0"), request(2, b"")].concat(),
             ("VERSION_NOT_SERVED", Open),
         ),
@@ -221,7 +216,7 @@ async fn logins(world: &World, table: &mut Table) {
     }
 }
 
-/// Too much of what is right.
+/// Floods of valid frames.
 async fn many(world: &World, table: &mut Table) {
     let requests = |n: i64| (1..=n).flat_map(|n| request(n, b"")).collect::<Vec<u8>>();
     let mut player = world.player("eager").await;

@@ -1,4 +1,4 @@
-//! What providers send.
+//! Invalid provider input.
 
 use std::time::Duration;
 
@@ -30,7 +30,7 @@ struct Provider {
     ended: tokio::task::JoinHandle<String>,
 }
 
-/// Notes who is introduced.
+/// Records the introduced sessions.
 struct Noting(mpsc::Sender<LinkSid>);
 
 impl Handler for Noting {
@@ -56,7 +56,7 @@ fn named(codes: &[i32]) -> String {
 }
 
 impl Provider {
-    /// A provider that has said hello, and no more.
+    /// A provider that has sent only its hello.
     async fn greeted(world: &World, node: &str) -> Self {
         let mut stream = within(Tcp::dial(&world.open.providers)).await.unwrap();
         let addr = stream.peer_addr().unwrap();
@@ -83,7 +83,7 @@ impl Provider {
         provider
     }
 
-    /// What a call is answered, and what becomes of the connection.
+    /// Makes a call and returns its code and the connection's state.
     async fn call(&mut self, kind: Kind, call: &impl Message) -> Got {
         let answer = self.link.call::<message::BindResult>(kind, call, PATIENCE).await;
         self.got(answer.map(|result| named(&result.codes))).await
@@ -129,7 +129,7 @@ pub async fn run(world: &World, table: &mut Table) {
     notices(world, table).await;
 }
 
-/// Who speaks before its turn, or in another's name.
+/// Out-of-order calls and conflicting identities.
 async fn order(world: &World, table: &mut Table) {
     let mut player = Client::connect(&world.open.providers).await;
     let login = auth(wire::auth::Auth { account: b"ann", ..Default::default() });
@@ -199,7 +199,7 @@ async fn limits(world: &World, table: &mut Table) {
     table.row(world, "BI-059", "Send to 4,097 sessions", ("LIMIT", Closed), send).await;
 }
 
-/// Sessions that are nobody's, or another's.
+/// Unknown sessions and other providers' sessions.
 async fn sessions(world: &World, table: &mut Table) {
     let mut nine = Provider::announced(world, "nine-1").await;
     nine.link.call::<()>(link::BIND, &bind(vec![module(9, false)]), PATIENCE).await.unwrap();
@@ -213,13 +213,7 @@ async fn sessions(world: &World, table: &mut Table) {
     let unknown = message::Bind { modules: eight.clone(), link_sids: vec![u64::MAX] };
     let expected = ("UNKNOWN_SESSION", Open);
     table
-        .row(
-            world,
-            "BI-057",
-            "Bind for a session that is nobody's",
-            expected,
-            nine.call(link::BIND, &unknown),
-        )
+        .row(world, "BI-057", "Bind for an unknown session", expected, nine.call(link::BIND, &unknown))
         .await;
     let mut player = world.player("bound").await;
     player.send(&frame(NINE, Head::request(1), b"")).await;
@@ -241,7 +235,7 @@ async fn sessions(world: &World, table: &mut Table) {
         nine.link.outbox.close();
         let _ = within(&mut nine.ended).await;
         let mut player = world.player("late").await;
-        // The gateway hears of the end in its own time.
+        // The gateway notices the disconnect asynchronously.
         loop {
             let got = player.say(&frame(NINE, Head::request(1), b"")).await;
             if got.code != "nothing" && got.code != "PROVIDER_BROKEN" {
@@ -252,7 +246,7 @@ async fn sessions(world: &World, table: &mut Table) {
     table.row(world, "BI-015", "a module whose provider is gone", ("NO_PROVIDER", Open), nobody).await;
 }
 
-/// Notices that say nothing sensible.
+/// Invalid one-way messages.
 async fn notices(world: &World, table: &mut Table) {
     let load = |provider: &Provider, load: &message::Load| {
         provider.link.push_message(&Meta::notice(link::LOAD), load).unwrap();
@@ -288,5 +282,5 @@ async fn notices(world: &World, table: &mut Table) {
         }
         stray.noticed().await
     };
-    table.row(world, "BI-064", "answers to calls that nobody made", ("nothing", Open), replies).await;
+    table.row(world, "BI-064", "replies that match no call", ("nothing", Open), replies).await;
 }

@@ -1,4 +1,4 @@
-//! Command lines and configurations that can't work: exit code 2, and the words that help.
+//! Invalid command lines and configurations exit with code 2 and a helpful message.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -6,7 +6,7 @@ use std::path::Path;
 use super::table::Table;
 use crate::process::output;
 
-/// Tries one, which must end with exit code 2, say all of `says` and start nothing.
+/// Runs a command that must exit with code 2, print all of `says` and start nothing.
 fn refused(table: &mut Table, id: &str, input: &str, args: &[&str], says: &[&str]) {
     let (code, out, err) = output(args);
     let silent = out.is_empty() && !err.contains("panicked");
@@ -48,14 +48,20 @@ pub fn run(table: &mut Table, directory: SocketAddr) {
     text(
         table,
         "BI-110",
-        "believes everybody beyond loopback",
+        "open auth beyond loopback",
         "[linkd]\nlisten = \"0.0.0.0:7710\"\n",
         &["linkd.auth", "open"],
     );
     let beyond = ["linkd.provider_listen", "loopback"];
     text(table, "BI-110", "providers beyond loopback", "[linkd]\nprovider_listen = \"0.0.0.0:1\"\n", &beyond);
     let beyond = ["global_cache.listen", "loopback"];
-    text(table, "BI-110", "an arbiter beyond loopback", "[global_cache]\nlisten = \"0.0.0.0:1\"\n", &beyond);
+    text(
+        table,
+        "BI-110",
+        "a global cache beyond loopback",
+        "[global_cache]\nlisten = \"0.0.0.0:1\"\n",
+        &beyond,
+    );
     text(
         table,
         "BI-110",
@@ -66,7 +72,7 @@ pub fn run(table: &mut Table, directory: SocketAddr) {
     let none = ["linkstead.toml:2", "provider.io_workers"];
     text(table, "BI-109", "a number that can't work", "[provider]\nio_workers = 0\n", &none);
     let none = ["linkstead.toml:2", "global_cache.held_max"];
-    text(table, "BI-109", "an arbiter that may grant nothing", "[global_cache]\nheld_max = 0\n", &none);
+    text(table, "BI-109", "a global cache with no grant quota", "[global_cache]\nheld_max = 0\n", &none);
     ports(table, directory);
     for (input, args) in [
         ("an unknown command", &["no-such-command"][..]),

@@ -1,4 +1,4 @@
-//! Rows: an input, what came of it, and what should have.
+//! The result table: each input with its actual and expected outcome.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -7,13 +7,13 @@ use super::client::{Client, Got};
 use super::elsewhere;
 use super::world::World;
 
-/// Memory that one input may leave the gateway with, and all of them together. Most of it is what the allocator keeps.
+/// Allowed memory growth of the gateway per input and in total, mostly retained by the allocator.
 const GROWN_KIB_MAX: i64 = 16 * 1024;
 const GROWN_KIB_MAX_ALL: i64 = 64 * 1024;
 /// The neighbour plays on, this often while one input is tried.
 const ASKS: Duration = Duration::from_millis(20);
 
-/// What becomes of the connection that the input came on.
+/// The connection's state after an input.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum After {
     Open,
@@ -50,8 +50,8 @@ impl Table {
         Self { neighbour, kib_before: world.kib(), tried: BTreeSet::new(), wrong: Vec::new() }
     }
 
-    /// Tries one input while the neighbour plays on. `expected`: the code's name, `answered` or `nothing`, and what
-    /// becomes of the connection.
+    /// Tries one input while the neighbour keeps playing. `expected` is the code's name, `answered` or
+    /// `nothing`, and the connection's state.
     pub async fn row(
         &mut self,
         world: &World,

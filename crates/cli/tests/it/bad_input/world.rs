@@ -1,4 +1,4 @@
-//! A directory, two gateways as processes of their own, and a game in this process.
+//! A service manager, two gateway processes, and a game in this process.
 
 use std::path::Path;
 use std::time::Duration;
@@ -34,7 +34,7 @@ impl Hall {
 
 /// The request that is answered with itself.
 pub const ECHO: TypeId = Hall::ECHO.type_id;
-/// A module that nobody has ever announced.
+/// A module that no provider announces.
 pub const NOWHERE: TypeId = TypeId::new(ModuleId(4_242), base::ProtocolId(1));
 /// Connections that one address may have at the first gateway.
 pub const PER_ADDRESS: usize = 40;
@@ -52,7 +52,7 @@ pub struct Gateway {
 }
 
 pub struct World {
-    /// Believes everybody.
+    /// Uses open authentication.
     pub open: Gateway,
     /// Wants tickets.
     pub guarded: Gateway,
@@ -60,7 +60,7 @@ pub struct World {
     /// A key that has been given up.
     pub retired: Signer,
     _game: Running,
-    /// What goes when the world goes.
+    /// Dropped with the world.
     rest: (Directory, TempDir),
 }
 
@@ -145,7 +145,7 @@ impl World {
         std::fs::read_to_string(self.rest.1.path().join(GUARDED_LOG)).unwrap()
     }
 
-    /// Somebody who has said nothing yet.
+    /// A client that has sent nothing yet.
     pub async fn stranger(&self) -> Client {
         Client::connect(&self.open.clients).await
     }
@@ -156,7 +156,7 @@ impl World {
         client
     }
 
-    /// What both gateways have in memory.
+    /// Resident memory of both gateways.
     pub fn kib(&self) -> i64 {
         let of = |gateway: &Gateway| -> i64 {
             let status = std::fs::read_to_string(format!("/proc/{}/status", gateway.process.id())).unwrap();

@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use cli::cert::{Authority, Issued};
 use client::{Client, Options};
-use consensus::{Facts, Group, Service};
+use consensus::{Group, KvState, Service};
 use net::hello::{self, HelloError, Role};
 use net::tls::{ClientTls, Identity, NODE_NAME, Secured, Security};
 use net::{Tcp, preface};
-use node::Home;
+use node::Placement;
 use node::config::RaftConfig;
 use node::directory::JoinError;
 use rcgen::CertificateParams;
@@ -20,7 +20,7 @@ use tokio::io::AsyncReadExt;
 use super::world::{ANY, SOON, World, authority, id, join, ours, security, within};
 use crate::process::free_addr;
 
-/// One kind of stranger.
+/// The credentials that a peer presents.
 enum Shows {
     Nothing,
     OldTls,
@@ -31,9 +31,10 @@ enum Shows {
 struct Case {
     name: &'static str,
     shows: Shows,
-    /// What the hello says.
+    /// The role and node id in the hello.
     says: (Role, &'static str),
-    /// What comes of it at the provider port and at the arbiter's, at the directory, and at the players' port, which asks for no certificate.
+    /// Expected outcome at the provider and global cache ports, at the service manager, and at the client
+    /// port, which requires no certificate.
     expected: [&'static str; 3],
 }
 
@@ -54,7 +55,7 @@ fn cases(ours: &Authority) -> Vec<Case> {
         Case { name, shows: certificate(issued), says, expected }
     };
     vec![
-        nowhere("in clear", Shows::Clear, "closed"),
+        nowhere("plaintext", Shows::Clear, "closed"),
         Case {
             name: "no certificate",
             shows: Shows::Nothing,
@@ -68,14 +69,14 @@ fn cases(ours: &Authority) -> Vec<Case> {
             "unknown_authority",
         ),
         refused("expired", &game(|params| params.not_after = rcgen::date_time_ymd(2001, 1, 1)), "expired"),
-        // TLS has one alert for both; the accepting side's counter tells them apart.
+        // TLS has one alert for both; the accepting side's counter distinguishes them.
         refused(
             "not yet valid",
             &game(|params| params.not_before = rcgen::date_time_ymd(2201, 1, 1)),
             "expired",
         ),
         Case {
-            name: "the right authority, the wrong role, told honestly",
+            name: "the right CA, a wrong role in certificate and hello",
             shows: certificate(&issue(Role::Arbiter, "game-9")),
             says: (Role::Arbiter, "game-9"),
             expected: ["ROLE_VIOLATION", "admitted", "admitted"],
@@ -99,7 +100,7 @@ fn cases(ours: &Authority) -> Vec<Case> {
             expected: ["IDENTITY_MISMATCH", "IDENTITY_MISMATCH", "admitted"],
         },
         Case {
-            name: "who it says to be",
+            name: "a matching certificate and hello",
             shows: certificate(&issue(Role::Provider, "game-9")),
             says,
             expected: ["admitted", "admitted", "admitted"],
@@ -107,7 +108,7 @@ fn cases(ours: &Authority) -> Vec<Case> {
     ]
 }
 
-/// TLS as the case has it; what the other end says of it otherwise.
+/// Runs the case's TLS handshake. The error is the failure's label.
 async fn shake(
     shows: &Shows,
     authority: &Authority,
@@ -182,7 +183,7 @@ async fn at_directory(world: &World, case: &Case) -> String {
         Ok(shaken) => shaken,
         Err(label) => return label,
     };
-    // The directory's HTTP/2 speaks first, to whom it lets in.
+    // The service manager sends its HTTP/2 preface to an accepted peer.
     if let Err(error) = within(stream.read_exact(&mut [0])).await {
         return HelloError::from(error).label().to_owned();
     }
@@ -204,7 +205,7 @@ async fn at_players_port(world: &World, case: &Case) -> String {
         Ok(shaken) => shaken,
         Err(label) => return label,
     };
-    // The gateway greets whom it lets in.
+    // The gateway sends its handshake to an accepted client.
     match within(stream.read_exact(&mut [0])).await {
         Ok(_) => "admitted".to_owned(),
         Err(error) => HelloError::from(error).label().to_owned(),
@@ -215,7 +216,7 @@ async fn at_players_port(world: &World, case: &Case) -> String {
 ///
 /// Holds: BI-043, BI-050, BI-051, BI-052, D91, D92, Q57, Q70.
 #[tokio::test(flavor = "multi_thread")]
-async fn each_port_takes_exactly_those_who_belong_there() {
+async fn each_port_accepts_only_valid_identities() {
     let world = World::start().await;
     let mut wrong = Vec::new();
     for case in cases(&world.authority) {
@@ -225,16 +226,16 @@ async fn each_port_takes_exactly_those_who_belong_there() {
             at_players_port(&world, &case).await,
         ];
         let arbiter = at_node(&world.arbiter.addr.to_string(), Role::Arbiter, &world.authority, &case).await;
-        println!("{:<52} {}, arbiter {arbiter}", case.name, found.join(", "));
+        println!("{:<52} {}, global cache {arbiter}", case.name, found.join(", "));
         if arbiter != case.expected[0] {
-            wrong.push(format!("{}: {arbiter} at the arbiter, not {}", case.name, case.expected[0]));
+            wrong.push(format!("{}: {arbiter} at the global cache, not {}", case.name, case.expected[0]));
         }
         if found != case.expected {
             wrong.push(format!("{}: {found:?}, not {:?}", case.name, case.expected));
         }
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
-    // Nobody who belongs noticed.
+    // Legitimate nodes and players were unaffected.
     let ann = world.player("ann").await.unwrap();
     within(ann.request(Tavern::LOGIN, Login::default())).await.unwrap();
     assert!(world.game.is_ready());
@@ -244,13 +245,13 @@ async fn each_port_takes_exactly_those_who_belong_there() {
 ///
 /// Holds: BI-097.
 #[tokio::test(flavor = "multi_thread")]
-async fn the_port_of_a_raft_group_takes_exactly_those_who_belong_there() {
+async fn raft_port_accepts_only_valid_identities() {
     let (authority, dir, addr) = (authority(), tempfile::tempdir().unwrap(), free_addr());
     let (role, node) = (Role::Provider, id("game-1"));
     let security = authority.security(role, &node).unwrap();
     let service = Service { group: "g".into(), port: 0, role, cluster: "test".into(), node, security };
     let config = RaftConfig { listen: addr.parse().ok(), data_dir: dir.path().into(), members: Vec::new() };
-    let group = Group::join(Tcp, Home::Threads, &config, service, Facts::default()).await.unwrap();
+    let group = Group::join(Tcp, Placement::Threads, &config, service, KvState::default()).await.unwrap();
     for case in cases(&authority) {
         assert_eq!(at_node(&addr, role, &authority, &case).await, case.expected[0], "{}", case.name);
     }
@@ -261,7 +262,7 @@ async fn the_port_of_a_raft_group_takes_exactly_those_who_belong_there() {
 ///
 /// Holds: BI-043, BI-005.
 #[tokio::test(flavor = "multi_thread")]
-async fn players_see_who_the_gateway_is() {
+async fn players_verify_the_gateways_certificate() {
     let world = World::start().await;
     let addr = world.linkd.client_addr.to_string();
     let ann = world.player("ann").await.unwrap();

@@ -1,6 +1,6 @@
-//! Who may come in where, and certificates that change under load.
+//! Peer authentication at each port, and certificate rotation under load.
 
+mod handshakes;
 mod matrix;
 mod rotation;
-mod strangers;
 pub mod world;

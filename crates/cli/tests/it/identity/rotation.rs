@@ -12,12 +12,12 @@ use tokio_util::sync::CancellationToken;
 use super::world::{World, authority, id, shown, within};
 use crate::process::PATIENCE;
 
-/// Certificates are exchanged while players play: nobody is cut off, new handshakes see the new one, a bad file keeps it
-/// and raises an alarm.
+/// Rotation disconnects no player and new handshakes see the new certificate. An invalid file keeps the old
+/// one and raises a warning.
 ///
 /// Holds: D93, X-15.
 #[tokio::test(flavor = "multi_thread")]
-async fn certificates_change_under_load_and_nobody_is_cut_off() {
+async fn certificate_rotation_disconnects_no_player() {
     let (authority, dir) = (authority(), tempfile::tempdir().unwrap());
     let write = |issued: &Issued| {
         use std::os::unix::fs::PermissionsExt;

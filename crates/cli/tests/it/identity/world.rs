@@ -1,4 +1,4 @@
-//! A cluster whose nodes prove who they are, in this process.
+//! An in-process cluster with mutual TLS.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use base::{Epoch, NodeId};
 use cli::cert::{Authority, Issued};
 use client::{Client, Options};
 use linkstead::{Env, Linkds, Running};
-use net::hello::{Ours, Role};
+use net::hello::{LocalIdentity, Role};
 use net::tls::{Material, NODE_NAME, NodeTls, Secured, Security, ServerTls};
 use net::{Tcp, preface};
 use node::config::{NodeConfig, Time};
@@ -32,13 +32,13 @@ pub fn authority() -> Authority {
     Authority::new("test").unwrap().0
 }
 
-/// What a node shows and whom it believes, which may be two authorities.
+/// Credentials whose trusted CA may differ from the certificate's issuer.
 pub fn security(believes: &Authority, issued: &Issued) -> Security {
     let (ca, cert, key) = (believes.pem.as_bytes(), issued.cert.as_bytes(), issued.key.as_bytes());
     Security::Tls(NodeTls::new(&Material::node(ca, cert, key).unwrap()).unwrap())
 }
 
-/// A directory, a gateway and a provider that prove to each other who they are.
+/// A service manager, a gateway, a provider and a global cache with mutual TLS.
 pub struct World {
     pub authority: Authority,
     pub directory: SocketAddr,
@@ -117,8 +117,8 @@ pub fn join(directory: SocketAddr, name: &str, role: Role, security: Security) -
     node::directory::join(joining, CancellationToken::new())
 }
 
-pub fn ours((role, node): (Role, &str)) -> Ours {
-    Ours { cluster: "test".into(), node: id(node), role, epoch: Epoch(1), worker: 0 }
+pub fn ours((role, node): (Role, &str)) -> LocalIdentity {
+    LocalIdentity { cluster: "test".into(), node: id(node), role, epoch: Epoch(1), worker: 0 }
 }
 
 /// The certificate that the other end of a provider port shows now.
@@ -126,6 +126,6 @@ pub async fn shown(world: &World, dialler: &Security) -> Vec<u8> {
     let mut stream = Tcp::dial(&world.linkd.provider_addr.to_string()).await.unwrap();
     preface::send(&mut stream, 0).await.unwrap();
     let (stream, _) = dialler.dial(stream, "localhost:1", SOON).await.unwrap();
-    let Secured::Tls(stream) = stream else { panic!("in clear") };
+    let Secured::Tls(stream) = stream else { panic!("the connection is plaintext") };
     stream.get_ref().1.peer_certificates().unwrap()[0].to_vec()
 }

@@ -1,16 +1,15 @@
-//! The arbiter of records as a process: found by who needs it, killed under providers that hold records, and asked by
-//! operators.
+//! The global cache as a process: discovery, crashes while providers hold records, and operator queries.
 
 use std::time::{Duration, Instant};
 
 use base::{Epoch, NodeId};
-use net::hello::{HelloError, Ours, Role};
+use net::hello::{HelloError, LocalIdentity, Role};
 use serde_json::Value;
 use wire::cache::message::Welcome;
 use wire::cache::mode;
 
 use super::world::{ARBITER, DIRECTORY, World, ready};
-use crate::holder::{Holder, Word};
+use crate::holder::{FromCache, Holder};
 use crate::process::{PATIENCE, Process, addr_after, output};
 
 const RENEW: Duration = Duration::from_millis(200);
@@ -32,7 +31,7 @@ fn json(args: &[&str]) -> Value {
     serde_json::from_str(&out).unwrap()
 }
 
-/// Where the directory says that the arbiter is.
+/// The global cache's address, as registered at the service manager.
 fn found(world: &World) -> String {
     let nodes = json(&["topology", "--json", "--ops", world.ops(DIRECTORY)]);
     let arbiter = nodes.as_array().unwrap().iter().find(|node| node["role"] == "arbiter").unwrap();
@@ -45,7 +44,7 @@ async fn holder(world: &World, addr: &str, node: &str) -> Result<Holder, HelloEr
     let role = if node.starts_with("linkd") { Role::Linkd } else { Role::Provider };
     let id = NodeId::new(node).unwrap();
     let proven = world.proven(role, &id);
-    let ours = Ours { cluster: "isles".into(), node: id, role, epoch: Epoch(1), worker: 0 };
+    let ours = LocalIdentity { cluster: "isles".into(), node: id, role, epoch: Epoch(1), worker: 0 };
     Holder::dial(addr, &proven, &ours).await
 }
 
@@ -59,12 +58,12 @@ async fn logged_in_at(world: &World, addr: &str, node: &str) -> (Holder, Welcome
     (holder, welcome)
 }
 
-/// What it is told, while it keeps its lease.
-async fn word(holder: &mut Holder) -> Word {
+/// Receives the next message while renewing the lease.
+async fn receive(holder: &mut Holder) -> FromCache {
     loop {
         tokio::select! {
             biased;
-            word = holder.word() => return word,
+            receive = holder.receive() => return receive,
             // Sleep: renewals have their own pace.
             () = tokio::time::sleep(RENEW) => holder.renew().await.map(drop).unwrap(),
         }
@@ -85,21 +84,21 @@ fn short() -> World {
     world
 }
 
-/// Killed and started again, it grants nothing for as long as somebody may use what it granted before; who has held a
-/// record all the time holds it on.
+/// After a crash it grants nothing while earlier grants may still be in use. A holder that reasserts its
+/// record keeps it.
 ///
 /// Holds: Z-50, H-09.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_arbiter_is_killed_and_grants_nothing_before_its_grace_is_over() {
+async fn restarted_global_cache_waits_out_its_grace() {
     let world = short();
     let [_directory, mut arbiter] = start(&world);
     let (mut a, before) = logged_in(&world, "game-1").await;
     // The first start has its grace, too.
     let granted = loop {
         a.ask(1, mode::MODIFY, KEY);
-        match a.word().await {
-            Word::Grant(grant) => break grant,
-            Word::Deny(code) => assert_eq!(code, "WARMING"),
+        match a.receive().await {
+            FromCache::Grant(grant) => break grant,
+            FromCache::Deny(code) => assert_eq!(code, "WARMING"),
             other => panic!("{other:?}"),
         }
         a.renew().await.unwrap();
@@ -112,21 +111,21 @@ async fn an_arbiter_is_killed_and_grants_nothing_before_its_grace_is_over() {
     let mut arbiter = world.start(ARBITER);
     let line = arbiter.wait_for(&ready(ARBITER));
     assert!(line.contains("grants in 3 s"), "{line}");
-    // Not asked of the directory: that takes its time, and the grace runs.
+    // Querying the service manager would use up part of the grace period.
     let addr = addr_after(&line, "providers on ");
     let (mut a, after) = logged_in_at(&world, &addr, "game-1").await;
     assert!(after.fresh && after.epoch > before.epoch && after.opens_after_ms > 0, "{after:?}");
     a.reassert(KEY);
-    let Word::Held(held) = a.word().await else { panic!("not held") };
+    let FromCache::Held(held) = a.receive().await else { panic!("not held") };
     assert!(held.seq > 0);
 
     let (mut b, _) = logged_in_at(&world, &addr, "game-2").await;
     let mut denied = 0;
     loop {
         b.ask(1, mode::MODIFY, OTHER);
-        match b.word().await {
-            Word::Grant(_) => break,
-            Word::Deny(code) => assert_eq!(code, "WARMING"),
+        match b.receive().await {
+            FromCache::Grant(_) => break,
+            FromCache::Deny(code) => assert_eq!(code, "WARMING"),
             other => panic!("{other:?}"),
         }
         denied += 1;
@@ -135,19 +134,19 @@ async fn an_arbiter_is_killed_and_grants_nothing_before_its_grace_is_over() {
         b.renew().await.unwrap();
     }
     assert!(denied > 0 && died.elapsed() >= EVICTION, "granted {:?} after the kill", died.elapsed());
-    // What was reasserted is granted to nobody else before its holder lets go.
+    // A reasserted record is not granted to another provider until its holder releases it.
     b.ask(2, mode::MODIFY, KEY);
-    let Word::Reduce(reduce) = a.word().await else { panic!("nobody asked") };
+    let FromCache::Reduce(reduce) = a.receive().await else { panic!("no Reduce arrived") };
     assert_eq!(reduce.seq, held.seq);
     a.reduced(KEY, reduce.seq, mode::INVALID);
-    assert!(matches!(b.word().await, Word::Grant(grant) if grant.request == 2));
+    assert!(matches!(b.receive().await, FromCache::Grant(grant) if grant.request == 2));
 }
 
-/// A provider that is not heard of loses what it holds, and only then.
+/// A provider loses its records only after the eviction timeout.
 ///
 /// Holds: Z-50.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_provider_that_is_silent_is_evicted_and_not_before() {
+async fn unresponsive_provider_is_evicted_on_time() {
     let mut world = short();
     world.set(ARBITER, "global_cache.grace=0s");
     let _nodes = start(&world);
@@ -161,9 +160,9 @@ async fn a_provider_that_is_silent_is_evicted_and_not_before() {
     loop {
         request += 1;
         b.ask(request, mode::MODIFY, KEY);
-        match word(&mut b).await {
-            Word::Grant(_) => break,
-            Word::Deny(code) => assert_eq!(code, "TIMEOUT"),
+        match receive(&mut b).await {
+            FromCache::Grant(_) => break,
+            FromCache::Deny(code) => assert_eq!(code, "TIMEOUT"),
             other => panic!("{other:?}"),
         }
     }
@@ -174,9 +173,9 @@ async fn a_provider_that_is_silent_is_evicted_and_not_before() {
     assert!(status["counts"]["evicted"].as_u64().unwrap() >= 1, "{status}");
 }
 
-/// Only who is a provider by its certificate gets in, as whom it shows itself to be.
+/// A peer needs a provider certificate that matches its hello.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn only_providers_enter_the_port_of_the_arbiter() {
+async fn global_cache_accepts_only_providers() {
     let world = World::new();
     let _nodes = start(&world);
     let addr = found(&world);
@@ -186,18 +185,25 @@ async fn only_providers_enter_the_port_of_the_arbiter() {
     };
     assert_eq!(refused(holder(&world, &addr, "linkd-1").await), "ROLE_VIOLATION");
     let (two, one) = (NodeId::new("game-2").unwrap(), NodeId::new("game-1").unwrap());
-    let ours = Ours { cluster: "isles".into(), node: one, role: Role::Provider, epoch: Epoch(1), worker: 0 };
+    let ours = LocalIdentity {
+        cluster: "isles".into(),
+        node: one,
+        role: Role::Provider,
+        epoch: Epoch(1),
+        worker: 0,
+    };
     let in_anothers_name = Holder::dial(&addr, &world.proven(Role::Provider, &two), &ours).await;
     assert_eq!(refused(in_anothers_name), "IDENTITY_MISMATCH");
-    assert!(Holder::dial(&addr, &net::Security::Insecure, &ours).await.is_err(), "in clear");
+    assert!(Holder::dial(&addr, &net::Security::Insecure, &ours).await.is_err(), "plaintext was accepted");
     holder(&world, &addr, "game-1").await.unwrap().login().await.unwrap();
 }
 
-/// A second start of its id is refused while it lives; stopped in order it says goodbye, and its name is free at once.
+/// A second instance with the same id is refused. A graceful stop sends a goodbye and frees the id
+/// immediately.
 ///
 /// Holds: H-10, BI-112, Z-66.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_arbiter_has_one_living_process_and_says_goodbye() {
+async fn global_cache_id_is_exclusive_until_it_stops() {
     let world = World::new();
     let [mut directory, mut arbiter] = start(&world);
     let mut second = Process::spawn_with_log(world.beside(ARBITER));
@@ -214,18 +220,18 @@ async fn an_arbiter_has_one_living_process_and_says_goodbye() {
     let line = again.wait_for(&ready(ARBITER));
     directory.signal("TERM");
     assert!(directory.end().success());
-    // Without a directory it goes on, and stops as it does with one.
+    // It serves and stops normally without a service manager.
     let addr = addr_after(&line, "providers on ");
     logged_in_at(&world, &addr, "game-1").await;
     again.signal("TERM");
     assert_eq!(again.end().code(), Some(0), "{:#?}", again.seen);
 }
 
-/// One that was frozen until another start of it was admitted ends with an error as soon as it hears of it.
+/// An instance that was frozen while a newer one was admitted exits with an error when it resumes.
 ///
 /// Holds: H-10.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_arbiter_that_was_replaced_while_it_was_frozen_ends_with_an_error() {
+async fn superseded_global_cache_exits_with_an_error() {
     let mut world = World::new();
     world.set(DIRECTORY, "service_manager.heartbeat=300ms");
     world.set(DIRECTORY, "service_manager.ttl=1s");
@@ -242,15 +248,19 @@ async fn an_arbiter_that_was_replaced_while_it_was_frozen_ends_with_an_error() {
     other.end();
     frozen.signal("CONT");
     assert_eq!(frozen.end().code(), Some(1), "{:#?}", frozen.seen);
-    assert!(frozen.seen.iter().any(|line| line.contains("another start of this node")), "{:#?}", frozen.seen);
+    assert!(
+        frozen.seen.iter().any(|line| line.contains("superseded by a newer instance")),
+        "{:#?}",
+        frozen.seen
+    );
 }
 
-/// Operators see who contends for what, through any node.
+/// Any node's ops port can be used.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn operators_see_which_records_are_contended() {
     let mut world = World::new();
     world.set(ARBITER, "global_cache.grace=0s");
-    // Nobody renews while operators ask.
+    // No lease is renewed during the queries.
     world.set(ARBITER, "global_cache.eviction=120s");
     let _nodes = start(&world);
     let ops = world.ops(DIRECTORY);
@@ -259,10 +269,10 @@ async fn operators_see_which_records_are_contended() {
     let held = a.modify(1, KEY).await;
     assert_eq!(json(&["locks", "top", "--json", "--ops", ops]), serde_json::json!([]));
     b.ask(1, mode::SHARE, KEY);
-    let Word::Reduce(_) = a.word().await else { panic!("nobody asked") };
+    let FromCache::Reduce(_) = a.receive().await else { panic!("no Reduce arrived") };
     let (code, out, err) = output(&["lookup", "record", "7", "role/1", "--ops", ops]);
     assert_eq!(code, 0, "{err}");
-    assert!(out.starts_with("7 role/1  modify at game-1, 1 waiting, says global-cache-1"), "{out}");
+    assert!(out.starts_with("7 role/1  modify at game-1, 1 waiting, reported by global-cache-1"), "{out}");
     assert!(out.contains("game-2               waits for share"), "{out}");
     let locks = json(&["locks", "top", "--json", "--ops", world.ops(ARBITER)]);
     assert_eq!(
@@ -274,7 +284,7 @@ async fn operators_see_which_records_are_contended() {
     let (code, out, _) = output(&["locks", "top", "--ops", ops]);
     assert!(code == 0 && out.contains("/s  7 role/1") && out.ends_with("1 records\n"), "{out}");
     let (code, out, _) = output(&["status", "--ops", ops]);
-    assert!(code == 0 && out.contains("arbiter") && out.contains("sessions 2  records 1"), "{out}");
+    assert!(code == 0 && out.contains(" global-cache ") && out.contains("sessions 2  records 1"), "{out}");
     // One of 1,024 bytes with its table is a key, one of 1,025 is none.
     for (bytes, expected) in [(1_020, 0), (1_021, 3)] {
         let key = "k".repeat(bytes);
@@ -286,14 +296,13 @@ async fn operators_see_which_records_are_contended() {
     }
 }
 
-/// Where there is no arbiter, operators are told so.
 #[tokio::test]
-async fn without_an_arbiter_operators_are_told_so() {
+async fn lock_queries_report_a_missing_global_cache() {
     let world = World::new();
     let mut directory = world.start(DIRECTORY);
     directory.wait_for(&ready(DIRECTORY));
     for args in [&["locks", "top"][..], &["lookup", "record", "7", "role/1"]] {
         let (code, _, err) = output(&[args, &["--ops", world.ops(DIRECTORY)]].concat());
-        assert!(code == 3 && err.contains("no arbiter"), "{code}: {err}");
+        assert!(code == 3 && err.contains("no global cache"), "{code}: {err}");
     }
 }

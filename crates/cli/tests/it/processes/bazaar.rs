@@ -1,5 +1,5 @@
-//! `up --game bazaar` with a folder is killed in the middle of trades, again and again: whoever was answered has what he was
-//! told, and a request whose answer was lost is done once when it is sent again.
+//! Repeatedly kills `up --game bazaar --data-dir` during trades. Acknowledged trades are durable, and a
+//! retried request whose response was lost runs once.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -24,14 +24,14 @@ const ANSWERS: u64 = 100;
 const PRICE: u64 = 2;
 const APPLE: &str = "apple";
 
-/// Counts answers for whoever waits for some.
+/// Counts responses and wakes a waiter.
 #[derive(Default)]
 struct Answers {
     count: AtomicU64,
     more: Notify,
 }
 
-/// Two accounts that trade with each other and nobody else: what each has is known after every answer.
+/// Two accounts that trade only with each other, so their balances are known after every response.
 #[derive(Clone)]
 struct Pair {
     names: [String; 2],
@@ -40,22 +40,22 @@ struct Pair {
     first: [u64; 2],
     /// The present step was sent, and its answer has not come.
     sent: bool,
-    /// How it stood before the step that was answered last, and the answer.
+    /// The state before the last acknowledged step, and its response.
     last: Option<(Model, Balance)>,
 }
 
-/// What two accounts have, and which step comes next.
+/// Two accounts' balances and the next step.
 #[derive(Clone, Debug, PartialEq)]
 struct Model {
     step: u64,
     coins: [u64; 2],
     apples: [u64; 2],
-    /// Who offers an apple.
+    /// The account with an open offer.
     open: Option<usize>,
 }
 
 impl Model {
-    /// Who acts in this step; the two change places after every cycle.
+    /// The account that acts in this step. The roles swap after every cycle.
     fn actor(&self) -> usize {
         let seller = (self.step / 5 % 2) as usize;
         if [0, 2].contains(&(self.step % 5)) { seller } else { 1 - seller }
@@ -94,7 +94,7 @@ impl Model {
     }
 }
 
-/// Asks until there is an answer; an error: the connection is gone.
+/// Retries until there is a response. An error means that the connection is gone.
 async fn ask<Q: Message + Clone, A: Message + Default>(
     client: &Client,
     rpc: Rpc<Q, A>,
@@ -103,7 +103,7 @@ async fn ask<Q: Message + Clone, A: Message + Default>(
     loop {
         match client.request(rpc, message.clone()).await {
             Err(error @ Error::Refused { .. }) if error.retry() != Retry::Never => {
-                // Sleep: a refusal for the moment says nothing of when it is over.
+                // Sleep: a temporary refusal gives no end time.
                 tokio::time::sleep(std::time::Duration::from_millis(20)).await;
             }
             Err(error @ Error::Refused { .. }) => panic!("{}: {error}", rpc.name),
@@ -145,7 +145,7 @@ impl Pair {
         Client::connect(options).await.unwrap()
     }
 
-    /// Everything that was answered is there; what was sent and not answered is there or not, as a whole.
+    /// Checks that acknowledged steps are durable and an unacknowledged one is atomic.
     async fn check(&self, clients: &[Client; 2]) {
         let mut balances = Vec::new();
         for client in clients {
@@ -158,7 +158,7 @@ impl Pair {
         assert!(fine, "{balances:?} and not {:?}, sent: {}", self.model, self.sent);
     }
 
-    /// What was answered before the kill is answered again, in the same words, and not done again.
+    /// Resends the last acknowledged request, which must return the same response without running again.
     async fn say_again(&self, clients: &[Client; 2]) {
         let Some((model, answer)) = self.last.clone() else { return };
         let again = Self { model, ..self.clone() }.send(clients).await.unwrap();
@@ -178,7 +178,7 @@ impl Pair {
         Ok(())
     }
 
-    /// Sends the present step; what its actor has after it.
+    /// Sends the current step and returns its actor's new balance.
     async fn send(&self, clients: &[Client; 2]) -> Result<Balance, Error> {
         let actor = self.model.actor();
         let (client, request) = (&clients[actor], self.first[actor] + self.model.step);
@@ -209,7 +209,7 @@ impl Pair {
     }
 }
 
-/// The cluster over this folder, and where its gateways are.
+/// Starts the cluster on this data directory and returns its gateway addresses.
 fn start(data: &Path) -> (Process, String) {
     let data = data.to_str().unwrap();
     let mut up = Process::start(&["up", "--game", "bazaar", "--base-port", "0", "--data-dir", data]);
@@ -222,7 +222,7 @@ fn start(data: &Path) -> (Process, String) {
 
 /// Holds: S5, BI-036.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn whoever_was_answered_has_what_he_was_told_after_every_kill() {
+async fn acknowledged_trades_survive_every_kill() {
     let dir = tempfile::tempdir().unwrap();
     let data = dir.path().join("records");
     let mut pairs: Vec<_> = (0..PAIRS).map(Pair::new).collect();

@@ -21,7 +21,7 @@ fn value<'a>(unit: &'a str, key: &str) -> &'a str {
     line.unwrap_or_else(|| panic!("no {key} in {unit}"))
 }
 
-/// systemd waits longer than a stop takes, starts only what is there, and gives a gateway its files.
+/// Each unit names an existing file, waits longer than a stop takes and allows enough file descriptors.
 #[test]
 fn the_units_start_these_files_and_wait_for_their_stops() {
     let common = std::fs::read_to_string(configs().join("common.toml")).unwrap();
@@ -40,7 +40,7 @@ fn the_units_start_these_files_and_wait_for_their_stops() {
         let stop = Duration::from_secs(value(&text, "TimeoutStopSec").parse().unwrap());
         assert!(stop > grace, "{unit}: {stop:?} are not longer than node.grace");
         assert_eq!((value(&text, "KillSignal"), value(&text, "Restart")), ("SIGTERM", "on-failure"));
-        // Exit code 2: nothing was started, and starting again mends nothing.
+        // Exit code 2 is a configuration error, which a restart cannot fix.
         assert_eq!(value(&text, "RestartPreventExitStatus"), "2");
         assert!(value(&text, "LimitNOFILE").parse::<u32>().unwrap() > files_min, "{unit}");
     }

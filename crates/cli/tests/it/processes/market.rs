@@ -1,5 +1,5 @@
-//! The bazaar as processes over one database: two providers, an arbiter, a gateway, a directory; and bots that trade across
-//! the providers, and clients whose parcels are on their way when a provider is killed.
+//! The bazaar as processes on one database: two providers, a global cache, a gateway and a service manager.
+//! Bots trade across providers, and providers are killed while parcels are in transit.
 
 use std::ops::Bound;
 use std::process::Command;
@@ -100,7 +100,7 @@ impl Market {
         self.start(Command::new(game("bazaar")), &format!("game-{number} ready"), &sets)
     }
 
-    /// Ends in order, and counts what there is.
+    /// Stops the providers and audits the records.
     pub async fn close(mut self) -> Audit {
         for game in &mut self.games {
             game.signal("TERM");
@@ -115,7 +115,7 @@ impl Market {
         Database::open(&DatabaseSettings::new(&self.url)).await.unwrap()
     }
 
-    /// Steps that a provider owes, as they stand at the storage.
+    /// Counts a provider's undelivered outbox entries in storage.
     async fn owed(&self, number: usize) -> usize {
         let node = format!("game-{number}");
         let entries = self.database().await.scan(Entry::ID, Bound::Unbounded, 10_000).await.unwrap();
@@ -147,7 +147,7 @@ async fn bots_trade_over_mariadb() {
     bots_trade(Kind::Mariadb).await;
 }
 
-/// What the pairs have come to so far.
+/// The pairs' progress.
 #[derive(Default)]
 struct Progress {
     ended: AtomicU64,
@@ -155,8 +155,7 @@ struct Progress {
     stop: AtomicBool,
 }
 
-/// Two accounts that send parcels to each other and nobody else: how many apples and coins each has when all have ended follows
-/// from what was sent.
+/// Two accounts that send parcels only to each other, so their final balances follow from what was sent.
 struct Pair {
     names: [String; 2],
     addrs: String,
@@ -180,7 +179,7 @@ impl Pair {
         pair
     }
 
-    /// Asks until there is an answer, under the same number, whatever becomes of connections and providers meanwhile.
+    /// Retries with the same request id until there is a response, across reconnects and provider crashes.
     async fn ask<Q: Message + Clone, A: Message + Default>(
         &mut self,
         who: usize,
@@ -197,7 +196,7 @@ impl Pair {
                 Ok(answer) => return answer,
                 Err(error @ Error::Refused { .. }) => {
                     assert_ne!(error.retry(), Retry::Never, "{}: {error}", rpc.name);
-                    // Sleep: a refusal for the moment says nothing of when it is over.
+                    // Sleep: a temporary refusal gives no end time.
                     tokio::time::sleep(Duration::from_millis(20)).await;
                 }
                 Err(_) => self.clients[who] = None,
@@ -239,7 +238,7 @@ impl Pair {
             if matches!(stands, Course::Delivered | Course::Returned) {
                 break stands;
             }
-            // Sleep: nobody is told of a parcel for certain; one asks.
+            // Sleep: parcel notifications are not guaranteed, so poll.
             tokio::time::sleep(Duration::from_millis(10)).await;
         };
         if parcel.price == 1 {

@@ -3,7 +3,7 @@
 mod arbiter;
 mod bazaar;
 mod configs;
-mod found;
+mod discovery;
 mod market;
 mod order;
 mod players;

@@ -1,4 +1,5 @@
-//! Every order of starting comes to the same cluster; who starts too early says for what it waits, and says it once.
+//! Every start order yields the same cluster. A node that starts early logs what it waits for, without
+//! repeating itself.
 
 use std::time::{Duration, Instant};
 
@@ -9,28 +10,28 @@ use tavern::messages::Login;
 use super::world::{ARBITER, DIRECTORY, NODES, World, ready};
 use crate::process::{Process, output};
 
-/// A node that has to wait says so within this.
+/// Time limit for a node to log that it is waiting.
 const SAYS: Duration = Duration::from_secs(2);
-/// After the last missing node has come, everybody serves within this.
+/// Time limit for all nodes to serve after the last one starts.
 const SERVES: Duration = Duration::from_secs(5);
 /// How long nodes are left waiting.
 const MISSING: Duration = Duration::from_secs(3);
 const NO_DIRECTORY: &str = "waiting for the service manager";
 const NO_LINKD: &str = "waiting for linkds";
 
-/// Lines of the log that say that something is missing.
+/// Counts the "waiting for" log lines.
 fn complaints(process: &mut Process) -> usize {
     process.said().iter().filter(|line| line.contains("waiting for")).count()
 }
 
-/// Waits a while and looks that nobody fills the log meanwhile.
+/// Waits, then checks that no node flooded its log.
 fn left_waiting(waiting: &mut [(&'static str, Process)]) {
     #[allow(clippy::disallowed_methods)]
-    // Sleep: the time for which something is missing is what is tested.
+    // Sleep: the duration of the wait is under test.
     std::thread::sleep(MISSING);
     for (node, process) in waiting {
         let all = complaints(process);
-        assert!((1..=3).contains(&all), "{node} says {all} times that it waits: {:#?}", process.seen);
+        assert!((1..=3).contains(&all), "{node} logged {all} waiting lines: {:#?}", process.seen);
     }
 }
 
@@ -40,18 +41,18 @@ async fn serves(world: &World, began: Instant) {
         loop {
             if let Ok(client) = Client::connect(world.options("ann")).await {
                 while client.request(Tavern::LOGIN, Login::default()).await.is_err() {
-                    // Sleep: who is asked to come again does not come at once.
+                    // Sleep: retry backoff.
                     tokio::time::sleep(Duration::from_millis(20)).await;
                 }
                 return;
             }
         }
     };
-    tokio::time::timeout(SERVES, login).await.expect("nobody gets in");
+    tokio::time::timeout(SERVES, login).await.expect("no login succeeded");
     assert!(began.elapsed() < SERVES * 2, "{:?} until a player was served", began.elapsed());
 }
 
-/// Starts `first`, which all wait for the directory, then the rest in this order.
+/// Starts `first`, which wait for the service manager, then `rest` in order.
 async fn without_a_directory(first: &[&'static str], rest: &[&'static str]) {
     let world = World::new();
     let mut waiting: Vec<_> = first.iter().map(|node| (*node, world.start(node))).collect();
@@ -71,19 +72,19 @@ async fn without_a_directory(first: &[&'static str], rest: &[&'static str]) {
 
 /// Holds: Z-66, Z-20.
 #[tokio::test]
-async fn a_provider_that_is_first_waits_for_the_directory() {
+async fn early_provider_waits_for_the_service_manager() {
     without_a_directory(&["game-1", "game-2"], &[DIRECTORY, ARBITER, "linkd-1", "linkd-2"]).await;
 }
 
 /// Holds: Z-66.
 #[tokio::test]
-async fn linkds_that_are_first_wait_for_the_directory() {
+async fn early_linkds_wait_for_the_service_manager() {
     without_a_directory(&["linkd-1", "linkd-2", "game-1"], &["game-2", DIRECTORY, ARBITER]).await;
 }
 
 /// Holds: Z-66.
 #[tokio::test]
-async fn an_arbiter_that_is_first_waits_for_the_directory_and_one_that_is_last_is_found() {
+async fn global_cache_may_start_first_or_last() {
     without_a_directory(&[ARBITER], &["game-1", DIRECTORY, "linkd-1", "game-2", "linkd-2"]).await;
     without_a_directory(&["game-1"], &[DIRECTORY, "linkd-2", "linkd-1", "game-2", ARBITER]).await;
 }
@@ -102,7 +103,7 @@ async fn all_at_once_comes_to_the_same_cluster() {
 
 /// Holds: Z-66, Z-20.
 #[tokio::test]
-async fn providers_without_a_linkd_say_so_and_serve_when_one_comes() {
+async fn providers_wait_for_a_linkd() {
     let world = World::new();
     let mut directory = world.start(DIRECTORY);
     directory.wait_for(&ready(DIRECTORY));
@@ -120,7 +121,7 @@ async fn providers_without_a_linkd_say_so_and_serve_when_one_comes() {
     serves(&world, began).await;
 }
 
-/// Whoever stops a node that still waits stops it at once and without a fault, whatever its role.
+/// A waiting node of any role stops immediately and cleanly.
 ///
 /// Holds: Z-66, G-09.
 #[tokio::test]
@@ -134,7 +135,7 @@ async fn a_node_that_waits_stops_at_once() {
         assert!(process.end().success(), "{node}: {:#?}", process.seen);
         assert!(began.elapsed() < SAYS, "{node} took {:?}", began.elapsed());
     }
-    // A directory that is the only node tells an operator so.
+    // A service manager with no nodes returns an empty topology.
     let mut directory = world.start(DIRECTORY);
     directory.wait_for(&ready(DIRECTORY));
     let (code, out, err) = output(&["topology", "--ops", world.ops(DIRECTORY), "--json"]);

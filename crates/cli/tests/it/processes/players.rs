@@ -1,4 +1,4 @@
-//! Players who talk without a pause while processes come and go, and write down what they see.
+//! Players that chat continuously while processes restart, and record what they observe.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -21,25 +21,25 @@ const AGAIN: Duration = Duration::from_millis(100);
 /// One player's memory.
 #[derive(Debug, Default)]
 struct Seen {
-    /// What was answered with success, and the words that came back as a push.
+    /// Messages that were acknowledged, and those received back as pushes.
     said: BTreeSet<String>,
     heard: BTreeSet<String>,
     /// Beginning of the last request that succeeded.
     served: Option<Instant>,
     failed: Vec<Error>,
     reconnects: u32,
-    /// What must never be.
+    /// Invariant violations.
     wrong: Vec<String>,
 }
 
-/// Everybody who plays.
+/// All players.
 pub struct Players {
     seen: Vec<Arc<Mutex<Seen>>>,
     tasks: JoinSet<()>,
     over: CancellationToken,
 }
 
-/// What came of it all.
+/// The result of a run.
 #[derive(Debug)]
 pub struct Outcome {
     pub said: usize,
@@ -66,12 +66,12 @@ impl Players {
         }
         let players = Self { seen, tasks, over };
         players.served_within(Duration::from_secs(20)).await;
-        // What was refused before all had found each other is no failure of what follows.
+        // Ignore refusals from before the cluster had formed.
         players.seen.iter().for_each(|seen| seen.lock().failed.clear());
         players
     }
 
-    /// Waits until each has had a success that began after now, and says how long that took.
+    /// Waits until each player has completed a new request, and returns the elapsed time.
     pub async fn served_within(&self, bound: Duration) -> Duration {
         let now = Instant::now();
         loop {
@@ -91,7 +91,7 @@ impl Players {
         }
     }
 
-    /// Ends the play and judges what must hold whatever was killed.
+    /// Stops the players and checks the invariants.
     pub async fn end(mut self) -> Outcome {
         self.over.cancel();
         while let Some(ended) = self.tasks.join_next().await {
@@ -102,7 +102,7 @@ impl Players {
             let mut seen = seen.lock();
             assert!(seen.wrong.is_empty(), "player-{n}: {:#?}", seen.wrong);
             let lost: Vec<_> = seen.said.difference(&seen.heard).collect();
-            assert!(lost.is_empty(), "player-{n} was answered, and nobody heard it: {lost:?}");
+            assert!(lost.is_empty(), "player-{n}: acknowledged but never pushed: {lost:?}");
             outcome.said += seen.said.len();
             outcome.reconnects += seen.reconnects;
             outcome.failed.push(std::mem::take(&mut seen.failed));
@@ -117,7 +117,7 @@ async fn play(account: String, options: Options, seen: Arc<Mutex<Seen>>, over: C
             Ok(client) => break client,
             Err(error) => seen.lock().failed.push(error),
         }
-        // Sleep: who is turned away comes again, as clients do.
+        // Sleep: reconnect backoff.
         tokio::time::sleep(AGAIN).await;
     };
     let player = Player { room: format!("room of {account}"), account, client, seen };
@@ -154,7 +154,7 @@ struct Player {
 }
 
 impl Player {
-    /// Comes in if need be, and says something that nobody has said before.
+    /// Enters the room if needed and sends a unique message.
     async fn round(&self, inside: bool, number: u64) -> Result<(), Error> {
         let began = Instant::now();
         if !inside {
@@ -176,7 +176,7 @@ impl Player {
         Ok(())
     }
 
-    /// Everything that comes without being asked for.
+    /// Receives pushes and connection events.
     async fn hear(self) {
         while let Some(event) = self.client.events().next().await {
             let mut seen = self.seen.lock();
@@ -184,7 +184,7 @@ impl Player {
                 Event::Push(push) => match push.decode::<Said>() {
                     Some(Ok(said)) if said.from == self.account && said.room == self.room => {
                         if !seen.heard.insert(said.text.clone()) {
-                            seen.wrong.push(format!("heard twice: {said:?}"));
+                            seen.wrong.push(format!("received twice: {said:?}"));
                         }
                     }
                     other => seen.wrong.push(format!("not for {}: {other:?}", self.account)),
@@ -196,14 +196,14 @@ impl Player {
     }
 }
 
-/// Whether an error says that nothing was done, or that the player has to enter the room anew: where it is kept now,
-/// nobody knows of the player.
+/// Whether the error means that nothing was done, or that the room has moved and the player must enter it
+/// again.
 pub fn refused(error: &Error) -> bool {
     let outside = error.game_code().is_some_and(|(_, code)| code == codes::NOT_IN_ROOM);
     outside || matches!(error.retry(), Retry::Now | Retry::After(_))
 }
 
-/// Whether an error says that its connection or its provider was lost on the way: the outcome is unknown.
+/// Whether the connection or provider was lost, leaving the outcome unknown.
 pub fn lost(error: &Error) -> bool {
     matches!(error.retry(), Retry::Unknown)
 }

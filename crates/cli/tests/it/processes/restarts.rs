@@ -1,4 +1,4 @@
-//! Each role is killed and started again while players play: what may fail, what may not, and for how long.
+//! Kills and restarts each role under load, and bounds the failures and the recovery time.
 
 use std::time::{Duration, Instant};
 
@@ -9,15 +9,15 @@ use super::world::{DIRECTORY, World, ready};
 use crate::process::PATIENCE;
 
 const PLAYERS: usize = 16;
-/// After a node is lost, and after it is back, everybody is served within this.
+/// Time limit for all players to be served after a node is lost or returns.
 const SERVED: Duration = Duration::from_secs(5);
 
-/// For longer than every lease nobody notices; then all nodes are back under the epochs that they had, and who came
-/// meanwhile is let in.
+/// Players are unaffected by an outage longer than every lease. Afterwards all nodes return under their old
+/// epochs, and new logins succeed.
 ///
 /// Holds: Z-23, H-15, Q30, Q39, Q55.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn the_directory_is_killed_and_nobody_who_plays_notices() {
+async fn service_manager_crash_does_not_affect_players() {
     let mut world = World::new();
     world.set(DIRECTORY, "service_manager.ttl=3s");
     world.set(DIRECTORY, "service_manager.heartbeat=500ms");
@@ -30,7 +30,7 @@ async fn the_directory_is_killed_and_nobody_who_plays_notices() {
     directory.signal("KILL");
     assert!(!directory.end().success());
     let died = Instant::now();
-    // A new ticket can't be looked up; the player is asked to come again and is not sent away.
+    // A new ticket cannot be checked for replay, so the login gets a retryable refusal.
     let newcomer = Options { reconnect: None, ..world.options("newcomer") };
     let refusal = Client::connect(newcomer).await.unwrap_err();
     assert!(matches!(refusal, Error::Refused { name: "BUSY", .. }), "{refusal}");
@@ -61,7 +61,7 @@ async fn the_directory_is_killed_and_nobody_who_plays_notices() {
 ///
 /// Holds: H-09, Z-20.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn a_linkd_is_killed_and_its_players_come_back_through_the_other() {
+async fn players_fail_over_from_a_killed_linkd() {
     let world = World::new();
     let mut nodes = world.start_all();
     let players = Players::begin(&world, PLAYERS).await;
@@ -84,7 +84,7 @@ async fn a_linkd_is_killed_and_its_players_come_back_through_the_other() {
     players.served_within(SERVED).await;
     let outcome = players.end().await;
     for failed in &outcome.failed {
-        // Lost is what was on its way; nothing else may be in doubt.
+        // Only the in-flight request may have an unknown outcome.
         assert!(failed.iter().all(|error| refused(error) || lost(error)), "{failed:?}");
         assert!(failed.iter().filter(|error| lost(error)).count() <= 1, "{failed:?}");
     }
@@ -97,7 +97,7 @@ async fn a_linkd_is_killed_and_its_players_come_back_through_the_other() {
 ///
 /// Holds: H-09, Z-08.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn a_provider_is_killed_and_its_players_go_on_at_the_other() {
+async fn players_fail_over_from_a_killed_provider() {
     let world = World::new();
     let mut nodes = world.start_all();
     let players = Players::begin(&world, PLAYERS).await;
@@ -114,7 +114,7 @@ async fn a_provider_is_killed_and_its_players_go_on_at_the_other() {
     players.served_within(SERVED).await;
     let began = Instant::now();
     while world.status("game-1")["counts"]["requests"].as_u64() == Some(0) {
-        assert!(began.elapsed() < PATIENCE, "it serves nobody");
+        assert!(began.elapsed() < PATIENCE, "the restarted provider gets no requests");
     }
     let outcome = players.end().await;
     for failed in &outcome.failed {

@@ -1,4 +1,5 @@
-//! The documented order of stopping: providers, gateways, the arbiter, the directory. Nothing is in doubt, and everybody ends with 0.
+//! The documented stop order: providers, gateways, global cache, service manager. No request has an unknown
+//! outcome, and every process exits with 0.
 
 use std::time::{Duration, Instant};
 
@@ -8,12 +9,12 @@ use super::world::{ARBITER, DIRECTORY, World, ready};
 const PLAYERS: usize = 16;
 const STOPS: Duration = Duration::from_secs(10);
 
-/// A provider that stops answers what it has, and the other one takes over; without any provider players are asked to
-/// wait. No request is in doubt at any time.
+/// A stopping provider finishes its requests and the other takes over. With no provider, requests get a
+/// retryable refusal. No outcome is ever unknown.
 ///
 /// Holds: Z-66, G-02, G-05.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn stopped_in_order_everybody_ends_cleanly_and_nothing_is_in_doubt() {
+async fn ordered_stop_is_clean_and_loses_no_request() {
     let world = World::new();
     let mut nodes = world.start_all();
     let players = Players::begin(&world, PLAYERS).await;
@@ -23,7 +24,11 @@ async fn stopped_in_order_everybody_ends_cleanly_and_nothing_is_in_doubt() {
         process.signal("TERM");
         assert_eq!(process.end().code(), Some(0), "{node}: {:#?}", process.seen);
         assert!(began.elapsed() < STOPS, "{node} took {:?}", began.elapsed());
-        assert!(process.seen.iter().any(|line| line.contains("stop: finished")), "{node}: {:#?}", process.seen);
+        assert!(
+            process.seen.iter().any(|line| line.contains("stop: finished")),
+            "{node}: {:#?}",
+            process.seen
+        );
     };
     stop("game-1");
     players.served_within(STOPS).await;
@@ -43,7 +48,7 @@ async fn stopped_in_order_everybody_ends_cleanly_and_nothing_is_in_doubt() {
 ///
 /// Holds: G-02.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn a_rolling_restart_leaves_everybody_served() {
+async fn rolling_restart_keeps_serving_players() {
     let world = World::new();
     let mut nodes = world.start_all();
     let players = Players::begin(&world, PLAYERS).await;

@@ -26,7 +26,7 @@ pub fn configs() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples/configs")
 }
 
-/// What a node prints when it serves.
+/// A node's ready line.
 pub fn ready(node: &str) -> String {
     match node {
         DIRECTORY => "service-manager ready".to_owned(),
@@ -45,9 +45,9 @@ pub struct World {
 }
 
 impl World {
-    /// Makes certificates and keys as the guide says, and starts nothing.
+    /// Creates certificates and keys as in the guide, and starts nothing.
     pub fn new() -> Self {
-        // Before anybody looks at a clock.
+        // Build the game before any timing starts.
         tavern();
         let dir = tempfile::tempdir().unwrap();
         let certs = dir.path().join("certs");
@@ -75,7 +75,7 @@ impl World {
         self.sets.get_mut(node).unwrap().push(setting.to_owned());
     }
 
-    /// The program of a node with its file; with `check`, to judge the file only.
+    /// The command for a node with its configuration file; with `check`, only validates the file.
     pub fn command(&self, node: &'static str, check: bool) -> Command {
         let mut command = match (node, check) {
             (_, true) if node.starts_with("game") => {
@@ -105,7 +105,7 @@ impl World {
         command
     }
 
-    /// How a node of this id proves who it is.
+    /// Loads this node's TLS credentials.
     pub fn proven(&self, role: Role, id: &NodeId) -> Security {
         let mut config = NodeConfig { cluster: CLUSTER.to_owned(), ..NodeConfig::default() };
         config.tls.dir = self.dir.path().join("certs");
@@ -153,14 +153,14 @@ impl World {
         &self.ops[node]
     }
 
-    /// What a node says of itself.
+    /// Returns a node's status.
     pub fn status(&self, node: &str) -> Value {
         let (code, out, err) = output(&["status", "--ops", self.ops(node), "--json"]);
         let status: Value = serde_json::from_str(&out).unwrap_or_else(|_| panic!("{code}: {out}{err}"));
         status[id(node)].clone()
     }
 
-    /// The epoch of each node that the directory lists.
+    /// The epoch of each registered node.
     pub fn epochs(&self) -> BTreeMap<String, u64> {
         let (_, out, err) = output(&["topology", "--ops", self.ops(DIRECTORY), "--json"]);
         let nodes: Vec<Value> = serde_json::from_str(&out).unwrap_or_else(|_| panic!("{out}{err}"));

@@ -1,4 +1,4 @@
-//! A connection of HTTP/2 as a stranger writes it: frames by hand.
+//! A raw HTTP/2 connection with hand-built frames.
 
 use std::time::{Duration, Instant};
 
@@ -18,7 +18,7 @@ pub const END_STREAM: u8 = 1;
 pub const END_HEADERS: u8 = 4;
 
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
-/// Whoever has not closed a flood by then does not.
+/// A flood that is not closed by then counts as not closed.
 const FLOOD_MAX: Duration = Duration::from_secs(20);
 
 pub fn frame(kind: u8, flags: u8, stream: u32, body: &[u8]) -> Vec<u8> {
@@ -26,7 +26,7 @@ pub fn frame(kind: u8, flags: u8, stream: u32, body: &[u8]) -> Vec<u8> {
     [&len[1..], &[kind, flags], &stream.to_be_bytes(), body].concat()
 }
 
-/// The headers of a call of the directory, in literals.
+/// The headers of a service manager call, as literals.
 pub fn call() -> Vec<u8> {
     let pairs = [
         (":method", "POST"),
@@ -71,8 +71,8 @@ impl Http2 {
         let _ = self.stream.write_all(bytes).await;
     }
 
-    /// Writes as fast as it is read, up to `count` times the bytes; reads and forgets what comes meanwhile. Whether the
-    /// connection was closed, and how many were written.
+    /// Writes up to `count` frames as fast as the peer reads them, discarding input. Returns whether the
+    /// connection was closed, and the number written.
     pub async fn flood(self, count: usize, mut next: impl FnMut(usize) -> Vec<u8>) -> (bool, usize) {
         let (mut reading, mut writing) = self.stream.into_split();
         let began = Instant::now();
@@ -82,7 +82,7 @@ impl Http2 {
         });
         let mut written = 0;
         while written < count && began.elapsed() < FLOOD_MAX && !closed.is_finished() {
-            // Many frames in one write, as whoever floods does.
+            // Many frames per write, as in a real flood.
             let batch = (written..count.min(written + 500)).flat_map(&mut next).collect::<Vec<u8>>();
             match tokio::time::timeout(FLOOD_MAX, writing.write_all(&batch)).await {
                 Ok(Ok(())) => written += 500,

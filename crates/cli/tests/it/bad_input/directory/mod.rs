@@ -1,4 +1,4 @@
-//! What nodes and strangers send to the directory.
+//! Invalid input to the service manager.
 
 mod http2;
 mod place;
@@ -11,7 +11,7 @@ use super::client::Got;
 use super::table::After::{self, Closed, Open};
 use super::table::Table;
 use http2::Http2;
-use place::{Place, Session};
+use place::{Fixture, Session};
 
 /// Names in one explosion.
 const EXPLOSION: usize = 100_000;
@@ -19,14 +19,14 @@ const EXPLOSION: usize = 100_000;
 const AT_ONCE: usize = 500;
 /// Frames in one flood.
 const FLOOD: usize = 1_000_000;
-/// What a flood may cost of a core, for each second that it lasts and beside what it takes to notice it.
+/// CPU budget of a flood: a share of a core while it lasts, plus a fixed cost to detect it.
 const CPU_SHARE_MAX: f64 = 0.3;
 const CPU_TO_NOTICE: Duration = Duration::from_millis(600);
 
 /// One row: an input while the neighbours are served.
 async fn row(
     table: &mut Table,
-    place: &mut Place,
+    place: &mut Fixture,
     (id, input): (&str, &str),
     expected: (&str, After),
     got: impl Future<Output = Got>,
@@ -38,7 +38,7 @@ async fn row(
 }
 
 pub async fn run(table: &mut Table) {
-    let mut place = Place::start(&[]).await;
+    let mut place = Fixture::start(&[]).await;
     names(table, &mut place).await;
     explosions(table, &mut place).await;
     owners(table, &mut place).await;
@@ -48,7 +48,7 @@ pub async fn run(table: &mut Table) {
     floods(table, &mut place).await;
 }
 
-async fn names(table: &mut Table, place: &mut Place) {
+async fn names(table: &mut Table, place: &mut Fixture) {
     let long = "x".repeat(4_096);
     for (input, name, code) in [
         ("a name that leads elsewhere", "../../x", "BAD_MESSAGE"),
@@ -83,7 +83,7 @@ async fn stream_ends(mut stranger: Http2) -> Got {
     Got { code: "nothing".to_owned(), after: if ended.is_ok() { Closed } else { Open } }
 }
 
-async fn explosions(table: &mut Table, place: &mut Place) {
+async fn explosions(table: &mut Table, place: &mut Fixture) {
     let addr = place.addr.clone();
     let services = async {
         let names: Vec<String> = (0..EXPLOSION).map(|n| format!("x/{n}")).collect();
@@ -94,7 +94,7 @@ async fn explosions(table: &mut Table, place: &mut Place) {
     let follows = async {
         let mut session = Session::open(&addr, "hostile").await;
         let (mut followed, mut refused, mut code) = (0, 0, "nothing");
-        // Who asks for more than it reads is cut; this one reads.
+        // A client that requests more than it reads is disconnected, so this one reads.
         for at_once in (0..EXPLOSION).collect::<Vec<_>>().chunks(AT_ONCE) {
             for n in at_once {
                 let name = format!("beside/{n}");
@@ -119,7 +119,7 @@ async fn explosions(table: &mut Table, place: &mut Place) {
     row(table, place, ("BI-091", "follows 100,000 names"), ("LIMIT", Open), follows).await;
 }
 
-async fn owners(table: &mut Table, place: &mut Place) {
+async fn owners(table: &mut Table, place: &mut Fixture) {
     let addr = place.addr.clone();
     let lists = async |session: &mut Session, name: &str| {
         session.say(To::Subscribe(msg::Subscribe { name: name.to_owned(), loads: false })).await;
@@ -140,7 +140,7 @@ async fn owners(table: &mut Table, place: &mut Place) {
         assert_eq!(lists(&mut owner, "theirs/1").await, 1, "the owner's is gone, or the other's stayed");
         got
     };
-    row(table, place, ("BI-094", "takes away what another node offers"), ("answered", Open), other).await;
+    row(table, place, ("BI-094", "unregisters another node's service"), ("answered", Open), other).await;
     let old = async {
         let mut old = Session::open(&addr, "owner-2").await;
         old.register(&["theirs/2"]).await;
@@ -152,32 +152,32 @@ async fn owners(table: &mut Table, place: &mut Place) {
     row(table, place, ("BI-094", "the same from a session of before"), ("STALE_EPOCH", Closed), old).await;
 }
 
-async fn flapping(table: &mut Table, place: &mut Place) {
+async fn flapping(table: &mut Table, place: &mut Fixture) {
     let addr = place.addr.clone();
     let flaps = async {
         let mut follower = Session::open(&addr, "follower").await;
         follower.follow("flaps").await;
         let Session { to, mut from, .. } = Session::open(&addr, "hostile").await;
-        let (began, mut said) = (Instant::now(), 0u32);
+        let (began, mut sent) = (Instant::now(), 0u32);
         let mut each = tokio::time::interval(Duration::from_millis(1));
         let flapping = async {
-            // Within the follower's lease, which says nothing meanwhile.
+            // Stay within the lease of the follower, which sends no heartbeats meanwhile.
             while began.elapsed() < Duration::from_secs(2) {
                 each.tick().await;
-                said += 1;
+                sent += 1;
                 let service = msg::Service { name: "flaps".to_owned(), ..Default::default() };
-                let services = if said.is_multiple_of(2) { Vec::new() } else { vec![service] };
-                let register = To::Register(msg::Register { seq: u64::from(said), services });
+                let services = if sent.is_multiple_of(2) { Vec::new() } else { vec![service] };
+                let register = To::Register(msg::Register { seq: u64::from(sent), services });
                 to.send(msg::ToDirectory { kind: Some(register) }).await.unwrap();
             }
         };
         let answered = async { while let Ok(Some(_)) = from.message().await {} };
         tokio::select! {
             () = flapping => {}
-            () = answered => panic!("whoever flaps was closed"),
+            () = answered => panic!("the flapping session was closed"),
         }
         let seconds = began.elapsed().as_secs_f64();
-        assert!(said >= 1_000, "{said} changes are too few to mean anything");
+        assert!(sent >= 1_000, "{sent} changes are too few to mean anything");
         let mut deltas = 0;
         follower.say(To::Heartbeat(msg::Heartbeat { seq: 1 })).await;
         loop {
@@ -188,24 +188,24 @@ async fn flapping(table: &mut Table, place: &mut Place) {
                 None => panic!("the follower was closed"),
             }
         }
-        println!("        {said} changes in {seconds:.1} s, told in {deltas} deltas");
+        println!("        {sent} changes in {seconds:.1} s, published in {deltas} deltas");
         let bound = 10.0 * seconds + 6.0;
-        let code = if f64::from(deltas) <= bound { "coalesced" } else { "each told" };
+        let code = if f64::from(deltas) <= bound { "coalesced" } else { "not coalesced" };
         Got { code: code.to_owned(), after: Open }
     };
     row(table, place, ("BI-093", "offers and takes back 1,000 times a second"), ("coalesced", Open), flaps)
         .await;
 }
 
-/// Somebody who asks for everything again and again, and reads nothing.
+/// A client that keeps subscribing to everything and never reads.
 async fn unread(table: &mut Table) {
     let sets = [
         "service_manager.subscriptions_max=16",
         "service_manager.outbox_bytes_max=2MiB",
-        // However long a busy machine takes: who is in the list says nothing meanwhile.
+        // Long enough for a busy machine: the listed node sends no heartbeats meanwhile.
         "service_manager.ttl=120s",
     ];
-    let mut place = Place::start(&sets).await;
+    let mut place = Fixture::start(&sets).await;
     let addr = place.addr.clone();
     let mut full = Session::open(&addr, "full").await;
     let extra = vec![msg::Extra { key: "k".to_owned(), value: "v".repeat(2_000) }];
@@ -220,8 +220,8 @@ async fn unread(table: &mut Table) {
             for _ in 0..300 {
                 session.say(everything()).await;
             }
-            // What had left before it was closed is still on its way. A directory that is busy may have answered no faster than
-            // this reads, and then it is asked again.
+            // Data sent before the close is still in transit. A busy service manager may have been no faster
+            // than this reader; then try again.
             if session.ends().await {
                 break;
             }
@@ -254,7 +254,7 @@ async fn unread(table: &mut Table) {
     .await;
 }
 
-async fn claims(table: &mut Table, place: &mut Place) {
+async fn claims(table: &mut Table, place: &mut Fixture) {
     let addr = place.addr.clone();
     let claims = async {
         let mut stranger = Http2::connect(&addr).await;
@@ -264,7 +264,7 @@ async fn claims(table: &mut Table, place: &mut Place) {
     row(table, place, ("BI-096", "a message that claims 4 GiB"), ("nothing", Closed), claims).await;
 }
 
-async fn floods(table: &mut Table, place: &mut Place) {
+async fn floods(table: &mut Table, place: &mut Fixture) {
     type Next = fn(usize) -> Vec<u8>;
     let resets: Next = |n| {
         let stream = u32::try_from(2 * n + 1).unwrap();

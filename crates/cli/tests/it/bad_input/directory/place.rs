@@ -1,4 +1,4 @@
-//! A directory that runs as a process, beside two nodes that keep their leases; and a session that says what it wants.
+//! A service manager process, two well-behaved nodes, and a raw session.
 
 use std::time::{Duration, Instant};
 
@@ -16,10 +16,10 @@ use crate::bad_input::table::After;
 use crate::cluster::{join, within};
 use crate::process::{Process, addr_after, linkstead};
 
-/// How soon the neighbours hear of each other, whatever others do.
+/// Time limit for one neighbour to see the other's change.
 const SOON: Duration = Duration::from_secs(2);
 
-pub struct Place {
+pub struct Fixture {
     process: Process,
     pub addr: String,
     game: node::Directory,
@@ -29,7 +29,7 @@ pub struct Place {
     _nodes: [CancellationToken; 2],
 }
 
-impl Place {
+impl Fixture {
     pub async fn start(sets: &[&str]) -> Self {
         let mut args = vec!["service-manager", "--profile", "dev"];
         let always = [
@@ -51,14 +51,14 @@ impl Place {
         Self { process, addr, game, linkd, epochs, told: 0, _nodes: [one, two] }
     }
 
-    /// What it has in memory.
+    /// The process's resident memory.
     pub fn kib(&self) -> i64 {
         let status = std::fs::read_to_string(format!("/proc/{}/status", self.process.id())).unwrap();
         let line = status.lines().find(|line| line.starts_with("VmRSS:")).unwrap();
         line.split_whitespace().nth(1).unwrap().parse().unwrap()
     }
 
-    /// What it has used of a core so far.
+    /// The process's CPU time so far.
     pub fn cpu(&self) -> Duration {
         let stat = std::fs::read_to_string(format!("/proc/{}/stat", self.process.id())).unwrap();
         let fields: Vec<&str> = stat.rsplit(')').next().unwrap().split_whitespace().collect();
@@ -66,7 +66,7 @@ impl Place {
         Duration::from_millis(ticks * 10)
     }
 
-    /// One neighbour offers something new and the other hears of it soon; both have the epochs they had.
+    /// Checks that one neighbour promptly sees the other's new service and that both keep their epochs.
     pub async fn neighbours_are_served(&mut self) {
         self.told += 1;
         let name = format!("beside/{}", self.told);
@@ -74,9 +74,9 @@ impl Place {
         let began = Instant::now();
         self.game.register(vec![Service { name: name.clone(), ..Service::default() }]);
         within(seen.wait_for(|list| list.keys().any(|(listed, _)| *listed == name))).await.unwrap();
-        assert!(began.elapsed() < SOON, "a neighbour was told after {:?}", began.elapsed());
+        assert!(began.elapsed() < SOON, "a neighbour was notified after {:?}", began.elapsed());
         let epochs = [self.game.current_epoch(), self.linkd.current_epoch()];
-        assert_eq!(epochs, self.epochs, "a neighbour had to begin anew");
+        assert_eq!(epochs, self.epochs, "a neighbour had to rejoin");
     }
 }
 
@@ -92,7 +92,7 @@ impl Session {
         Self::again(addr, node, 0).await
     }
 
-    /// The same start of the node comes back.
+    /// Opens a session under an existing epoch.
     pub async fn again(addr: &str, node: &str, epoch: u64) -> Self {
         let channel = within(node::directory::channel(addr)).await.unwrap();
         let (to, said) = mpsc::channel(64);
@@ -111,7 +111,7 @@ impl Session {
     }
 
     pub async fn say(&self, kind: To) {
-        // Whoever is closed learns so by reading.
+        // A close shows up on the next read.
         let _ = self.to.send(msg::ToDirectory { kind: Some(kind) }).await;
     }
 
@@ -119,7 +119,7 @@ impl Session {
         within(self.from.message()).await.ok()??.kind
     }
 
-    /// Hears all that is said; whether the session ended, or there was nothing more for a while.
+    /// Reads everything. Returns true if the session ended, false if it went idle.
     pub async fn ends(&mut self) -> bool {
         loop {
             match tokio::time::timeout(Duration::from_secs(5), self.from.message()).await {
@@ -130,7 +130,7 @@ impl Session {
         }
     }
 
-    /// What is answered to a set, and whether the session goes on.
+    /// Registers a service set and returns the outcome.
     pub async fn register(&mut self, names: &[&str]) -> Got {
         let service = |name: &&str| msg::Service { name: (*name).to_owned(), ..Default::default() };
         let services = names.iter().map(service).collect();
@@ -143,7 +143,7 @@ impl Session {
         self.outcome().await
     }
 
-    /// Reads until a beat is answered, or the end; the last code that came.
+    /// Reads until a heartbeat is acknowledged or the session ends, and returns the last code.
     pub async fn outcome(&mut self) -> Got {
         self.say(To::Heartbeat(msg::Heartbeat { seq: 4_711 })).await;
         let named = |code: i32| match code {

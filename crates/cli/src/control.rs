@@ -1,4 +1,4 @@
-//! What operators change: closing providers to new players, looking for sessions, stopping nodes in order.
+//! `drain`, `lookup` and `stop`.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -11,60 +11,61 @@ use tokio::time::Instant;
 
 use crate::Failed;
 use crate::locks;
-use crate::operate::{Ask, nodes, text, unreachable};
+use crate::operate::{OpsArgs, nodes, text, unreachable};
 
-/// The order of a whole stop: whoever lets players in first, whoever tells nodes of each other last.
+/// Shutdown order by role, starting with the gateways. The service manager stops after these.
 const TIERS: [&str; 3] = ["linkd", "provider", "arbiter"];
-/// Between two looks at who is still there.
-const LOOK: Duration = Duration::from_millis(200);
+/// Interval for polling the node list.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Which provider.
+/// Options of `drain` and `undrain`.
 #[derive(Debug, Clone, Args)]
 pub struct Drain {
     /// The provider's node id, as `topology` shows it.
     pub node: String,
     #[command(flatten)]
-    pub ask: Ask,
+    pub args: OpsArgs,
 }
 
-/// Whom to look for.
+/// Options of `lookup`.
 #[derive(Debug, Clone, Args)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
 pub struct Lookup {
     #[command(subcommand)]
     other: Option<locks::Lookup>,
-    /// An account, wherever it is logged in.
+    /// The account to find on all gateways.
     #[arg(required_unless_present = "sid")]
     pub account: Option<String>,
-    /// One session, as a number. Linkds number sessions each for itself, so several may have it.
+    /// A session id. Ids are unique only per linkd, so several sessions may match.
     #[arg(long, conflicts_with = "account")]
     pub sid: Option<u64>,
     #[command(flatten)]
-    pub ask: Ask,
+    pub args: OpsArgs,
 }
 
-/// What to stop.
+/// Options of `stop`.
 #[derive(Debug, Clone, Args)]
 pub struct Stop {
     /// The node id, as `topology` shows it.
     #[arg(required_unless_present = "all")]
     pub node: Option<String>,
-    /// The whole cluster: linkds, then providers, the arbiter, the service manager last. `--ops` is the service manager's.
+    /// Stop the whole cluster: linkds, providers, global caches, then the service manager. `--ops` must be
+    /// the service manager's.
     #[arg(long, conflicts_with = "node")]
     pub all: bool,
     /// Skip the waits, as a second signal does.
     #[arg(long)]
     pub now: bool,
-    /// Seconds that each tier may take to leave the directory.
+    /// Seconds that each tier may take to deregister.
     #[arg(long, default_value_t = 120)]
     pub timeout: u64,
     #[command(flatten)]
-    pub ask: Ask,
+    pub args: OpsArgs,
 }
 
-/// The ops address of a node that the directory lists.
-async fn address(ask: &Ask, wanted: &str) -> Result<String, Failed> {
-    let nodes = nodes(ask).await?;
+/// Returns the ops address of a registered node.
+async fn address(args: &OpsArgs, wanted: &str) -> Result<String, Failed> {
+    let nodes = nodes(args).await?;
     let found = nodes.iter().find(|node| text(node, "node") == wanted);
     let names = || nodes.iter().map(|node| text(node, "node")).collect::<Vec<_>>().join(", ");
     let node =
@@ -72,12 +73,12 @@ async fn address(ask: &Ask, wanted: &str) -> Result<String, Failed> {
     Ok(text(node, "ops").to_owned())
 }
 
-/// Closes a provider to new players, or opens it again. Fails when a linkd has not said that it knows.
+/// Drains or undrains a provider. Fails if any linkd does not acknowledge it.
 pub async fn drain(drain: &Drain, closed: bool) -> Result<(), Failed> {
-    let addr = address(&drain.ask, &drain.node).await?;
+    let addr = address(&drain.args, &drain.node).await?;
     let mut client = Client::connect(&addr).await.map_err(unreachable)?;
     let told = client.drain(closed).await.map_err(unreachable)?;
-    if drain.ask.json {
+    if drain.args.json {
         let failed: Vec<_> =
             told.failed.iter().map(|(node, why)| json!({"linkd": node, "why": why})).collect();
         println!(
@@ -86,13 +87,13 @@ pub async fn drain(drain: &Drain, closed: bool) -> Result<(), Failed> {
         );
     } else {
         let state = if closed { "closed to new players" } else { "open" };
-        println!("{} is {state}; {} workers of linkds know it", drain.node, told.acknowledged);
+        println!("{} is {state}; acknowledged by {} linkd workers", drain.node, told.acknowledged);
     }
     if told.failed.is_empty() {
         return Ok(());
     }
     let failed: Vec<_> = told.failed.iter().map(|(node, why)| format!("{node}: {why}")).collect();
-    Err(Failed::Unreachable(format!("not every linkd knows it; {}", failed.join("; "))))
+    Err(Failed::Unreachable(format!("not acknowledged by every linkd: {}", failed.join("; "))))
 }
 
 /// Shows the sessions of an account, or those with a number.
@@ -108,7 +109,7 @@ pub async fn lookup(lookup: &Lookup) -> Result<(), Failed> {
         }
     };
     let mut all = Vec::new();
-    for linkd in nodes(&lookup.ask).await?.iter().filter(|node| text(node, "role") == "linkd") {
+    for linkd in nodes(&lookup.args).await?.iter().filter(|node| text(node, "role") == "linkd") {
         let mut client = Client::connect(text(linkd, "ops")).await.map_err(unreachable)?;
         if let Value::Array(found) = client.lookup(target.clone()).await.map_err(unreachable)? {
             all.extend(found.into_iter().map(|mut session| {
@@ -117,7 +118,7 @@ pub async fn lookup(lookup: &Lookup) -> Result<(), Failed> {
             }));
         }
     }
-    if lookup.ask.json {
+    if lookup.args.json {
         println!("{}", Value::Array(all));
         return Ok(());
     }
@@ -141,23 +142,26 @@ pub async fn lookup(lookup: &Lookup) -> Result<(), Failed> {
 /// Stops one node, or all of them in the order of their tiers.
 pub async fn stop(stop: &Stop) -> Result<(), Failed> {
     let Some(node) = &stop.node else { return stop_all(stop).await };
-    let addr = address(&stop.ask, node).await?;
+    let addr = address(&stop.args, node).await?;
     stop_at(&addr, stop.now).await?;
     gone(stop, &BTreeSet::from([node.clone()])).await?;
-    say(stop, std::slice::from_ref(node));
+    report(stop, std::slice::from_ref(node));
     Ok(())
 }
 
 async fn stop_all(stop: &Stop) -> Result<(), Failed> {
     let own =
-        Client::connect(&stop.ask.ops).await.map_err(unreachable)?.status().await.map_err(unreachable)?;
+        Client::connect(&stop.args.ops).await.map_err(unreachable)?.status().await.map_err(unreachable)?;
     if text(&own, "role") != "directory" {
-        let text = format!("the node at {} is no service manager, which must be the last one", stop.ask.ops);
+        let text = format!(
+            "the node at {} is not a service manager; --all needs the service manager's --ops",
+            stop.args.ops
+        );
         return Err(Failed::Usage(text));
     }
     let mut stopped = Vec::new();
     for tier in TIERS {
-        let nodes = nodes(&stop.ask).await?;
+        let nodes = nodes(&stop.args).await?;
         let tier: Vec<_> = nodes.iter().filter(|node| text(node, "role") == tier).collect();
         for node in &tier {
             stop_at(text(node, "ops"), stop.now).await?;
@@ -166,9 +170,9 @@ async fn stop_all(stop: &Stop) -> Result<(), Failed> {
         gone(stop, &names).await?;
         stopped.extend(names);
     }
-    stop_at(&stop.ask.ops, stop.now).await?;
+    stop_at(&stop.args.ops, stop.now).await?;
     stopped.push(text(&own, "node").to_owned());
-    say(stop, &stopped);
+    report(stop, &stopped);
     Ok(())
 }
 
@@ -177,13 +181,13 @@ async fn stop_at(addr: &str, now: bool) -> Result<(), Failed> {
     client.stop(now).await.map_err(unreachable).map(|_| ())
 }
 
-/// Waits until the directory lists none of these any more.
+/// Waits until none of these nodes is registered.
 async fn gone(stop: &Stop, names: &BTreeSet<String>) -> Result<(), Failed> {
     let until = Instant::now() + Duration::from_secs(stop.timeout);
     loop {
-        let nodes = match nodes(&stop.ask).await {
+        let nodes = match nodes(&stop.args).await {
             Ok(nodes) => nodes,
-            // Whoever was asked for the list is who stops.
+            // The queried node is the one that is stopping.
             Err(_) if !stop.all => return Ok(()),
             Err(error) => return Err(error),
         };
@@ -193,15 +197,19 @@ async fn gone(stop: &Stop, names: &BTreeSet<String>) -> Result<(), Failed> {
             return Ok(());
         }
         if Instant::now() >= until {
-            let text = format!("still there after {} s: {}", stop.timeout, left.join(", "));
+            let text = format!(
+                "timed out after {} s waiting for these nodes to stop: {}",
+                stop.timeout,
+                left.join(", ")
+            );
             return Err(Failed::Unreachable(text));
         }
-        tokio::time::sleep(LOOK).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
-fn say(stop: &Stop, stopped: &[String]) {
-    if stop.ask.json {
+fn report(stop: &Stop, stopped: &[String]) {
+    if stop.args.json {
         println!("{}", json!({ "stopped": stopped }));
     } else {
         stopped.iter().for_each(|node| println!("{node} has stopped"));

@@ -1,4 +1,4 @@
-//! The directories of `up`: one that keeps nothing, or several that agree.
+//! The service managers of `up`: a single in-memory node or a Raft group.
 
 use std::net::SocketAddr;
 
@@ -14,44 +14,54 @@ use tokio_util::sync::CancellationToken;
 
 use super::{Cluster, Part, listen};
 use crate::Failed;
-use crate::up::Say;
+use crate::up::Progress;
 
 pub(super) type Serving = JoinHandle<Result<(), service_manager::ServeError>>;
 
 impl Cluster {
-    /// Everybody else is told of all of them.
-    pub(super) fn start_directories(&mut self, directories: u16, say: Say) -> Result<(), Failed> {
+    /// Starts the service managers and gives all their addresses to the other nodes.
+    pub(super) fn start_service_managers(
+        &mut self,
+        service_managers: u16,
+        progress: Progress,
+    ) -> Result<(), Failed> {
         let ports = self.ports;
         let name = |at| format!("service-manager-{}", at + 1);
-        let group = self.group((0..directories).map(|at| (name(at), ports.directory_raft(at))).collect())?;
+        let group =
+            self.group((0..service_managers).map(|at| (name(at), ports.directory_raft(at))).collect())?;
         let mut listeners = Vec::new();
-        for instance in 0..directories {
+        for instance in 0..service_managers {
             let (listener, addr) = listen(ports.directory(instance))?;
             self.config.directory.push(addr.to_string());
             listeners.push((listener, addr));
         }
-        for (instance, listening) in (0..directories).zip(listeners) {
+        for (instance, listening) in (0..service_managers).zip(listeners) {
             let config = NodeConfig { id: name(instance), ..self.config.clone() };
             let raft = group.get(usize::from(instance));
-            let started =
-                self.start_directory(&config, raft, listening, ports.directory_ops(instance), say)?;
-            self.directories.push(started);
+            let started = self.start_service_manager(
+                &config,
+                raft,
+                listening,
+                ports.directory_ops(instance),
+                progress,
+            )?;
+            self.service_managers.push(started);
         }
         Ok(())
     }
 
-    fn start_directory(
+    fn start_service_manager(
         &self,
         config: &NodeConfig,
         raft: Option<&RaftConfig>,
         (listener, addr): (TcpListener, SocketAddr),
         ops: SocketAddr,
-        say: Say,
+        progress: Progress,
     ) -> Result<(Part, Serving), Failed> {
         let (ops_listener, ops_addr) = listen(ops)?;
-        let metrics = telemetry::metrics().context("metrics")?;
+        let metrics = telemetry::metrics().context("failed to set up metrics")?;
         let parts = service_manager::server::Parts::new(config, Some(ops_listener), Some(metrics));
-        let mut parts = parts.context("the directory")?;
+        let mut parts = parts.context("failed to start the service manager")?;
         let (node, cancel) = (parts.node.clone(), CancellationToken::new());
         let proven = self.certs.prove(config, Role::Directory, &node)?;
         let (security, readiness) = (proven.security.clone(), parts.readiness.clone());
@@ -67,7 +77,7 @@ impl Cluster {
         };
         let stop = cancel.clone();
         let over = tokio::spawn(async move { service_manager::run(&settings, listener, parts, stop).await });
-        say.line(&format!("{node:<17} ready   {addr}  ops {ops_addr}"));
+        progress.line(&format!("{node:<17} ready   {addr}  ops {ops_addr}"));
         Ok((Part { node, directory: None, ops_addr, security, readiness, cancel }, over))
     }
 }

@@ -1,4 +1,4 @@
-//! Where a store is: a folder of this machine, or a database.
+//! The location of a store, and database credentials.
 
 use std::path::PathBuf;
 use std::str::FromStr;
@@ -8,33 +8,33 @@ use tables::backend::{DatabaseKind, DatabaseSettings};
 
 use crate::Failed;
 
-/// See the module.
+/// A local directory or a database.
 #[derive(Debug, Clone)]
-pub enum Place {
-    Folder(PathBuf),
+pub enum Location {
+    Dir(PathBuf),
     /// By its URL.
     Database(String),
 }
 
-impl FromStr for Place {
+impl FromStr for Location {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
         match DatabaseKind::of_url(text) {
             Some(_) => Ok(Self::Database(text.to_owned())),
             None if text.contains("://") => Err("a database begins with postgres:// or mysql://".to_owned()),
-            None => Ok(Self::Folder(text.into())),
+            None => Ok(Self::Dir(text.into())),
         }
     }
 }
 
-/// How a database lets one in.
+/// Database credentials.
 #[derive(Debug, Args)]
 pub struct Access {
-    /// The file with the user's password at the database.
+    /// A file containing the database password.
     #[arg(long, value_name = "FILE")]
     pub password_file: Option<PathBuf>,
-    /// The file with the authorities that the database's certificate is believed from; without it nothing is encrypted.
+    /// A file of CA certificates for verifying the database. Without it, the connection is unencrypted.
     #[arg(long, value_name = "FILE")]
     pub ca_file: Option<PathBuf>,
 }

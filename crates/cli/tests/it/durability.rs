@@ -1,4 +1,4 @@
-//! A directory with a store, killed at any moment: nothing that it answered is forgotten.
+//! A service manager with a store loses no acknowledged write when it is killed.
 
 use std::ops::Range;
 use std::path::Path;
@@ -68,7 +68,7 @@ impl Drop for Node {
     }
 }
 
-/// What a directory has answered.
+/// The operations that the service manager acknowledged.
 #[derive(Default)]
 struct Answered {
     claims: Vec<String>,
@@ -76,7 +76,7 @@ struct Answered {
     epochs: Vec<Epoch>,
 }
 
-/// Asks until the directory dies, which it does after a number of answers.
+/// Sends requests and kills the service manager partway through.
 async fn ask(node: &Node, round: u64, directory: &mut Process, answered: &mut Answered) {
     answered.epochs.push(node.directory.epoch().await.unwrap());
     for n in 0.. {
@@ -111,7 +111,7 @@ async fn remembers(store: &str) {
         let mut directory = start(&addr, store, &data);
         let node = Node::join(&addr, &format!("asker-{round}"));
         ask(&node, round, &mut directory, &mut answered).await;
-        // Gone before the next life: a node that stays would say its claims again.
+        // A node that survived the restart would replay its claims.
         drop(node);
         directory.end();
     }
@@ -133,19 +133,19 @@ async fn remembers(store: &str) {
 
 /// Holds: H-09, Z-24.
 #[tokio::test]
-async fn a_directory_on_redb_forgets_nothing_that_it_answered() {
+async fn redb_service_manager_survives_kills() {
     remembers("redb").await;
 }
 
 /// Holds: H-09, Z-24.
 #[tokio::test]
-async fn a_directory_on_sled_forgets_nothing_that_it_answered() {
+async fn sled_service_manager_survives_kills() {
     remembers("sled").await;
 }
 
 /// A cluster moves from one store to another, and goes on where it was.
 #[tokio::test]
-async fn a_directory_moves_to_another_store() {
+async fn service_manager_migrates_between_stores() {
     let (dir, addr) = (tempfile::tempdir().unwrap(), free_addr());
     let (old, new, file) = (dir.path().join("old"), dir.path().join("new"), dir.path().join("backup"));
     let mut directory = start(&addr, "sled", &old);

@@ -1,4 +1,4 @@
-//! A node that comes is found by those who follow it, at once and without a change of anybody's settings.
+//! Service discovery: subscribers find a new node promptly and without reconfiguration.
 
 use std::time::{Duration, Instant};
 
@@ -10,10 +10,10 @@ use super::players::refused;
 use super::world::{DIRECTORY, World, ready};
 use crate::process::PATIENCE;
 
-/// From its registration on, everybody who follows a node uses it within this.
+/// Time limit from a node's registration until its subscribers use it.
 const FOUND: Duration = Duration::from_secs(2);
 
-/// Waits until the directory lists the node, and says when it was surely not listed yet.
+/// Waits until the service manager lists the node, and returns the start time of the query that found it.
 fn registered(world: &World, node: &str) -> Instant {
     let started = Instant::now();
     loop {
@@ -33,17 +33,17 @@ fn through(world: &World, gateway: usize, account: &str) -> Options {
 async fn served(client: &Client) {
     while let Err(error) = client.request(Tavern::LOGIN, Login::default()).await {
         assert!(refused(&error), "{error}");
-        // Sleep: who is asked to come again does not come at once.
+        // Sleep: retry backoff.
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
 }
 
-/// A provider that comes is routed to by the linkds that were there before, and a linkd that comes is connected by the
-/// providers that were there before; nobody's settings name any of them.
+/// Existing linkds route to a new provider and existing providers connect to a new linkd, though no
+/// configuration names them.
 ///
 /// Holds: H-13, H-14.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_that_comes_is_found_by_all_who_follow_it() {
+async fn new_nodes_are_discovered_by_subscribers() {
     let world = World::new();
     let mut nodes = Vec::new();
     for node in [DIRECTORY, "linkd-1"] {

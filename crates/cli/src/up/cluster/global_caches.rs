@@ -1,4 +1,4 @@
-//! The arbiters of `up`: one that is alone, or several that agree.
+//! The global caches of `up`: a single node or a Raft group.
 
 use std::sync::Arc;
 
@@ -8,27 +8,27 @@ use node::config::{RaftConfig, Time};
 use node::lifecycle::Budgets;
 use node::{Clock, Shutdown};
 
-use super::{Cluster, end_when_told, within};
+use super::{Cluster, stop_on_request, within};
 use crate::Failed;
 use crate::config::default_id;
-use crate::up::Say;
+use crate::up::Progress;
 
 impl Cluster {
-    /// How each of so many arbiters finds the others; nothing for one that is alone.
-    pub(super) fn arbiters_group(&mut self, arbiters: u16) -> Result<Vec<RaftConfig>, Failed> {
+    /// Returns each global cache's Raft settings; empty for a single node.
+    pub(super) fn global_cache_group(&mut self, global_caches: u16) -> Result<Vec<RaftConfig>, Failed> {
         let ports = self.ports;
-        self.group((0..arbiters).map(|at| (arbiter_name(at), ports.arbiter_raft(at))).collect())
+        self.group((0..global_caches).map(|at| (global_cache_name(at), ports.arbiter_raft(at))).collect())
     }
 
-    pub(super) async fn start_arbiter(
+    pub(super) async fn start_global_cache(
         &mut self,
         instance: u16,
         group: &[RaftConfig],
-        say: Say,
+        progress: Progress,
     ) -> Result<(), Failed> {
-        let name = &arbiter_name(instance);
+        let name = &global_cache_name(instance);
         let (part, listener) = self.part(name, Role::Arbiter, self.ports.arbiter_ops(instance))?;
-        // Nobody holds anything from before.
+        // A new cluster has no earlier grants, so it needs no grace period.
         let config = global_cache::Config {
             listen: self.ports.arbiter(instance),
             grace: Some(Time::millis(0)),
@@ -41,7 +41,7 @@ impl Cluster {
             None => config,
         };
         let directory = part.directory()?;
-        let epoch = within(name, directory.epoch()).await?.context("joining")?;
+        let epoch = within(name, directory.epoch()).await?.context("failed to join the cluster")?;
         let (cluster, node, security) =
             (self.config.cluster.clone(), part.node.clone(), part.security.clone());
         let env = global_cache::Env { cluster, node: node.clone(), epoch, security };
@@ -51,17 +51,17 @@ impl Cluster {
         let shutdown = Shutdown::new(Budgets::NONE, Clock::start()).context("budgets")?;
         let (stopping, leaving) = (server.clone(), directory.clone());
         let stop = || async move { stopping.stop().await };
-        tokio::spawn(end_when_told(shutdown.clone(), leaving, || {}, stop));
+        tokio::spawn(stop_on_request(shutdown.clone(), leaving, || {}, stop));
         let operator =
             global_cache::Operator { node, server: server.clone(), directory, shutdown: shutdown.clone() };
         part.serve_ops(listener, shutdown, operator)?;
-        say.line(&format!("{name:<17} ready   providers {}  ops {}", server.addr, part.ops_addr));
-        self.arbiters.push((part, server));
+        progress.line(&format!("{name:<17} ready   providers {}  ops {}", server.addr, part.ops_addr));
+        self.global_caches.push((part, server));
         Ok(())
     }
 }
 
-fn arbiter_name(instance: u16) -> String {
+fn global_cache_name(instance: u16) -> String {
     match instance {
         0 => default_id(Role::Arbiter).to_owned(),
         _ => format!("global-cache-{}", instance + 1),

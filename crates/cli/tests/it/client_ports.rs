@@ -1,4 +1,4 @@
-//! The gateway's ports as players meet them: WebSocket inside TLS, the balancer's door, and the caps.
+//! The gateway's client ports: WebSocket over TLS, load balancer checks and connection limits.
 
 use std::sync::Arc;
 
@@ -45,7 +45,7 @@ async fn linkd(
     Arc::new(within(linkd::start(&config, env)).await.unwrap())
 }
 
-/// The answer of this type among what comes.
+/// Returns the next frame of this type.
 async fn answer<S>(ws: &mut WebSocketStream<S>, type_id: base::TypeId) -> (Head, Vec<u8>)
 where
     S: AsyncRead + AsyncWrite + Unpin,
@@ -60,7 +60,7 @@ where
     }
 }
 
-/// TLS around the WebSocket around the session: login, and a request that a provider answers. In clear nothing answers.
+/// Login and a provider request work over WebSocket in TLS; plaintext fails.
 ///
 /// Holds: Q42, Q57.
 #[tokio::test(flavor = "multi_thread")]
@@ -84,11 +84,11 @@ async fn a_player_comes_by_websocket_inside_tls() {
     assert!(within(tokio_tungstenite::client_async("ws://linkd/", clear)).await.is_err());
 }
 
-/// Who comes around the balancer is closed without a word, whatever it says, and counted.
+/// The connection is closed without a response, even with a valid PROXY header.
 ///
 /// Holds: Q12.
 #[tokio::test(flavor = "multi_thread")]
-async fn who_comes_around_the_balancer_is_closed_and_counted() {
+async fn connection_bypassing_the_balancer_is_closed() {
     let directory = Directory::start();
     let behind = |config: &mut linkd::Config| {
         config.proxy_protocol = ProxyProtocol::Required;
@@ -107,7 +107,7 @@ async fn who_comes_around_the_balancer_is_closed_and_counted() {
 
 /// Holds: Q12.
 #[tokio::test(flavor = "multi_thread")]
-async fn who_is_too_many_is_told_so() {
+async fn connection_limits_send_their_codes() {
     let directory = Directory::start();
     let caps = |config: &mut linkd::Config| (config.connections_max, config.unauthed_max) = (3, 2);
     let linkd = linkd(&directory, None, caps).await;

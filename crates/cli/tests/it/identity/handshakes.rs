@@ -1,14 +1,14 @@
-//! Those at the provider port who have not said who they are, or what makes sense.
+//! Unauthenticated connections and invalid hellos on the provider port.
 
 use std::time::{Duration, Instant};
 
-use net::hello::{self, HelloError, Ours, Role};
+use net::hello::{self, HelloError, LocalIdentity, Role};
 use net::{Tcp, preface};
 use tokio::io::AsyncReadExt;
 
 use super::world::{SOON, World, id, ours, shown, within};
 
-/// A hello must repeat the preface's worker, and ask for one that exists; the answer says why not.
+/// A hello must repeat the preface's worker, which must exist. The refusal gives the cause.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_worker_that_does_not_exist_is_answered() {
     let world = World::start().await;
@@ -17,7 +17,7 @@ async fn a_worker_that_does_not_exist_is_answered() {
         let mut stream = Tcp::dial(&world.linkd.provider_addr.to_string()).await.unwrap();
         preface::send(&mut stream, wanted).await.unwrap();
         let (mut stream, proof) = security.dial(stream, "localhost:1", SOON).await.unwrap();
-        let ours = Ours { worker: said, ..ours((Role::Provider, "game-9")) };
+        let ours = LocalIdentity { worker: said, ..ours((Role::Provider, "game-9")) };
         within(hello::offer(&mut stream, &proof, &ours, &[Role::Linkd])).await
     };
     assert_eq!(offer(1, 1).await.unwrap().node, id("linkd-1"));
@@ -32,16 +32,16 @@ async fn a_worker_that_does_not_exist_is_answered() {
     }
 }
 
-/// A thousand strangers of one address who say nothing take no place of those who belong.
+/// Hundreds of idle connections from one address time out and do not displace providers.
 #[tokio::test(flavor = "multi_thread")]
-async fn silent_strangers_keep_no_provider_out() {
+async fn idle_handshakes_do_not_lock_out_providers() {
     let world = World::start().await;
     let addr = world.linkd.provider_addr.to_string();
     let mut silent = Vec::new();
     for _ in 0..300 {
         silent.push(Tcp::dial(&addr).await.unwrap());
     }
-    // The first 256 hold their places for 3 s and then lose them; the rest were closed at once.
+    // The first 256 hold their slots for 3 s; the rest are closed immediately.
     let began = Instant::now();
     let mut closed = 0;
     for mut stream in silent {
