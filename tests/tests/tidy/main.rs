@@ -22,4 +22,5 @@ mod size;
 mod sockets;
 mod text;
 mod tree;
+mod troubleshooting;
 mod words;
