@@ -82,7 +82,8 @@ impl Cluster {
         progress: Progress,
     ) -> Result<Self, Failed> {
         let fast = Reconnect { first: Time::millis(10), max: Time::millis(200) };
-        let mut config = NodeConfig { reconnect: fast, ..NodeConfig::default() };
+        // The default address may belong to another cluster; this one's service managers are added as they start.
+        let mut config = NodeConfig { reconnect: fast, directory: Vec::new(), ..NodeConfig::default() };
         let certs = Certs::new(options, &config)?;
         config.stop.propagation = Time::millis(0);
         let (linkds, providers) = (Vec::new(), Vec::new());

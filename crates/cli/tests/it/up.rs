@@ -133,6 +133,13 @@ fn one_node_stops_and_the_others_go_on() {
 }
 
 #[test]
+fn nodes_dial_only_their_own_service_manager() {
+    let (code, out, err) = output(&[&FREE[..], &["--bots", "1", "--seconds", "1"]].concat());
+    assert_eq!(code, 0, "{out}{err}");
+    assert!(!err.contains("127.0.0.1:7720"), "{err}");
+}
+
+#[test]
 fn bots_play_and_one_summary_comes_out() {
     let (code, out, err) = output(&[&FREE[..], &["--bots", "20", "--seconds", "2", "--json"]].concat());
     assert_eq!(code, 0, "{out}{err}");
