@@ -90,12 +90,12 @@ impl Rejection {
 #[derive(Debug, Clone)]
 pub struct AdmissionControl {
     caps: Caps,
-    inside: Arc<Mutex<Inside>>,
+    inside: Arc<Mutex<Occupancy>>,
     rejections: Arc<[AtomicU64; Rejection::ALL.len()]>,
 }
 
 #[derive(Debug, Default)]
-struct Inside {
+struct Occupancy {
     connections: usize,
     unauthed: usize,
     per_address: PerAddress,

@@ -22,13 +22,13 @@ mod calls;
 mod check;
 mod errors;
 mod expand;
+mod former_names;
 mod lock;
 mod parse;
 mod prost;
 mod record;
 mod redirect;
 mod shape;
-mod was;
 
 /// Turns a type's `impl` block into a module: a numbered set of protocols that gateways route to a provider.
 ///

@@ -8,8 +8,8 @@ use syn::spanned::Spanned;
 use syn::{Data, DeriveInput, Error, Fields, Ident, LitBool, LitInt, LitStr, Path, Token, Type};
 
 use crate::errors::Errors;
+use crate::former_names::{self, FormerName, NAME_BYTES_MAX};
 use crate::shape;
-use crate::was::{self, NAME_BYTES_MAX, Was};
 
 /// The arguments of `#[record(…)]`. `crate` is for the framework's own crates, which cannot depend on
 /// `linkstead`.
@@ -31,7 +31,7 @@ struct Arguments {
     history: Option<LitBool>,
     path: Option<Path>,
     /// The table's former names.
-    was: Vec<Was>,
+    was: Vec<FormerName>,
     /// The names of all given arguments, including unparsable ones.
     given: Vec<Ident>,
 }
@@ -138,7 +138,7 @@ fn one(input: ParseStream<'_>, arguments: &mut Arguments) -> syn::Result<()> {
             let wrong = |error: Error| Error::new(error.span(), "write `history = true`, without quotes");
             arguments.history = Some(input.parse().map_err(wrong)?);
         }
-        "was" => arguments.was.extend(was::names(&text(input)?)),
+        "was" => arguments.was.extend(former_names::names(&text(input)?)),
         "crate" => arguments.path = Some(text(input)?.parse()?),
         "id" => arguments.id = Some(number(input)?),
         _ => {
@@ -209,7 +209,7 @@ fn values(arguments: &Arguments, errors: &mut Errors) {
     }
     let present = arguments.table.as_ref().map_or_else(String::new, LitStr::value);
     let allowed = |c: u8| c.is_ascii_lowercase() || c.is_ascii_digit() || c == b'_';
-    was::check(&arguments.was, &present, "table", allowed, errors);
+    former_names::check(&arguments.was, &present, "table", allowed, errors);
     if let Some((id, at)) = arguments.id
         && !((1..ID_END).contains(&id) || ours && id >= ID_OURS)
     {

@@ -9,9 +9,9 @@ use syn::spanned::Spanned;
 use syn::{Attribute, Data, DeriveInput, Error, Fields, Ident, Path, Token, Type, Variant};
 
 use crate::errors::Errors;
+use crate::former_names::{self, FormerName};
 use crate::prost::{self, FieldAttr, FieldType};
 use crate::record::text;
-use crate::was::{self, Was};
 
 /// The `impl` of `#[derive(Shape)]`, or every mistake.
 pub fn derived(item: TokenStream) -> TokenStream {
@@ -130,7 +130,7 @@ fn snake(name: &str) -> String {
 }
 
 /// Parses a field's former names.
-fn earlier(attrs: &[Attribute], present: &str, errors: &mut Errors) -> Vec<Was> {
+fn earlier(attrs: &[Attribute], present: &str, errors: &mut Errors) -> Vec<FormerName> {
     let mut all = Vec::new();
     for attr in attrs.iter().filter(|attr| attr.path().is_ident("record")) {
         let read = |input: ParseStream<'_>| {
@@ -143,7 +143,7 @@ fn earlier(attrs: &[Attribute], present: &str, errors: &mut Errors) -> Vec<Was> 
                     return Err(wrong(name.span()));
                 }
                 input.parse::<Token![=]>().map_err(|_| wrong(name.span()))?;
-                all.extend(was::names(&text(input)?));
+                all.extend(former_names::names(&text(input)?));
                 if !input.is_empty() {
                     input.parse::<Token![,]>()?;
                 }
@@ -155,12 +155,19 @@ fn earlier(attrs: &[Attribute], present: &str, errors: &mut Errors) -> Vec<Was> 
         }
     }
     let allowed = |c: u8| c.is_ascii_alphanumeric() || c == b'_';
-    was::check(&all, present, "field", allowed, errors);
+    former_names::check(&all, present, "field", allowed, errors);
     all
 }
 
 /// One call that describes a field.
-fn line(attr: &FieldAttr, tag: u32, name: &str, was: &[Was], ty: &Type, root: &TokenStream) -> TokenStream {
+fn line(
+    attr: &FieldAttr,
+    tag: u32,
+    name: &str,
+    was: &[FormerName],
+    ty: &Type,
+    root: &TokenStream,
+) -> TokenStream {
     let many = attr.many;
     let names = was.iter().map(|was| &was.name);
     let names = quote!(&[#name #(, #names)*]);

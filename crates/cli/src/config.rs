@@ -25,7 +25,7 @@ pub struct Config {
 
 /// The configuration sources given on the command line.
 #[derive(Debug, Clone, Default, Args)]
-pub struct Given {
+pub struct ConfigSources {
     /// A TOML file. Can be repeated; later files take precedence.
     #[arg(long)]
     pub config: Vec<PathBuf>,
@@ -37,7 +37,7 @@ pub struct Given {
     pub set: Vec<String>,
 }
 
-impl Given {
+impl ConfigSources {
     fn sources(&self) -> Sources {
         let presets =
             [config::PRESETS, service_manager::PRESETS, global_cache::PRESETS, linkstead::PRESETS].concat();

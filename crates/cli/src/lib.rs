@@ -29,7 +29,7 @@ use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 
-use config::Given;
+use config::ConfigSources;
 #[doc(hidden)]
 pub use role::join;
 
@@ -51,15 +51,15 @@ enum Command {
     #[cfg(feature = "examples")]
     Up(up::Options),
     /// Run a service manager (service registry).
-    ServiceManager(Given),
+    ServiceManager(ConfigSources),
     /// Run a global cache (distributed lock manager for records).
-    GlobalCache(Given),
+    GlobalCache(ConfigSources),
     /// Run a gateway.
-    Linkd(Given),
+    Linkd(ConfigSources),
     /// Validate the configuration and report every error.
     CheckConfig(Check),
     /// Print the effective configuration, with secrets masked.
-    PrintConfig(Given),
+    PrintConfig(ConfigSources),
     /// Create a certificate authority and node certificates for mutual TLS.
     #[command(subcommand)]
     Cert(cert::Command),
@@ -114,7 +114,7 @@ enum Command {
 #[derive(Debug, clap::Args)]
 struct Check {
     #[command(flatten)]
-    given: Given,
+    given: ConfigSources,
     /// Validate the certificates as this role does at startup: service-manager, global-cache, linkd or
     /// provider.
     #[arg(long, value_parser = cert::role)]

@@ -18,13 +18,13 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use crate::Failed;
-use crate::config::{Given, default_id};
+use crate::config::{ConfigSources, default_id};
 
 /// Default ops port of a linkd.
 const LINKD_OPS_PORT: u16 = 7702;
 
 /// Runs a service manager until it is stopped.
-pub async fn service_manager(given: &Given) -> Result<(), Failed> {
+pub async fn service_manager(given: &ConfigSources) -> Result<(), Failed> {
     let config = given.load()?.config;
     begin(&config.node)?;
     let node = node_id(&config.node, "service-manager-1")?;
@@ -52,7 +52,7 @@ pub async fn service_manager(given: &Given) -> Result<(), Failed> {
 }
 
 /// Runs a gateway until it is stopped.
-pub async fn linkd(given: &Given) -> Result<(), Failed> {
+pub async fn linkd(given: &ConfigSources) -> Result<(), Failed> {
     let config = given.load()?.config;
     begin(&config.node)?;
     let node = node_id(&config.node, "linkd-1")?;
@@ -108,7 +108,7 @@ pub async fn linkd(given: &Given) -> Result<(), Failed> {
 }
 
 /// Runs a global cache until it is stopped.
-pub async fn global_cache(given: &Given) -> Result<(), Failed> {
+pub async fn global_cache(given: &ConfigSources) -> Result<(), Failed> {
     let config = given.load()?.config;
     begin(&config.node)?;
     let node = node_id(&config.node, default_id(Role::Arbiter))?;

@@ -28,7 +28,7 @@ pub struct Counted {
 
 /// An export file being written.
 pub struct Dump<'a> {
-    out: Summed<BufWriter<&'a mut File>>,
+    out: Checksummed<BufWriter<&'a mut File>>,
     counted: Counted,
 }
 
@@ -52,7 +52,7 @@ pub fn save(
 ) -> Result<Counted, StoreError> {
     let mut counted = Counted { records: 0, bytes: 0 };
     data_dir::replace(file, |out| {
-        let mut out = Summed::new(BufWriter::new(out));
+        let mut out = Checksummed::new(BufWriter::new(out));
         out.write_all(MAGIC)?;
         out.write_all(&id.0.to_le_bytes())?;
         let mut dump = Dump { out, counted };
@@ -166,7 +166,7 @@ pub fn read(
         _ => StoreError::io(path, &error),
     };
     let file = File::open(path).map_err(|error| StoreError::io(path, &error))?;
-    let mut input = Summed::new(BufReader::new(file));
+    let mut input = Checksummed::new(BufReader::new(file));
     let mut counted = Counted { records: 0, bytes: 0 };
     if input.take::<8>().map_err(ended)? != *MAGIC {
         return Err(StoreError::damaged(path, "not a store export"));
@@ -204,12 +204,12 @@ pub fn read(
 }
 
 /// A reader or writer that maintains a running checksum.
-struct Summed<T> {
+struct Checksummed<T> {
     inner: T,
     sum: u64,
 }
 
-impl<T> Summed<T> {
+impl<T> Checksummed<T> {
     fn new(inner: T) -> Self {
         Self { inner, sum: 0 }
     }
@@ -223,7 +223,7 @@ impl<T> Summed<T> {
     }
 }
 
-impl<T: Read> Summed<T> {
+impl<T: Read> Checksummed<T> {
     fn fill(&mut self, bytes: &mut [u8]) -> io::Result<()> {
         self.inner.read_exact(bytes)?;
         self.add(bytes);
@@ -237,7 +237,7 @@ impl<T: Read> Summed<T> {
     }
 }
 
-impl<T: Write> Write for Summed<T> {
+impl<T: Write> Write for Checksummed<T> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         // Write whole slices, so that reader and writer hash the same chunks.
         self.inner.write_all(bytes)?;

@@ -20,7 +20,7 @@ use crate::cache::Cache;
 use crate::delayed::Delayed;
 use crate::error::Error;
 use crate::flush::open::{PLACES, place};
-use crate::groups::Divided;
+use crate::groups::Partitionings;
 use crate::key::Key;
 use crate::outbox::Outboxes;
 use crate::record::Record;
@@ -95,7 +95,7 @@ struct Shared {
     keys: Mutex<BTreeMap<String, AutoKey>>,
     delayed: Arc<Delayed>,
     outboxes: Arc<Outboxes>,
-    divided: Divided,
+    divided: Partitionings,
     work: Arc<shell::Shared>,
     stop: Arc<Notify>,
     ended: Mutex<Option<oneshot::Receiver<()>>>,
@@ -244,7 +244,7 @@ impl Db {
             keys,
             delayed,
             outboxes,
-            divided: Divided::default(),
+            divided: Partitionings::default(),
             work: shared,
             stop,
             ended,
@@ -317,7 +317,7 @@ impl Db {
         &self.shared.registrar
     }
 
-    pub(crate) fn divided(&self) -> (&Divided, &Arc<Delayed>) {
+    pub(crate) fn divided(&self) -> (&Partitionings, &Arc<Delayed>) {
         (&self.shared.divided, &self.shared.delayed)
     }
 

@@ -55,7 +55,7 @@ impl Groups {
 
 /// The partitionings of a database.
 #[derive(Default)]
-pub(crate) struct Divided {
+pub(crate) struct Partitionings {
     groups: Mutex<BTreeMap<String, Groups>>,
     /// The leaderboard tables, opened with the first leaderboard.
     pub ranks: OnceLock<rank::Tables>,

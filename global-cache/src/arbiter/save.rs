@@ -81,7 +81,7 @@ const SWEEP_SAVED: u32 = 4_096;
 
 /// A session of an earlier leader that has not yet reasserted its grants.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Former {
+pub(super) struct PreviousSession {
     number: u64,
     epoch: Epoch,
     /// When to stop waiting. `None` once it has logged in, since its lease then applies.
@@ -93,7 +93,7 @@ pub(super) struct Former {
 pub(super) struct Restored {
     /// All possible holders are known.
     complete: bool,
-    former: BTreeMap<NodeId, Former>,
+    former: BTreeMap<NodeId, PreviousSession>,
     /// Saved grants of ended sessions, still to be removed.
     left: Vec<(Key, u64)>,
     /// The highest reserved grant number.
@@ -128,7 +128,7 @@ impl Arbiter {
                 }
                 Save::Session(SessionInfo { number, node, epoch, silent, .. }) => {
                     let until = Some(now + eighths(self.settings.terms.eviction, 8 - silent.min(8)));
-                    self.restored.former.insert(node, Former { number, epoch, until });
+                    self.restored.former.insert(node, PreviousSession { number, epoch, until });
                 }
                 Save::Evicted(evicted) => self.sessions.remember(evicted),
                 Save::Slot { slot, moves, place } => self.slots.put(slot, moves, place),
@@ -215,7 +215,7 @@ impl Arbiter {
 
     /// Drops former sessions that did not return in time, or `all` of them when the grace period ends.
     pub(super) fn give_up_formers(&mut self, now: Mono, all: bool, actions: &mut Vec<Action>) {
-        let late = |former: &Former| all || former.until.is_some_and(|until| until <= now);
+        let late = |former: &PreviousSession| all || former.until.is_some_and(|until| until <= now);
         let gone: Vec<_> = self.restored.former.extract_if(.., |_, former| late(former)).collect();
         for (_, former) in gone.into_iter().filter(|(_, former)| former.until.is_some()) {
             self.save(Save::Over { session: former.number }, actions);

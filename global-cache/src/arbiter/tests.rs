@@ -1,7 +1,7 @@
 //! Scripted snapshot tests. Providers are letters, records are numbers, and times are in milliseconds.
 
 mod acquiring;
-mod kept;
+mod kv_model;
 mod leading;
 mod leaving;
 mod moving;

@@ -13,10 +13,10 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use wire::code;
 
 use super::conn::{self, Admission};
-use super::facts;
 use super::groups::{self, ShardClients};
 use super::hub::Hub;
 use super::query::Query;
+use super::saved_state;
 use crate::arbiter::{Arbiter, Status};
 use crate::config::Config;
 use crate::slots::Slots;
@@ -108,11 +108,11 @@ pub(super) async fn lead<N: NetIo>(
 }
 
 /// Restores the core from the state that earlier leaders saved.
-fn begin(lead: &Leadership, config: &Config, clock: Clock) -> Result<Arbiter, facts::Unreadable> {
+fn begin(lead: &Leadership, config: &Config, clock: Clock) -> Result<Arbiter, saved_state::Unreadable> {
     let now = clock.now();
     let mut arbiter = Arbiter::new(config.settings(lead.epoch()), now);
     let (mut saved, mut invalid) = (Vec::new(), None);
-    lead.facts(&[], &mut |key, value| match facts::read(key, value) {
+    lead.facts(&[], &mut |key, value| match saved_state::read(key, value) {
         Ok(save) => {
             saved.push(save);
             ControlFlow::Continue(())
@@ -136,7 +136,7 @@ async fn commit_batches(hub: &Hub, lead: &Leadership) -> LeadershipLost {
     loop {
         let turn = hub.turn().await;
         let done = match (turn.saves.is_empty(), turn.asserts) {
-            (false, _) => lead.save(&facts::batch(&turn.saves)).await,
+            (false, _) => lead.save(&saved_state::batch(&turn.saves)).await,
             (true, true) => lead.confirm().await,
             (true, false) => Ok(()),
         };

@@ -2,12 +2,12 @@
 //! handled as they are read, and responses are flushed after each read.
 
 mod conn;
-pub mod facts;
 mod groups;
 mod hub;
 mod lead;
 mod pending;
 mod query;
+pub mod saved_state;
 mod stats;
 
 use std::io;
@@ -369,3 +369,7 @@ fn show_slots(state: &LeaderState, changed: bool, has: &watch::Sender<Option<Slo
         has.send_replace(state.slots());
     }
 }
+
+#[deprecated(note = "renamed to `saved_state`")]
+#[doc(hidden)]
+pub use self::saved_state as facts;

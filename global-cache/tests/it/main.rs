@@ -3,7 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test that can't go on fails")]
 
 mod groups;
-mod handing;
+mod handover;
 mod queries;
 mod raft;
 mod refusing;

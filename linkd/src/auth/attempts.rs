@@ -17,11 +17,11 @@ const ADDRESSES_MAX: usize = 65_536;
 #[derive(Debug)]
 pub struct Attempts {
     failures: Rate,
-    halves: Mutex<Halves>,
+    halves: Mutex<BucketGenerations>,
 }
 
 #[derive(Debug, Default)]
-struct Halves {
+struct BucketGenerations {
     newer: HashMap<IpAddr, Bucket>,
     older: HashMap<IpAddr, Bucket>,
 }

@@ -39,7 +39,7 @@ pub struct Proof {
 
 /// An Auth being verified.
 #[derive(Debug, Clone, Copy)]
-pub struct Authing {
+pub struct PendingAuth {
     /// Its RPC session id.
     session: i64,
     version: AppVersion,
@@ -58,7 +58,7 @@ impl Router {
             return self.refuse(frame, &code::AUTH_RUNNING, actions);
         }
         let addr = session.addr;
-        let authing = |version| Authing { session: frame.head.session, version };
+        let authing = |version| PendingAuth { session: frame.head.session, version };
         let (account, version, token) = match parse(frame.body) {
             Ok(auth) => auth,
             Err(code) => return self.auth_failed(frame.sid, authing(AppVersion(0)), code, actions),
@@ -103,7 +103,7 @@ impl Router {
         }
     }
 
-    fn authed(&mut self, sid: LinkSid, authing: Authing, account: Account, actions: &mut Vec<Action>) {
+    fn authed(&mut self, sid: LinkSid, authing: PendingAuth, account: Account, actions: &mut Vec<Action>) {
         self.sessions.set_account(sid, account, authing.version);
         actions.push(Action::Authed { sid, session: authing.session });
     }
@@ -113,7 +113,7 @@ impl Router {
     fn auth_failed(
         &mut self,
         sid: LinkSid,
-        authing: Authing,
+        authing: PendingAuth,
         code: &'static Code,
         actions: &mut Vec<Action>,
     ) {

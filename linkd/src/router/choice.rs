@@ -10,7 +10,7 @@ use super::session::Player;
 
 /// The purpose of a choice.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum For {
+pub enum ChoicePurpose {
     /// Binding the session: the provider takes a new login.
     Bind,
     /// This one request: the session stays where it is.
@@ -26,7 +26,7 @@ impl Router {
         player: Player,
         module: ModuleId,
         key: Option<u64>,
-        purpose: For,
+        purpose: ChoicePurpose,
     ) -> Result<ProviderRef, &'static Code> {
         self.draws += 1;
         let draw = hash::mix(self.rules.seed.wrapping_add(self.draws));
@@ -59,7 +59,7 @@ struct View<'a> {
     router: &'a Router,
     player: Player,
     module: &'a Module,
-    purpose: For,
+    purpose: ChoicePurpose,
 }
 
 impl<'a> View<'a> {
@@ -68,7 +68,7 @@ impl<'a> View<'a> {
             && !provider.disabled
             && provider.load.overload < OVERLOAD
             && self.player.app_version.matches(provider.app_version)
-            && (self.purpose == For::Request || provider.takes_logins())
+            && (self.purpose == ChoicePurpose::Request || provider.takes_logins())
     }
 
     /// The eligible providers in this linkd's region, or all eligible ones if it has none.

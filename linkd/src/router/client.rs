@@ -12,7 +12,7 @@ use wire::report::From;
 use wire::skim;
 use wire::{Frame, Level};
 
-use super::choice::For;
+use super::choice::ChoicePurpose;
 use super::in_flight::Request;
 use super::provider::{OVERLOAD, ProviderRef};
 use super::rate::Taken;
@@ -175,7 +175,7 @@ impl Router {
                     return self.not_routed(now, frame, &code::DECODE_ERROR, Loss::BadRouteKey, actions);
                 }
             };
-            return self.choose_and_send(now, frame, Some(key), For::Request, actions);
+            return self.choose_and_send(now, frame, Some(key), ChoicePurpose::Request, actions);
         }
         if let Some(to) = session.bound(module) {
             let overloaded = self.providers.get(to).is_none_or(|p| p.load.overload >= OVERLOAD);
@@ -188,7 +188,8 @@ impl Router {
             actions.push(Action::Dropped(Loss::StrayAnswer));
             return;
         }
-        let purpose = if known.is_some_and(|m| m.dynamic) { For::Request } else { For::Bind };
+        let purpose =
+            if known.is_some_and(|m| m.dynamic) { ChoicePurpose::Request } else { ChoicePurpose::Bind };
         self.choose_and_send(now, frame, None, purpose, actions);
     }
 
@@ -197,14 +198,14 @@ impl Router {
         now: Mono,
         frame: Inbound<'_>,
         key: Option<u64>,
-        purpose: For,
+        purpose: ChoicePurpose,
         actions: &mut Vec<Action>,
     ) {
         let module = frame.type_id.module();
         let Some(player) = self.sessions.get(frame.sid).map(|s| s.player()) else { return };
         match self.choose(now, player, module, key, purpose) {
             Ok(to) => {
-                if purpose == For::Bind {
+                if purpose == ChoicePurpose::Bind {
                     self.bind_static(frame.sid, to);
                 }
                 self.dispatch(now, frame, to, false, actions);

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use base::{Account, AppVersion, LinkSid, ModuleId, Mono, Role, hash};
 
 use super::ProviderRef;
-use super::auth::Authing;
+use super::auth::PendingAuth;
 use super::in_flight::InFlight;
 use super::rate::Bucket;
 
@@ -37,7 +37,7 @@ pub struct Session {
     /// Set once, by login.
     pub account: Option<Account>,
     /// Set while its Auth is being verified.
-    pub authing: Option<Authing>,
+    pub authing: Option<PendingAuth>,
     pub account_hash: u64,
     pub role: Option<Role>,
     pub app_version: AppVersion,

@@ -9,7 +9,7 @@ use base::{LinkSid, Mono};
 use net::Outbox;
 use net::inbox::{Inbox, SharedScratch};
 use net::outbox;
-use net::ws::Pulse;
+use net::ws::PingWatch;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::Notify;
 use tokio::time::Instant;
@@ -41,7 +41,7 @@ pub struct Arrival {
     /// When it was accepted.
     pub since: Mono,
     /// Reports a WebSocket's pings.
-    pub pulse: Option<Pulse>,
+    pub pulse: Option<PingWatch>,
 }
 
 /// Opens a session: assigns a sid, sends the handshake and starts the connection's task.
@@ -101,7 +101,7 @@ async fn serve<R>(
     mut read: R,
     outbox: Outbox,
     ended: Rc<Notify>,
-    pulse: Option<Pulse>,
+    pulse: Option<PingWatch>,
 ) where
     R: AsyncRead + Unpin,
 {
@@ -147,7 +147,7 @@ async fn receive(
     worker: &Worker,
     sid: LinkSid,
     read: &mut (impl AsyncRead + Unpin),
-    pulse: Option<Pulse>,
+    pulse: Option<PingWatch>,
 ) -> End {
     let mut inbox = Inbox::default();
     let mut scratch = worker.scratch.clone();
@@ -203,7 +203,7 @@ enum Input {
     Beats(u32),
 }
 
-async fn next_input(next: impl Future<Output = Read>, pulse: Option<&Pulse>) -> Input {
+async fn next_input(next: impl Future<Output = Read>, pulse: Option<&PingWatch>) -> Input {
     let Some(pulse) = pulse else { return Input::Bytes(next.await) };
     tokio::select! {
         biased;

@@ -48,36 +48,36 @@ use crate::shared::metrics::Drop;
 /// }
 /// ```
 #[derive(Clone)]
-pub struct Cx(Of);
+pub struct Cx(Source);
 
 #[derive(Clone)]
-enum Of {
+enum Source {
     Session(Arc<Session>),
     Call(Arc<CallContext>),
 }
 
 impl Cx {
     pub(crate) fn new(session: Arc<Session>) -> Self {
-        Self(Of::Session(session))
+        Self(Source::Session(session))
     }
 
     pub(crate) fn of_call(called: Arc<CallContext>) -> Self {
-        Self(Of::Call(called))
+        Self(Source::Call(called))
     }
 
     /// Returns `None` in a redirect call.
     pub(crate) fn session(&self) -> Option<&Arc<Session>> {
         match &self.0 {
-            Of::Session(session) => Some(session),
-            Of::Call(_) => None,
+            Source::Session(session) => Some(session),
+            Source::Call(_) => None,
         }
     }
 
     /// Returns `None` in a client's request.
     pub(crate) fn called(&self) -> Option<&Arc<CallContext>> {
         match &self.0 {
-            Of::Session(_) => None,
-            Of::Call(called) => Some(called),
+            Source::Session(_) => None,
+            Source::Call(called) => Some(called),
         }
     }
 
@@ -87,8 +87,8 @@ impl Cx {
 
     pub(crate) fn gateways(&self) -> &Arc<Gateways> {
         match &self.0 {
-            Of::Session(session) => &session.conn.gateways,
-            Of::Call(called) => &called.from.gateways,
+            Source::Session(session) => &session.conn.gateways,
+            Source::Call(called) => &called.from.gateways,
         }
     }
 
@@ -97,16 +97,16 @@ impl Cx {
     /// the framework bases no decision on it.
     pub fn account(&self) -> &Account {
         match &self.0 {
-            Of::Session(session) => &session.account,
-            Of::Call(called) => called.account(),
+            Source::Session(session) => &session.account,
+            Source::Call(called) => called.account(),
         }
     }
 
     /// Returns the current role, as last set by this or another provider.
     pub fn role(&self) -> Option<Role> {
         match &self.0 {
-            Of::Session(session) => session.role(),
-            Of::Call(called) => called.scope.session.as_ref().and_then(|session| session.role),
+            Source::Session(session) => session.role(),
+            Source::Call(called) => called.scope.session.as_ref().and_then(|session| session.role),
         }
     }
 
@@ -124,8 +124,8 @@ impl Cx {
     /// session.
     pub fn link(&self) -> LinkRef {
         match &self.0 {
-            Of::Session(session) => session.link(),
-            Of::Call(called) => called.link(),
+            Source::Session(session) => session.link(),
+            Source::Call(called) => called.link(),
         }
     }
 

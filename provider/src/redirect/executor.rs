@@ -26,7 +26,7 @@ use super::numbers::Numbers;
 use super::outcome::{Outcome, digest, push, refusal, to_refusal};
 use super::outgoing::Request;
 use super::owners::Owners;
-use super::pooled::{Here, Pooled, poll};
+use super::pooled::{LocalCall, Pooled, poll};
 use super::scheduler::{Action, Arrival, CallScheduler, Caller, Event, Origin, Ticket};
 use crate::api::call_context::{CallContext, CallOrigin, CallScope};
 use crate::api::cx::Cx;
@@ -188,14 +188,14 @@ impl Executor {
     }
 
     /// Starts a call from this provider to itself.
-    pub(super) fn call_here(
+    pub(super) fn call_local(
         &self,
         from: Arc<CallOrigin>,
         head: &Head<'_>,
         request: &Request,
         until: Instant,
         at_once: bool,
-    ) -> Result<Here> {
+    ) -> Result<LocalCall> {
         let redirects = request.redirects.clone();
         let pending = self.waiting.begin()?;
         let (identity, origin) =
@@ -227,7 +227,7 @@ impl Executor {
             ),
         }
         let timeout = Box::pin(tokio::time::sleep_until(until));
-        Ok(Here { redirects, pending, timeout })
+        Ok(LocalCall { redirects, pending, timeout })
     }
 
     /// Accepts or rejects an incoming call.

@@ -21,7 +21,7 @@ use super::codec;
 use super::method::Argument;
 use super::numbers::Number;
 use super::owners::GroupId;
-use super::pooled::Here;
+use super::pooled::LocalCall;
 use super::retry::{Next, RetryState, Unsent};
 use crate::api::call_context::{CallOrigin, CallScope};
 use crate::shared::descriptor::Descriptor;
@@ -72,14 +72,14 @@ pub struct Request {
 
 /// Where a call goes.
 pub(super) enum Target {
-    Here,
+    Local,
     There(Arc<Link>),
 }
 
 impl Request {
     /// Returns whether the call currently targets another node.
     pub(super) fn is_elsewhere(&self) -> bool {
-        !matches!(self.target(), Ok(Target::Here))
+        !matches!(self.target(), Ok(Target::Local))
     }
 
     /// Finds the provider that must run the call.
@@ -107,7 +107,7 @@ impl Request {
             return Err(Error::framework(&code::SERVER_NOT_FOUND, text));
         };
         if *node == self.redirects.common.identity.node {
-            return Ok(Target::Here);
+            return Ok(Target::Local);
         }
         executor.reach(node).map(Target::There)
     }
@@ -133,7 +133,7 @@ enum State {
     /// Not sent yet.
     New,
     There(Called),
-    Here(Here),
+    Local(LocalCall),
     /// Waiting for providers to agree on ownership.
     Agreeing(Pin<Box<dyn Future<Output = ()> + Send>>),
 }
@@ -209,14 +209,14 @@ impl OutgoingCall {
                 self.tries.went(&peer.node, peer.epoch);
                 State::There(called)
             }
-            Target::Here => {
+            Target::Local => {
                 let us = &self.request.redirects.common.identity;
                 if !self.tries.may_go(&us.node, us.epoch) {
                     return Err(CallError::Broken.into());
                 }
                 let from = CallOrigin::ourselves(&self.request.redirects.gateways);
                 let (executor, head) = (&self.request.redirects.executor, self.head());
-                State::Here(executor.call_here(from, &head, &self.request, self.until, self.at_once)?)
+                State::Local(executor.call_local(from, &head, &self.request, self.until, self.at_once)?)
             }
         };
         Ok(())
@@ -238,7 +238,7 @@ impl OutgoingCall {
                     },
                 },
                 State::There(called) => ready!(called.poll(cx)),
-                State::Here(here) => ready!(here.poll(cx)),
+                State::Local(here) => ready!(here.poll(cx)),
                 State::Agreeing(agreed) => {
                     ready!(agreed.as_mut().poll(cx));
                     self.state = State::New;

@@ -43,13 +43,13 @@ pub(super) fn poll(
 }
 
 /// A pending call from this provider to itself.
-pub(super) struct Here {
+pub(super) struct LocalCall {
     pub redirects: Arc<Redirects>,
     pub pending: Pending,
     pub timeout: Pin<Box<Sleep>>,
 }
 
-impl Here {
+impl LocalCall {
     /// Polls for the response. Must not be called after completion.
     pub fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Result<Bytes, CallError>> {
         if let Poll::Ready(answer) = self.pending.poll(cx) {
@@ -59,7 +59,7 @@ impl Here {
     }
 }
 
-impl Drop for Here {
+impl Drop for LocalCall {
     fn drop(&mut self) {
         if self.pending.give_up() {
             let origin = Origin { connection: HERE, call: self.pending.call };

@@ -103,7 +103,7 @@ pub struct CallScheduler<J, R> {
     calls: FastMap<Ticket, Call<J>>,
     /// The next ticket.
     tickets: Ticket,
-    callers: BTreeMap<Caller, Known<R>>,
+    callers: BTreeMap<Caller, CallerState<R>>,
     met: Caller,
     origins: FastMap<Origin, Ticket>,
     /// Lanes with a running call, and the calls queued behind it.
@@ -124,7 +124,7 @@ struct Call<J> {
 }
 
 #[derive(Debug)]
-struct Known<R> {
+struct CallerState<R> {
     node: NodeId,
     epoch: Epoch,
     done: Window<R>,
@@ -165,7 +165,7 @@ impl<J, R: Clone> CallScheduler<J, R> {
         let caller = self.met;
         self.met += 1;
         let (node, done, here) = (node.clone(), Window::default(), FastMap::default());
-        self.callers.insert(caller, Known { node, epoch, done, here, count: 0, over: false });
+        self.callers.insert(caller, CallerState { node, epoch, done, here, count: 0, over: false });
         Some(caller)
     }
 

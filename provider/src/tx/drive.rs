@@ -86,9 +86,9 @@ where
     };
     let mut tx = attempt.begin();
     let before = match once.map(|once| once.lookup(&mut tx)) {
-        Some(Ok(once::Seen::Before(reply))) => Some(Ok(reply)),
+        Some(Ok(once::PriorRun::Before(reply))) => Some(Ok(reply)),
         Some(Err(error)) => Some(Err(error)),
-        Some(Ok(once::Seen::New)) | None => None,
+        Some(Ok(once::PriorRun::New)) | None => None,
     };
     if let Some(before) = before {
         return end_before(cx, attempt, tx, before).await;

@@ -29,7 +29,7 @@ pub(crate) struct Once {
 }
 
 /// Whether a request has run before.
-pub(crate) enum Seen {
+pub(crate) enum PriorRun {
     New,
     Before(Vec<u8>),
 }
@@ -93,12 +93,12 @@ pub fn compare_stored(there: RequestKey, here: RequestKey) -> StoredMatch {
 }
 
 impl Once {
-    pub(super) fn lookup(&self, tx: &mut tables::Tx) -> Result<Seen> {
-        let Some(done) = self.table.get(tx, &self.place)? else { return Ok(Seen::New) };
+    pub(super) fn lookup(&self, tx: &mut tables::Tx) -> Result<PriorRun> {
+        let Some(done) = self.table.get(tx, &self.place)? else { return Ok(PriorRun::New) };
         let there = (done.epoch, done.request, done.digest);
         match compare_stored(there, (self.epoch, self.request, self.digest)) {
-            StoredMatch::Earlier => Ok(Seen::New),
-            StoredMatch::Its => Ok(Seen::Before(done.reply.clone())),
+            StoredMatch::Earlier => Ok(PriorRun::New),
+            StoredMatch::Its => Ok(PriorRun::Before(done.reply.clone())),
             StoredMatch::Later => {
                 let text = format!("request {} is older than the deduplication window", self.request);
                 Err(Error::framework(&code::RESYNC_REQUIRED, text))

@@ -9,7 +9,7 @@ use node::directory::{Instance, NodeInfo, Service};
 use wire::directory::{self as msg, from_directory::Kind as From};
 
 use super::Action;
-use super::pace::{Key, Pace};
+use super::delta_limiter::{DeltaLimiter, Key};
 
 /// The services of one node by name.
 pub(super) type Set = BTreeMap<String, msg::Service>;
@@ -19,7 +19,7 @@ pub(super) type Set = BTreeMap<String, msg::Service>;
 struct Subscribers {
     /// Each subscriber with the last revision sent to it.
     sent: BTreeMap<Generation, u64>,
-    pace: Pace,
+    pace: DeltaLimiter,
 }
 
 #[derive(Debug, Default)]

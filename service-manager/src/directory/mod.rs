@@ -7,12 +7,12 @@
 mod admission;
 mod catalog;
 mod claims;
+mod delta_limiter;
 mod event;
 mod ids;
 mod limits;
 mod loads;
 mod offline;
-mod pace;
 mod reach;
 mod save;
 
@@ -34,7 +34,7 @@ pub use limits::{EPOCH_MAX, Limits, PROTO, Refusal, Terms};
 use loads::Loads;
 use offline::Offline;
 pub use reach::DIALLING_MAX;
-use reach::Reach;
+use reach::Reachability;
 pub use save::Save;
 
 /// A gap between ticks of more than the lease divided by this means that the process itself was paused.
@@ -54,7 +54,7 @@ pub struct Directory {
     ids: Ids,
     loads: Loads,
     offline: Offline,
-    reach: Reach,
+    reach: Reachability,
     /// The highest epoch issued or reported.
     epoch_max: u64,
     /// The last epoch of each node ID, including departed nodes.
@@ -127,7 +127,7 @@ impl Directory {
             ids: Ids::default(),
             loads: Loads::default(),
             offline: Offline::default(),
-            reach: Reach::default(),
+            reach: Reachability::default(),
             epochs: BTreeMap::new(),
             probes: 0,
             ticked: now,

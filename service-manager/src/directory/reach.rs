@@ -16,7 +16,7 @@ pub const DIALLING_MAX: usize = 64;
 
 /// The check state of one service address.
 #[derive(Debug)]
-struct Tried {
+struct CheckState {
     address: String,
     unreachable: bool,
     /// The next dial. `None` while dialling or once reachable.
@@ -25,14 +25,14 @@ struct Tried {
 
 /// By node and service. Only services with an address.
 #[derive(Debug, Default)]
-pub(super) struct Reach {
-    of: BTreeMap<NodeId, BTreeMap<String, Tried>>,
+pub(super) struct Reachability {
+    of: BTreeMap<NodeId, BTreeMap<String, CheckState>>,
     /// The dial schedule. Stale entries are skipped.
     due: BTreeSet<(Mono, NodeId, String)>,
     dialling: usize,
 }
 
-impl Reach {
+impl Reachability {
     pub fn node_gone(&mut self, node: &NodeId) {
         self.of.remove(node);
     }
@@ -79,7 +79,7 @@ impl Directory {
             .map(|(name, service)| (name, &service.address))
             .collect();
         let mut astray = Vec::new();
-        let Reach { of, due, .. } = &mut self.reach;
+        let Reachability { of, due, .. } = &mut self.reach;
         let known = of.entry(node.clone()).or_default();
         known.retain(|name, tried| offered.get(name).is_some_and(|address| **address == tried.address));
         for (name, address) in offered {
@@ -87,7 +87,8 @@ impl Directory {
                 continue;
             }
             let lost = elsewhere && is_loopback(address);
-            let tried = Tried { address: address.clone(), unreachable: false, due: (!lost).then_some(now) };
+            let tried =
+                CheckState { address: address.clone(), unreachable: false, due: (!lost).then_some(now) };
             known.insert(name.clone(), tried);
             if lost {
                 astray.push((name.clone(), address.clone()));

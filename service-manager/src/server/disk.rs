@@ -7,7 +7,7 @@ use std::sync::Arc;
 use store::{Kind, Opened, StoreError, Writer};
 use tokio::sync::oneshot;
 
-use super::facts::{self, Reading, Unreadable, key};
+use super::saved_state::{self, Reading, Unreadable, key};
 use crate::directory::Save;
 
 /// Maximum queued batches. The hub sends one at a time.
@@ -39,7 +39,7 @@ impl Disk {
 
     /// Returns once the saves are durable.
     pub async fn save(&self, saves: Vec<Save>) -> Result<(), StoreError> {
-        let mut batch = facts::first(saves);
+        let mut batch = saved_state::first(saves);
         batch.put([key::OWNER], self.owner.as_bytes());
         let (sender, done) = oneshot::channel();
         // The caller may be gone.
@@ -58,7 +58,7 @@ fn load(store: &dyn store::Store, dir: &Path) -> Result<Vec<Save>, StoreError> {
     let path = dir.to_owned();
     reading.end().map_err(|error| match error {
         Unreadable::Newer(found) => {
-            let (found, known) = (u32::try_from(found).unwrap_or(u32::MAX), facts::FORMAT as u32);
+            let (found, known) = (u32::try_from(found).unwrap_or(u32::MAX), saved_state::FORMAT as u32);
             StoreError::Newer { path, found, known }
         }
         odd @ Unreadable::Odd { .. } => StoreError::Damaged { path, what: odd.to_string() },

@@ -13,10 +13,10 @@ use wire::code;
 use wire::directory::from_directory::Kind;
 
 use super::factory::HubFactory;
-use super::facts::{self, Reading};
 use super::hub::Hub;
 use super::outbox::{Outbox, encode};
 use super::persistence::{CommitError, Persistence};
+use super::saved_state::{self, Reading};
 use super::session::Input;
 use super::{Parts, ServeError};
 use crate::config::{RAFT_PORT, ServiceManagerConfig};
@@ -108,7 +108,7 @@ async fn begin(factory: &HubFactory, lead: &Leadership) -> Result<Result<Hub, Le
     lead.facts(&[], &mut |key, value| reading.take(key, value));
     let saved = reading.end().map_err(|error| ServeError::Member(error.to_string()))?;
     if saved.is_empty()
-        && let Err(lost) = lead.save(&facts::first(factory.first())).await
+        && let Err(lost) = lead.save(&saved_state::first(factory.first())).await
     {
         return Ok(Err(lost));
     }

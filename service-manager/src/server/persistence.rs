@@ -4,7 +4,7 @@ use consensus::{Leadership, LeadershipLost};
 use store::StoreError;
 
 use super::disk::Disk;
-use super::facts;
+use super::saved_state;
 use crate::directory::Save;
 
 /// Where state is committed before responses are sent.
@@ -32,7 +32,7 @@ impl Persistence {
     pub async fn commit(&self, saves: Vec<Save>) -> Result<(), CommitError> {
         match self {
             Self::Group(lead) if saves.is_empty() => lead.confirm().await?,
-            Self::Group(lead) => lead.save(&facts::batch(saves)).await?,
+            Self::Group(lead) => lead.save(&saved_state::batch(saves)).await?,
             Self::Disk(disk) if !saves.is_empty() => disk.save(saves).await?,
             Self::Disk(_) | Self::Nowhere => {}
         }

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use consensus::{Member, RestoreError};
 
-use super::facts::{self, Reading};
+use super::saved_state::{self, Reading};
 use crate::directory::Save;
 
 /// Creates the data directory of a new group's first member from a snapshot file or a stopped member's data
@@ -23,7 +23,7 @@ pub fn restore(
         let mut reading = Reading::default();
         known.range(&[], &mut |key, value| reading.take(key, value));
         let saved = reading.end().map_err(|error| error.to_string())?;
-        Ok(facts::batch(behind(saved, ids_skipped, epoch_start)))
+        Ok(saved_state::batch(behind(saved, ids_skipped, epoch_start)))
     })
 }
 

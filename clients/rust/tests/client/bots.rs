@@ -7,7 +7,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 use wire::{code, handshake};
 
-use crate::double::{Dials, SAY, Server, Text, network, push, text};
+use crate::fake_network::{Dials, SAY, Server, Text, network, push, text};
 
 /// Sends a number and expects it to be pushed back.
 struct Talk;

@@ -6,7 +6,7 @@ use linkstead_client::{Cause, Client, Error, Options};
 use wire::auth::AUTH;
 use wire::{code, payload};
 
-use crate::double::{alice, connected, network};
+use crate::fake_network::{alice, connected, network};
 
 /// Connects while `script` plays the server of the first dial.
 macro_rules! connect {
@@ -43,8 +43,9 @@ async fn bytes_may_come_one_by_one() {
     };
     let play = async {
         let client = Client::connect_over(net, alice()).await.unwrap();
-        let reply = client.request(crate::double::SAY, crate::double::text("hello")).await.unwrap();
-        (reply.text, client.pushes().next().await.unwrap().decode::<crate::double::Text>())
+        let reply =
+            client.request(crate::fake_network::SAY, crate::fake_network::text("hello")).await.unwrap();
+        (reply.text, client.pushes().next().await.unwrap().decode::<crate::fake_network::Text>())
     };
     let ((reply, push), ()) = tokio::join!(play, serve);
     assert_eq!((reply.as_str(), push.unwrap().unwrap().text.as_str()), ("yes", "first"));
@@ -135,23 +136,23 @@ async fn every_address_is_tried_once() {
 #[tokio::test]
 async fn queued_data_is_sent_before_close() {
     let (client, mut server) = connected(alice()).await;
-    client.notify(crate::double::WAVE, crate::double::text("bye")).unwrap();
+    client.notify(crate::fake_network::WAVE, crate::fake_network::text("bye")).unwrap();
     let serve = async {
         let wave = server.next().await.unwrap();
-        assert_eq!(wave.type_id, crate::double::WAVE.type_id);
+        assert_eq!(wave.type_id, crate::fake_network::WAVE.type_id);
         let end = server.next().await;
         drop(server);
         end
     };
     let ((), end) = tokio::join!(client.close(), serve);
     assert_eq!((end, client.closed()), (None, Some(Cause::ByUs)));
-    let after = client.notify(crate::double::WAVE, crate::double::text("late")).unwrap_err();
+    let after = client.notify(crate::fake_network::WAVE, crate::fake_network::text("late")).unwrap_err();
     assert_eq!(after, Error::Closed(Cause::ByUs));
 }
 
 #[tokio::test]
 async fn client_works_over_a_real_socket() {
-    let (addr, accept) = crate::double::listening().await;
+    let (addr, accept) = crate::fake_network::listening().await;
     let serve = async {
         let mut server = accept.await;
         server.admit().await;
@@ -165,10 +166,10 @@ async fn client_works_over_a_real_socket() {
     let play = async {
         let client = Client::connect(Options::new(&addr, "alice")).await.unwrap();
         for i in 0..100 {
-            let said = crate::double::text(&i.to_string());
-            assert_eq!(client.request(crate::double::SAY, said.clone()).await, Ok(said.clone()));
+            let said = crate::fake_network::text(&i.to_string());
+            assert_eq!(client.request(crate::fake_network::SAY, said.clone()).await, Ok(said.clone()));
             let push = client.pushes().next().await.unwrap();
-            assert_eq!(push.decode::<crate::double::Text>(), Some(Ok(said)));
+            assert_eq!(push.decode::<crate::fake_network::Text>(), Some(Ok(said)));
         }
         client.close().await;
     };

@@ -8,7 +8,7 @@ use wire::handshake::{KEEP_ALIVE, keep_alive, keep_alive_answer};
 use wire::payload::Family;
 use wire::{code, report};
 
-use crate::double::{SAY, Text, alice, connected, push, text};
+use crate::fake_network::{SAY, Text, alice, connected, push, text};
 
 async fn pushed(client: &linkstead_client::Client) -> String {
     client.pushes().next().await.unwrap().decode::<Text>().unwrap().unwrap().text
@@ -27,7 +27,7 @@ async fn a_thousand_pushes_in_one_write_come_in_order() {
 
 #[tokio::test]
 async fn pushes_right_behind_the_login_are_not_lost() {
-    let (net, mut dials) = crate::double::network(4096);
+    let (net, mut dials) = crate::fake_network::network(4096);
     let serve = async {
         let mut server = dials.recv().await.unwrap();
         let (session, _) = server.auth().await;

@@ -6,7 +6,7 @@
 
 mod bots;
 mod connect;
-mod double;
 mod events;
+mod fake_network;
 mod reconnect;
 mod requests;

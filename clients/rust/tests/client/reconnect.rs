@@ -6,7 +6,7 @@ use linkstead_client::{Cause, Client, Error, Event, Options, Reconnect};
 use tokio::time::Instant;
 use wire::code;
 
-use crate::double::{Dials, SAY, Server, WAVE, alice, network, text};
+use crate::fake_network::{Dials, SAY, Server, WAVE, alice, network, text};
 
 async fn admitted(dials: &mut Dials) -> Server {
     let mut server = dials.recv().await.unwrap();

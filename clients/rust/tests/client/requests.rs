@@ -8,7 +8,7 @@ use tokio::time::{Instant, timeout};
 use wire::code;
 use wire::payload::Family;
 
-use crate::double::{SAY, WAVE, alice, connected, text};
+use crate::fake_network::{SAY, WAVE, alice, connected, text};
 
 #[tokio::test]
 async fn answers_find_their_requests_in_any_order() {

@@ -52,16 +52,16 @@ pub struct Cluster {
     storage: Option<Arc<dyn Backend>>,
     /// Signs tickets, when players need some.
     signer: Option<Signer>,
-    service_managers: Vec<(Part, Serving)>,
-    global_caches: Vec<(Part, Arc<global_cache::Server>)>,
+    service_managers: Vec<(NodeParts, Serving)>,
+    global_caches: Vec<(NodeParts, Arc<global_cache::Server>)>,
     /// Temporary directory for the Raft members' data.
     raft_dir: Option<TempDir>,
-    linkds: Vec<(Part, Arc<linkd::Linkd>)>,
-    providers: Vec<(Part, Running)>,
+    linkds: Vec<(NodeParts, Arc<linkd::Linkd>)>,
+    providers: Vec<(NodeParts, Running)>,
 }
 
 /// State common to every node.
-struct Part {
+struct NodeParts {
     node: NodeId,
     /// `None` for a service manager.
     directory: Option<Directory>,
@@ -125,7 +125,7 @@ impl Cluster {
         name: &str,
         role: Role,
         ops: SocketAddr,
-    ) -> Result<(Part, tokio::net::TcpListener), Failed> {
+    ) -> Result<(NodeParts, tokio::net::TcpListener), Failed> {
         let node = NodeId::new(name).map_err(|error| Failed::Running(error.into()))?;
         let (listener, ops_addr) = listen(ops)?;
         let cancel = CancellationToken::new();
@@ -135,7 +135,7 @@ impl Cluster {
         drop(proven.keep(readiness.clone()));
         let ops = ops_addr.to_string();
         let directory = role::join(&self.config, &node, role, ops, security.clone(), cancel.clone());
-        Ok((Part { node, directory: Some(directory), ops_addr, security, readiness, cancel }, listener))
+        Ok((NodeParts { node, directory: Some(directory), ops_addr, security, readiness, cancel }, listener))
     }
 
     async fn start_linkd(&mut self, instance: u16, progress: Progress) -> Result<(), Failed> {
@@ -285,7 +285,7 @@ impl Cluster {
     }
 }
 
-impl Part {
+impl NodeParts {
     fn directory(&self) -> Result<Directory, Failed> {
         self.directory.clone().context("a service manager has no membership of its own").map_err(Failed::from)
     }

@@ -17,7 +17,7 @@ use super::{Config, Env, Group, Inner, StartError, health};
 use crate::election::Campaign;
 use crate::log::{Log, Owner};
 use crate::machine::{Machine, Replica, SnapshotStore};
-use crate::transport::{Clients, PeerConnections, Receiver, Server, View, ahead, bind};
+use crate::transport::{Clients, PeerConnections, Receiver, Server, View, bind, early_append};
 use crate::types::{Member, Types, member_id};
 
 pub(super) async fn start<M: Machine, N: NetIo + std::fmt::Debug>(
@@ -125,9 +125,9 @@ async fn begin<M: Machine, N: NetIo + std::fmt::Debug>(
     let founders = founders(&env)?;
     let settings = config.raft().map_err(StartError::Setting)?;
     let clients = Clients { peer_conns: peer_conns.clone(), view: view.clone() };
-    let demoted = ahead::end_former_lead(&mut log, id).await;
+    let demoted = early_append::end_former_lead(&mut log, id).await;
     demoted.map_err(|error| StartError::Raft(error.to_string()))?;
-    tokio::spawn(ahead::run(clients.clone(), log.unwritten(id)));
+    tokio::spawn(early_append::run(clients.clone(), log.unwritten(id)));
     let raft = Raft::<Types>::new(id, Arc::new(settings), clients, log.clone(), replica.clone());
     let raft = raft.await.map_err(|error| StartError::Raft(error.to_string()))?;
     view.see(raft.metrics());

@@ -12,7 +12,7 @@ use wire::raft::Sender;
 use crate::types::{Ballot, Members, member_id, read_id_if};
 
 /// The state that authorization is based on.
-pub(super) struct Known<'a> {
+pub(super) struct AuthorizationState<'a> {
     pub group: &'a str,
     pub membership: &'a Members,
     /// The current leader. A leader that has removed itself must still replicate that change.
@@ -22,7 +22,7 @@ pub(super) struct Known<'a> {
 /// The error code and text of a rejection.
 pub(super) type Refused = (&'static Code, String);
 
-impl Known<'_> {
+impl AuthorizationState<'_> {
     /// Checks a message with this `sender` and `vote` from the authenticated node `peer`.
     pub fn admit(&self, peer: &NodeId, sender: &Sender, vote: &Ballot) -> Result<(), Refused> {
         if sender.group != self.group {
@@ -79,7 +79,8 @@ mod tests {
 
     fn admit_code(membership: &Members, following: Option<&str>, said: &(NodeId, Sender, Ballot)) -> i32 {
         let following = following.map(|name| member_id(&node(name)));
-        let admitted = Known { group: "g", membership, following }.admit(&said.0, &said.1, &said.2);
+        let admitted =
+            AuthorizationState { group: "g", membership, following }.admit(&said.0, &said.1, &said.2);
         admitted.map_or_else(|(code, _)| code.number, |()| 0)
     }
 

@@ -30,10 +30,10 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A cloneable handle to all outgoing connections of a member.
 #[derive(Debug)]
-pub(crate) struct PeerConnections<N>(Arc<Hub<N>>);
+pub(crate) struct PeerConnections<N>(Arc<Shared<N>>);
 
 #[derive(Debug)]
-struct Hub<N> {
+struct Shared<N> {
     net: N,
     security: Security,
     ours: LocalIdentity,
@@ -65,7 +65,7 @@ impl<N> Clone for PeerConnections<N> {
 impl<N: NetIo> PeerConnections<N> {
     pub fn new(net: N, security: Security, ours: LocalIdentity) -> Self {
         let (peer_conns, connections) = (Mutex::default(), AtomicU64::new(1));
-        Self(Arc::new(Hub { net, security, ours, peer_conns, connections }))
+        Self(Arc::new(Shared { net, security, ours, peer_conns, connections }))
     }
 
     /// Returns the connection to `member`, replacing it if the address has changed.
@@ -130,7 +130,7 @@ impl<N: NetIo> PeerConnections<N> {
     }
 }
 
-impl<N: NetIo> Hub<N> {
+impl<N: NetIo> Shared<N> {
     async fn session(&self, stream: N::Stream, peer_conn: &PeerConnection, cancel: CancellationToken) {
         let (address, wanted) = (&peer_conn.member.address, &peer_conn.member.node);
         let greeted = hello::introduce(stream, &self.security, address, &self.ours, self.ours.role);

@@ -2,9 +2,9 @@
 //! chunks. Messages are validated before openraft sees them.
 
 mod admit;
-pub(crate) mod ahead;
 mod client;
 mod connection;
+pub(crate) mod early_append;
 mod handlers;
 mod receive;
 mod serve;

@@ -26,7 +26,7 @@ use wire::code;
 use wire::node::Frame;
 use wire::raft as message;
 
-use super::admit::{Known, Refused};
+use super::admit::{AuthorizationState, Refused};
 use super::handlers;
 use super::receive::Receiver;
 use super::view::View;
@@ -100,8 +100,11 @@ impl Server {
         let missing = || (&code::BAD_MESSAGE, "the message has no sender".to_owned());
         let sender = sender.as_ref().ok_or_else(missing)?;
         let membership = self.view.membership();
-        let known =
-            Known { group: &self.view.group, membership: &membership, following: self.view.following() };
+        let known = AuthorizationState {
+            group: &self.view.group,
+            membership: &membership,
+            following: self.view.following(),
+        };
         known.admit(&peer.node, sender, vote)
     }
 

@@ -19,7 +19,7 @@ use wire::mesh::{Heartbeat, HeartbeatAck, Table};
 use inbound::Callers;
 use listed::Endpoint;
 use peer::{Conn, Peer};
-pub use show::{ShownPeer, ShownPlace};
+pub use show::{EndpointStatus, ShownPeer};
 
 /// Maximum number of tombstones of removed nodes. The oldest is dropped first.
 pub const REMOVED_MAX: usize = 1_024;

@@ -33,7 +33,7 @@ pub struct ShownPeer {
 
 /// An address with no known node behind it, or one that is skipped.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ShownPlace {
+pub struct EndpointStatus {
     pub address: String,
     /// It is this node's own.
     pub ourselves: bool,
@@ -43,9 +43,9 @@ pub struct ShownPlace {
 
 impl Peers {
     /// Returns the nodes in id order, and the addresses without a known node.
-    pub fn show(&self, now: Mono) -> (Vec<ShownPeer>, Vec<ShownPlace>) {
+    pub fn show(&self, now: Mono) -> (Vec<ShownPeer>, Vec<EndpointStatus>) {
         let endpoints = self.endpoints.values().filter(|place| place.node().is_none());
-        let place = |place: &super::Endpoint| ShownPlace {
+        let place = |place: &super::Endpoint| EndpointStatus {
             address: place.address.clone(),
             ourselves: place.ourselves,
             failed: place.failed,

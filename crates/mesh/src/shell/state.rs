@@ -24,7 +24,7 @@ const NOTHING_DUE: Span = Span::secs(60);
 /// The state of the mesh thread.
 pub(super) struct Shell {
     pub hub: Arc<Hub>,
-    own: RefCell<Own>,
+    own: RefCell<ConnectionState>,
     /// Wakes the loop for new dials or an earlier tick.
     wake: Notify,
     /// Until when the loop sleeps.
@@ -32,7 +32,7 @@ pub(super) struct Shell {
 }
 
 #[derive(Default)]
-struct Own {
+struct ConnectionState {
     generations: Generations,
     /// The open connections.
     links: BTreeMap<Generation, Open>,
@@ -193,7 +193,7 @@ impl Shell {
         };
         let mut snapshot = Snapshot { unknown_endpoints, ..Snapshot::default() };
         let mut own = self.own.borrow_mut();
-        let Own { links, traffic, .. } = &mut *own;
+        let ConnectionState { links, traffic, .. } = &mut *own;
         traffic.retain(|node, _| shown.iter().any(|peer| peer.node == *node));
         for node in removed {
             let epoch = Epoch::NONE;

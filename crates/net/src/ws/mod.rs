@@ -14,7 +14,7 @@ pub mod stream;
 pub mod upgrade;
 
 pub use decode::Violation;
-pub use stream::{Pulse, WebSocket, violation};
+pub use stream::{PingWatch, WebSocket, violation};
 pub use upgrade::{Origins, Refused};
 
 use tokio::io::{AsyncRead, AsyncWrite};

@@ -1,5 +1,5 @@
 //! A WebSocket as a byte stream: each write is one binary message, and reads return the messages' payloads.
-//! Pings are answered here and reported through [`Pulse`].
+//! Pings are answered here and reported through [`PingWatch`].
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
@@ -22,7 +22,7 @@ const NORMAL: u16 = 1000;
 
 /// Reports a client's pings and pongs, which the byte stream hides. Clones watch the same connection.
 #[derive(Debug, Clone, Default)]
-pub struct Pulse(Arc<ControlFrames>);
+pub struct PingWatch(Arc<ControlFrames>);
 
 #[derive(Debug, Default)]
 struct ControlFrames {
@@ -30,7 +30,7 @@ struct ControlFrames {
     bell: Notify,
 }
 
-impl Pulse {
+impl PingWatch {
     fn add(&self, beats: u32) {
         self.0.count.fetch_add(beats, Ordering::Relaxed);
         self.0.bell.notify_one();
@@ -54,7 +54,7 @@ pub struct WebSocket<S> {
     inner: S,
     decoder: Decoder,
     reading: Reading,
-    pulse: Pulse,
+    pulse: PingWatch,
     /// The header of the frame being written.
     header: [u8; HEADER_BYTES_MAX],
     header_at: usize,
@@ -98,7 +98,7 @@ impl<S> WebSocket<S> {
             inner,
             decoder: Decoder::new(message_bytes_max),
             reading: Reading::Open,
-            pulse: Pulse::default(),
+            pulse: PingWatch::default(),
             header: [0; HEADER_BYTES_MAX],
             header_at: 0,
             header_len: 0,
@@ -110,7 +110,7 @@ impl<S> WebSocket<S> {
         }
     }
 
-    pub fn pulse(&self) -> Pulse {
+    pub fn pulse(&self) -> PingWatch {
         self.pulse.clone()
     }
 

@@ -35,12 +35,12 @@ impl IdsError {
 }
 
 #[derive(Debug)]
-pub(super) struct Wanted {
+pub(super) struct IdsRequest {
     name: String,
     count: u32,
 }
 
-pub(super) type Ids = PendingRequests<Wanted, Result<u64, IdsError>>;
+pub(super) type Ids = PendingRequests<IdsRequest, Result<u64, IdsError>>;
 
 impl Ids {
     pub fn next_message(&mut self) -> Option<msg::AllocateIds> {
@@ -76,7 +76,7 @@ impl Directory {
         count: u32,
         patience: Duration,
     ) -> Result<Range<u64>, IdsError> {
-        let pending = self.shared.ids.lock().ask(Wanted { name: name.to_owned(), count });
+        let pending = self.shared.ids.lock().ask(IdsRequest { name: name.to_owned(), count });
         let answer = pending.map_err(|_| IdsError::NotNow)?;
         self.shared.changed.notify_one();
         let first = match tokio::time::timeout(patience, answer).await {

@@ -76,10 +76,10 @@ pub struct Directory {
 pub(crate) struct Shared {
     join: Join,
     clock: Clock,
-    wanted: Mutex<Wanted>,
+    wanted: Mutex<DesiredState>,
     /// Something in `wanted` changed.
     changed: Notify,
-    known: Mutex<Known>,
+    known: Mutex<ServiceCache>,
     claims: Mutex<claims::Claims>,
     ids: Mutex<ids::Ids>,
     loads: Mutex<load::LoadTable>,
@@ -94,7 +94,7 @@ pub(crate) struct Shared {
 
 /// The registrations and subscriptions that persist across sessions.
 #[derive(Debug, Default)]
-struct Wanted {
+struct DesiredState {
     /// The services from the last [`Directory::register`].
     own: Vec<Service>,
     /// Additional services, by the component that registered them.
@@ -107,7 +107,7 @@ struct Wanted {
 }
 
 #[derive(Debug, Default)]
-struct Known {
+struct ServiceCache {
     view: View,
     watches: BTreeMap<String, watch::Sender<Arc<Services>>>,
 }
@@ -229,7 +229,7 @@ impl Directory {
         self.offer(|wanted| drop(wanted.parts.insert(part, services)));
     }
 
-    fn offer(&self, change: impl FnOnce(&mut Wanted)) {
+    fn offer(&self, change: impl FnOnce(&mut DesiredState)) {
         let mut wanted = self.shared.wanted.lock();
         change(&mut wanted);
         let parts = wanted.parts.values().flatten();

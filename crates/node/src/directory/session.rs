@@ -20,7 +20,7 @@ use super::error::JoinError;
 use super::ids::IdsError;
 use super::service::Instance;
 use super::view::{Action, Event, Key};
-use super::{Directory, Shared, Wanted};
+use super::{DesiredState, Directory, Shared};
 use admission::{admission, refusal};
 
 /// The session protocol version of this release.
@@ -83,9 +83,9 @@ struct Session {
     last_received: Instant,
     /// When the oldest request since the last received message was sent.
     pending: Option<Instant>,
-    /// The last [`Wanted::seq`] sent.
+    /// The last [`DesiredState::seq`] sent.
     registered: u64,
-    /// How many of [`Wanted::names`] the view knows.
+    /// How many of [`DesiredState::names`] the view knows.
     followed: usize,
     /// Progress of the claim replay; `None` once it is complete.
     replaying: Option<Replay>,
@@ -385,7 +385,7 @@ async fn silence((until, long): (Instant, Duration)) -> Duration {
     long
 }
 
-fn registration(wanted: &Wanted) -> msg::Register {
+fn registration(wanted: &DesiredState) -> msg::Register {
     msg::Register { seq: wanted.seq, services: wanted.services.iter().map(Into::into).collect() }
 }
 

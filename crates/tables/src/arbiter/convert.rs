@@ -1,7 +1,7 @@
 //! Direct conversion between provider messages and the global cache's events and actions, without encoding.
 
 use base::RequestId;
-use global_cache::arbiter::{Action, Ask, Event, Key, Seq, SessionId};
+use global_cache::arbiter::{AcquireRequest, Action, Event, Key, Seq, SessionId};
 
 use super::{FromArbiter, ToArbiter};
 
@@ -11,7 +11,7 @@ pub fn event(session: SessionId, message: ToArbiter) -> Event {
         ToArbiter::Ask { request, want, have, key } => {
             let have = Some(have).filter(|seq| *seq > 0).map(Seq);
             let (request, key) = (RequestId(request), Key(wire::cache::record(&key)));
-            Event::Acquire { session, ask: Ask { request, key, want, have } }
+            Event::Acquire { session, ask: AcquireRequest { request, key, want, have } }
         }
         ToArbiter::Reduced { record, seq, to, flushed } => {
             Event::Reduced { session, key: Key(record), seq: Seq(seq), to, flushed }

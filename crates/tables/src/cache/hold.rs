@@ -72,13 +72,13 @@ impl Cache {
 }
 
 /// A pending acquire, cancelled on drop.
-struct Asked<'a> {
+struct PendingAcquire<'a> {
     cache: &'a Cache,
     wants: [(CellRef, Mode); 1],
     waiter: Arc<Waiter>,
 }
 
-impl Drop for Asked<'_> {
+impl Drop for PendingAcquire<'_> {
     fn drop(&mut self) {
         self.cache.done(&self.wants, &self.waiter);
     }
@@ -123,7 +123,7 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
         }
         let cell = self.cell_of(key).ok_or(Error::NotYet)?;
         let (wants, waiter) = ([(cell, Mode::Modify)], Arc::new(Waiter::new(1)));
-        let mut asked = Asked { cache, wants, waiter };
+        let mut asked = PendingAcquire { cache, wants, waiter };
         cache.want(&mut asked.wants, &asked.waiter);
         asked.waiter.wait().await?;
         // Take the hold while the record is still pinned, so that it cannot be lost in between.

@@ -6,12 +6,12 @@ use base::Mono;
 
 /// Written only by the session task, and read by any thread.
 #[derive(Debug, Default)]
-pub struct LeaseWord {
+pub struct AtomicLease {
     until: AtomicU64,
     term: AtomicU64,
 }
 
-impl LeaseWord {
+impl AtomicLease {
     /// The session that is current, if commits may be made at `now`.
     pub fn term(&self, now: Mono) -> Option<u64> {
         // Read the deadline first. If it belongs to the next session, so does the number read after it, and

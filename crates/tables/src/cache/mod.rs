@@ -47,7 +47,7 @@ use cell::{Cell, CellRef, Held, Kept};
 use eviction::Evictor;
 use fence_barrier::FenceBarrier;
 use index::Index;
-use lease::LeaseWord;
+use lease::AtomicLease;
 use permit::{Action, Event, Facts};
 
 pub use counts::Counts;
@@ -85,7 +85,7 @@ const STALE_MAX: u32 = 100;
 /// A provider's record cache.
 pub struct Cache {
     clock: Box<dyn Fn() -> Mono + Send + Sync>,
-    pub(crate) lease: LeaseWord,
+    pub(crate) lease: AtomicLease,
     pub(crate) pipeline: Pipeline,
     pub(crate) counts: Counts,
     index: Index,
@@ -125,7 +125,7 @@ impl Cache {
     ) -> Self {
         Self {
             clock,
-            lease: LeaseWord::default(),
+            lease: AtomicLease::default(),
             pipeline: Pipeline::new(node),
             counts: Counts::default(),
             index: Index::default(),

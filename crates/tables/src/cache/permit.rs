@@ -118,10 +118,10 @@ pub enum Action {
 
 /// The operation in progress.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-enum Doing {
+enum Operation {
     #[default]
     Nothing,
-    Asked {
+    Acquiring {
         request: u64,
         want: Mode,
     },
@@ -134,7 +134,7 @@ pub struct Permit {
     mode: Mode,
     /// Whether the cached value is valid for the grant.
     loaded: bool,
-    doing: Doing,
+    operation: Operation,
     /// A reduce request that is not yet confirmed.
     reduce: Option<Mode>,
     /// The grant number, or 0 if there is none.
@@ -180,7 +180,7 @@ impl Permit {
     /// Whether the record has holds, waiters, pins or an operation in progress.
     pub fn is_busy(&self) -> bool {
         self.holds > 0
-            || self.doing != Doing::Nothing
+            || self.operation != Operation::Nothing
             || self.reduce.is_some()
             || self.waiting > 0
             || self.pins > 0
@@ -188,7 +188,7 @@ impl Permit {
 
     /// Whether a load for this grant is in progress.
     pub fn is_loading(&self, seq: u64) -> bool {
-        self.doing == Doing::Loading && self.is_of(seq)
+        self.operation == Operation::Loading && self.is_of(seq)
     }
 
     /// Whether `seq` is the current grant.
@@ -198,8 +198,8 @@ impl Permit {
 
     /// The id of the unanswered acquire.
     pub fn asked(&self) -> Option<u64> {
-        match self.doing {
-            Doing::Asked { request, .. } => Some(request),
+        match self.operation {
+            Operation::Acquiring { request, .. } => Some(request),
             _ => None,
         }
     }
@@ -223,7 +223,7 @@ impl Permit {
             }
             Event::Denied { request } => {
                 if self.asked() == Some(request) {
-                    self.doing = Doing::Nothing;
+                    self.operation = Operation::Nothing;
                     self.nobody_waits();
                     actions.push(Action::Fail);
                 }
@@ -231,7 +231,7 @@ impl Permit {
             Event::Loaded { seq } => self.loaded(facts, seq, actions),
             Event::NotLoaded { seq } => {
                 if self.is_loading(seq) {
-                    self.doing = Doing::Nothing;
+                    self.operation = Operation::Nothing;
                     self.nobody_waits();
                     actions.push(Action::Fail);
                     self.try_reduce(facts, actions);
@@ -251,7 +251,7 @@ impl Permit {
             Event::Renumbered { seq: Some(seq) } => {
                 // The restarted global cache has its own numbering.
                 (self.seq, self.told) = (seq, 0);
-                if self.doing == Doing::Loading {
+                if self.operation == Operation::Loading {
                     // The load in progress carries the old number, so its result will be ignored.
                     self.load(actions);
                 }
@@ -263,7 +263,7 @@ impl Permit {
                 self.ask_for_who_waits(actions);
             }
             Event::AskAgain => {
-                if let Doing::Asked { request, want } = self.doing {
+                if let Operation::Acquiring { request, want } = self.operation {
                     actions.push(Action::Ask { request, want, have: self.have() });
                 }
             }
@@ -281,15 +281,15 @@ impl Permit {
         }
         self.waiting += 1;
         self.want = self.want.max(mode);
-        match self.doing {
-            Doing::Nothing if self.reduce.is_some() => {}
-            Doing::Nothing if self.mode >= mode => self.load(actions),
-            Doing::Nothing => {
-                self.doing = Doing::Asked { request, want: mode };
+        match self.operation {
+            Operation::Nothing if self.reduce.is_some() => {}
+            Operation::Nothing if self.mode >= mode => self.load(actions),
+            Operation::Nothing => {
+                self.operation = Operation::Acquiring { request, want: mode };
                 actions.push(Action::Ask { request, want: mode, have: self.have() });
             }
             // The operation in progress may suffice; otherwise the waiter acquires again.
-            Doing::Asked { .. } | Doing::Loading => {}
+            Operation::Acquiring { .. } | Operation::Loading => {}
         }
     }
 
@@ -298,7 +298,7 @@ impl Permit {
     }
 
     fn load(&mut self, actions: &mut Vec<Action>) {
-        self.doing = Doing::Loading;
+        self.operation = Operation::Loading;
         actions.push(Action::Load { seq: self.seq, version_min: self.version_min });
     }
 
@@ -310,7 +310,7 @@ impl Permit {
         actions: &mut Vec<Action>,
     ) {
         // Ignore a duplicate grant.
-        let Doing::Asked { request: asked, want } = self.doing else { return };
+        let Operation::Acquiring { request: asked, want } = self.operation else { return };
         if asked != request {
             return;
         }
@@ -319,7 +319,7 @@ impl Permit {
             return actions.push(Action::Ask { request, want, have: 0 });
         }
         (self.mode, self.seq, self.version_min) = (mode, seq, version_min);
-        self.doing = Doing::Nothing;
+        self.operation = Operation::Nothing;
         if must_reload || !self.loaded {
             if std::mem::take(&mut self.loaded) {
                 actions.push(Action::Drop);
@@ -335,7 +335,7 @@ impl Permit {
         if !self.is_loading(seq) {
             return;
         }
-        self.doing = Doing::Nothing;
+        self.operation = Operation::Nothing;
         self.loaded = true;
         self.wake_pinned(facts, actions);
         self.try_reduce(facts, actions);
@@ -387,14 +387,14 @@ impl Permit {
                 // Dropping the last hold retries this.
                 return;
             }
-            let turn = self.pins > 0 || (self.doing == Doing::Loading && self.waiting > 0);
+            let turn = self.pins > 0 || (self.operation == Operation::Loading && self.waiting > 0);
             if turn && facts.now < self.pinned_until {
                 actions.push(Action::LookAt { at: self.pinned_until });
                 return;
             }
             self.mode = to;
-            if self.doing == Doing::Loading && to == Mode::Invalid {
-                self.doing = Doing::Nothing;
+            if self.operation == Operation::Loading && to == Mode::Invalid {
+                self.operation = Operation::Nothing;
             }
         }
         if facts.dirty {
@@ -411,7 +411,7 @@ impl Permit {
 
     /// Wakes waiters that the last operation did not serve.
     fn ask_for_who_waits(&mut self, actions: &mut Vec<Action>) {
-        if self.waiting > 0 && self.doing == Doing::Nothing {
+        if self.waiting > 0 && self.operation == Operation::Nothing {
             // They recheck and acquire for themselves.
             self.wake(actions);
         }
@@ -419,8 +419,8 @@ impl Permit {
 
     fn release(&mut self, actions: &mut Vec<Action>) {
         self.mode = Mode::Invalid;
-        if self.doing == Doing::Loading {
-            self.doing = Doing::Nothing;
+        if self.operation == Operation::Loading {
+            self.operation = Operation::Nothing;
         }
         if std::mem::take(&mut self.loaded) {
             actions.push(Action::Drop);
@@ -428,12 +428,12 @@ impl Permit {
     }
 
     fn lost(&mut self, actions: &mut Vec<Action>) {
-        let asked = self.doing;
+        let asked = self.operation;
         self.release(actions);
         (self.seq, self.told, self.version_min, self.reduce) = (0, 0, 0, None);
-        if let Doing::Asked { .. } = asked {
+        if let Operation::Acquiring { .. } = asked {
             // The acquire is resent in the next session.
-            self.doing = asked;
+            self.operation = asked;
         } else {
             self.ask_for_who_waits(actions);
         }
@@ -452,9 +452,9 @@ impl Permit {
     }
 
     fn check(&self) {
-        debug_assert!(self.mode > Mode::Invalid || !matches!(self.doing, Doing::Loading));
+        debug_assert!(self.mode > Mode::Invalid || !matches!(self.operation, Operation::Loading));
         debug_assert!(self.waiting > 0 || self.want == Mode::Invalid);
-        debug_assert!(!matches!(self.doing, Doing::Asked { want: Mode::Invalid, .. }));
+        debug_assert!(!matches!(self.operation, Operation::Acquiring { want: Mode::Invalid, .. }));
     }
 }
 

@@ -94,7 +94,7 @@ pub struct Totals {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Mine {
+struct LocalTick {
     tick: u64,
     /// Time up to this point has been added.
     from: Mono,
@@ -121,7 +121,7 @@ pub struct Sweeper {
     me: u64,
     interval: Span,
     known: Option<Known>,
-    mine: Option<Mine>,
+    mine: Option<LocalTick>,
     /// The last tick seen from another provider, and when it was first seen.
     watched: Option<(Option<(u64, u64)>, Mono)>,
     /// The clock request in flight: its start time, and the time up to which it adds.
@@ -195,7 +195,7 @@ impl Sweeper {
 
     /// Ticks, takes over, or reads the clock.
     fn ask(&mut self, now: Mono, actions: &mut Vec<Action>) {
-        if let Some(Mine { tick, from }) = self.mine {
+        if let Some(LocalTick { tick, from }) = self.mine {
             let passed = now.since(from);
             let add_ms = passed.min(self.cap()).as_millis();
             // A fraction of a millisecond carries over; time beyond the cap is lost.
@@ -221,7 +221,7 @@ impl Sweeper {
             Some(Counted { tick, .. }) => {
                 // The tick committed at some point before now.
                 let least = Mono(now.0.saturating_sub(self.slack().0));
-                self.mine = Some(Mine { tick, from: upto.max(least) });
+                self.mine = Some(LocalTick { tick, from: upto.max(least) });
                 self.watched = None;
                 self.next = began + Span(self.interval.0 / 2);
             }

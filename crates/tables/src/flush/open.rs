@@ -37,11 +37,11 @@ pub struct Open {
 /// One thread's part of the open batch and of the batch being collected.
 #[derive(Default)]
 struct List {
-    halves: [Half; 2],
+    halves: [BatchBuffer; 2],
 }
 
 #[derive(Default)]
-struct Half {
+struct BatchBuffer {
     cells: Vec<CellRef>,
     lines: Vec<PendingRow>,
     commits: u64,

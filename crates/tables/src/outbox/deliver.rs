@@ -76,13 +76,13 @@ async fn caught(delivery: impl Future<Output = Result<bool, String>>) -> Result<
 }
 
 /// Runs the handler and removes the entry in one transaction.
-pub(super) struct Within<H, T, E> {
+pub(super) struct TransactionalDelivery<H, T, E> {
     store: EntryStore,
     handler: std::sync::Arc<H>,
     types: PhantomData<fn(T) -> E>,
 }
 
-impl<H, T, E> Within<H, T, E>
+impl<H, T, E> TransactionalDelivery<H, T, E>
 where
     H: Fn(&mut Tx, EntryId, &T) -> Result<(), E> + Send + Sync + 'static,
 {
@@ -95,7 +95,7 @@ where
     }
 }
 
-impl<H, T, E> Deliver for Within<H, T, E>
+impl<H, T, E> Deliver for TransactionalDelivery<H, T, E>
 where
     H: Fn(&mut Tx, EntryId, &T) -> Result<(), E> + Send + Sync + 'static,
     T: prost::Message + Default + 'static,
@@ -120,13 +120,13 @@ where
 }
 
 /// Runs a handler with external effects, then removes the entry.
-pub(super) struct Outside<H, T, F> {
+pub(super) struct ExternalDelivery<H, T, F> {
     store: EntryStore,
     handler: std::sync::Arc<H>,
     types: PhantomData<fn(T) -> F>,
 }
 
-impl<H, T, F> Outside<H, T, F>
+impl<H, T, F> ExternalDelivery<H, T, F>
 where
     H: Fn(EntryId, T) -> F + Send + Sync + 'static,
 {
@@ -139,7 +139,7 @@ where
     }
 }
 
-impl<H, T, F, E> Deliver for Outside<H, T, F>
+impl<H, T, F, E> Deliver for ExternalDelivery<H, T, F>
 where
     H: Fn(EntryId, T) -> F + Send + Sync + 'static,
     T: prost::Message + Default + 'static,

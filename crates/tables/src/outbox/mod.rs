@@ -211,7 +211,7 @@ impl Outboxes {
         T: prost::Message + Default + 'static,
         E: From<Error> + fmt::Display + Send + 'static,
     {
-        self.open(name, Arc::new(deliver::Within::new(self, name, handler)))
+        self.open(name, Arc::new(deliver::TransactionalDelivery::new(self, name, handler)))
     }
 
     /// See [`Db::outbox_to`](crate::Db::outbox_to).
@@ -225,7 +225,7 @@ impl Outboxes {
         E: fmt::Display + Send + 'static,
         F: Future<Output = Result<(), E>> + Send + 'static,
     {
-        self.open(name, Arc::new(deliver::Outside::new(self, name, handler)))
+        self.open(name, Arc::new(deliver::ExternalDelivery::new(self, name, handler)))
     }
 
     fn open<T>(self: &Arc<Self>, name: &str, deliver: Arc<dyn Deliver>) -> Result<Outbox<T>, OpenError> {

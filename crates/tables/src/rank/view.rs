@@ -72,10 +72,10 @@ impl Views {
 
 /// The list of one period.
 #[derive(Default)]
-pub(super) struct View(tokio::sync::Mutex<Option<Arc<Seen>>>);
+pub(super) struct View(tokio::sync::Mutex<Option<Arc<LoadedList>>>);
 
 /// A loaded list.
-pub(super) struct Seen {
+pub(super) struct LoadedList {
     /// When reading it began.
     began: Mono,
     groups: Vec<Arc<Group>>,
@@ -122,7 +122,7 @@ impl<K: Key> Leaderboard<K> {
     }
 
     /// Returns the list, reloading it if it has expired.
-    async fn seen(&self) -> Result<Arc<Seen>, Error> {
+    async fn seen(&self) -> Result<Arc<LoadedList>, Error> {
         let shared = &self.shared;
         let mut view = self.view.0.lock().await;
         let now = shared.cache_handle.now();
@@ -132,7 +132,7 @@ impl<K: Key> Leaderboard<K> {
         let groups = self.read().await?;
         let size = usize::try_from(shared.rules.size).unwrap_or(usize::MAX);
         let merged = merge(&groups, shared.rules, size);
-        let seen = Arc::new(Seen { began: now, groups, merged });
+        let seen = Arc::new(LoadedList { began: now, groups, merged });
         *view = Some(seen.clone());
         Ok(seen)
     }

@@ -13,7 +13,7 @@
 
 mod calls;
 mod commit;
-mod first;
+mod fast_path;
 mod queue;
 mod run;
 mod savepoint;
@@ -36,7 +36,7 @@ use crate::record::Durability;
 
 pub use calls::Calls;
 pub use commit::{Committed, Finish};
-pub(crate) use first::{First, first};
+pub(crate) use fast_path::{First, first};
 pub(crate) use queue::in_order;
 pub use queue::{Queue, Queued};
 pub use run::{Attempt, End, OVERTAKEN_MAX, Options, RUN_TIMEOUT};

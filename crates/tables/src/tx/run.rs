@@ -8,7 +8,7 @@ use base::{Mono, Span};
 use parking_lot::Mutex;
 
 use super::calls::Call;
-use super::first::abort;
+use super::fast_path::abort;
 use super::queue::{Queued, in_order};
 use super::{CacheHandle, Committed, Finish, Level, Prerequisite, Tx};
 use crate::arbiter::Mode;

@@ -1,6 +1,6 @@
 //! Failover: a new leader restores the saved state.
 
-use super::kept::SavedState;
+use super::kv_model::SavedState;
 use super::*;
 
 /// A succession of leaders, each restored from its predecessor's saves.

@@ -1,11 +1,11 @@
 //! Slot migration between the first shard and an additional one.
 
-mod both;
+mod two_shards;
 
 use proptest::prelude::*;
 
 use super::*;
-use both::TwoShards;
+use two_shards::TwoShards;
 
 fn slot(number: u64) -> u8 {
     crate::slots::of(key(number).0)

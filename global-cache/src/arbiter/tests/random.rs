@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use proptest::prelude::*;
 
-use super::kept::SavedState;
+use super::kv_model::SavedState;
 use super::*;
 
 #[derive(Debug, Clone)]

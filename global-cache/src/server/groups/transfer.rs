@@ -4,7 +4,7 @@ use store::Change;
 use wire::cache::message;
 
 use crate::arbiter::{Save, SlotTransfer};
-use crate::server::facts;
+use crate::server::saved_state;
 
 /// Entries per message. Most have about fifty bytes, but a session may list long storage names.
 const ENTRIES_MAX: usize = 8_192;
@@ -18,7 +18,7 @@ pub(super) fn messages(group: &str, parcel: &SlotTransfer) -> Vec<message::Adopt
         slot: parcel.slot.into(),
         moves: parcel.moves,
         seq: parcel.seq,
-        facts: facts::batch(facts).changes().iter().filter_map(fact).collect(),
+        facts: saved_state::batch(facts).changes().iter().filter_map(fact).collect(),
         more: true,
     };
     let mut messages: Vec<_> = parcel.facts.chunks(ENTRIES_MAX).map(part).collect();
@@ -61,7 +61,7 @@ pub(super) fn read(
         return Err(format!("slot transfer exceeds {TRANSFER_ENTRIES_MAX} entries"));
     }
     for fact in facts {
-        parcel.facts.push(facts::read(&fact.key, &fact.value).map_err(|error| error.to_string())?);
+        parcel.facts.push(saved_state::read(&fact.key, &fact.value).map_err(|error| error.to_string())?);
     }
     if !more {
         return Ok(Some(parcel));

@@ -126,7 +126,7 @@ fn deferred_changes_are_bounded() {
     let node = NodeId::new("game-1").unwrap();
     let mut sent = std::collections::BTreeSet::new();
     let mut longest = 0;
-    let most = pace::DEFERRED_MAX as u64 + 1_000;
+    let most = delta_limiter::DEFERRED_MAX as u64 + 1_000;
     let mut absorb = |actions: &mut Vec<Action>| {
         for (_, message) in actions.iter().flat_map(Action::said) {
             let From::Delta(delta) = message else { continue };

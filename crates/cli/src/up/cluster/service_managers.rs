@@ -12,7 +12,7 @@ use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-use super::{Cluster, Part, listen};
+use super::{Cluster, NodeParts, listen};
 use crate::Failed;
 use crate::up::Progress;
 
@@ -57,7 +57,7 @@ impl Cluster {
         (listener, addr): (TcpListener, SocketAddr),
         ops: SocketAddr,
         progress: Progress,
-    ) -> Result<(Part, Serving), Failed> {
+    ) -> Result<(NodeParts, Serving), Failed> {
         let (ops_listener, ops_addr) = listen(ops)?;
         let metrics = telemetry::metrics().context("failed to set up metrics")?;
         let parts = service_manager::server::Parts::new(config, Some(ops_listener), Some(metrics));
@@ -78,6 +78,6 @@ impl Cluster {
         let stop = cancel.clone();
         let over = tokio::spawn(async move { service_manager::run(&settings, listener, parts, stop).await });
         progress.line(&format!("{node:<17} ready   {addr}  ops {ops_addr}"));
-        Ok((Part { node, directory: None, ops_addr, security, readiness, cancel }, over))
+        Ok((NodeParts { node, directory: None, ops_addr, security, readiness, cancel }, over))
     }
 }

@@ -251,7 +251,7 @@ fn epoch_of_a_met_peer_is_remembered() {
 
 /// An event on one subscription between service manager and node.
 #[derive(Debug, Clone)]
-enum Happening {
+enum StreamEvent {
     Set(u8, u64),
     Remove(u8),
     /// A delta is lost on the way.
@@ -259,12 +259,12 @@ enum Happening {
     Reconnect,
 }
 
-fn happenings() -> impl Strategy<Value = Vec<Happening>> {
+fn happenings() -> impl Strategy<Value = Vec<StreamEvent>> {
     let happening = prop_oneof![
-        4 => (0..6u8, 1..9u64).prop_map(|(node, epoch)| Happening::Set(node, epoch)),
-        3 => (0..6u8).prop_map(Happening::Remove),
-        1 => Just(Happening::Lose),
-        1 => Just(Happening::Reconnect),
+        4 => (0..6u8, 1..9u64).prop_map(|(node, epoch)| StreamEvent::Set(node, epoch)),
+        3 => (0..6u8).prop_map(StreamEvent::Remove),
+        1 => Just(StreamEvent::Lose),
+        1 => Just(StreamEvent::Reconnect),
     ];
     prop::collection::vec(happening, 0..60)
 }
@@ -283,14 +283,14 @@ proptest! {
         let (mut revision, mut told, mut lose) = (0u64, 0u64, false);
         let mut believed: BTreeSet<Key> = BTreeSet::new();
         let make = |node: u8, epoch: u64| instance(&format!("n{node}:m/{epoch}"));
-        for happening in happenings.into_iter().chain([Happening::Lose, Happening::Set(0, 99), Happening::Set(1, 99)]) {
+        for happening in happenings.into_iter().chain([StreamEvent::Lose, StreamEvent::Set(0, 99), StreamEvent::Set(1, 99)]) {
             let (mut added, mut removed) = (Vec::new(), Vec::new());
             match happening {
-                Happening::Set(node, epoch) if listed.insert(node, epoch) != Some(epoch) => added.push(make(node, epoch)),
-                Happening::Remove(node) if listed.remove(&node).is_some() => removed.push(make(node, 1).key()),
-                Happening::Lose => lose = true,
-                Happening::Reconnect => view.step(Mono::ZERO, Event::Connected, &mut actions),
-                Happening::Set(..) | Happening::Remove(_) => {}
+                StreamEvent::Set(node, epoch) if listed.insert(node, epoch) != Some(epoch) => added.push(make(node, epoch)),
+                StreamEvent::Remove(node) if listed.remove(&node).is_some() => removed.push(make(node, 1).key()),
+                StreamEvent::Lose => lose = true,
+                StreamEvent::Reconnect => view.step(Mono::ZERO, Event::Connected, &mut actions),
+                StreamEvent::Set(..) | StreamEvent::Remove(_) => {}
             }
             if !added.is_empty() || !removed.is_empty() {
                 revision += 1;

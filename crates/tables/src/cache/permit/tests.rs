@@ -1,7 +1,7 @@
 //! Scripted snapshot tests of one record's permit, and a randomized model test.
 
 mod ends;
-mod life;
+mod lifecycle;
 mod random;
 
 use std::fmt::Write as _;

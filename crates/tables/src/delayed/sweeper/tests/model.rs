@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use super::*;
 
 /// A small random number generator.
-pub struct Dice(u64);
+pub struct Rng(u64);
 
-impl Dice {
+impl Rng {
     pub fn below(&mut self, end: u64) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         base::hash::bytes(&self.0.to_le_bytes()) % end.max(1)
@@ -19,7 +19,7 @@ impl Dice {
 }
 
 /// A scheduled event of a provider instance.
-enum Deed {
+enum ScheduledEvent {
     Wake(Mono),
     Commit(Action),
     Answer(Event),
@@ -39,13 +39,13 @@ pub struct Provider {
 /// Providers around one storage, in microseconds of true time.
 pub struct World {
     pub now: u64,
-    pub dice: Dice,
+    pub dice: Rng,
     pub record: Option<Counted>,
     /// Scheduled removals by due time, and each record's due time, schedule time and delay.
     pub rows: BTreeMap<(u64, u128), ()>,
     pub stands: BTreeMap<u128, (u64, u64, u64)>,
     pub providers: Vec<Option<Provider>>,
-    deeds: BTreeMap<(u64, u64), (u64, Deed)>,
+    deeds: BTreeMap<(u64, u64), (u64, ScheduledEvent)>,
     count: u64,
     pub removed: u64,
     pub latest: u64,
@@ -55,7 +55,7 @@ pub struct World {
 impl World {
     pub fn new(seed: u64, providers: usize) -> Self {
         let (record, rows, stands, deeds) = (None, BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
-        let (dice, count, removed, latest) = (Dice(seed), 0, 0, 0);
+        let (dice, count, removed, latest) = (Rng(seed), 0, 0, 0);
         let providers = (0..providers).map(|_| None).collect();
         // Far enough for clocks that have begun before.
         let now = 100 * DAY * 1_000_000;
@@ -70,7 +70,7 @@ impl World {
         self.step(index, Event::Wake);
     }
 
-    fn later(&mut self, me: u64, after: u64, deed: Deed) {
+    fn later(&mut self, me: u64, after: u64, deed: ScheduledEvent) {
         self.count += 1;
         self.deeds.insert((self.now + after, self.count), (me, deed));
     }
@@ -91,12 +91,12 @@ impl World {
                 Action::WakeAt(at) => {
                     let provider = self.providers[index].as_mut().unwrap();
                     if provider.wake.replace(at) != Some(at) {
-                        self.later(me, at.since(now).0, Deed::Wake(at));
+                        self.later(me, at.since(now).0, ScheduledEvent::Wake(at));
                     }
                 }
                 action => {
                     let takes = self.takes();
-                    self.later(me, takes, Deed::Commit(action));
+                    self.later(me, takes, ScheduledEvent::Commit(action));
                 }
             }
         }
@@ -166,30 +166,30 @@ impl World {
             let provider = |provider: &Option<Provider>| provider.as_ref().is_some_and(|one| one.me == me);
             let Some(index) = self.providers.iter().position(provider) else {
                 // A crashed provider's commit may still be applied.
-                if let Deed::Commit(action) = deed {
+                if let ScheduledEvent::Commit(action) = deed {
                     self.commit(me, action);
                 }
                 continue;
             };
             let still = self.providers[index].as_ref().map_or(0, |provider| provider.still);
-            if still > self.now && (!matches!(deed, Deed::Commit(_)) || self.dice.chance(50)) {
+            if still > self.now && (!matches!(deed, ScheduledEvent::Commit(_)) || self.dice.chance(50)) {
                 self.later(me, still - self.now, deed);
                 continue;
             }
             match deed {
-                Deed::Wake(at) => {
+                ScheduledEvent::Wake(at) => {
                     let provider = self.providers[index].as_mut().unwrap();
                     if provider.wake == Some(at) {
                         provider.wake = None;
                         self.step(index, Event::Wake);
                     }
                 }
-                Deed::Commit(action) => {
+                ScheduledEvent::Commit(action) => {
                     let answer = self.commit(me, action);
                     let takes = self.takes();
-                    self.later(me, takes, Deed::Answer(answer));
+                    self.later(me, takes, ScheduledEvent::Answer(answer));
                 }
-                Deed::Answer(event) => self.step(index, event),
+                ScheduledEvent::Answer(event) => self.step(index, event),
             }
         }
         self.now = self.now.max(end);

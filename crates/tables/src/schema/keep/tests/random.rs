@@ -113,9 +113,9 @@ fn project(old: &Graph, at: usize, seen: &Seen) -> Seen {
 }
 
 /// A seeded random number generator.
-struct Dice(u64);
+struct Rng(u64);
 
-impl Dice {
+impl Rng {
     fn roll(&mut self, sides: u64) -> u64 {
         // SplitMix64.
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
@@ -184,7 +184,7 @@ impl Dice {
 /// An earlier version editing a record written by a later one.
 struct Work<'a> {
     old: &'a Graph,
-    dice: &'a mut Dice,
+    dice: &'a mut Rng,
     /// Elements with fields of the later version, which this one has removed.
     dropped: u64,
 }
@@ -301,7 +301,7 @@ proptest! {
     /// Holds: A58.
     #[test]
     fn unknown_fields_survive_rewrites(seed: u64) {
-        let mut dice = Dice(seed);
+        let mut dice = Rng(seed);
         let new = dice.shape();
         let old = dice.earlier(&new);
         let mut value = dice.seen(&new, 0, 3);
@@ -328,7 +328,7 @@ proptest! {
         cut in 0_usize..60,
         flip in 0_usize..400,
     ) {
-        let mut dice = Dice(seed);
+        let mut dice = Rng(seed);
         let shape = dice.shape();
         let encoded = encode(&shape, 0, &dice.seen(&shape, 0, 2));
         let mut damaged = encoded[..cut.min(encoded.len())].to_vec();

@@ -11,18 +11,24 @@ use crate::errors::Errors;
 pub const NAME_BYTES_MAX: usize = 64;
 
 /// A former name and its span.
-pub struct Was {
+pub struct FormerName {
     pub name: String,
     pub at: Span,
 }
 
 /// Splits an argument into its comma-separated names.
-pub fn names(text: &LitStr) -> Vec<Was> {
-    text.value().split(',').map(|name| Was { name: name.trim().to_owned(), at: text.span() }).collect()
+pub fn names(text: &LitStr) -> Vec<FormerName> {
+    text.value().split(',').map(|name| FormerName { name: name.trim().to_owned(), at: text.span() }).collect()
 }
 
 /// Validates former names. `present` is the current name; `noun` is "table" or "field".
-pub fn check(all: &[Was], present: &str, noun: &str, allowed: impl Fn(u8) -> bool, errors: &mut Errors) {
+pub fn check(
+    all: &[FormerName],
+    present: &str,
+    noun: &str,
+    allowed: impl Fn(u8) -> bool,
+    errors: &mut Errors,
+) {
     let mut seen = BTreeSet::new();
     for was in all {
         let name = was.name.as_str();

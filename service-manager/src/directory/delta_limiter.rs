@@ -16,14 +16,14 @@ const BURST: u64 = 5;
 pub(super) const DEFERRED_MAX: usize = 10_000;
 
 #[derive(Debug, Default)]
-pub(super) struct Pace {
+pub(super) struct DeltaLimiter {
     /// When the burst allowance is full again.
     calm_at: Mono,
     /// The deferred keys.
     deferred: BTreeSet<Key>,
 }
 
-impl Pace {
+impl DeltaLimiter {
     /// Whether a change may be sent now. If not, defer it with [`defer`](Self::owe).
     pub fn allows(&mut self, now: Mono) -> bool {
         let calm = self.deferred.is_empty() && self.calm_at.since(now) <= INTERVAL.times(BURST - 1);

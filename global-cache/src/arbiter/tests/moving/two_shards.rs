@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use proptest::prelude::*;
 
-use super::super::kept::SavedState;
+use super::super::kv_model::SavedState;
 use super::super::*;
 use super::{Step, slot};
 
