@@ -1,4 +1,5 @@
-//! Makes Rust of `proto/leaderboard.proto`, and descriptors for clients in other languages. No `protoc` is needed.
+//! Generates Rust code from `proto/leaderboard.proto`, and descriptors for clients in other languages. Does
+//! not need `protoc`.
 
 use std::path::PathBuf;
 

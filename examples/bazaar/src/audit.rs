@@ -1,5 +1,5 @@
-//! Whether coins and items are all there. It reads the storage and not what providers have in memory, so it is for when
-//! nobody trades: before providers begin, or after they have ended.
+//! Checks that coins and items are conserved. The audit reads the storage, not the providers' caches, so run
+//! it only while no trades happen: before the providers start or after they stop.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -12,30 +12,30 @@ use crate::messages::Course;
 use crate::records::{Account, Bag, Offer, Parcel, Shelf};
 use crate::rules::{KINDS, START_COINS, START_ITEMS};
 
-/// Records that are read at once.
+/// Records per scan.
 const PAGE: usize = 1_000;
 
-/// What there is, and what there should be.
+/// Actual and expected totals.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Audit {
     pub accounts: u64,
-    /// Of accounts and in parcels.
+    /// Coins in accounts and parcels.
     pub coins: u64,
     pub coins_granted: u64,
-    /// By their kinds, in bags, in open offers and in parcels.
+    /// Items in bags, open offers and parcels, by kind.
     pub items: BTreeMap<String, u64>,
-    /// Of each kind.
+    /// Items granted of each kind.
     pub items_granted: u64,
     pub offers: u64,
-    /// Those that have not ended.
+    /// Parcels in transit.
     pub parcels: u64,
-    /// What is not as it should be; empty: all is well.
+    /// Violations found; empty if the audit passed.
     pub wrong: Vec<String>,
 }
 
-/// Everything that stands at a storage.
+/// All stored records.
 #[derive(Debug, Default)]
-struct Books {
+struct Snapshot {
     accounts: BTreeMap<String, Account>,
     bags: BTreeMap<String, Bag>,
     offers: BTreeMap<(String, u64), Offer>,
@@ -43,18 +43,20 @@ struct Books {
     parcels: BTreeMap<(String, u64), Parcel>,
 }
 
-/// Reads everything and counts it.
+/// Reads all records and checks the totals.
 ///
-/// Errors: the storage can't be read.
+/// # Errors
+///
+/// Fails if the storage cannot be read.
 pub async fn audit(storage: &dyn Backend) -> Result<Audit, BackendError> {
-    let books = Books {
+    let snapshot = Snapshot {
         accounts: read(storage).await?,
         bags: read(storage).await?,
         offers: read(storage).await?,
         shelves: read(storage).await?,
         parcels: read(storage).await?,
     };
-    Ok(books.count())
+    Ok(snapshot.count())
 }
 
 async fn read<V: Record>(storage: &dyn Backend) -> Result<BTreeMap<V::Key, V>, BackendError> {
@@ -75,7 +77,7 @@ async fn read<V: Record>(storage: &dyn Backend) -> Result<BTreeMap<V::Key, V>, B
     }
 }
 
-impl Books {
+impl Snapshot {
     fn count(&self) -> Audit {
         let accounts = self.accounts.len() as u64;
         let own: u64 = self.accounts.values().map(|account| account.coins).sum();
@@ -118,14 +120,16 @@ impl Books {
             shelf.places.iter().map(|place| ((place.seller.clone(), place.number), kind.clone())).collect()
         };
         if self.shelves.iter().flat_map(on).collect::<BTreeSet<_>>() != offers {
-            wrong.push("an offer that is on no shelf, or a place on a shelf without an offer".to_owned());
+            wrong.push("an offer that is on no shelf, or a shelf entry without an offer".to_owned());
         }
         let of = |(name, account): (&String, &Account)| -> Vec<_> {
             account.offers.iter().map(|number| (name.clone(), *number)).collect()
         };
         let known: BTreeSet<_> = self.accounts.iter().flat_map(of).collect();
         if !known.iter().eq(self.offers.keys()) {
-            wrong.push("an offer of which its account does not know, or one that is over".to_owned());
+            wrong.push(
+                "an offer that its account does not list, or a listed offer that does not exist".to_owned(),
+            );
         }
         for ((sender, number), parcel) in &self.parcels {
             if let Some(what) = self.wrong_parcel(sender, parcel) {
@@ -138,10 +142,12 @@ impl Books {
     fn wrong_parcel(&self, sender: &str, parcel: &Parcel) -> Option<&'static str> {
         let has = |name: &str| self.accounts.contains_key(name);
         match Course::try_from(parcel.course) {
-            Err(_) | Ok(Course::Unknown) => Some("stands in no known way"),
-            Ok(_) if !has(sender) => Some("is of nobody"),
-            Ok(Course::Paid | Course::Delivered) if !has(&parcel.to) => Some("was paid by nobody"),
-            Ok(_) if parcel.count == 0 => Some("has nothing in it"),
+            Err(_) | Ok(Course::Unknown) => Some("has an unknown state"),
+            Ok(_) if !has(sender) => Some("has no sender account"),
+            Ok(Course::Paid | Course::Delivered) if !has(&parcel.to) => {
+                Some("was paid by an unknown account")
+            }
+            Ok(_) if parcel.count == 0 => Some("is empty"),
             Ok(_) => None,
         }
     }
@@ -168,36 +174,38 @@ impl std::fmt::Display for Audit {
 mod tests {
     use super::*;
 
-    /// Two accounts, one of which offers two apples, and sends three figs that are not paid and four horns that are.
-    fn books() -> Books {
-        let mut books = Books::default();
+    /// Two accounts. One offers two apples and has sent three figs (unpaid) and four horns (paid).
+    fn snapshot() -> Snapshot {
+        let mut snapshot = Snapshot::default();
         for name in ["ann", "bob"] {
-            books.accounts.insert(name.into(), Account::fresh());
-            books.bags.insert(name.into(), Bag::fresh());
+            snapshot.accounts.insert(name.into(), Account::fresh());
+            snapshot.bags.insert(name.into(), Bag::fresh());
         }
         let offer = Offer { kind: "apple".into(), count: 2, price: 5 };
-        books.shelves.entry("apple".into()).or_default().add("ann", 7, &offer).unwrap();
-        books.bags.get_mut("ann").unwrap().remove("apple", 2).unwrap();
-        books.accounts.get_mut("ann").unwrap().add_offer(7).unwrap();
-        books.offers.insert(("ann".into(), 7), offer);
+        snapshot.shelves.entry("apple".into()).or_default().add("ann", 7, &offer).unwrap();
+        snapshot.bags.get_mut("ann").unwrap().remove("apple", 2).unwrap();
+        snapshot.accounts.get_mut("ann").unwrap().add_offer(7).unwrap();
+        snapshot.offers.insert(("ann".into(), 7), offer);
         for (number, kind, count) in [(8, "fig", 3), (9, "horn", 4)] {
-            books.bags.get_mut("ann").unwrap().remove(kind, count).unwrap();
-            books.parcels.insert(("ann".into(), number), Parcel::packed("bob".into(), kind.into(), count, 5));
+            snapshot.bags.get_mut("ann").unwrap().remove(kind, count).unwrap();
+            snapshot
+                .parcels
+                .insert(("ann".into(), number), Parcel::packed("bob".into(), kind.into(), count, 5));
         }
-        books.accounts.get_mut("bob").unwrap().pay(5).unwrap();
-        assert!(books.parcel(9).advance(Course::Paid));
-        books
+        snapshot.accounts.get_mut("bob").unwrap().pay(5).unwrap();
+        assert!(snapshot.parcel(9).advance(Course::Paid));
+        snapshot
     }
 
-    impl Books {
+    impl Snapshot {
         fn parcel(&mut self, number: u64) -> &mut Parcel {
             self.parcels.get_mut(&("ann".to_owned(), number)).unwrap()
         }
     }
 
     #[test]
-    fn what_is_offered_or_on_its_way_counts() {
-        let audit = books().count();
+    fn offered_and_in_transit_goods_are_counted() {
+        let audit = snapshot().count();
         assert!(audit.holds(), "{audit}");
         assert_eq!((audit.accounts, audit.coins, audit.offers, audit.parcels), (2, 200, 1, 2));
         assert_eq!(["apple", "fig", "horn"].map(|kind| audit.items[kind]), [20; 3]);
@@ -206,34 +214,37 @@ mod tests {
     }
 
     #[test]
-    fn each_thing_that_is_missing_or_too_much_is_noticed() {
-        type Break = fn(&mut Books);
+    fn every_inconsistency_is_detected() {
+        type Break = fn(&mut Snapshot);
         let breaks: [(Break, &str); 14] = [
-            (|books| books.accounts.get_mut("bob").unwrap().coins -= 1, "199 coins"),
-            (|books| books.accounts.get_mut("bob").unwrap().coins += 1, "201 coins"),
-            (|books| books.bags.get_mut("bob").unwrap().add("rug", 1), "21 of rug"),
-            (|books| drop(books.bags.remove("bob")), "without a bag"),
-            (|books| books.offers.clear(), "place on a shelf"),
-            (|books| books.shelves.clear(), "on no shelf"),
-            (|books| books.accounts.get_mut("ann").unwrap().offers.clear(), "does not know"),
-            (|books| drop(books.parcels.remove(&("ann".to_owned(), 8))), "17 of fig"),
-            (|books| books.parcel(9).set_course(Course::Packed), "195 coins"),
-            (|books| books.parcel(9).set_course(Course::Returned), "16 of horn"),
-            (|books| books.parcel(8).course = 77, "parcel 8 of ann stands in no known way"),
-            (|books| books.parcel(9).to = "carl".into(), "parcel 9 of ann was paid by nobody"),
-            (|books| books.parcel(8).count = 0, "parcel 8 of ann has nothing in it"),
+            (|snapshot| snapshot.accounts.get_mut("bob").unwrap().coins -= 1, "199 coins"),
+            (|snapshot| snapshot.accounts.get_mut("bob").unwrap().coins += 1, "201 coins"),
+            (|snapshot| snapshot.bags.get_mut("bob").unwrap().add("rug", 1), "21 of rug"),
+            (|snapshot| drop(snapshot.bags.remove("bob")), "without a bag"),
+            (|snapshot| snapshot.offers.clear(), "shelf entry without"),
+            (|snapshot| snapshot.shelves.clear(), "on no shelf"),
+            (|snapshot| snapshot.accounts.get_mut("ann").unwrap().offers.clear(), "does not list"),
+            (|snapshot| drop(snapshot.parcels.remove(&("ann".to_owned(), 8))), "17 of fig"),
+            (|snapshot| snapshot.parcel(9).set_course(Course::Packed), "195 coins"),
+            (|snapshot| snapshot.parcel(9).set_course(Course::Returned), "16 of horn"),
+            (|snapshot| snapshot.parcel(8).course = 77, "parcel 8 of ann has an unknown state"),
             (
-                |books| {
-                    let parcel = books.parcel(8).clone();
-                    books.parcels.insert(("carl".into(), 1), parcel);
+                |snapshot| snapshot.parcel(9).to = "carl".into(),
+                "parcel 9 of ann was paid by an unknown account",
+            ),
+            (|snapshot| snapshot.parcel(8).count = 0, "parcel 8 of ann is empty"),
+            (
+                |snapshot| {
+                    let parcel = snapshot.parcel(8).clone();
+                    snapshot.parcels.insert(("carl".into(), 1), parcel);
                 },
-                "parcel 1 of carl is of nobody",
+                "parcel 1 of carl has no sender account",
             ),
         ];
         for (spoil, expected) in breaks {
-            let mut books = books();
-            spoil(&mut books);
-            let audit = books.count();
+            let mut snapshot = snapshot();
+            spoil(&mut snapshot);
+            let audit = snapshot.count();
             assert!(!audit.holds() && audit.to_string().contains(expected), "{expected}: {audit}");
         }
     }

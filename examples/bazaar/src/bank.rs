@@ -12,18 +12,19 @@ pub struct Bank(pub(crate) Store);
 
 #[module(id = 11, choice = "hash_account", pushes(Received))]
 impl Bank {
-    /// Comes in. What it counts is written with others' commits, and nobody waits for the disk.
+    /// Logs in. The visit counter uses group commit, so the response does not wait for the disk.
     #[handler(level = "critical")]
     async fn enter(&self, tx: &mut Tx, _request: Enter) -> Result<Entered> {
         let account = who(tx);
-        // One role, numbered by the name so that every session of the account plays the same.
+        // The role ID is a hash of the account name, so all sessions of an account share one role.
         tx.set_role(Some(Role(base::hash::bytes(account.as_bytes()))));
         let visits = self.0.visits.get_or_default(tx, &account)?;
         visits.count += 1;
         Ok(Entered { visits: visits.count, account })
     }
 
-    /// Opens the account unless it is open. That it is there is what makes this happen once: no request id is needed.
+    /// Opens the account if it does not exist. The existence check makes this idempotent without a request
+    /// ID.
     #[handler]
     async fn open(&self, tx: &mut Tx, _request: Open) -> Result<Opened> {
         let name = who(tx);
@@ -50,7 +51,7 @@ impl Bank {
         if from == to {
             return Err(codes::refuse(SAME_ACCOUNT));
         }
-        self.0.accounts.want_mut(tx, &[from.clone(), to.clone()])?;
+        self.0.accounts.prefetch_mut(tx, &[from.clone(), to.clone()])?;
         self.0.account(tx, &from)?.pay(coins).map_err(codes::refuse)?;
         self.0.account(tx, &to)?.earn(coins);
         if let Some(link) = self.0.session(&to) {

@@ -1,25 +1,26 @@
-//! What bots know of each other's deals, so that each can check what it is told although others change what it has.
-//! Pure. What somebody is about to do is promised before it is sent, and sure once it is answered: what a bot sees contains
-//! everything that was sure before it asked, and nothing that is not promised by the time it is answered.
+//! The bots' shared record of trades, which lets each bot validate responses while other bots change its
+//! balance. No I/O. A trade is *promised* before its request is sent and *sure* once it is acknowledged. A
+//! response must include everything that was sure before the request, and nothing that was not promised by
+//! the time of the response.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-/// An offer: its seller, and the number that it has among his.
+/// An offer ID: the seller and the seller's offer number.
 pub type Id = (String, u64);
 
-/// All deals of a run.
+/// All trades of a run.
 #[derive(Debug, Default)]
 pub struct Ledger {
     earned: BTreeMap<String, Earned>,
-    /// By offer: who tries to take it, and whether somebody has.
+    /// For each offer: the purchases in flight, and whether one succeeded.
     sales: BTreeMap<Id, Sale>,
 }
 
-/// Coins that others have given to an account.
+/// Coins that an account has received from other accounts.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Earned {
     pub sure: u64,
-    /// At least what is sure.
+    /// Includes `sure`.
     pub promised: u64,
 }
 
@@ -29,11 +30,11 @@ struct Sale {
     done: bool,
 }
 
-/// What came of a deal.
+/// The outcome of a trade.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Came {
     Done,
-    /// It was refused: nothing has happened.
+    /// The request was rejected and had no effect.
     Nothing,
 }
 
@@ -42,7 +43,7 @@ impl Ledger {
         self.earned.get(account).copied().unwrap_or_default()
     }
 
-    /// Coins that are about to go to an account.
+    /// Records coins that are about to be sent to an account.
     pub fn promise(&mut self, to: &str, coins: u64) {
         self.earned.entry(to.to_owned()).or_default().promised += coins;
     }
@@ -55,12 +56,12 @@ impl Ledger {
         }
     }
 
-    /// An offer that somebody is about to take.
+    /// Records an attempt to buy an offer.
     pub fn try_sale(&mut self, id: &Id) {
         self.sales.entry(id.clone()).or_default().trying += 1;
     }
 
-    /// False: it was sold before.
+    /// Records the outcome of a purchase. Returns false if the offer was sold twice.
     pub fn settle_sale(&mut self, id: &Id, came: Came) -> bool {
         let sale = self.sales.entry(id.clone()).or_default();
         sale.trying -= 1;
@@ -69,7 +70,7 @@ impl Ledger {
         !again
     }
 
-    /// Whether an offer may be sold by now.
+    /// Returns whether an offer is sold or has a purchase in flight.
     pub fn may_be_sold(&self, id: &Id) -> bool {
         self.sales.get(id).is_some_and(|sale| sale.done || sale.trying > 0)
     }
@@ -79,20 +80,21 @@ impl Ledger {
     }
 }
 
-/// What a bot has by its own deals alone, as far as it can know: its coins lie between two bounds, since it can't tell
-/// which of the others' deals it has seen.
+/// A bot's expected holdings from its own trades. Coins are a range, because the bot cannot tell which trades
+/// of other bots a response includes.
 #[derive(Debug, Clone, Default)]
 pub struct Own {
-    /// Without what others gave; they may be less than nothing.
+    /// Excludes coins received from other bots, so it may be negative.
     least: i64,
     most: i64,
     pub items: BTreeMap<String, u64>,
-    /// Its open offers by their numbers: of what, and how many.
+    /// Open offers by number: kind and count.
     pub offers: BTreeMap<u64, (String, u64)>,
 }
 
 impl Own {
-    /// As the first answer says. `before`, `after`: what was earned by then.
+    /// Starts from the first response. `before` and `after` are the earnings before the request and after the
+    /// response.
     pub fn new(coins: u64, before: Earned, after: Earned) -> Self {
         Self {
             least: signed(coins) - signed(after.promised),
@@ -106,8 +108,8 @@ impl Own {
         self.most -= signed(coins);
     }
 
-    /// Whether this can be, and what is known by it. `before`: what was earned when it was asked, `after`: when it was
-    /// answered.
+    /// Narrows the range with an observed balance and returns whether that balance is possible. `before` and
+    /// `after` are the earnings before the request and after the response.
     pub fn see(&mut self, coins: u64, before: Earned, after: Earned) -> bool {
         let seen = Self::new(coins, before, after);
         self.least = self.least.max(seen.least);
@@ -128,8 +130,8 @@ impl Own {
         *self.items.entry(kind.to_owned()).or_default() += count;
     }
 
-    /// Whether these can be its open offers; those that are sold are forgotten. `sold`: the ones that were surely sold
-    /// before it asked.
+    /// Returns whether `open` is a possible list of open offers, and drops the sold ones. `sold` holds the
+    /// offers known to be sold before the request.
     pub fn see_offers(&mut self, me: &str, open: &[u64], sold: &BTreeSet<u64>, ledger: &Ledger) -> bool {
         let known = open.iter().all(|id| self.offers.contains_key(id) && !sold.contains(id));
         let gone = self.offers.keys().filter(|id| !open.contains(id)).copied().collect::<Vec<_>>();
@@ -150,7 +152,7 @@ mod tests {
     const NOTHING: Earned = Earned { sure: 0, promised: 0 };
 
     #[test]
-    fn what_is_on_its_way_may_be_there_or_not_and_nothing_else() {
+    fn in_flight_coins_may_or_may_not_be_visible() {
         let mut ledger = Ledger::default();
         let mut own = Own::new(100, NOTHING, NOTHING);
         let before = ledger.earned("ann");
@@ -161,14 +163,14 @@ mod tests {
         }
         ledger.settle("ann", 7, Came::Done);
         let sure = ledger.earned("ann");
-        assert!(!own.clone().see(100, sure, sure), "what is sure must be there");
+        assert!(!own.clone().see(100, sure, sure), "acknowledged coins must be visible");
         assert!(own.see(107, sure, sure));
         own.spend(50);
         assert!(!own.clone().see(58, sure, sure) && own.see(57, sure, sure));
     }
 
     #[test]
-    fn what_was_refused_is_promised_no_more() {
+    fn rejected_trade_is_no_longer_promised() {
         let mut ledger = Ledger::default();
         ledger.promise("ann", 7);
         ledger.settle("ann", 7, Came::Nothing);
@@ -189,15 +191,18 @@ mod tests {
     }
 
     #[test]
-    fn an_open_offer_is_gone_only_when_somebody_may_have_taken_it() {
+    fn offer_disappears_only_after_a_purchase_attempt() {
         let (mut ledger, mut own) = (Ledger::default(), Own::default());
         own.offers = [(1, ("rug".to_owned(), 1)), (2, ("rug".to_owned(), 1))].into();
         let none = BTreeSet::new();
         assert!(own.clone().see_offers("ann", &[1, 2], &none, &ledger));
-        assert!(!own.clone().see_offers("ann", &[2], &none, &ledger), "nobody took it");
-        assert!(!own.clone().see_offers("ann", &[1, 2, 3], &none, &ledger), "nobody made it");
+        assert!(!own.clone().see_offers("ann", &[2], &none, &ledger), "no bot bought it");
+        assert!(!own.clone().see_offers("ann", &[1, 2, 3], &none, &ledger), "no bot offered it");
         ledger.try_sale(&("ann".to_owned(), 1));
-        assert!(!own.clone().see_offers("bob", &[2], &none, &ledger), "another's was taken");
+        assert!(
+            !own.clone().see_offers("bob", &[2], &none, &ledger),
+            "the purchase was of another seller's offer"
+        );
         assert!(!own.clone().see_offers("ann", &[1, 2], &[1].into(), &ledger), "it was sold");
         assert!(own.see_offers("ann", &[2], &none, &ledger) && own.offers.len() == 1);
     }

@@ -1,42 +1,42 @@
-//! A game of records: accounts with coins, bags with items, and a market. Players of one trade are usually at different
-//! providers, which hold the same tables.
+//! An example of records and transactions: accounts with coins, bags with items, and a market. The two
+//! players of a trade are usually on different providers, which share the same tables.
 //!
-//! | file | is |
+//! | module | contents |
 //! |---|---|
-//! | [`messages`] | what clients and modules say to each other |
-//! | [`codes`] | the bazaar's own refusals |
-//! | [`records`] | what it keeps |
-//! | [`rules`] | what may be done with it: pure, tested without a network |
-//! | [`store`] | its tables |
+//! | [`messages`] | client protocol messages |
+//! | [`codes`] | error codes |
+//! | [`records`] | stored records |
+//! | [`rules`] | game rules: no I/O, tested without a network |
+//! | [`store`] | tables |
 //! | [`bank`] | module `Bank`: enter, open, balance, transfer |
 //! | [`market`] | module `Market`: offer, take, withdraw, list |
-//! | [`post`] | module `Post`: send, parcel; and the steps of a parcel |
-//! | [`audit`] | whether coins and items are all there |
-//! | [`ledger`] | what bots know of each other's deals |
-//! | [`regular`] | the bots that load it |
+//! | [`post`] | module `Post`: send, parcel, and the delivery saga |
+//! | [`audit`] | checks that coins and items are conserved |
+//! | [`ledger`] | the bots' shared record of trades |
+//! | [`mod@bots`] | load-test bots |
 
 pub mod audit;
 pub mod bank;
+pub mod bots;
 pub mod codes;
 pub mod ledger;
 pub mod market;
 pub mod messages;
 pub mod post;
 pub mod records;
-pub mod regular;
 pub mod rules;
 pub mod store;
 
 pub use bank::Bank;
+pub use bots::bots;
 pub use market::Market;
 pub use post::Post;
-pub use regular::bots;
 pub use store::Store;
 
-/// The provider that serves the bazaar, ready to run. Providers that share a storage need an arbiter that they share, too:
+/// Builds the bazaar's provider. Providers that share a storage must also share a global cache:
 /// `records.arbiter = "directory"`.
 pub fn provider() -> linkstead::Builder {
-    // The modules are made one after another on one thread, and have one store.
+    // The modules are constructed in order on one thread and share one store.
     let made = std::sync::Arc::new(std::sync::OnceLock::<Store>::new());
     let [banks, markets, posts] = [made.clone(), made.clone(), made];
     linkstead::provider("bazaar")
@@ -53,3 +53,7 @@ fn shared(made: &std::sync::OnceLock<Store>, setup: &linkstead::Setup) -> linkst
     let store = Store::open(setup)?;
     Ok(made.get_or_init(|| store).clone())
 }
+
+#[deprecated(note = "renamed to `bots`")]
+#[doc(hidden)]
+pub use self::bots as regular;

@@ -1,5 +1,5 @@
-//! Module `Market`: what is for sale. A trade is one transaction over the two accounts, the buyer's bag, the offer and its
-//! shelf, wherever these were used last.
+//! Module `Market`: items for sale. A trade is one transaction over the two accounts, the buyer's bag, the
+//! offer and its shelf, regardless of which providers last used these records.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use crate::store::{Store, who};
 
 pub struct Market(pub(crate) Store);
 
-/// An offer: its seller, and the number that it has among his.
+/// An offer ID: the seller and the seller's offer number.
 type Id = (String, u64);
 
 #[module(id = 12, choice = "hash_account", pushes(Sold))]
@@ -24,7 +24,7 @@ impl Market {
         rules::kind(&request.kind).map_err(codes::refuse)?;
         let count = rules::amount(request.count).map_err(codes::refuse)?;
         let price = rules::amount(request.price).map_err(codes::refuse)?;
-        self.want(tx, &id, &id.0, &request.kind)?;
+        self.prefetch(tx, &id, &id.0, &request.kind)?;
         self.0.bag(tx, &id.0)?.remove(&request.kind, count).map_err(codes::refuse)?;
         self.0.account(tx, &id.0)?.add_offer(id.1).map_err(codes::refuse)?;
         let offer = Offer { kind: request.kind, count, price };
@@ -75,9 +75,9 @@ impl Market {
 }
 
 impl Market {
-    /// Ends an offer: its items go into this account's bag.
+    /// Closes an offer and moves its items into the bag of `to`.
     fn end(&self, tx: &mut Tx, id: &Id, to: &str, kind: &str) -> Result<Arc<Offer>> {
-        self.want(tx, id, to, kind)?;
+        self.prefetch(tx, id, to, kind)?;
         let none = || codes::refuse(NO_SUCH_OFFER);
         let offer = self.0.offers.get(tx, id)?.filter(|offer| offer.kind == kind).ok_or_else(none)?;
         self.0.offers.remove(tx, id)?;
@@ -88,16 +88,16 @@ impl Market {
         Ok(offer)
     }
 
-    /// Says at once what is about to change, so that what is not at hand comes in one go and not one after another: the
-    /// offer, its seller, its shelf, and who else acts.
-    fn want(&self, tx: &mut Tx, id: &Id, actor: &str, kind: &str) -> Result<()> {
-        let wanted = [
-            self.0.accounts.want_mut(tx, &[id.0.clone(), actor.to_owned()]),
-            self.0.bags.want_mut(tx, &[actor.to_owned()]),
-            self.0.offers.want_mut(tx, std::slice::from_ref(id)),
-            self.0.shelves.want_mut(tx, &[kind.to_owned()]),
+    /// Prefetches the records that a trade changes, so that all cache misses are fetched in one batch: the
+    /// offer, its seller, its shelf, and the caller's account and bag.
+    fn prefetch(&self, tx: &mut Tx, id: &Id, actor: &str, kind: &str) -> Result<()> {
+        let prefetched = [
+            self.0.accounts.prefetch_mut(tx, &[id.0.clone(), actor.to_owned()]),
+            self.0.bags.prefetch_mut(tx, &[actor.to_owned()]),
+            self.0.offers.prefetch_mut(tx, std::slice::from_ref(id)),
+            self.0.shelves.prefetch_mut(tx, &[kind.to_owned()]),
         ];
-        Ok(wanted.into_iter().collect::<Result<(), _>>()?)
+        Ok(prefetched.into_iter().collect::<Result<(), _>>()?)
     }
 }
 

@@ -1,14 +1,14 @@
-//! Module `Post`: parcels that are paid on delivery, as a saga. Each step is a transaction of its own, which sends the next
-//! one to an outbox: a crash between two steps loses none and does none twice. What is on its way is in the parcel's
-//! record, so coins and items are all there at every moment.
+//! Module `Post`: cash-on-delivery parcels, implemented as a saga. Each step is a transaction that sends the
+//! next step to a transactional outbox, so a crash neither loses nor repeats a step. Goods in transit are
+//! stored in the parcel's record, so coins and items are conserved at all times.
 //!
-//! | step | when | does |
+//! | step | trigger | effect |
 //! |---|---|---|
-//! | `send` | asked by a player | the items go from his bag into the parcel |
-//! | charge | an entry of `parcels` | the receiver's coins go into the parcel; if he has too few, nothing, and it goes back |
-//! | deliver | an entry of `parcels-end` | the items go to the receiver, the coins to the sender |
-//! | return | an entry of `parcels-end` | the compensation: the items go back to the sender |
-//! | news | an entry of `parcels-news` | the sender is told, if he is at this provider; nothing depends on it |
+//! | `send` | a player's request | moves the items from the sender's bag into the parcel |
+//! | charge | an entry of `parcels` | moves the receiver's coins into the parcel, or starts the return if there are too few |
+//! | deliver | an entry of `parcels-end` | gives the items to the receiver and the coins to the sender |
+//! | return | an entry of `parcels-end` | compensation: gives the items back to the sender |
+//! | news | an entry of `parcels-news` | notifies a sender who is on this provider; best effort |
 
 use std::time::Duration;
 
@@ -20,8 +20,8 @@ use crate::records::{News, Parcel, Step};
 use crate::rules;
 use crate::store::{Store, who};
 
-/// How long its sender may ask about a parcel that has ended.
-const KEPT: Duration = Duration::from_secs(60);
+/// How long a finished parcel can still be queried.
+const RETENTION: Duration = Duration::from_secs(60);
 
 pub struct Post {
     store: Store,
@@ -40,11 +40,11 @@ impl Post {
             return Err(codes::refuse(SAME_ACCOUNT));
         }
         let id = (sender, number);
-        let wanted = [
-            self.store.bags.want_mut(tx, std::slice::from_ref(&id.0)),
-            self.store.parcels.want_mut(tx, std::slice::from_ref(&id)),
+        let prefetched = [
+            self.store.bags.prefetch_mut(tx, std::slice::from_ref(&id.0)),
+            self.store.parcels.prefetch_mut(tx, std::slice::from_ref(&id)),
         ];
-        wanted.into_iter().collect::<Result<(), _>>()?;
+        prefetched.into_iter().collect::<Result<(), _>>()?;
         self.store.bag(tx, &id.0)?.remove(&request.kind, count).map_err(codes::refuse)?;
         let step = Step { sender: id.0.clone(), number, back: false, to: request.to.clone() };
         self.parcels.send(tx, step)?;
@@ -61,13 +61,15 @@ impl Post {
 }
 
 impl Post {
-    /// The last step's outbox is made first: each step has that of the next one.
+    /// Creates the outboxes in reverse order, because each step needs the outbox of the next.
     ///
-    /// Errors: the storage can't be opened.
+    /// # Errors
+    ///
+    /// Fails if the storage cannot be opened.
     pub fn open(setup: &Setup, store: Store) -> Result<Self> {
-        let (told, links) = (store.clone(), setup.links());
+        let (news_store, links) = (store.clone(), setup.links());
         let news = setup.outbox_to("parcels-news", move |_id, news: News| {
-            tell(&told, &links, &news);
+            notify(&news_store, &links, &news);
             std::future::ready(Ok::<_, Error>(()))
         })?;
         let ended = store.clone();
@@ -79,37 +81,37 @@ impl Post {
     }
 }
 
-/// The receiver pays, or the way back begins. It is no error that he can't: an error is tried again.
+/// Charges the receiver, or starts the return. Too few coins is not an error, because errors are retried.
 fn charge(store: &Store, ends: &Outbox<Step>, tx: &mut tables::Tx, step: &Step) -> Result<()> {
     let id = (step.sender.clone(), step.number);
-    let wanted = [
-        store.parcels.want_mut(tx, std::slice::from_ref(&id)),
-        store.accounts.want_mut(tx, std::slice::from_ref(&step.to)),
+    let prefetched = [
+        store.parcels.prefetch_mut(tx, std::slice::from_ref(&id)),
+        store.accounts.prefetch_mut(tx, std::slice::from_ref(&step.to)),
     ];
-    wanted.into_iter().collect::<Result<(), _>>()?;
+    prefetched.into_iter().collect::<Result<(), _>>()?;
     let Some(parcel) = store.parcels.get(tx, &id)? else { return Ok(()) };
     if parcel.course() != Course::Packed {
         return Ok(());
     }
-    let able = store.accounts.get(tx, &step.to)?.is_some_and(|account| account.coins >= parcel.price);
-    if able {
+    let can_pay = store.accounts.get(tx, &step.to)?.is_some_and(|account| account.coins >= parcel.price);
+    if can_pay {
         store.account(tx, &step.to)?.pay(parcel.price).map_err(codes::refuse)?;
         advance(store, tx, &id, Course::Paid)?;
     }
-    ends.send(tx, Step { back: !able, ..step.clone() })?;
+    ends.send(tx, Step { back: !can_pay, ..step.clone() })?;
     Ok(())
 }
 
-/// It is delivered, or returned.
+/// Delivers or returns the parcel.
 fn end(store: &Store, news: &Outbox<News>, tx: &mut tables::Tx, step: &Step) -> Result<()> {
     let id = (step.sender.clone(), step.number);
     let (taker, course) = if step.back { (&id.0, Course::Returned) } else { (&step.to, Course::Delivered) };
-    let wanted = [
-        store.parcels.want_mut(tx, std::slice::from_ref(&id)),
-        store.bags.want_mut(tx, std::slice::from_ref(taker)),
-        if step.back { Ok(()) } else { store.accounts.want_mut(tx, std::slice::from_ref(&id.0)) },
+    let prefetched = [
+        store.parcels.prefetch_mut(tx, std::slice::from_ref(&id)),
+        store.bags.prefetch_mut(tx, std::slice::from_ref(taker)),
+        if step.back { Ok(()) } else { store.accounts.prefetch_mut(tx, std::slice::from_ref(&id.0)) },
     ];
-    wanted.into_iter().collect::<Result<(), _>>()?;
+    prefetched.into_iter().collect::<Result<(), _>>()?;
     let Some(parcel) = store.parcels.get(tx, &id)? else { return Ok(()) };
     if !advance(store, tx, &id, course)? {
         return Ok(());
@@ -118,7 +120,7 @@ fn end(store: &Store, news: &Outbox<News>, tx: &mut tables::Tx, step: &Step) -> 
     if !step.back {
         store.account(tx, &id.0)?.earn(parcel.price);
     }
-    store.parcels.remove_later(tx, &id, KEPT)?;
+    store.parcels.remove_later(tx, &id, RETENTION)?;
     if store.session(&id.0).is_some() {
         news.send(tx, news_of(id, step, &parcel))?;
     }
@@ -138,9 +140,9 @@ fn advance(store: &Store, tx: &mut tables::Tx, id: &(String, u64), to: Course) -
     Ok(store.parcels.get_mut(tx, id)?.is_some_and(|parcel| parcel.advance(to)))
 }
 
-/// Only now, when it is durable. Who has left meanwhile asks when he is back; what does not get through is counted as every
-/// push is.
-fn tell(store: &Store, links: &Links, news: &News) {
+/// Notifies the sender once the outcome is durable. A sender who has disconnected can query the parcel later.
+/// Undelivered pushes are counted in the usual metrics.
+fn notify(store: &Store, links: &Links, news: &News) {
     let Some(link) = store.session(&news.sender) else { return };
     if let Some(arrived) = &news.arrived {
         let _counted = links.push_to(&link, arrived);

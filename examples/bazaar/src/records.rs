@@ -1,16 +1,16 @@
-//! What the bazaar keeps. Field numbers, table ids and keys never change: they are what stands at the storage.
+//! The bazaar's records. Never change field numbers, table IDs or keys: they define the stored format.
 
 use std::collections::BTreeMap;
 
 use linkstead::{Record, Shape};
 
-/// An account's coins, by its name.
+/// An account's coins, keyed by account name.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(table = "account", id = 201, key = String, durability = "sync")]
 pub struct Account {
     #[prost(uint64, tag = "1")]
     pub coins: u64,
-    /// How often it was opened, which gives each session numbers of its own for its requests.
+    /// How many times the account was opened. Gives each session its own range of request numbers.
     #[prost(uint64, tag = "2")]
     pub sessions: u64,
     /// The numbers of its open offers, at most [`OFFERS_MAX`](crate::rules::OFFERS_MAX).
@@ -18,20 +18,21 @@ pub struct Account {
     pub offers: Vec<u64>,
 }
 
-/// What an account has, by its name. Apart from the coins: who pays it does not get into the way of who it sells to.
+/// An account's items, keyed by account name. Separate from the coins, so that a payment to the account does
+/// not conflict with a change to its items.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(table = "bag", id = 202, key = String, durability = "sync")]
 pub struct Bag {
-    /// Kinds of which there is none have no entry.
+    /// Kinds with a count of zero have no entry.
     #[prost(btree_map = "string, uint64", tag = "1")]
     pub items: BTreeMap<String, u64>,
 }
 
-/// An open offer, by its seller and its number. The items are here and in nobody's bag.
+/// An open offer, keyed by seller and number. The offered items are stored here, not in a bag.
 ///
-/// The number is that of the request which made it, which is known before anything is read. One from a counter would be known
-/// only while the counter is at hand, and everybody counts: by the time the offer's record had come, the next number would be
-/// another.
+/// The number is that of the request that created the offer, so the key is known before any read. A shared
+/// counter would be contended: its value is only valid while it is cached, and it would have changed by the
+/// time the offer's record was fetched.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(table = "offer", id = 203, key = (String, u64), durability = "sync")]
 pub struct Offer {
@@ -39,22 +40,22 @@ pub struct Offer {
     pub kind: String,
     #[prost(uint64, tag = "2")]
     pub count: u64,
-    /// For all of them.
+    /// Total price.
     #[prost(uint64, tag = "3")]
     pub price: u64,
 }
 
-/// The open offers of one kind, by the kind: what a list shows. Everybody who trades in a kind changes this one record, so
-/// it is small and bounded.
+/// The open offers of one kind, keyed by kind. Every trade in the kind writes this record, so it is small and
+/// bounded.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(table = "shelf", id = 204, key = String, durability = "sync")]
 pub struct Shelf {
-    /// At most [`SHELF_MAX`](crate::rules::SHELF_MAX), the oldest first.
+    /// At most [`SHELF_MAX`](crate::rules::SHELF_MAX), oldest first.
     #[prost(message, repeated, tag = "1")]
     pub places: Vec<Place>,
 }
 
-/// An offer on its shelf.
+/// A shelf's entry for one offer.
 #[derive(Clone, PartialEq, prost::Message, Shape)]
 pub struct Place {
     #[prost(string, tag = "1")]
@@ -67,7 +68,8 @@ pub struct Place {
     pub price: u64,
 }
 
-/// How often an account has come in, by its name. Nobody waits for the disk to come in: a crash may cost the last ones.
+/// An account's login count, keyed by account name. Logins do not wait for the disk, so a crash may lose the
+/// latest increments.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(table = "visits", id = 205, key = String, durability = "grouped")]
 pub struct Visits {
@@ -75,8 +77,9 @@ pub struct Visits {
     pub count: u64,
 }
 
-/// A parcel, by its sender and the number of the request that sent it, as an offer. What is on its way is here and nowhere
-/// else: the items until it ends, the price from when it is paid until it ends. One that has ended is removed a while later.
+/// A parcel, keyed by its sender and the number of the request that sent it. Goods in transit are stored only
+/// here: the items until the parcel finishes, and the price from payment until then. A finished parcel is
+/// removed after a delay.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(table = "parcel", id = 206, key = (String, u64), durability = "sync")]
 pub struct Parcel {
@@ -86,29 +89,29 @@ pub struct Parcel {
     pub kind: String,
     #[prost(uint64, tag = "3")]
     pub count: u64,
-    /// For all of them; the receiver pays when it comes.
+    /// Total price, which the receiver pays on delivery.
     #[prost(uint64, tag = "4")]
     pub price: u64,
     #[prost(enumeration = "crate::messages::Course", tag = "5")]
     pub course: i32,
 }
 
-/// What is to be done next about a parcel: an entry of an outbox, and so at the storage until it is done.
+/// The next step for a parcel. As an outbox entry, it is stored until it has been processed.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct Step {
     #[prost(string, tag = "1")]
     pub sender: String,
     #[prost(uint64, tag = "2")]
     pub number: u64,
-    /// The compensation: the items go back.
+    /// Compensation: return the items to the sender.
     #[prost(bool, tag = "3")]
     pub back: bool,
-    /// Whom it is for, so that the step asks for all its records at once.
+    /// The receiver, so that the step can prefetch all its records in one batch.
     #[prost(string, tag = "4")]
     pub to: String,
 }
 
-/// The end of a parcel, for its sender's eyes: an entry of an outbox. A field of its own for each push.
+/// An outbox entry that notifies the sender of a finished parcel. Each kind of push has its own field.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct News {
     #[prost(string, tag = "1")]

@@ -1,5 +1,5 @@
-//! The rules of the bazaar, one record at a time: coins and items are neither made nor lost, except when an account is
-//! opened. Pure; a handler that is refused half-way has changed nothing, since its transaction is not committed.
+//! The bazaar's rules for single records: coins and items are never created or lost, except when an account
+//! is opened. No I/O. A handler that fails halfway changes nothing, because its transaction is not committed.
 
 use crate::codes::{
     BAD_AMOUNT, NO_SUCH_KIND, NO_SUCH_OFFER, SHELF_FULL, TOO_FEW_COINS, TOO_FEW_ITEMS, TOO_MANY_OFFERS,
@@ -7,41 +7,42 @@ use crate::codes::{
 use crate::messages::Course;
 use crate::records::{Account, Bag, Offer, Parcel, Place, Shelf};
 
-/// What is traded. Each kind has a shelf of its own, and who trades in one kind does not get into the way of others.
+/// The kinds of item. Each has its own shelf, so trades in different kinds do not conflict.
 pub const KINDS: [&str; 12] =
     ["apple", "bell", "candle", "drum", "fig", "horn", "jar", "knife", "lamp", "pearl", "rug", "salt"];
-/// What an account begins with.
+/// Coins of a new account.
 pub const START_COINS: u64 = 100;
-/// And of each kind.
+/// Items of each kind in a new bag.
 pub const START_ITEMS: u64 = 10;
-/// Open offers of one account.
+/// Maximum open offers per account.
 pub const OFFERS_MAX: usize = 8;
-/// Open offers of one kind. An offer beyond it is refused: dropping the oldest would take it from its seller unasked.
+/// Maximum open offers per kind. Further offers are rejected, since dropping the oldest would cancel it
+/// without its seller's consent.
 pub const SHELF_MAX: usize = 64;
-/// More than all coins and all items: sums of two stay below the end of the numbers.
+/// Maximum amount or price: above the total supply, and small enough that sums do not overflow.
 pub const AMOUNT_MAX: u64 = 1 << 40;
-/// Requests of one session: numbers of the next one begin behind them.
+/// Each session gets its own range of 2^32 request numbers.
 const SESSION_REQUESTS_BITS: u32 = 32;
 
 type Allowed<T = ()> = Result<T, i32>;
 
-/// Something that is traded here.
+/// Checks that `name` is a traded kind.
 pub fn kind(name: &str) -> Allowed {
     if KINDS.contains(&name) { Ok(()) } else { Err(NO_SUCH_KIND) }
 }
 
-/// Something, and not more than anybody can have.
+/// Checks that `count` is between 1 and [`AMOUNT_MAX`].
 pub fn amount(count: u64) -> Allowed<u64> {
     if (1..=AMOUNT_MAX).contains(&count) { Ok(count) } else { Err(BAD_AMOUNT) }
 }
 
 impl Account {
-    /// As it begins.
+    /// Returns a new account.
     pub fn fresh() -> Self {
         Self { coins: START_COINS, ..Self::default() }
     }
 
-    /// A session begins: the number of its first request, larger than all before.
+    /// Starts a session and returns its first request number, which is larger than all earlier ones.
     pub fn begin(&mut self) -> u64 {
         self.sessions += 1;
         self.sessions << SESSION_REQUESTS_BITS
@@ -70,7 +71,7 @@ impl Account {
 }
 
 impl Bag {
-    /// As it begins.
+    /// Returns the bag of a new account.
     pub fn fresh() -> Self {
         Self { items: KINDS.map(|kind| (kind.to_owned(), START_ITEMS)).into() }
     }
@@ -90,7 +91,7 @@ impl Bag {
 }
 
 impl Shelf {
-    /// Puts an offer there.
+    /// Adds an offer to the shelf.
     pub fn add(&mut self, seller: &str, number: u64, offer: &Offer) -> Allowed {
         if self.places.len() >= SHELF_MAX {
             return Err(SHELF_FULL);
@@ -109,23 +110,23 @@ impl Shelf {
 }
 
 impl Parcel {
-    /// As it begins.
+    /// Returns a new, unpaid parcel.
     pub fn packed(to: String, kind: String, count: u64, price: u64) -> Self {
         Self { to, kind, count, price, course: Course::Packed.into() }
     }
 
-    /// Items of its kind that are in it.
+    /// Returns the number of items in the parcel.
     pub fn items(&self) -> u64 {
         if matches!(self.course(), Course::Packed | Course::Paid) { self.count } else { 0 }
     }
 
-    /// Coins that are in it.
+    /// Returns the number of coins in the parcel.
     pub fn coins(&self) -> u64 {
         if self.course() == Course::Paid { self.price } else { 0 }
     }
 
-    /// It stands so, and the next step is its turn: it is paid when it was packed, delivered when it was paid, and returned
-    /// only before it was paid. False: another step came before, and nothing is to be done.
+    /// Moves to state `to` if the transition is valid: packed to paid or returned, or paid to delivered.
+    /// Otherwise returns false and changes nothing: another step came first.
     pub fn advance(&mut self, to: Course) -> bool {
         let from = match to {
             Course::Paid | Course::Returned => Course::Packed,
@@ -149,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_pays_what_he_has_not() {
+    fn account_cannot_be_overdrawn() {
         let mut account = Account::fresh();
         assert_eq!(account.pay(START_COINS + 1), Err(TOO_FEW_COINS));
         assert_eq!(account.coins, START_COINS);
@@ -160,25 +161,25 @@ mod tests {
     }
 
     #[test]
-    fn nobody_gives_items_that_he_has_not() {
+    fn bag_cannot_be_overdrawn() {
         let mut bag = Bag::fresh();
         assert_eq!(bag.remove("apple", START_ITEMS + 1), Err(TOO_FEW_ITEMS));
         assert_eq!(bag, Bag::fresh());
         bag.remove("apple", START_ITEMS).unwrap();
-        assert!(!bag.items.contains_key("apple"), "an entry of nothing");
+        assert!(!bag.items.contains_key("apple"), "a zero count left an entry");
         assert_eq!(bag.remove("apple", 1), Err(TOO_FEW_ITEMS));
         bag.add("apple", 2);
         assert_eq!((bag.items["apple"], bag.items["rug"]), (2, START_ITEMS));
     }
 
     #[test]
-    fn a_full_shelf_refuses_and_keeps_what_is_there() {
+    fn full_shelf_rejects_an_offer_and_is_unchanged() {
         let mut shelf = Shelf::default();
         (0..SHELF_MAX as u64).for_each(|number| shelf.add("ann", number, &offer("rug")).unwrap());
         let before = shelf.clone();
         assert_eq!(shelf.add("ann", 100, &offer("rug")), Err(SHELF_FULL));
         assert_eq!(shelf, before);
-        assert_eq!(shelf.remove("bob", 7), Err(NO_SUCH_OFFER), "another's of the same number");
+        assert_eq!(shelf.remove("bob", 7), Err(NO_SUCH_OFFER), "another seller's offer with the same number");
         shelf.remove("ann", 7).unwrap();
         assert_eq!(shelf.remove("ann", 7), Err(NO_SUCH_OFFER));
         shelf.add("ann", 100, &offer("rug")).unwrap();
@@ -186,13 +187,13 @@ mod tests {
     }
 
     #[test]
-    fn only_what_is_known_is_traded() {
+    fn unknown_kind_is_rejected() {
         assert!(KINDS.iter().all(|name| kind(name).is_ok()));
         assert_eq!(kind("moon"), Err(NO_SUCH_KIND));
     }
 
     #[test]
-    fn an_account_has_few_open_offers() {
+    fn open_offers_per_account_are_limited() {
         let mut account = Account::fresh();
         (0..OFFERS_MAX as u64).for_each(|id| account.add_offer(id).unwrap());
         assert_eq!(account.add_offer(100), Err(TOO_MANY_OFFERS));
@@ -202,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn amounts_are_something_and_bounded() {
+    fn amounts_are_positive_and_bounded() {
         assert_eq!((amount(0), amount(1)), (Err(BAD_AMOUNT), Ok(1)));
         assert_eq!((amount(AMOUNT_MAX), amount(AMOUNT_MAX + 1)), (Ok(AMOUNT_MAX), Err(BAD_AMOUNT)));
     }
@@ -215,11 +216,11 @@ mod tests {
     }
 
     #[test]
-    fn a_parcel_goes_one_way_or_the_other_and_each_step_once() {
+    fn parcel_allows_only_valid_transitions() {
         use Course::{Delivered, Packed, Paid, Returned, Unknown};
         let packed = Parcel::packed("bob".into(), "rug".into(), 2, 5);
         assert_eq!((packed.course(), packed.items(), packed.coins()), (Packed, 2, 0));
-        // From each state: the steps that are its own, and what is in it afterwards.
+        // The valid transitions, with the items and coins in the parcel afterwards.
         let own = [(Packed, Paid, 2, 5), (Packed, Returned, 0, 0), (Paid, Delivered, 0, 0)];
         for from in [Unknown, Packed, Paid, Delivered, Returned] {
             for to in [Unknown, Packed, Paid, Delivered, Returned] {

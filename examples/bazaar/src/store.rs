@@ -1,4 +1,4 @@
-//! The tables of the bazaar, and what its modules do with them.
+//! The bazaar's tables, and helpers that its modules share.
 
 use linkstead::{LinkRef, OnlineHandle, Result, Setup, Table, Tx};
 
@@ -6,7 +6,7 @@ use crate::codes::{self, NO_ACCOUNT};
 use crate::messages::Balance;
 use crate::records::{Account, Bag, Offer, Parcel, Shelf, Visits};
 
-/// All tables, and who is here. Each provider opens them once; its modules have a clone.
+/// All tables and the online sessions. Each provider opens them once, and each module has a clone.
 #[derive(Clone)]
 pub struct Store {
     pub accounts: Table<String, Account>,
@@ -19,7 +19,11 @@ pub struct Store {
 }
 
 impl Store {
-    /// Errors: the storage can't be opened.
+    /// Opens the tables.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the storage cannot be opened.
     pub fn open(setup: &Setup) -> Result<Self> {
         Ok(Self {
             accounts: setup.table()?,
@@ -32,17 +36,17 @@ impl Store {
         })
     }
 
-    /// An account that has been opened, to be changed.
+    /// Returns an existing account for writing.
     pub fn account<'t>(&self, tx: &'t mut tables::Tx, name: &String) -> Result<&'t mut Account> {
         self.accounts.get_mut(tx, name)?.ok_or_else(|| codes::refuse(NO_ACCOUNT))
     }
 
-    /// Its bag, to be changed.
+    /// Returns an account's bag for writing.
     pub fn bag<'t>(&self, tx: &'t mut tables::Tx, name: &String) -> Result<&'t mut Bag> {
         self.bags.get_mut(tx, name)?.ok_or_else(|| codes::refuse(NO_ACCOUNT))
     }
 
-    /// What an account has, as this transaction leaves it.
+    /// Returns an account's balance, including this transaction's changes.
     pub fn balance(&self, tx: &mut Tx, name: &String) -> Result<Balance> {
         let none = || codes::refuse(NO_ACCOUNT);
         let account = self.accounts.get(tx, name)?.ok_or_else(none)?;
@@ -50,15 +54,15 @@ impl Store {
         Ok(Balance { coins: account.coins, items: bag.items.clone(), offers: account.offers.clone() })
     }
 
-    /// Where an account's session is, if it is at this provider. Players of other providers are told nothing: they see it
-    /// when they look.
+    /// Returns an account's session if it is on this provider. Players on other providers get no push; they
+    /// see the change in their next balance.
     pub fn session(&self, name: &str) -> Option<LinkRef> {
         let account = linkstead::Account::new(name).ok()?;
         self.online.account(&account)
     }
 }
 
-/// Who asks.
+/// Returns the caller's account name.
 pub fn who(tx: &Tx) -> String {
     tx.account().as_str().to_owned()
 }

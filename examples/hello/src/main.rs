@@ -1,4 +1,5 @@
-//! The smallest game: one request, one answer. It needs a directory and a gateway; `linkstead up` starts both.
+//! The smallest game: one request and one response. It needs a service manager and a gateway; `linkstead up`
+//! starts both.
 //!
 //! ```text
 //! cargo run -p hello -- --set provider.server_id=2
@@ -23,7 +24,7 @@ pub struct Hello;
 
 #[module(id = 7, choice = "hash_account")]
 impl Hello {
-    /// A client asks with `Hello::GREET` and gets a greeting, or code 1.
+    /// A client sends `Hello::GREET` and receives a greeting, or error code 1.
     #[handler]
     async fn greet(&self, cx: &Cx, request: Greet) -> Result<Greeting> {
         if request.name.is_empty() {

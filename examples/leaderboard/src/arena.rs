@@ -1,12 +1,12 @@
-//! Module `Arena`: the best points of each account, and who has the most.
+//! Module `Arena`: each account's best score, and the ranking.
 
-use linkstead::{Cx, Leaderboard, LeaderboardConfig, Place, Result, Scored, Setup, Standing, Tx, module};
+use linkstead::{Cx, Leaderboard, LeaderboardConfig, Rank, Result, Scored, Setup, Standing, Tx, module};
 
 use crate::messages::{AskMine, AskTop, Listing, Mine, Row, Submit, Submitted};
 
-/// Into how many groups the accounts are divided; `linkstead regroup` changes it at the storage.
+/// Number of leaderboard partitions. `linkstead regroup` changes it for stored data.
 pub const GROUPS: u32 = 128;
-/// Rows that a list shows at most.
+/// Maximum rows in a listing.
 pub const SIZE: u32 = 100;
 
 pub struct Arena {
@@ -15,7 +15,11 @@ pub struct Arena {
 }
 
 impl Arena {
-    /// Errors: the storage can't be opened.
+    /// Opens the leaderboard.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the storage cannot be opened.
     pub fn open(setup: &Setup) -> Result<Self> {
         let config =
             LeaderboardConfig { groups: GROUPS, size: SIZE, scores: true, ..LeaderboardConfig::default() };
@@ -25,7 +29,7 @@ impl Arena {
 
 #[module(id = 21, choice = "hash_account")]
 impl Arena {
-    /// Counts if it is better than before.
+    /// Records the score if it beats the account's best.
     #[handler]
     async fn submit(&self, cx: &Cx, request: Submit) -> Result<Submitted> {
         let me = cx.account().as_str().to_owned();
@@ -34,7 +38,8 @@ impl Arena {
         Ok(Submitted { best, better })
     }
 
-    /// Runs where the group of this account is kept, so that its record stays there.
+    /// Runs on the provider that owns the account's partition, so that the partition's record stays cached
+    /// there.
     #[redirect_hash(groups = 128, idempotent)]
     async fn put(&self, tx: &mut Tx, _group: u32, account: String, points: i64) -> Result<(i64, bool)> {
         let before = match self.board.score(tx, &account)? {
@@ -60,8 +65,8 @@ impl Arena {
     #[handler(level = "sheddable")]
     async fn mine(&self, cx: &Cx, _request: AskMine) -> Result<Mine> {
         Ok(match self.board.rank_of(&cx.account().as_str().to_owned()).await? {
-            Place::At(rank, score) => Mine { rank, points: score.points },
-            Place::Beyond | Place::Nowhere => Mine::default(),
+            Rank::At(rank, score) => Mine { rank, points: score.points },
+            Rank::Beyond | Rank::Nowhere => Mine::default(),
         })
     }
 }

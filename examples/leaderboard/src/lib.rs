@@ -1,20 +1,24 @@
-//! A game of one list: everybody's best points, kept in groups so that nobody waits for those of another group.
+//! An example of a leaderboard. It is partitioned, so updates in different partitions do not contend.
 //!
-//! | file | is |
+//! | module | contents |
 //! |---|---|
-//! | [`messages`] | what clients and the arena say to each other |
+//! | [`messages`] | client protocol messages |
 //! | [`arena`] | module `Arena`: submit, top, mine |
-//! | [`regular`] | the bots that load it, and know at the end what the list must be |
+//! | [`mod@bots`] | load-test bots, which verify the final ranking |
 
 pub mod arena;
+pub mod bots;
 pub mod messages;
-pub mod regular;
 
 pub use arena::Arena;
-pub use regular::bots;
+pub use bots::bots;
 
-/// The provider that serves the arena, ready to run. Providers that share a storage need an arbiter that they share, too:
+/// Builds the arena's provider. Providers that share a storage must also share a global cache:
 /// `records.arbiter = "directory"`.
 pub fn provider() -> linkstead::Builder {
     linkstead::provider("leaderboard").descriptors(messages::DESCRIPTORS).module(Arena::open)
 }
+
+#[deprecated(note = "renamed to `bots`")]
+#[doc(hidden)]
+pub use self::bots as regular;

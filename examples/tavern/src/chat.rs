@@ -1,5 +1,6 @@
-//! The tavern in a terminal: a line is something said, a line with `/` is something done, and whatever comes is
-//! printed as it comes. Knows nothing of the terminal itself: lines come in by a channel and go out by a function.
+//! A terminal client. A line is a chat message, or a command if it starts with `/`. Pushes are printed as
+//! they arrive. Input comes from a channel and output goes to a callback, so this module does no terminal
+//! I/O.
 
 use client::{Client, Error, Event, Events, Options, Push, Reconnect};
 use tokio::sync::mpsc;
@@ -12,7 +13,7 @@ use crate::{Guests, Rooms, Tavern, codes};
 const HELP: &str =
     "say something, or: /room NAME, /who, /whisper NAME TEXT, /announce TEXT, /kick NAME, /quit";
 
-/// What a line asks for.
+/// A parsed input line.
 #[derive(Debug, PartialEq, Eq)]
 enum Command<'a> {
     Nothing,
@@ -47,7 +48,7 @@ fn parse(line: &str) -> Command<'_> {
     }
 }
 
-/// One guest at a terminal.
+/// One guest's chat session.
 #[derive(Debug)]
 struct Chat<F> {
     client: Client,
@@ -56,8 +57,11 @@ struct Chat<F> {
     print: F,
 }
 
-/// Plays `name` until the lines end, `/quit`, or the connection ends for good, which is an error. Of the lines that
-/// wait, `lines` says how many.
+/// Chats as `name` until the input ends or is `/quit`. The capacity of `lines` bounds the queued input.
+///
+/// # Errors
+///
+/// Fails if the first login fails or the connection closes permanently.
 pub async fn run(
     addr: &str,
     name: &str,
@@ -68,37 +72,37 @@ pub async fn run(
     let options = Options { reconnect: Some(Reconnect::default()), ..Options::new(addr, name) };
     let client = Client::connect(options).await?;
     let mut chat = Chat { events: client.events(), client, room: room.to_owned(), print };
-    chat.come_in().await?;
+    chat.log_in().await?;
     let end = chat.play(lines).await;
     if end.is_ok() {
-        // The room is told at once, not when the gateway notices.
+        // Leave explicitly, so that the room is notified before the gateway detects the disconnect.
         let _ = chat.client.request(Rooms::LEAVE, Leave { room: chat.room.clone() }).await;
         chat.client.close().await;
-        chat.show_what_is_left();
+        chat.drain_pushes();
     }
     end
 }
 
 impl<F: FnMut(&str)> Chat<F> {
-    async fn come_in(&mut self) -> Result<(), Error> {
+    async fn log_in(&mut self) -> Result<(), Error> {
         let welcome = self.client.request(Tavern::LOGIN, Login {}).await?;
         let at = self.client.addr().unwrap_or_default();
-        self.say(&format!(
+        self.print_line(&format!(
             "-- {} came in by {at}; guests at this provider: {}",
             welcome.account, welcome.guests
         ));
         self.enter().await
     }
 
-    async fn come_in_again(&mut self) {
-        if let Err(error) = self.come_in().await {
-            self.say(&format!("-- {}", in_words(&error)));
+    async fn log_in_again(&mut self) {
+        if let Err(error) = self.log_in().await {
+            self.print_line(&format!("-- {}", describe(&error)));
         }
     }
 
     async fn enter(&mut self) -> Result<(), Error> {
         let entered = self.client.request(Rooms::ENTER, Enter { room: self.room.clone() }).await?;
-        self.say(&format!("-- in {}: {}", self.room, entered.members.join(", ")));
+        self.print_line(&format!("-- in {}: {}", self.room, entered.members.join(", ")));
         Ok(())
     }
 
@@ -116,15 +120,15 @@ impl<F: FnMut(&str)> Chat<F> {
                     if command == Command::Quit {
                         return Ok(());
                     }
-                    if let Err(error) = self.obey(command).await {
-                        self.say(&format!("-- {}", in_words(&error)));
+                    if let Err(error) = self.execute(command).await {
+                        self.print_line(&format!("-- {}", describe(&error)));
                     }
                 }
             }
         }
     }
 
-    async fn obey(&mut self, command: Command<'_>) -> Result<(), Error> {
+    async fn execute(&mut self, command: Command<'_>) -> Result<(), Error> {
         let (client, room) = (self.client.clone(), self.room.clone());
         match command {
             Command::Nothing | Command::Quit => {}
@@ -133,7 +137,7 @@ impl<F: FnMut(&str)> Chat<F> {
             }
             Command::Who => {
                 let who = client.request(Rooms::WHO, Who { room }).await?;
-                self.say(&format!("-- in {}: {}", self.room, who.members.join(", ")));
+                self.print_line(&format!("-- in {}: {}", self.room, who.members.join(", ")));
             }
             Command::Room(next) => {
                 client.request(Rooms::LEAVE, Leave { room }).await?;
@@ -142,16 +146,16 @@ impl<F: FnMut(&str)> Chat<F> {
             }
             Command::Whisper { to, text } => {
                 client.request(Guests::WHISPER, Whisper { to: to.to_owned(), text: text.to_owned() }).await?;
-                self.say(&format!("-- only {to} hears it"));
+                self.print_line(&format!("-- only {to} hears it"));
             }
             Command::Announce(text) => {
                 client.request(Tavern::ANNOUNCE, Announce { text: text.to_owned() }).await?
             }
             Command::Kick(account) => {
                 client.request(Guests::KICK, Kick { account: account.to_owned() }).await?;
-                self.say(&format!("-- {account} is out"));
+                self.print_line(&format!("-- {account} is out"));
             }
-            Command::Help => self.say(HELP),
+            Command::Help => self.print_line(HELP),
         }
         Ok(())
     }
@@ -159,18 +163,18 @@ impl<F: FnMut(&str)> Chat<F> {
     async fn show(&mut self, event: Event) -> Result<(), Error> {
         match event {
             Event::Push(push) => {
-                if let Some(line) = told(&push) {
-                    self.say(&line);
+                if let Some(line) = format_push(&push) {
+                    self.print_line(&line);
                 }
             }
-            Event::Lost(cause) => self.say(&format!("-- connection lost ({cause}), dialling again")),
-            // To the providers this is a new session.
-            Event::Reconnected { .. } => self.come_in_again().await,
+            Event::Lost(cause) => self.print_line(&format!("-- connection lost ({cause}), dialling again")),
+            // The providers see a new session, so log in again.
+            Event::Reconnected { .. } => self.log_in_again().await,
             Event::Report(report) => {
-                self.say(&format!("-- {}", report.text));
-                // The connection lives, but who served it is gone.
+                self.print_line(&format!("-- {}", report.text));
+                // The connection is still open, but its provider has failed.
                 if report.code() == Some(&client::code::PROVIDER_BROKEN) {
-                    self.come_in_again().await;
+                    self.log_in_again().await;
                 }
             }
             Event::Closed(cause) => return Err(Error::Closed(cause)),
@@ -179,23 +183,23 @@ impl<F: FnMut(&str)> Chat<F> {
         Ok(())
     }
 
-    fn show_what_is_left(&mut self) {
+    fn drain_pushes(&mut self) {
         while let Some(event) = self.events.ready() {
             if let Event::Push(push) = event
-                && let Some(line) = told(&push)
+                && let Some(line) = format_push(&push)
             {
-                self.say(&line);
+                self.print_line(&line);
             }
         }
     }
 
-    fn say(&mut self, line: &str) {
+    fn print_line(&mut self, line: &str) {
         (self.print)(line);
     }
 }
 
-/// What a push tells; `None` for what this terminal doesn't know.
-fn told(push: &Push) -> Option<String> {
+/// Formats a push, or returns `None` for an unknown one.
+fn format_push(push: &Push) -> Option<String> {
     if let Some(Ok(Said { room, from, text })) = push.decode() {
         return Some(format!("[{room}] {from}: {text}"));
     }
@@ -214,7 +218,7 @@ fn told(push: &Push) -> Option<String> {
     None
 }
 
-fn in_words(error: &Error) -> String {
+fn describe(error: &Error) -> String {
     match error.game_code() {
         Some((_, code)) => codes::text(code).to_owned(),
         None => error.to_string(),
@@ -226,7 +230,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_is_said_and_a_slash_is_done() {
+    fn lines_parse_as_messages_or_commands() {
         assert_eq!(parse(" hello there "), Command::Say("hello there"));
         assert_eq!(parse("  "), Command::Nothing);
         assert_eq!(parse("/whisper bob  come here"), Command::Whisper { to: "bob", text: "come here" });

@@ -1,5 +1,5 @@
-//! Module `Guests`: what one guest does to another. Each request is routed by the other's account, and that hashes as
-//! `hash_account` does: it arrives at the provider where that guest's own requests go, so the guest is found there.
+//! Module `Guests`: requests that target another guest. Each is routed by the target's account, with the same
+//! hash as `hash_account`, so it reaches the provider that has the target's session.
 
 use linkstead::{Account, Cx, LinkRef, Result, module};
 
@@ -11,7 +11,7 @@ pub struct Guests;
 
 #[module(id = 3, dynamic, choice = "hash_account", pushes(Whispered))]
 impl Guests {
-    /// Only the one it is for hears it.
+    /// Sends a private message.
     #[handler(route_by = 1)]
     async fn whisper(&self, cx: &Cx, request: Whisper) -> Result<()> {
         codes::check_text(&request.text).map_err(codes::refuse)?;
@@ -19,7 +19,7 @@ impl Guests {
         cx.push_to(&to, &Whispered { from: cx.account().to_string(), text: request.text })
     }
 
-    /// Ends a guest's session; an answer means that it has ended.
+    /// Ends a guest's session. The response is sent after the session has ended.
     #[handler(route_by = 1)]
     async fn kick(&self, cx: &Cx, request: Kick) -> Result<()> {
         if cx.account().as_str() != KEEPER {

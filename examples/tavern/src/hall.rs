@@ -1,51 +1,50 @@
-//! The rooms of one provider and who is in them. Knows nothing of networks: a link is whatever names a session.
+//! The rooms of one provider and their members. No I/O: a link is any value that identifies a session.
 //!
-//! A member is an account at a link. Entering again from another link moves the member there, and the end of the old
-//! link then changes nothing.
+//! A member is an account with a link. Entering again from another link moves the member to that link, and
+//! closing the old link then has no effect.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::codes;
 
-/// Members one room may have.
+/// Maximum members per room.
 pub const MEMBERS_MAX: usize = 200;
-/// Rooms one provider may have at a time. An empty room is gone.
+/// Maximum rooms per provider. Empty rooms are removed.
 pub const ROOMS_MAX: usize = 1_000;
-/// Rooms of one provider that one link may be in.
+/// Maximum rooms per link on one provider.
 pub const ROOMS_PER_LINK_MAX: usize = 16;
-/// Bytes of a room's name.
+/// Maximum length of a room name in bytes.
 pub const NAME_BYTES_MAX: usize = 32;
 
 /// All rooms of one provider.
 #[derive(Debug)]
 pub struct Hall<L> {
     rooms: BTreeMap<String, Room<L>>,
-    /// Where each link is a member, so that its end costs no search.
+    /// The rooms of each link, so that a disconnect needs no scan.
     links: BTreeMap<L, BTreeSet<String>>,
 }
 
-/// One room.
 #[derive(Debug)]
 struct Room<L> {
-    /// By account.
+    /// Keyed by account.
     members: BTreeMap<String, L>,
 }
 
-/// What entering a room did.
+/// The result of entering a room.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Entry<L> {
-    /// Everybody in it now, by name.
+    /// All current members, sorted by name.
     pub members: Vec<String>,
-    /// Who was there before and is to be told; empty when the account was a member already.
+    /// The earlier members, to be notified. Empty if the account was already a member.
     pub told: Vec<L>,
 }
 
-/// A member that is in a room no longer.
+/// The result of leaving a room.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Departure<L> {
     pub room: String,
     pub account: String,
-    /// Who stays and is to be told.
+    /// The remaining members, to be notified.
     pub told: Vec<L>,
 }
 
@@ -56,7 +55,7 @@ impl<L> Default for Hall<L> {
 }
 
 impl<L: Ord + Clone> Hall<L> {
-    /// Refuses with BAD_ROOM_NAME, ROOM_FULL, NO_MORE_ROOMS or TOO_MANY_ROOMS, and has changed nothing then.
+    /// Adds a member. Fails without changes with BAD_ROOM_NAME, ROOM_FULL, NO_MORE_ROOMS or TOO_MANY_ROOMS.
     pub fn enter(&mut self, room: &str, account: &str, link: &L) -> Result<Entry<L>, i32> {
         if !(1..=NAME_BYTES_MAX).contains(&room.len()) || room.chars().any(char::is_control) {
             return Err(codes::BAD_ROOM_NAME);
@@ -83,7 +82,7 @@ impl<L: Ord + Clone> Hall<L> {
         Ok(Entry { members: entered.members.keys().cloned().collect(), told })
     }
 
-    /// Refuses with NOT_IN_ROOM.
+    /// Removes a member. Fails with NOT_IN_ROOM.
     pub fn leave(&mut self, room: &str, account: &str, link: &L) -> Result<Departure<L>, i32> {
         if !self.is_member(room, account, link) {
             return Err(codes::NOT_IN_ROOM);
@@ -92,7 +91,7 @@ impl<L: Ord + Clone> Hall<L> {
         Ok(self.remove(room, account))
     }
 
-    /// Whom a member's words reach, the speaker included. Refuses with NOT_IN_ROOM.
+    /// Returns the recipients of a member's message, including the sender. Fails with NOT_IN_ROOM.
     pub fn audience(&self, room: &str, account: &str, link: &L) -> Result<Vec<L>, i32> {
         if !self.is_member(room, account, link) {
             return Err(codes::NOT_IN_ROOM);
@@ -100,12 +99,12 @@ impl<L: Ord + Clone> Hall<L> {
         Ok(self.links_in(room))
     }
 
-    /// Everybody in the room, by name; nobody when there is no such room.
+    /// Returns the members sorted by name, or an empty list if the room does not exist.
     pub fn who(&self, room: &str) -> Vec<String> {
         self.rooms.get(room).map(|room| room.members.keys().cloned().collect()).unwrap_or_default()
     }
 
-    /// The link has ended: it leaves every room that it is still the link of.
+    /// Removes a closed link from all its rooms.
     pub fn broken(&mut self, account: &str, link: &L) -> Vec<Departure<L>> {
         let rooms = self.links.remove(link).unwrap_or_default();
         rooms.iter().map(|room| self.remove(room, account)).collect()
@@ -133,7 +132,7 @@ impl<L: Ord + Clone> Hall<L> {
         Departure { room: room.to_owned(), account: account.to_owned(), told: self.links_in(room) }
     }
 
-    /// The link is no member of this room any more.
+    /// Removes `room` from the link's index entry.
     fn forget(&mut self, link: &L, room: &str) {
         if let Some(rooms) = self.links.get_mut(link) {
             rooms.remove(room);
@@ -143,7 +142,7 @@ impl<L: Ord + Clone> Hall<L> {
         }
     }
 
-    /// Both tables say the same.
+    /// Asserts that both indexes agree and that the limits hold.
     #[cfg(test)]
     fn check(&self) {
         let by_room =
@@ -165,7 +164,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_enters_is_seen_and_heard_and_missed() {
+    fn members_enter_talk_and_leave() {
         let mut hall = Hall::default();
         assert_eq!(
             hall.enter("attic", "alice", &1),
@@ -183,16 +182,16 @@ mod tests {
     }
 
     #[test]
-    fn the_late_end_of_an_old_link_leaves_the_new_one() {
+    fn closing_an_old_link_keeps_the_new_one() {
         let mut hall = Hall::default();
         hall.enter("attic", "alice", &1).unwrap();
         hall.enter("cellar", "alice", &1).unwrap();
         let again = hall.enter("attic", "alice", &2).unwrap();
-        assert!(again.told.is_empty(), "nobody is told twice that alice is here");
+        assert!(again.told.is_empty(), "re-entering must not notify the members");
         assert_eq!(
             hall.audience("attic", "alice", &1),
             Err(codes::NOT_IN_ROOM),
-            "the old link speaks no more"
+            "the old link can no longer send"
         );
         let departures = hall.broken("alice", &1);
         assert_eq!(departures.iter().map(|left| left.room.as_str()).collect::<Vec<_>>(), ["cellar"]);
@@ -201,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn every_bound_refuses_with_its_code() {
+    fn each_limit_fails_with_its_code() {
         let mut hall = Hall::default();
         for name in ["", "a\nb", &"x".repeat(33)] {
             assert_eq!(hall.enter(name, "alice", &0), Err(codes::BAD_ROOM_NAME), "{name:?}");
@@ -223,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn both_tables_agree_whatever_happens() {
+    fn indexes_agree_after_random_operations() {
         for seed in 0..50u64 {
             let mut hall = Hall::default();
             let mut x = seed;
@@ -231,7 +230,7 @@ mod tests {
                 x = base::hash::mix(x.wrapping_add(step));
                 let (room, guest, link) =
                     (format!("room-{}", x % 5), format!("guest-{}", x / 5 % 4), x / 20 % 6);
-                // A link belongs to one account for ever.
+                // A link always belongs to the same account.
                 let link = (guest.clone(), link);
                 match x / 120 % 4 {
                     0 | 1 => drop(hall.enter(&room, &guest, &link)),

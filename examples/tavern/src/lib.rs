@@ -1,37 +1,37 @@
-//! Chat rooms as a game team would write them: a module that guests log in to, rooms that live on the provider their
-//! name hashes to, and what one guest does to another wherever that one sits.
+//! An example of request routing: chat rooms with a login module, rooms hosted on the provider that their
+//! name hashes to, and requests that target a guest on any provider.
 //!
-//! | file | is |
+//! | module | contents |
 //! |---|---|
-//! | [`messages`] | what clients and modules say to each other |
-//! | [`codes`] | the tavern's own refusals |
-//! | [`hall`] | the rooms of one provider: pure, tested without a network |
-//! | [`door`] | module `Tavern`: login, announcements |
+//! | [`messages`] | client protocol messages |
+//! | [`codes`] | error codes |
+//! | [`hall`] | the rooms of one provider: no I/O, tested without a network |
+//! | [`login`] | module `Tavern`: login, announcements |
 //! | [`rooms`] | module `Rooms`: enter, leave, say, who |
 //! | [`guests`] | module `Guests`: whisper, kick |
-//! | [`regular`] | the bots that load it |
-//! | [`chat`] | the terminal |
-//! | [`web`] | the page for browsers |
+//! | [`mod@bots`] | load-test bots |
+//! | [`chat`] | terminal client |
+//! | [`web`] | browser client |
 
+pub mod bots;
 pub mod chat;
 pub mod codes;
-pub mod door;
 pub mod guests;
 pub mod hall;
+pub mod login;
 pub mod messages;
-pub mod regular;
 pub mod rooms;
 pub mod web;
 
-pub use door::Tavern;
+pub use bots::bots;
 pub use guests::Guests;
-pub use regular::bots;
+pub use login::Tavern;
 pub use rooms::Rooms;
 
 /// The account that may announce and kick.
 pub const KEEPER: &str = "keeper";
 
-/// The provider that serves the tavern, ready to run.
+/// Builds the tavern's provider.
 pub fn provider() -> linkstead::Builder {
     linkstead::provider("tavern")
         .descriptors(messages::DESCRIPTORS)
@@ -39,3 +39,10 @@ pub fn provider() -> linkstead::Builder {
         .module(|_| Ok(Rooms::default()))
         .module(|_| Ok(Guests))
 }
+
+#[deprecated(note = "renamed to `bots`")]
+#[doc(hidden)]
+pub use self::bots as regular;
+#[deprecated(note = "renamed to `login`")]
+#[doc(hidden)]
+pub use self::login as door;

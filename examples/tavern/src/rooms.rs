@@ -1,5 +1,5 @@
-//! Module `Rooms`: every request names a room and is routed by that name, so that a room lives on one provider and all
-//! its guests meet there, whichever gateway they came through. Dynamic: being in a room ties nobody to its provider.
+//! Module `Rooms`. Every request is routed by its room name, so a room is hosted on one provider regardless
+//! of its guests' gateways. The module is dynamic: entering a room does not bind a session to that provider.
 
 use linkstead::{Cx, LinkRef, Result, module};
 use parking_lot::Mutex;
@@ -8,16 +8,16 @@ use crate::codes;
 use crate::hall::{Departure, Hall};
 use crate::messages::{Enter, Entered, Heard, Joined, Leave, Left, Members, Said, Say, Who};
 
-/// The rooms that live on this provider.
+/// The rooms hosted on this provider.
 #[derive(Debug, Default)]
 pub struct Rooms {
     hall: Mutex<Hall<LinkRef>>,
 }
 
-/// Pushes are queued while the hall is locked: sending never waits, and so all members of a room see the same order.
+/// Pushes are queued under the lock. Queuing never blocks, and all members of a room see the same order.
 #[module(id = 2, dynamic, choice = "hash_account", pushes(Said, Joined, Left))]
 impl Rooms {
-    /// Entering a room again is no error; from another session it moves the member there.
+    /// Entering a room again is not an error. From another session, it moves the member to that session.
     #[handler(route_by = 1)]
     async fn enter(&self, cx: &Cx, request: Enter) -> Result<Entered> {
         let account = cx.account().as_str();
@@ -31,11 +31,11 @@ impl Rooms {
     async fn leave(&self, cx: &Cx, request: Leave) -> Result<()> {
         let mut hall = self.hall.lock();
         let left = hall.leave(&request.room, cx.account().as_str(), &cx.link()).map_err(codes::refuse)?;
-        tell(cx, left);
+        notify_departure(cx, left);
         Ok(())
     }
 
-    /// Talk is what can be done without when the provider is overloaded.
+    /// Chat messages may be shed when the provider is overloaded.
     #[handler(route_by = 1, level = "sheddable")]
     async fn say(&self, cx: &Cx, request: Say) -> Result<Heard> {
         codes::check_text(&request.text).map_err(codes::refuse)?;
@@ -46,23 +46,23 @@ impl Rooms {
         Ok(Heard { by: cx.push_all(&audience, &said) as u32 })
     }
 
-    /// Anybody may look through the door.
+    /// Lists the members. The caller need not be one.
     #[handler(route_by = 1, level = "sheddable")]
     async fn who(&self, _cx: &Cx, request: Who) -> Result<Members> {
         Ok(Members { members: self.hall.lock().who(&request.room) })
     }
 
-    /// A guest whose connection ended leaves every room here.
+    /// Removes a disconnected guest from every room on this provider.
     #[on_broken]
-    async fn gone(&self, cx: &Cx) {
+    async fn disconnected(&self, cx: &Cx) {
         let mut hall = self.hall.lock();
         for left in hall.broken(cx.account().as_str(), &cx.link()) {
-            tell(cx, left);
+            notify_departure(cx, left);
         }
     }
 }
 
-fn tell(cx: &Cx, left: Departure<LinkRef>) {
+fn notify_departure(cx: &Cx, left: Departure<LinkRef>) {
     let Departure { room, account, told } = left;
     cx.push_all(&told, &Left { room, account });
 }

@@ -1,11 +1,11 @@
-//! The page to play the tavern in a browser: its files, for whoever serves them. Beside them a page asks for
-//! `config.json`, which says where the gateways are: `{"gateways": ["ws://127.0.0.1:7711"]}`, and with `"ticket": "PATH"` where
-//! a ticket is had: the answer to a POST of the guest's name.
+//! The static files of the browser client. The page also fetches `config.json`, which lists the gateways:
+//! `{"gateways": ["ws://127.0.0.1:7711"]}`. With `"ticket": "PATH"`, the page POSTs the guest's name to that
+//! path to get a ticket.
 
 /// One file of the page.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct File {
-    /// What the browser asks for, without the leading `/`; empty is the page itself.
+    /// The URL path without the leading `/`; empty for the page itself.
     pub path: &'static str,
     pub content_type: &'static str,
     pub text: &'static str,
@@ -15,7 +15,7 @@ const JS: &str = "text/javascript; charset=utf-8";
 
 macro_rules! files {
     ($($path:literal, $content_type:expr, $text:expr;)*) => {
-        /// All of them. The client library is the one of `clients/js`.
+        /// All files of the page. The client library comes from `clients/js`.
         pub const FILES: &[File] =
             &[$(File { path: $path, content_type: $content_type, text: $text }),*];
     };
@@ -45,32 +45,35 @@ mod tests {
 
     /// `UPDATE_EXPECT=1` rewrites the file.
     #[test]
-    fn the_browsers_types_are_the_modules() {
+    fn browser_types_match_the_modules() {
         let written = crate::provider().types_js().unwrap();
         expect_file!["../web/tavern.js"].assert_eq(&written);
     }
 
     #[test]
-    fn every_refusal_of_the_tavern_has_words_for_guests() {
+    fn every_error_code_has_a_browser_message() {
         let words = text("words.js");
         for code in codes::ALL {
-            assert!(words.contains(&format!("\n  {code}: \"")), "code {code} has no words in words.js");
+            assert!(
+                words.contains(&format!("code {code} has no message in words.js")),
+                "code {code} has no words in words.js"
+            );
         }
     }
 
-    /// The framework's codes change their names; the page's words for them must follow.
+    /// The page's messages must follow when a framework code is renamed.
     #[test]
-    fn words_for_guests_name_codes_that_exist() {
+    fn browser_messages_name_existing_codes() {
         let (_, rest) = text("words.js").split_once("const FRAMEWORK = {\n").unwrap();
         let (table, _) = rest.split_once("\n};").unwrap();
         for name in table.lines().filter_map(|line| line.trim().split_once(": ")).map(|(name, _)| name) {
-            assert!(linkstead::code::ALL.iter().any(|code| code.name == name), "{name} is no code any more");
+            assert!(linkstead::code::ALL.iter().any(|code| code.name == name), "code {name} does not exist");
         }
     }
 
-    /// What a stranger wrote is only ever text: nothing here makes HTML of strings, and nothing comes from elsewhere.
+    /// User input is rendered only as text, and the page loads nothing from other origins.
     #[test]
-    fn the_page_makes_no_html_of_strings() {
+    fn page_never_builds_html_from_strings() {
         for file in FILES {
             for bad in ["innerHTML", "outerHTML", "insertAdjacentHTML", "document.write", "eval(", "style=\""]
             {
@@ -79,7 +82,7 @@ mod tests {
             let foreign = ["src=\"http", "href=\"http", "url(http", "from \"http", "@import"];
             assert!(
                 !foreign.iter().any(|from| file.text.contains(from)),
-                "{} loads from elsewhere",
+                "{} loads from another origin",
                 file.path
             );
         }

@@ -7,13 +7,13 @@
 /** @template T @typedef {import("./linkstead.js").Push<T>} Push */
 
 /**
- * Speak to everybody in the cluster. The keeper's right.
+ * Broadcasts to every client in the cluster. Only the keeper may send it.
  * @typedef {object} Announce
  * @property {string} text
  */
 
 /**
- * Pushed to everybody.
+ * Pushed to every client.
  * @typedef {object} Announced
  * @property {string} text
  */
@@ -25,23 +25,23 @@
 
 /**
  * @typedef {object} Entered
- * @property {string[]} members Everybody in the room, yourself included, by name.
+ * @property {string[]} members All members of the room, including the caller, sorted by name.
  */
 
 /**
  * @typedef {object} Heard
- * @property {number} by How many it was sent to, yourself included.
+ * @property {number} by The number of recipients, including the caller.
  */
 
 /**
- * Pushed to those who were in the room before.
+ * Pushed to the earlier members of the room.
  * @typedef {object} Joined
  * @property {string} room
  * @property {string} account
  */
 
 /**
- * Show a guest out. The keeper's right.
+ * Disconnects a guest. Only the keeper may send it.
  * @typedef {object} Kick
  * @property {string} account
  */
@@ -52,14 +52,14 @@
  */
 
 /**
- * Pushed to those who stay.
+ * Pushed to the remaining members of the room.
  * @typedef {object} Left
  * @property {string} room
  * @property {string} account
  */
 
 /**
- * Come in. The account is the one that the gateway has authenticated.
+ * Logs in as the account that the gateway authenticated.
  * @typedef {object} Login
  */
 
@@ -69,7 +69,7 @@
  */
 
 /**
- * Pushed to the room, the speaker included: everybody in it hears the same words in the same order.
+ * Pushed to all members of the room, including the sender, in the same order.
  * @typedef {object} Said
  * @property {string} room
  * @property {string} from
@@ -85,8 +85,8 @@
 /**
  * @typedef {object} Welcome
  * @property {string} account
- * @property {string[]} online Other guests at the same provider, at most 50, by name.
- * @property {number} guests All guests at the same provider, yourself included.
+ * @property {string[]} online Up to 50 other guests on the same provider, sorted by name.
+ * @property {number} guests The number of guests on the same provider, including the caller.
  */
 
 /**
@@ -96,7 +96,7 @@
  */
 
 /**
- * Pushed to the one it was for.
+ * Pushed to the receiver of a whisper.
  * @typedef {object} Whispered
  * @property {string} from
  * @property {string} text

@@ -1,5 +1,5 @@
-//! Module `Tavern`: guests come in. Static and placed by account, so that all of a guest's requests to static modules
-//! reach one provider.
+//! Module `Tavern`: login and announcements. It is static and routed by account, so all of a guest's requests
+//! to static modules reach one provider.
 
 use std::collections::BTreeMap;
 
@@ -9,10 +9,10 @@ use parking_lot::Mutex;
 use crate::messages::{Announce, Announced, Login, Welcome};
 use crate::{KEEPER, codes};
 
-/// Names that a login is told.
+/// Maximum names in a login response.
 pub const ONLINE_SHOWN_MAX: usize = 50;
 
-/// Who has logged in at this provider. As many as the gateways let in.
+/// The guests logged in on this provider. The gateways' connection limits bound their number.
 #[derive(Debug, Default)]
 pub struct Tavern {
     guests: Mutex<BTreeMap<String, LinkRef>>,
@@ -20,11 +20,11 @@ pub struct Tavern {
 
 #[module(id = 1, choice = "hash_account", pushes(Announced))]
 impl Tavern {
-    /// Comes in, or in again: the account's newest session counts.
+    /// Logs in. The account's newest session replaces an older one.
     #[handler(level = "critical")]
     async fn login(&self, cx: &Cx, _request: Login) -> Result<Welcome> {
         let account = cx.account().as_str();
-        // A guest plays one role, numbered by the name so that every session of the account plays the same.
+        // The role ID is a hash of the account name, so all sessions of an account share one role.
         cx.set_role(Some(Role(base::hash::bytes(account.as_bytes()))))?;
         let mut guests = self.guests.lock();
         guests.insert(account.to_owned(), cx.link());
@@ -32,7 +32,7 @@ impl Tavern {
         Ok(Welcome { account: account.to_owned(), online: others.collect(), guests: guests.len() as u32 })
     }
 
-    /// Speaks to every client of the cluster.
+    /// Broadcasts to every client in the cluster.
     #[handler]
     async fn announce(&self, cx: &Cx, request: Announce) -> Result<()> {
         if cx.account().as_str() != KEEPER {
@@ -43,9 +43,9 @@ impl Tavern {
         Ok(())
     }
 
-    /// The session is over. A newer one of the same account stays.
+    /// Removes the guest when the session ends, unless the account has a newer session.
     #[on_broken]
-    async fn gone(&self, cx: &Cx) {
+    async fn disconnected(&self, cx: &Cx) {
         let mut guests = self.guests.lock();
         if guests.get(cx.account().as_str()) == Some(&cx.link()) {
             guests.remove(cx.account().as_str());
