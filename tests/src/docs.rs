@@ -1,11 +1,9 @@
-//! The commands that the pages show, run as written. A code block whose fence
-//! says `sh ci` runs to its end and must exit 0; one that says
-//! `sh ci=background:READY TEXT` is started, must print that text, stays up while
-//! the rest of the page runs, and must end with exit 0 on Ctrl-C.
+//! Runs the commands on documentation pages as written. A block fenced `sh ci` must exit 0. A block fenced
+//! `sh ci=background:READY TEXT` must print that text, stays up while the rest of the page runs, and must
+//! exit 0 on Ctrl-C.
 //!
-//! Each page runs in a fresh copy of the repository; each block in a shell of
-//! its own that starts in the copy's root. `cargo run` in a block starts the
-//! program that is already built: see `tests/scripts/prebuilt/cargo`.
+//! Each page runs in a fresh copy of the repository, and each block in its own shell, starting at the copy's
+//! root. `cargo run` in a block starts the prebuilt program: see `tests/scripts/prebuilt/cargo`.
 
 use std::io::{BufRead, BufReader, Read};
 use std::os::unix::process::CommandExt;
@@ -22,29 +20,29 @@ use crate::repo;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Kind {
     Foreground,
-    /// Until the page ends; up once it has printed this text.
+    /// Runs until the page ends, and is ready once it has printed this text.
     Background(String),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Block {
     pub page: String,
-    /// Of the first command.
+    /// Line number of the first command.
     pub line: usize,
     pub kind: Kind,
     pub script: String,
 }
 
-/// How long things may take.
+/// Timeouts.
 #[derive(Debug, Clone, Copy)]
 pub struct Limits {
     /// A foreground block, or the start of a background one.
     pub block: Duration,
-    /// From Ctrl-C to the end.
+    /// From Ctrl-C to exit.
     pub stop: Duration,
 }
 
-/// What became of one block.
+/// The result of one block.
 #[derive(Debug)]
 pub struct Outcome {
     pub block: Block,
@@ -53,10 +51,10 @@ pub struct Outcome {
     pub failure: Option<String>,
 }
 
-/// The blocks of a page that are to run, in order.
+/// Returns a page's runnable blocks, in order.
 pub fn blocks(page: &str, text: &str) -> Result<Vec<Block>> {
     let mut out = Vec::new();
-    // The fence that is open, and the block if it is one of ours.
+    // The open fence, and its block if it is runnable.
     let mut open: Option<(String, Option<Block>)> = None;
     for (index, line) in text.lines().enumerate() {
         let bare = line.trim_start();
@@ -82,7 +80,7 @@ pub fn blocks(page: &str, text: &str) -> Result<Vec<Block>> {
     Ok(out)
 }
 
-/// `None` for blocks that are only shown.
+/// Returns `None` for a block that is not run.
 fn kind(info: &str) -> Result<Option<Kind>> {
     let Some((language, tag)) = info.split_once(' ') else { return Ok(None) };
     let tag = tag.trim();
@@ -99,8 +97,8 @@ fn kind(info: &str) -> Result<Option<Kind>> {
     }
 }
 
-/// Runs one page's blocks in `folder`. A failure ends the page, since later
-/// commands build on earlier ones; what runs in the background is always ended.
+/// Runs one page's blocks in `folder`. A failure ends the page, since later commands depend on earlier ones.
+/// Background blocks are always stopped.
 pub fn run_page(blocks: Vec<Block>, folder: &Path, programs: &Path, limits: Limits) -> Result<Vec<Outcome>> {
     let mut outcomes = Vec::new();
     let mut background = Vec::new();
@@ -122,7 +120,7 @@ pub fn run_page(blocks: Vec<Block>, folder: &Path, programs: &Path, limits: Limi
             break;
         }
     }
-    // The last one started is the first one ended, as a reader would do it.
+    // Stop in reverse order, as a reader would.
     for (index, mut running) in background.into_iter().rev() {
         println!("--- Ctrl-C to {}:{}", outcomes[index].block.page, outcomes[index].block.line);
         running.signal("-INT")?;
@@ -139,8 +137,7 @@ struct Running {
     over: bool,
 }
 
-/// Readers wait when nobody takes their lines; a block prints far less than this
-/// between two looks.
+/// Capacity of the output queue. A block prints far less than this between two polls.
 const LINES_MAX: usize = 4096;
 
 impl Running {
@@ -168,7 +165,7 @@ impl Running {
         Ok(Self { group, lines, ended, over: false })
     }
 
-    /// Shows the output until `ready` appears in it; otherwise says what went wrong.
+    /// Prints the output until `ready` appears in it. Returns the failure, if any.
     fn wait_for(&mut self, ready: &str, limit: Duration) -> Option<String> {
         let end = Instant::now() + limit;
         loop {
@@ -180,17 +177,17 @@ impl Running {
                     }
                 }
                 Err(RecvTimeoutError::Timeout) => {
-                    return Some(format!("did not say `{ready}` within {} s", limit.as_secs()));
+                    return Some(format!("did not print `{ready}` within {} s", limit.as_secs()));
                 }
                 Err(RecvTimeoutError::Disconnected) => {
                     let why = self.finish(Duration::from_secs(1)).unwrap_or_else(|| "exit 0".to_owned());
-                    return Some(format!("ended before it said `{ready}`: {why}"));
+                    return Some(format!("exited before printing `{ready}`: {why}"));
                 }
             }
         }
     }
 
-    /// Shows the output until the shell has ended; `None` for exit 0.
+    /// Prints the output until the shell exits. Returns `None` for exit 0.
     fn finish(&mut self, limit: Duration) -> Option<String> {
         let end = Instant::now() + limit;
         let step = Duration::from_millis(50);
@@ -205,7 +202,7 @@ impl Running {
             }
         };
         self.over = true;
-        // What is still in the pipes; a grandchild that keeps them open must not hold us up.
+        // Drain the pipes with a timeout, since a grandchild may keep them open.
         while let Ok(line) = self.lines.recv_timeout(step) {
             println!("{line}");
         }
@@ -225,8 +222,7 @@ impl Running {
 
 impl Drop for Running {
     fn drop(&mut self) {
-        // Nothing of a page may outlive it, whatever path led here. The group may
-        // be empty by now; then the signal finds nobody.
+        // Kill any remaining processes. The group may already be empty.
         if let Err(error) = self.signal("-KILL") {
             eprintln!("group {}: {error}", self.group);
         }
@@ -234,11 +230,11 @@ impl Drop for Running {
 }
 
 fn wait(mut child: Child, end: &SyncSender<std::io::Result<std::process::ExitStatus>>) {
-    // The receiver is gone when the page was given up; then nobody wants to know.
+    // The receiver is dropped if the page was aborted.
     let _unheard = end.send(child.wait());
 }
 
-/// Sends each line on. Output that is not UTF-8 is shown with replacements.
+/// Forwards each line. Invalid UTF-8 is replaced.
 fn pump(pipe: Option<impl Read + Send + 'static>, lines: SyncSender<String>) {
     let Some(pipe) = pipe else { return };
     std::thread::spawn(move || {
@@ -247,7 +243,7 @@ fn pump(pipe: Option<impl Read + Send + 'static>, lines: SyncSender<String>) {
         while reader.read_until(b'\n', &mut bytes).is_ok_and(|count| count > 0) {
             let line = String::from_utf8_lossy(&bytes).trim_end().to_owned();
             bytes.clear();
-            // Keep reading when nobody listens: a full pipe would stop the block.
+            // Keep reading without a receiver: a full pipe would block the shell.
             let _unheard = lines.send(line);
         }
     });
@@ -292,7 +288,7 @@ mod tests {
     }
 
     #[test]
-    fn refuses_tags_it_does_not_know() {
+    fn unknown_tags_are_rejected() {
         assert!(blocks("p.md", "```sh ci=later\nx\n```\n").is_err());
         assert!(blocks("p.md", "```sh ci=background:\nx\n```\n").is_err());
         assert!(blocks("p.md", "```rust ci\nx\n```\n").is_err());
@@ -318,18 +314,18 @@ mod tests {
     }
 
     #[test]
-    fn the_background_must_come_up_and_must_end_well() {
+    fn background_block_must_start_and_exit_cleanly() {
         let early = run("```sh ci=background:up\necho almost; exit 3\n```\n```sh ci\ntrue\n```\n");
         assert_eq!(early.len(), 1);
         assert!(
-            early[0].as_ref().is_some_and(|why| why.contains("ended before it said `up`: exit status: 3"))
+            early[0].as_ref().is_some_and(|why| why.contains("exited before printing `up`: exit status: 3"))
         );
         let rude = run("```sh ci=background:up\necho up\nexec cat <(exec tail -f /dev/null)\n```\n");
         assert!(rude[0].as_ref().is_some_and(|why| why.contains("after Ctrl-C: signal: 2")), "{rude:?}");
     }
 
     #[test]
-    fn a_block_that_never_ends_is_ended() {
+    fn block_that_never_exits_times_out() {
         let dir = tempfile::tempdir().unwrap();
         let found = blocks("p.md", "```sh ci\nexec tail -f /dev/null\n```\n").unwrap();
         let limits = Limits { block: Duration::from_millis(100), ..LIMITS };

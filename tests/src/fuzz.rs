@@ -13,11 +13,11 @@ use crate::repo;
 const TARGET: &str = "LINKSTEAD_FUZZ";
 /// A target with a deliberate bug. The fuzzer must find it, or its instrumentation is broken.
 pub const CANARY: &str = "canary";
-/// Longer inputs find nothing that shorter ones don't; `fuzz::INPUT_BYTES_MAX`.
+/// Equals `fuzz::INPUT_BYTES_MAX`. Longer inputs find no additional bugs.
 const INPUT_BYTES_MAX: usize = 4_096;
-/// No input takes more memory; each target has a much closer bound of its own.
+/// Memory limit of the process. Each target also has a much tighter limit.
 const RSS_MIB_MAX: usize = 512;
-/// No input takes longer.
+/// Timeout for one input.
 const INPUT_SECONDS_MAX: u64 = 10;
 
 /// The built program and where its corpora are.
@@ -25,7 +25,7 @@ const INPUT_SECONDS_MAX: u64 = 10;
 pub struct Fuzzer {
     program: PathBuf,
     corpus: PathBuf,
-    /// What it finds new, and the inputs that break something.
+    /// Directory for newly found and failing inputs.
     scratch: PathBuf,
 }
 
@@ -35,12 +35,13 @@ pub struct Ran {
     pub took: Duration,
     /// Inputs tried.
     pub inputs: u64,
-    /// `Some`: what it found, its last lines.
+    /// The last lines of the output, if the fuzzer found a bug.
     pub finding: Option<String>,
 }
 
 impl Fuzzer {
-    /// Only packages of ours are built anew, with counters in them; the rest is what other builds use.
+    /// Builds the fuzzer. Only workspace packages are rebuilt with coverage counters; dependencies are
+    /// reused.
     pub fn build() -> Result<Self> {
         let root = repo::root();
         let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
@@ -54,12 +55,12 @@ impl Fuzzer {
             bail!("the fuzz program does not build");
         }
         let program = String::from_utf8_lossy(&out.stdout).lines().find_map(program);
-        let program = program.context("cargo does not say where the fuzz program is")?;
+        let program = program.context("cargo did not report the path of the fuzz program")?;
         let scratch = program.parent().unwrap_or(Path::new(".")).join("fuzzing");
         Ok(Self { program, corpus: root.join("tests/fuzz/corpus"), scratch })
     }
 
-    /// The targets, by their corpora.
+    /// Returns the target names, taken from the corpus directories.
     pub fn targets(&self) -> Result<Vec<String>> {
         let folders = std::fs::read_dir(&self.corpus).context("cannot list tests/fuzz/corpus")?;
         let mut names = Vec::new();
@@ -96,7 +97,7 @@ impl Fuzzer {
     }
 }
 
-/// Reads one line of cargo's messages: the fuzz program it has built.
+/// Extracts the fuzz program's path from one line of cargo's messages.
 fn program(line: &str) -> Option<PathBuf> {
     let message: Value = serde_json::from_str(line).ok()?;
     let name = message["target"]["name"].as_str()?;
@@ -107,7 +108,7 @@ fn number(text: &str, name: &str) -> Option<u64> {
     text.lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok())
 }
 
-/// What was found stands at the end, between the numbers of the run.
+/// Returns the end of the output, which holds the finding, without progress lines.
 fn tail(text: &str) -> String {
     let said: Vec<&str> =
         text.lines().filter(|line| !line.starts_with(['#', ' ']) || line.contains("/src/")).collect();
@@ -119,7 +120,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reads_what_cargo_and_the_fuzzer_say() {
+    fn parses_cargo_and_fuzzer_output() {
         let line =
             r#"{"reason":"compiler-artifact","target":{"name":"libfuzzer"},"executable":"/t/libfuzzer-1"}"#;
         assert_eq!(program(line), Some(PathBuf::from("/t/libfuzzer-1")));

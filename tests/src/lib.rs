@@ -4,12 +4,12 @@
 pub mod desk;
 pub mod docs;
 pub mod fuzz;
-pub mod lanes;
 pub mod promises;
 pub mod records;
 pub mod repo;
 pub mod sim;
 pub mod talk;
+pub mod workers;
 
 /// Pages whose Rust blocks are compiled as doctests.
 #[cfg(doctest)]

@@ -1,9 +1,8 @@
-//! The catalogue of promises (`tests/promises.txt`) and the tests that name them.
+//! The catalogue of requirements (`tests/promises.txt`) and the tests that cover them.
 //!
-//! A test names what it holds in a comment above it or in its body:
-//! `/// Holds: Z-05, BI-003, Q13.` Dashed IDs count anywhere in such comments;
-//! the short ones (`Q13`, `D59`) only after `Holds:`. A file that is one
-//! invariant as a whole says so at its door: `//! Holds: Z-05.`
+//! A test names its requirements in a comment above it or in its body: `/// Holds: Z-05, BI-003, Q13.` Dashed
+//! IDs count anywhere in such comments; short ones (`Q13`, `D59`) only after `Holds:`. A file that checks one
+//! invariant names it in its module comment: `//! Holds: Z-05.`
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -17,12 +16,12 @@ use crate::repo;
 #[derive(Debug)]
 pub struct Promise {
     pub id: String,
-    /// `S` safety, `L` liveness, `B` an answer to bad input.
+    /// `S` safety, `L` liveness, `B` handling of bad input.
     pub class: String,
-    /// The kinds of test asked for: Unit, Property, Deterministic simulation,
-    /// Fault injection into processes, Bench.
+    /// The required kinds of test: Unit, Property, Deterministic simulation, Fault injection into processes,
+    /// Bench.
     pub kinds: String,
-    /// The step of the project that owes it; `None` while no step does.
+    /// The project step by which a test is due, if any.
     pub step: Option<u32>,
     pub text: String,
 }
@@ -31,11 +30,11 @@ pub struct Promise {
 pub struct Book {
     /// In the order of the file.
     pub promises: Vec<Promise>,
-    /// Numbered lists kept elsewhere: letter, how many there are, what they are.
+    /// Numbered lists defined elsewhere: prefix letter, length and description.
     pub ranges: Vec<(String, u32, String)>,
 }
 
-/// A test that names a promise.
+/// A test that names a requirement.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Named {
     pub id: String,
@@ -44,7 +43,7 @@ pub struct Named {
     pub test: String,
 }
 
-/// Something shaped like an ID that no list knows.
+/// An ID that is in no list.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Unknown {
     pub path: String,
@@ -112,11 +111,11 @@ impl Book {
     }
 }
 
-/// Looks through every Rust and JavaScript file below `root`.
+/// Scans every Rust and JavaScript file below `root`.
 pub fn scan(root: &Path, book: &Book) -> Result<Found> {
     let mut found = Found::default();
     for path in repo::files(root)?.iter().filter(|path| path.ends_with(".rs") || path.ends_with(".js")) {
-        // A file may vanish while somebody works on the tree.
+        // A file may be deleted during the scan.
         if let Ok(Some(text)) = repo::text(root, path) {
             scan_text(path, &text, book, &mut found);
         }
@@ -124,7 +123,7 @@ pub fn scan(root: &Path, book: &Book) -> Result<Found> {
     Ok(found)
 }
 
-/// The comments around one test, while they are gathered.
+/// The comments collected for one test.
 #[derive(Default)]
 struct Gathered<'a> {
     comments: Vec<(usize, &'a str)>,
@@ -133,15 +132,15 @@ struct Gathered<'a> {
 
 pub fn scan_text(path: &str, text: &str, book: &Book, found: &mut Found) {
     let lines: Vec<&str> = text.lines().collect();
-    let door: Vec<(usize, &str)> = lines
+    let module_comment: Vec<(usize, &str)> = lines
         .iter()
         .enumerate()
         .take_while(|(_, line)| line.starts_with("//!"))
         .map(|(index, line)| (index + 1, line.trim_start_matches("//!")))
         .collect();
-    // Only test files are an invariant as a whole; elsewhere a door may explain the words.
+    // Only module comments under `tests/` count; others may mention IDs in explanations.
     if path.starts_with("tests/") && !path.ends_with("src/promises.rs") {
-        judge(path, "(the whole file)", &door, book, found);
+        collect_ids(path, "(the whole file)", &module_comment, book, found);
     }
     let mut above = Gathered::default();
     for (index, line) in lines.iter().enumerate() {
@@ -153,11 +152,11 @@ pub fn scan_text(path: &str, text: &str, book: &Book, found: &mut Found) {
         } else {
             let mut gathered = std::mem::take(&mut above);
             if let Some(name) = javascript_test(bare).filter(|_| path.ends_with(".js")) {
-                judge(path, name, &gathered.comments, book, found);
+                collect_ids(path, name, &gathered.comments, book, found);
             }
             if let (true, Some(name)) = (gathered.is_test, function_name(bare)) {
                 gathered.comments.extend(body_comments(&lines, index));
-                judge(path, name, &gathered.comments, book, found);
+                collect_ids(path, name, &gathered.comments, book, found);
             }
         }
     }
@@ -169,7 +168,7 @@ fn is_test_attribute(bare: &str) -> bool {
     name.rsplit("::").next() == Some("test")
 }
 
-/// The sentence of `it("…", …)` or of a group of them, `describe("…", …)`.
+/// Returns the title of `it("…", …)` or `describe("…", …)`.
 fn javascript_test(bare: &str) -> Option<&str> {
     let rest = bare.strip_prefix("it(\"").or_else(|| bare.strip_prefix("describe(\""))?;
     rest.split('"').next()
@@ -194,8 +193,8 @@ fn body_comments<'a>(lines: &[&'a str], start: usize) -> Vec<(usize, &'a str)> {
     if lines[start].trim_end().ends_with('}') { Vec::new() } else { body.filter_map(comment).collect() }
 }
 
-/// Files every ID of the comments under `named` or `unknown`.
-fn judge(path: &str, test: &str, comments: &[(usize, &str)], book: &Book, found: &mut Found) {
+/// Adds every ID in the comments to `named` or `unknown`.
+fn collect_ids(path: &str, test: &str, comments: &[(usize, &str)], book: &Book, found: &mut Found) {
     let mut holding = false;
     for (line, comment) in comments {
         for word in comment.split_whitespace() {
@@ -248,7 +247,7 @@ fn shape(word: &str) -> Shape {
     }
 }
 
-/// Everything about every promise, for other programs.
+/// Returns all requirements and their tests as JSON.
 pub fn as_json(book: &Book, found: &Found) -> Value {
     let tests = by_id(found);
     let of = |id: &str| -> Vec<Value> {
@@ -266,7 +265,7 @@ pub fn as_json(book: &Book, found: &Found) -> Value {
     json!({ "promises": book.promises.iter().map(promise).collect::<Vec<_>>(), "others": others })
 }
 
-/// Every named promise with its tests, then how far each step is.
+/// Formats the covered requirements with their tests, then the coverage of each step.
 pub fn as_table(book: &Book, found: &Found) -> String {
     let tests = by_id(found);
     let mut out = String::new();
@@ -292,7 +291,7 @@ pub fn as_table(book: &Book, found: &Found) -> String {
     out
 }
 
-/// The promises of `step` and of the steps before it that no test names.
+/// Returns the uncovered requirements that are due by `step`.
 pub fn missing<'a>(book: &'a Book, found: &Found, step: u32) -> Vec<&'a Promise> {
     let tests = by_id(found);
     let due = |promise: &&Promise| promise.step.is_some_and(|owed| owed <= step);
@@ -361,7 +360,7 @@ mod tests {
     }
 
     #[test]
-    fn reads_the_door_of_an_invariant() {
+    fn reads_the_module_comment_of_an_invariant() {
         let mut found = Found::default();
         let text = "//! One home per session.\n//! Holds: Z-05.\n\npub fn check() {}\n";
         scan_text("tests/src/sim/one_home.rs", text, &Book::parse(BOOK).unwrap(), &mut found);
@@ -369,7 +368,7 @@ mod tests {
     }
 
     #[test]
-    fn knows_what_is_missing() {
+    fn reports_uncovered_requirements() {
         let book = Book::parse(BOOK).unwrap();
         let mut found = Found::default();
         scan_text("a.rs", "/// Holds: Z-05.\n#[test]\nfn a() {}\n", &book, &mut found);
@@ -388,7 +387,7 @@ mod tests {
     }
 
     #[test]
-    fn the_catalogue_is_whole() {
+    fn catalogue_is_complete() {
         let book = Book::load().unwrap();
         let count = |family: &str| book.promises.iter().filter(|p| p.id.starts_with(family)).count();
         let counts = ["H-", "M-", "C-", "G-", "Z-", "X-", "BI-"].map(count);

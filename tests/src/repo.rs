@@ -1,6 +1,5 @@
-//! The repository as a list of texts. Every rule of tidy, and `cargo promises`,
-//! look at what git would commit, so that build output and scratch files never
-//! make a test fail.
+//! Lists the repository's files. The tidy rules and `cargo promises` check only what git would commit, so
+//! build output and scratch files never fail a test.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

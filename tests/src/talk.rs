@@ -1,12 +1,12 @@
-//! How a test talks to a game that runs as a process: a line of its standard input is one call that it makes, a line of its
-//! standard output says how one ended. For the programs in `tests/src/bin/` that call each other.
+//! The line protocol between a test and a game process in `tests/src/bin/`. Each line of standard input
+//! starts a call, and each line of standard output reports an event.
 //!
-//! | line | means |
+//! | line | meaning |
 //! |---|---|
-//! | `7 start 2` | in: make the call `start 2`, which the test numbers 7 |
-//! | `7 ok 12 game-2` | out: after 12 ms it had the result `game-2` |
-//! | `7 NODE_OFFLINE 3 …` | out: after 3 ms it failed with this code, and why |
-//! | `begins seven` | out: a call that the test named `seven` runs here |
+//! | `7 start 2` | in: make the call `start 2`, numbered 7 by the test |
+//! | `7 ok 12 game-2` | out: it returned `game-2` after 12 ms |
+//! | `7 NODE_OFFLINE 3 …` | out: it failed after 3 ms with this code and message |
+//! | `begins seven` | out: the call that the test named `seven` is running here |
 
 use std::future::Future;
 use std::io::{self, BufRead, Write};
@@ -15,19 +15,21 @@ use std::time::Instant;
 
 use linkstead::{Error, Result, code};
 
-/// A call that a line asks for.
+/// A call parsed from a line.
 pub type Call = Pin<Box<dyn Future<Output = Result<String>> + Send>>;
 
-/// Says one line. A test that has gone hears nothing.
+/// Prints one line, ignoring errors if the test has exited.
 pub fn say(line: &str) {
     let mut out = io::stdout().lock();
     let _ = writeln!(out, "{line}").and_then(|()| out.flush());
 }
 
-/// Makes the call of each line, in the runtime that this is called in; any number of them side by side, since a test makes
-/// few. The words of a line come without its number; of words that mean nothing `call` says why.
+/// Spawns the call of each input line on the current runtime, without a limit, since a test makes few. `call`
+/// receives the words after the line's number, and returns an error for invalid ones.
 ///
-/// Errors: the system has no room for one more thread.
+/// # Errors
+///
+/// Fails if the reader thread cannot be spawned.
 pub fn listen(call: impl Fn(&[&str]) -> Result<Call, String> + Send + 'static) -> io::Result<()> {
     let runtime = tokio::runtime::Handle::current();
     let read = move || {
@@ -43,12 +45,14 @@ pub fn listen(call: impl Fn(&[&str]) -> Result<Call, String> + Send + 'static) -
     std::thread::Builder::new().name("talk".to_owned()).spawn(read).map(drop)
 }
 
-/// The word at a place of a line, read.
+/// Parses the word at index `at`.
 ///
-/// Errors: there is none, or it is something else.
+/// # Errors
+///
+/// Fails if the word is missing or invalid.
 pub fn word<T: std::str::FromStr>(words: &[&str], at: usize) -> Result<T, String> {
     let word = words.get(at).ok_or_else(|| format!("word {at} is missing"))?;
-    word.parse().map_err(|_| format!("{word:?} is something else"))
+    word.parse().map_err(|_| format!("failed to parse {word:?}"))
 }
 
 async fn told(number: String, call: Call) {
@@ -61,7 +65,7 @@ async fn told(number: String, call: Call) {
     }
 }
 
-/// The name of a code of the framework's, the number of a game's own.
+/// Returns the name of a framework code, or the number of a game code.
 fn name(error: &Error) -> String {
     match error {
         Error::Game { code, .. } => code.to_string(),

@@ -1,5 +1,5 @@
-//! Every order in which a small world of the arbiter and its providers can come to pass: two providers, records, and a
-//! crash. The arbiter's core and the core of each record in a cache are those of production; the storage is a number.
+//! Exhaustive model checking of the global cache with a few providers, records and crashes. The global cache
+//! core and the per-record cache core are production code; the storage is a version number.
 
 use std::collections::VecDeque;
 use std::hash::{Hash, Hasher};
@@ -14,7 +14,7 @@ use tables::cache::permit::{self, Facts, Permit};
 struct World {
     providers: usize,
     keys: usize,
-    /// Questions that each provider asks for each record.
+    /// Acquires per provider and record.
     wants: u8,
     crashes: u8,
 }
@@ -26,9 +26,9 @@ struct Cell {
     /// The version in memory.
     version: u64,
     dirty: bool,
-    /// A read is on its way: under this grant, and not less than this version.
+    /// A load in flight: its grant and minimum version.
     loading: Option<(u64, u64)>,
-    /// Whoever waits is to change it.
+    /// The waiting transaction will modify the record.
     modify: bool,
     woken: u32,
     wants: u8,
@@ -46,16 +46,16 @@ struct Provider {
 
 #[derive(Debug, Clone)]
 struct State {
-    /// What the arbiter was told: it is built again for each step.
+    /// The global cache's inputs. Its core is rebuilt from them at each step.
     told: Vec<Event>,
     image: String,
     providers: Vec<Provider>,
     /// The version of each record in the storage, and the last that was committed and not lost.
     stored: Vec<u64>,
     latest: Vec<u64>,
-    /// Below which fence each provider does not write.
+    /// Each provider's minimum fencing token.
     fences: Vec<Fence>,
-    /// What a crashed provider has on its way to the storage.
+    /// A crashed provider's writes in flight.
     late: Vec<(usize, usize, u64, Fence)>,
     crashes: u8,
     requests: u64,
@@ -88,14 +88,14 @@ enum Step {
         key: usize,
         modify: bool,
     },
-    /// The oldest word reaches the arbiter, or the provider.
+    /// Delivers the oldest message to the global cache (`Up`) or the provider (`Down`).
     Up(usize),
     Down(usize),
     Load {
         who: usize,
         key: usize,
     },
-    /// Whoever waited uses the record, and changes it if he may.
+    /// The waiting transaction uses the record, and modifies it if permitted.
     Use {
         who: usize,
         key: usize,
@@ -363,7 +363,7 @@ impl Model for World {
 
     fn properties(&self) -> Vec<Property<Self>> {
         vec![
-            Property::always("I1, I2: who may change a record is alone with it", |_, state: &State| {
+            Property::always("I1, I2: Modify is exclusive", |_, state: &State| {
                 (0..state.stored.len()).all(|key| {
                     let held: Vec<Mode> =
                         state.providers.iter().map(|one| one.cells[key].permit.held()).collect();
@@ -371,9 +371,7 @@ impl Model for World {
                     !held.contains(&Mode::Modify) || holders == 1
                 })
             }),
-            Property::always("I7, I8, I9, and nobody uses what is old", |_, state: &State| {
-                state.broken.is_none()
-            }),
+            Property::always("I7, I8, I9, and no stale reads", |_, state: &State| state.broken.is_none()),
             Property::sometimes("a change is handed over", |_, state: &State| {
                 state.stored.iter().any(|version| *version >= 3)
             }),
@@ -389,12 +387,12 @@ fn explore(world: World, at_least: usize) {
 
 /// Holds: I1, I2, I5, I7, I8, I9.
 #[test]
-fn every_order_of_two_providers_and_a_crash_keeps_a_record_whole() {
+fn model_of_two_providers_and_a_crash_is_safe() {
     explore(World { providers: 2, keys: 1, wants: 2, crashes: 1 }, 30_000);
 }
 
 /// Holds: I1, I2, I5, I7, I8.
 #[test]
-fn every_order_of_three_providers_keeps_a_record_whole() {
+fn model_of_three_providers_is_safe() {
     explore(World { providers: 3, keys: 1, wants: 1, crashes: 0 }, 10_000);
 }

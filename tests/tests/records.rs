@@ -1,5 +1,5 @@
-//! Seeds of the simulator of records: in each setting of what may go wrong, every promise that `tests::records` watches
-//! must hold until all has healed, everybody has changed every record, and all have left.
+//! Runs the records simulator in each fault setting. Every invariant of `tests::records` must hold until the
+//! faults have ended and every provider has changed every record and exited.
 
 use tests::records::{self, Setting, Tally};
 use tests::sim::Keep;
@@ -33,7 +33,7 @@ fn hold(setting: Setting) -> Tally {
 
 /// Holds: I1, I2, I6, I10, I11, I12, Z-48, Z-49, Z-55.
 #[test]
-fn records_hold_while_everybody_wants_the_same() {
+fn records_hold_under_high_contention() {
     let tally = hold(Setting::Transfers);
     assert!(tally.reduced > 1_000, "{tally:?}");
 }
@@ -46,7 +46,7 @@ fn records_hold_over_a_slow_network() {
 
 /// Holds: I1, I2, I3, I9, I11, Z-52, Z-59, Z-60.
 #[test]
-fn records_hold_when_providers_stand_still() {
+fn records_hold_when_providers_pause() {
     let tally = hold(Setting::Pauses);
     assert!(tally.evicted > 0, "{tally:?}");
     check_seed(Setting::Pauses, STALE_FLUSH_SEED);
@@ -67,35 +67,35 @@ fn records_hold_when_providers_stop() {
 
 /// Holds: I1, I2, I4, I5, I11, Z-68, S6, D53.
 #[test]
-fn records_hold_when_the_arbiter_restarts_with_nothing() {
+fn records_hold_when_the_global_cache_restarts_empty() {
     let tally = hold(Setting::Restarts);
     assert!(tally.reasserted > 0, "{tally:?}");
 }
 
 /// Holds: I1, I2, I5, I9, Z-62, Z-64, S7, S8, Z-68, A27, A28, A76, D45.
 #[test]
-fn records_hold_when_the_lead_of_several_arbiters_changes() {
+fn records_hold_across_leader_changes() {
     let tally = hold(Setting::Leads);
     assert!(tally.evicted > 0, "{tally:?}");
 }
 
 /// Holds: I1, I2, I4, I5, S7, S8, Z-68.
 #[test]
-fn records_hold_when_the_next_leader_asks_who_holds_what() {
+fn records_hold_when_a_new_leader_has_holders_reassert() {
     let tally = hold(Setting::Reclaims);
-    assert!(tally.reasserted > 0 && tally.exile > 0, "{tally:?}");
+    assert!(tally.reasserted > 0 && tally.stale_leader > 0, "{tally:?}");
 }
 
 /// Holds: I1, I2, I4, I9, I12, S21, A33, D50, D51.
 #[test]
-fn records_hold_while_they_move_between_groups_of_arbiters() {
+fn records_hold_while_slots_migrate_between_shards() {
     let tally = hold(Setting::Moves);
     assert!(tally.moved > 100 && tally.evicted > 0, "{tally:?}");
 }
 
 /// Holds: I1, I2, I3, Z-57, Z-59, D42.
 #[test]
-fn records_hold_when_one_way_is_silent() {
+fn records_hold_under_one_way_partitions() {
     hold(Setting::OneWay);
 }
 
@@ -108,7 +108,7 @@ fn records_hold_with_clocks_at_different_rates() {
 
 /// Holds: I5, Z-53, Z-54, S11.
 #[test]
-fn records_hold_when_logins_are_said_twice_and_late() {
+fn records_hold_with_duplicate_and_late_logins() {
     hold(Setting::Doubles);
 }
 

@@ -1,9 +1,9 @@
-//! Seeds of the simulator: each is a cluster with faults of its own, and every promise that `tests::sim` watches must
-//! hold until all has healed and come to rest.
+//! Runs the cluster simulator. Every invariant of `tests::sim` must hold until the faults have ended and the
+//! cluster is quiescent.
 
 use tests::sim::{self, Keep};
 
-/// Runs these seeds on as many threads as the machine has, and shows the first that breaks a promise.
+/// Runs these seeds on all cores, and reports the first violation.
 fn hold(seeds: std::ops::Range<u64>) {
     let threads = std::thread::available_parallelism().map_or(1, usize::from) as u64;
     let broken: Vec<String> = std::thread::scope(|scope| {
@@ -25,7 +25,7 @@ fn hold(seeds: std::ops::Range<u64>) {
 }
 
 #[test]
-fn seeds_keep_every_promise() {
+fn seeds_violate_no_invariant() {
     hold(0..150);
 }
 
@@ -38,7 +38,7 @@ fn a_seed_is_always_the_same_run() {
     assert!(hashes.windows(2).all(|pair| pair[0] != pair[1]));
 }
 
-/// A run that does nothing keeps every promise.
+/// A run that does nothing would satisfy every invariant.
 #[test]
 fn runs_do_something() {
     let mut tally = sim::Tally::default();

@@ -1,4 +1,4 @@
-//! The ancestor's tagged encoding and its numbers.
+//! Zeze's tagged bean encoding and its varints.
 
 use bytes::BytesMut;
 use wire::auth::Auth;
@@ -7,7 +7,7 @@ use wire::report::ReportError;
 use wire::tagged::{Reader, Writer};
 use wire::varint;
 
-/// Auth: what was read is read again from what is written.
+/// Auth: a decoded message survives a round trip.
 pub fn auth(bytes: &[u8]) {
     let Ok(auth) = Auth::decode(bytes) else { return };
     let mut again = Vec::new();
@@ -29,13 +29,13 @@ pub fn report(bytes: &[u8]) {
         writer.end();
         assert_eq!(ReportError::decode(&again), Ok(report));
     }
-    // What asks for nothing goes on asking for nothing when more follows.
+    // A plain handshake stays plain when more bytes follow.
     if handshake::is_plain(bytes) {
         assert!(handshake::is_plain(&[bytes, &[1]].concat()));
     }
 }
 
-/// Any bean: ends, with no more fields than bytes, in ascending order, and says the same again.
+/// Any bean: decoding terminates, is repeatable, and yields ascending fields, at most one per byte.
 pub fn bean(bytes: &[u8]) {
     let (mut reader, mut fields, mut last) = (Reader::new(bytes), 0, 0);
     while let Ok(Some((id, _))) = reader.field() {
@@ -45,7 +45,7 @@ pub fn bean(bytes: &[u8]) {
     }
 }
 
-/// Both numbers of variable length.
+/// Both varint encodings.
 pub fn varint(bytes: &[u8]) {
     let mut rest = bytes;
     if let Ok(value) = varint::read_long(&mut rest) {

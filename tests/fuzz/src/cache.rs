@@ -1,9 +1,9 @@
-//! What providers and the arbiter of records say to each other.
+//! Messages between providers and the global cache.
 
 use prost::Message;
 use wire::cache::{self, Ask, Deny, Grant, Held, Reduce, Reduced, Refused, message};
 
-/// The fixed heads: each has one size, and is written as it was read.
+/// The fixed-size headers, which must round-trip.
 pub fn heads(bytes: &[u8]) {
     if let Ok(head) = Grant::decode(bytes) {
         assert_eq!(head.encode(), bytes);
@@ -22,7 +22,7 @@ pub fn heads(bytes: &[u8]) {
     }
 }
 
-/// The lists and messages: the first byte says which.
+/// The lists and messages. The first byte selects the type.
 pub fn bodies(bytes: &[u8]) {
     let Some((kind, bytes)) = bytes.split_first() else { return };
     match kind % 4 {

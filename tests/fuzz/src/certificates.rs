@@ -1,4 +1,4 @@
-//! Certificates: as the other end shows them, and as files hold them.
+//! Certificates, from a peer and from files.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -11,12 +11,15 @@ pub fn der(bytes: &[u8]) {
     if let Ok(identity) = &identity {
         assert_eq!(Identity::parse(&identity.to_string()).as_ref(), Ok(identity));
         let uri = identity.to_string();
-        assert!(bytes.windows(uri.len()).any(|window| window == uri.as_bytes()), "it says so itself");
+        assert!(
+            bytes.windows(uri.len()).any(|window| window == uri.as_bytes()),
+            "the certificate must contain its identity"
+        );
     }
     let pem = format!("-----BEGIN CERTIFICATE-----\n{}\n-----END CERTIFICATE-----\n", STANDARD.encode(bytes));
     pem_file(pem.as_bytes());
     if let Ok(cluster) = Identity::cluster_of_authority(pem.as_bytes()) {
-        assert!(identity.is_err(), "an authority of {cluster:?} is no node");
+        assert!(identity.is_err(), "the CA of {cluster:?} must not be accepted as a node");
     }
 }
 
@@ -42,12 +45,12 @@ fn pem_file(bytes: &[u8]) {
     }
 }
 
-/// A key is never quoted, not even one that can't be read.
+/// Errors never quote a key, even an invalid one.
 fn quotes_nothing(error: &str) {
     assert!(!error.contains(SECRET), "{error}");
 }
 
-/// Nobody's key: only its form is looked at.
+/// A dummy key. Only its format is checked.
 const KEY: &str = concat!(
     "-----BEGIN PRIV",
     "ATE KEY-----\n",

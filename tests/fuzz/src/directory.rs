@@ -1,4 +1,4 @@
-//! What nodes and the directory say to each other.
+//! Messages between nodes and the service manager.
 
 use base::{Generation, Mono, NodeId, Span};
 use node::directory::view::{self, View};
@@ -11,7 +11,7 @@ use wire::directory::{self as msg, from_directory::Kind as From, to_directory::K
 /// Messages that one input may hold.
 const MESSAGES_MAX: usize = 64;
 
-/// The messages of an input, each after its length. What can't be read ends it.
+/// Splits an input into length-prefixed messages, stopping at the first invalid one.
 fn messages<M: Message + Default + PartialEq + std::fmt::Debug>(mut bytes: &[u8]) -> impl Iterator<Item = M> {
     let next = move || {
         let message = M::decode_length_delimited(&mut bytes).ok()?;
@@ -21,8 +21,8 @@ fn messages<M: Message + Default + PartialEq + std::fmt::Debug>(mut bytes: &[u8]
     std::iter::from_fn(next).take(MESSAGES_MAX)
 }
 
-/// What nodes say: session 1 is admitted, session 2 is a stranger's, and every second message is either's. Whatever they
-/// say, the core keeps its own promises, and a session that is closed is heard no more.
+/// Messages from nodes, alternating between an admitted session (1) and an unadmitted one (2). The core's
+/// invariants must hold, and a closed session must get no further message.
 pub fn to(bytes: &[u8]) {
     let config = ServiceManagerConfig::default();
     let (mut now, mut actions) = (Mono::ZERO, Vec::new());
@@ -65,13 +65,13 @@ pub fn to(bytes: &[u8]) {
     core.check();
 }
 
-/// What the directory says fits a message that tonic carries.
+/// Checks that the service manager's output fits tonic's message size limit.
 fn told(message: &From) {
     let message = msg::FromDirectory { kind: Some(message.clone()) };
     assert!(message.encoded_len() < 4 << 20);
 }
 
-/// What the directory says, to a node that follows everything.
+/// Messages from the service manager to a node that subscribes to everything.
 pub fn from(bytes: &[u8]) {
     let mut view = View::default();
     let mut actions = Vec::new();
@@ -109,7 +109,7 @@ pub fn from(bytes: &[u8]) {
 fn instances(list: Vec<msg::Instance>) -> Vec<Instance> {
     let read = |message: msg::Instance| {
         let instance = Instance::from_wire(message)?;
-        // Of equal keys the last one counts, so a service is the same once it was read.
+        // The last duplicate key wins, so a decoded service round-trips.
         let again: Service = msg::Service::from(&instance.service).into();
         assert_eq!(again, instance.service);
         Some(instance)

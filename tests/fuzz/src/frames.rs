@@ -1,4 +1,4 @@
-//! Frames of both wires and what stands in front of their bodies.
+//! Client and node frames, and their headers.
 
 use base::TypeId;
 use bytes::BytesMut;
@@ -10,7 +10,7 @@ use wire::skim::{self, Key};
 
 use crate::pieces::{receive, same_in_pieces};
 
-/// What a stream of client frames is read as.
+/// The result of decoding a stream of client frames.
 type Frames = (Vec<(TypeId, Vec<u8>)>, Option<frame::BadFrame>, bool);
 
 fn read_client(bytes: &[u8], piece: usize) -> Frames {
@@ -44,7 +44,7 @@ pub fn client(bytes: &[u8]) {
     same_in_pieces(bytes, |piece| read_client(bytes, piece));
 }
 
-/// What a stream of node frames is read as.
+/// The result of decoding a stream of node frames.
 type NodeFrames = (Vec<Owned>, Option<node::BadFrame>, bool);
 
 fn read_node(bytes: &[u8], piece: usize) -> NodeFrames {
@@ -93,7 +93,7 @@ pub fn payload(bytes: &[u8]) {
     assert!(head.family != Family::Protocol || head.session == 0);
     let mut again = Vec::new();
     head.encode(&mut again);
-    // A code of 0 and a number that takes more bytes than it needs are read, and never written.
+    // A code of 0 and overlong varints are accepted but never written.
     assert!(again.len() <= bytes.len() - body.len());
     again.extend_from_slice(body);
     assert_eq!(payload::decode(&again), Ok((head, body)));
@@ -112,7 +112,7 @@ struct Named {
     key: Vec<u8>,
 }
 
-/// The key that a request is routed by: what protobuf reads is what is skimmed.
+/// The routing key: skimming must agree with a full protobuf decode.
 pub fn skim(bytes: &[u8]) {
     match skim::field(bytes, 3) {
         Ok(Some(Key::Number(key))) => {

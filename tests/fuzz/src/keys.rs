@@ -1,9 +1,9 @@
-//! The keys of records, as a storage keeps them.
+//! The storage encoding of record keys.
 
 use base::{Account, NodeId};
 use tables::Key;
 
-/// The first byte says which type is read. What is taken is written as it stood there, and ends where it ended.
+/// The first byte selects the key type. A decoded key must re-encode to exactly the consumed bytes.
 pub fn key(bytes: &[u8]) {
     let Some((kind, bytes)) = bytes.split_first() else { return };
     match kind % 8 {
@@ -23,9 +23,9 @@ fn read<K: Key>(bytes: &[u8]) {
     let Some(key) = K::decode(&mut rest) else { return };
     let mut again = Vec::new();
     key.encode(&mut again);
-    assert!(bytes.strip_suffix(rest) == Some(again.as_slice()), "{key:?} is written otherwise");
+    assert!(bytes.strip_suffix(rest) == Some(again.as_slice()), "{key:?} re-encodes differently");
     assert!(K::decode(&mut again.as_slice()).as_ref() == Some(&key));
-    // The end is part of the key, so less of it is none.
+    // The terminator is part of the key, so a truncated key is invalid.
     again.pop();
-    assert!(K::decode(&mut again.as_slice()).is_none(), "{key:?} is read from less");
+    assert!(K::decode(&mut again.as_slice()).is_none(), "{key:?} decodes from truncated bytes");
 }

@@ -1,20 +1,20 @@
-//! Fuzz targets: one for each reader of bytes that come from outside. A target takes any bytes and panics when a promise
-//! about them does not hold. libFuzzer drives them (`cargo fuzz`); an ordinary test drives them over the committed corpus.
+//! Fuzz targets, one for each parser of untrusted input. A target takes any bytes and panics if an invariant
+//! is violated. libFuzzer drives them (`cargo fuzz`), and an ordinary test runs them on the committed corpus.
 //!
-//! | module | reads |
+//! | module | parses |
 //! |---|---|
-//! | [`frames`] | client frames, node frames, payload heads, a route's key |
+//! | [`frames`] | client frames, node frames, payload headers, routing keys |
 //! | [`beans`] | Auth, ReportError, handshake, varints |
-//! | [`links`] | what linkd and provider say to each other |
-//! | [`meshes`] | what the meshes of two nodes say to each other |
-//! | [`redirect`] | the heads of calls between providers |
-//! | [`streams`] | what a connection begins with: PROXY line, preface, hello, WebSocket |
+//! | [`links`] | messages between linkd and provider |
+//! | [`meshes`] | mesh messages |
+//! | [`redirect`] | headers of calls between providers |
+//! | [`streams`] | connection openings: PROXY line, preface, hello, WebSocket |
 //! | [`proofs`] | tickets, tokens, keys |
 //! | [`texts`] | names, versions, times, sizes, addresses |
 //! | [`settings`] | configuration files and flags |
 //! | [`certificates`] | certificates, DER and PEM |
-//! | [`keys`] | the keys of records, as a storage keeps them |
-//! | [`directory`] | what nodes and directory say to each other, claims among it |
+//! | [`keys`] | stored record keys |
+//! | [`directory`] | messages between nodes and the service manager, including claims |
 
 mod beans;
 pub mod cache;
@@ -33,22 +33,22 @@ pub mod texts;
 
 use peak_alloc::PeakAlloc;
 
-/// Counts what is on the heap, so that a target can see how much an input made its reader take.
+/// Tracks heap usage, so that a target can bound a parser's allocations.
 #[global_allocator]
 static HEAP: PeakAlloc = PeakAlloc;
 
-/// Longer inputs find nothing here that shorter ones don't, and take longer.
+/// Longer inputs are slower and find no additional bugs.
 pub const INPUT_BYTES_MAX: usize = 4_096;
 
-/// One reader of foreign bytes, and what must hold for whatever it is given.
+/// One parser and its invariants.
 #[derive(Debug, Clone, Copy)]
 pub struct Target {
     /// Also the name of its folder in `tests/fuzz/corpus`.
     pub name: &'static str,
     pub run: fn(&[u8]),
-    /// Bytes on the heap that it may take whatever it is given: the fuzzer's own copies, the runtime.
+    /// The fixed heap allowance, which covers the fuzzer's copies and the runtime.
     heap_bytes_free: usize,
-    /// Bytes on the heap that it may take for each byte of input, besides.
+    /// The additional heap allowance per input byte.
     heap_per_byte: usize,
 }
 
@@ -57,12 +57,12 @@ const fn target(name: &'static str, run: fn(&[u8])) -> Target {
 }
 
 impl Target {
-    /// Of a reader whose values are larger than their bytes.
+    /// For a parser whose values are larger than their encoding.
     const fn heap(self, heap_per_byte: usize) -> Self {
         Self { heap_per_byte, ..self }
     }
 
-    /// Of a reader that needs so much to begin with.
+    /// For a parser with a large fixed allocation.
     const fn free(self, heap_bytes_free: usize) -> Self {
         Self { heap_bytes_free, ..self }
     }
@@ -71,18 +71,18 @@ impl Target {
         TARGETS.iter().chain([&CANARY]).find(|target| target.name == name)
     }
 
-    /// Panics when a promise about `input` is broken, or when reading it took too much memory.
+    /// Panics if `input` violates an invariant or exceeds the heap allowance.
     pub fn check(&self, input: &[u8]) {
         let limit = self.heap_bytes_free + input.len() * self.heap_per_byte;
         if self.taken(input) <= limit {
             return;
         }
-        // What is made once and kept is not the input's doing.
+        // Exclude one-time initialisation.
         let taken = self.taken(input);
-        assert!(taken <= limit, "{} bytes made it take {taken}, at most {limit}", input.len());
+        assert!(taken <= limit, "{} input bytes allocated {taken}; the limit is {limit}", input.len());
     }
 
-    /// The most that stood on the heap at once while it was read.
+    /// Returns the peak heap usage while parsing.
     fn taken(&self, input: &[u8]) -> usize {
         let before = HEAP.current_usage();
         HEAP.reset_peak_usage();

@@ -1,10 +1,10 @@
-//! What linkd and provider say to each other: fixed heads, and messages.
+//! Fixed-size headers and messages between linkd and provider.
 
 use prost::Message;
 use wire::Level;
 use wire::link::{self, Dispatch, LinkBroken, SEND_SIDS_MAX, UserState, message};
 
-/// The fixed heads: each has one size, and is written as it was read.
+/// The fixed-size headers, which must round-trip.
 pub fn heads(bytes: &[u8]) {
     if let Ok(head) = Dispatch::decode(bytes) {
         assert_eq!(head.encode(), bytes);
@@ -13,7 +13,7 @@ pub fn heads(bytes: &[u8]) {
         assert_eq!(head.encode(), bytes);
     }
     if let Ok(head) = UserState::decode(bytes) {
-        // "No role" may carry any number, which is not looked at.
+        // The role number is ignored when there is no role.
         assert_eq!(UserState::decode(&head.encode()), Ok(head));
     }
     if let Ok(sids) = link::send_sids(bytes) {
@@ -26,14 +26,14 @@ pub fn heads(bytes: &[u8]) {
     }
 }
 
-/// Reads a message, and it again from its own bytes.
+/// Checks that a message survives a round trip.
 fn again<M: Message + Default + PartialEq + std::fmt::Debug>(bytes: &[u8]) -> Option<M> {
     let message = M::decode(bytes).ok()?;
     assert_eq!(M::decode(&message.encode_to_vec()[..]).ok().as_ref(), Some(&message));
     Some(message)
 }
 
-/// The messages: the first byte says which.
+/// The messages. The first byte selects the type.
 pub fn messages(bytes: &[u8]) {
     let Some((kind, bytes)) = bytes.split_first() else { return };
     match kind % 12 {

@@ -1,8 +1,8 @@
-//! What the meshes of two nodes say to each other.
+//! Mesh messages between two nodes.
 
 use wire::mesh::{self, Beat, Echo, NAME_BYTES_MAX, Table, Target};
 
-/// The heads: each is written as it was read.
+/// The headers, which must round-trip.
 pub fn heads(bytes: &[u8]) {
     if let Ok(head) = Beat::decode(bytes) {
         assert_eq!(head.encode(), bytes);
@@ -20,7 +20,7 @@ pub fn heads(bytes: &[u8]) {
     }
 }
 
-/// The list of services: names that can be, in order; with none passed over it is written as it was read.
+/// The service list: names are valid and sorted, and it round-trips if none was skipped.
 pub fn names(bytes: &[u8]) {
     let mut again = Vec::new();
     let read = mesh::names(bytes, |name| {

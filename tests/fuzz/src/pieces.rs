@@ -1,4 +1,4 @@
-//! A connection whose other end has already said everything, in pieces of one size, and hears whatever it is told.
+//! A mock connection that delivers fixed input in equal chunks and records its output.
 
 use std::io;
 use std::pin::Pin;
@@ -10,7 +10,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 /// The size of pieces that splits nothing.
 pub const WHOLE: usize = usize::MAX;
 
-/// See the module.
+/// The mock connection.
 #[derive(Debug)]
 pub struct Pieces<'a> {
     rest: &'a [u8],
@@ -23,7 +23,7 @@ impl<'a> Pieces<'a> {
         Self { rest: bytes, piece, heard: Vec::new() }
     }
 
-    /// What nobody has read.
+    /// Returns the unread input.
     pub fn unread(&self) -> &'a [u8] {
         self.rest
     }
@@ -55,7 +55,7 @@ impl AsyncWrite for Pieces<'_> {
     }
 }
 
-/// Runs what never waits.
+/// Runs a future that never blocks.
 pub fn block<T>(future: impl Future<Output = T>) -> T {
     thread_local! {
         static RUNTIME: tokio::runtime::Runtime = tokio::runtime::Builder::new_current_thread()
@@ -66,8 +66,8 @@ pub fn block<T>(future: impl Future<Output = T>) -> T {
     RUNTIME.with(|runtime| runtime.block_on(future))
 }
 
-/// Reads `bytes` through an [`Inbox`] in pieces. Answers why it stopped before their end, if it did, and whether the
-/// beginning of something was left.
+/// Reads `bytes` through an [`Inbox`] in chunks. Returns the error that stopped it, if any, and whether an
+/// incomplete item remained.
 pub fn receive<E>(
     bytes: &[u8],
     piece: usize,
@@ -84,8 +84,8 @@ pub fn receive<E>(
     }
 }
 
-/// Demands the same of `bytes` whether they come at once, one by one, or split in two anywhere: where is up to the
-/// bytes themselves, so that the fuzzer chooses.
+/// Checks that `bytes` parse the same whole, byte by byte, and split in two. The input determines the split
+/// point, so the fuzzer controls it.
 pub fn same_in_pieces<T: PartialEq + std::fmt::Debug>(bytes: &[u8], read: impl Fn(usize) -> T) {
     let whole = read(WHOLE);
     let chosen = 2 + base::hash::bytes(bytes) as usize % (bytes.len() + 1);

@@ -1,4 +1,4 @@
-//! What a player proves an account with: tickets and tokens, and the keys they are signed with.
+//! Login credentials: tickets, tokens and their signing keys.
 
 use std::sync::{Arc, OnceLock};
 
@@ -17,7 +17,7 @@ use wire::ticket::{DOMAIN, Expect, Key, Keys, Signer, Ticket};
 /// The secrets of this fuzzer; nothing else is signed with them.
 const SIGNING: [u8; 32] = [9; 32];
 const SHARED: [u8; 32] = *b"0123456789abcdef0123456789abcdef";
-/// When the corpus's tickets hold, in Unix seconds.
+/// A time at which the corpus's tickets are valid, in Unix seconds.
 const NOW: u64 = 1_800_000_000;
 
 fn verify(text: &[u8], now_unix: u64) -> Option<Ticket> {
@@ -25,7 +25,7 @@ fn verify(text: &[u8], now_unix: u64) -> Option<Ticket> {
     let keys = KEYS.get_or_init(|| Keys::new([Signer::new(1, &SIGNING).public()]).expect("one key"));
     let expect = Expect { now_unix, audience: "linkstead", app: AppVersion(0), account: None };
     let ticket = Ticket::verify(text, keys, expect).ok()?;
-    // One way to write it: what is accepted is exactly what its signer writes.
+    // The encoding is canonical: an accepted ticket is exactly what its signer writes.
     let again = ticket.sign(&Signer::new(1, &SIGNING)).expect("an accepted ticket can be signed");
     assert_eq!(again.as_bytes(), text);
     assert!(ticket.remembered_seconds(now_unix) > 0);
@@ -48,7 +48,7 @@ pub fn ticket(bytes: &[u8]) {
     }
 }
 
-/// Whatever a login service may sign: the first four bytes are the time, the rest stands before the signature.
+/// Arbitrary signed ticket content. The first four bytes are the time; the rest is signed.
 pub fn ticket_signed(bytes: &[u8]) {
     let Some((now, body)) = bytes.split_first_chunk::<4>() else { return };
     let key = SigningKey::from_bytes(&SIGNING);
@@ -89,7 +89,7 @@ fn judge(token: &[u8]) -> Judgement {
     };
     match tokens.begin(LinkSid(1), &proof) {
         Begun::Judged(judgement) => judgement,
-        Begun::Waits(_) => panic!("a token that may be used often needs nobody else"),
+        Begun::Waits(_) => panic!("a reusable token needs no replay check"),
     }
 }
 
@@ -104,7 +104,7 @@ fn mac(text: &str) -> Vec<u8> {
     hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, &SHARED), text.as_bytes()).as_ref().to_vec()
 }
 
-/// A token as a client sends it. Only one that carries the right code is believed.
+/// A token as a client sends it. It is accepted only with a valid MAC.
 pub fn token(bytes: &[u8]) {
     if judge(bytes).is_ok() {
         let text = std::str::from_utf8(bytes).expect("a token is text");
@@ -113,13 +113,13 @@ pub fn token(bytes: &[u8]) {
     }
 }
 
-/// Whatever a login service may sign: the claims of a token.
+/// Arbitrary signed token claims.
 pub fn claims(bytes: &[u8]) {
     let head = URL_SAFE_NO_PAD.encode(r#"{"alg":"HS256","kid":"hs"}"#);
     let signed = format!("{head}.{}", URL_SAFE_NO_PAD.encode(bytes));
     let token = format!("{signed}.{}", URL_SAFE_NO_PAD.encode(mac(&signed)));
     if let Ok(account) = judge(token.as_bytes()) {
-        let claims: serde_json::Value = serde_json::from_slice(bytes).expect("what is believed is JSON");
+        let claims: serde_json::Value = serde_json::from_slice(bytes).expect("accepted claims are JSON");
         assert_eq!(claims["sub"].as_str(), Some(account.as_str()));
         assert!(claims["exp"].is_number() && claims["aud"] != serde_json::Value::Null);
     }

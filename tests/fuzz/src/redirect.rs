@@ -1,14 +1,14 @@
-//! Heads of calls that providers make of each other's modules.
+//! Headers of calls between providers' modules.
 
 use wire::redirect::{DEPTH_MAX, Head, Read, decode};
 
-/// What is read says the same when it is written, byte for byte but for what an absent role leaves open; a chain is never
-/// longer than calls are deep.
+/// A header round-trips byte for byte, except for the unused bytes of an absent role. Its chain is never
+/// longer than the call depth.
 pub fn head(input: &[u8]) {
     let Ok(read) = decode(input) else { return };
     assert!(read.chain.as_slice().len() <= usize::from(read.depth.min(DEPTH_MAX)), "{read:?}");
     let out = written(&read);
-    assert_eq!(out.len(), input.len(), "bytes that say nothing");
+    assert_eq!(out.len(), input.len(), "the re-encoded length differs");
     assert_eq!(decode(&out).as_ref(), Ok(&read));
     for cut in 0..out.len() {
         assert!(decode(&out[..cut]).is_err(), "{cut} bytes are taken for a head of {}", out.len());

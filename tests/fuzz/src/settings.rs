@@ -27,7 +27,7 @@ fn written(text: &[u8]) -> PathBuf {
     path
 }
 
-/// Reads and judges everything. What is accepted is printed, and read again as the same.
+/// Loads and validates every section. An accepted configuration must round-trip through printing.
 fn judge(sources: &Sources) {
     let loaded = match config::load::<Root>(sources) {
         Ok(loaded) => loaded,
@@ -37,7 +37,7 @@ fn judge(sources: &Sources) {
     let _ = (root.service_manager.check(), root.linkd.check(), root.provider.check());
     let _ = root.node.budgets().check();
     let _ = loaded.place("linkd.listen");
-    // TOML has no numbers beyond 63 bits; what can't be printed is said, not printed wrong.
+    // TOML integers have 63 bits; a larger one must be an error, not a wrong number.
     let Ok(printed) = config::print_config(root) else { return };
     let printed = Sources {
         files: vec![written(printed.as_bytes())],
@@ -46,13 +46,13 @@ fn judge(sources: &Sources) {
     };
     match config::load::<Root>(&printed) {
         Ok(again) => assert_eq!(again.config, *root),
-        // What a profile's own table brought is printed where it went, and the table is not.
+        // A profile's settings are printed in their sections, without the profile's table.
         Err(problems) if matches!(problems[..], [Problem::UnknownProfile { .. }]) => {}
-        Err(problems) => panic!("what is printed can't be read: {problems:?}"),
+        Err(problems) => panic!("failed to load the printed configuration: {problems:?}"),
     }
 }
 
-/// Whoever is refused is told something.
+/// Checks that every rejection has a message.
 fn complaints(problems: &[Problem]) {
     assert!(!problems.is_empty());
     assert!(problems.iter().all(|problem| problem.to_string().contains(": ")));
@@ -60,7 +60,7 @@ fn complaints(problems: &[Problem]) {
 
 /// A configuration file.
 pub fn file(bytes: &[u8]) {
-    // Files that name others are tried where there are others; here they would name what stands on this machine.
+    // Skip includes: they would read files on this machine. Other tests cover them.
     if bytes.windows(7).any(|window| window == b"include") {
         return;
     }

@@ -1,4 +1,4 @@
-//! What a connection begins with, read from the connection itself: to its end and no further.
+//! Connection openings. Each parser must read exactly its own bytes from the stream.
 
 use base::{Epoch, NodeId};
 use net::hello::{self, HelloError, Ours, Proof, Role};
@@ -35,8 +35,8 @@ pub fn preface(bytes: &[u8]) {
     });
 }
 
-/// A node's hello, and what it is answered: our own hello to who is welcome, a goodbye to who is refused, nothing to a
-/// stranger.
+/// A node's hello. An accepted peer gets our hello, a rejected one a goodbye, and an unrecognised one
+/// nothing.
 pub fn hello(bytes: &[u8]) {
     let ours = Ours {
         cluster: "dev".to_owned(),
@@ -66,7 +66,7 @@ pub fn hello(bytes: &[u8]) {
 
 /// The request that begins a WebSocket: answered in HTTP, whatever it is.
 pub fn upgrade(bytes: &[u8]) {
-    // What follows the request before its answer is seen only when it comes with it.
+    // Data after the request is detected only if it arrives in the same read.
     let end = bytes.windows(4).position(|window| window == b"\r\n\r\n").map_or(bytes.len(), |at| at + 4);
     let request = &bytes[..end];
     let only = ws::Origins::Only(["https://game.example".to_owned()].into());

@@ -1,4 +1,4 @@
-//! Short texts out of configurations, certificates and clients: what is accepted reads the same when written again.
+//! Short strings from configurations, certificates and clients. Accepted values must round-trip.
 
 use std::fmt::{Debug, Display};
 use std::str::FromStr;
@@ -15,7 +15,7 @@ fn again<T: FromStr + Display + PartialEq + Debug>(text: &str) -> Option<T> {
     Some(value)
 }
 
-/// The same for what configurations hold as text.
+/// The same for string values in configurations.
 fn in_settings<T: TryFrom<String> + Into<String> + Copy + PartialEq + Debug>(text: &str) {
     let Ok(value) = T::try_from(text.to_owned()) else { return };
     assert_eq!(T::try_from(value.into()).ok(), Some(value), "{text:?}");

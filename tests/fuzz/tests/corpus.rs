@@ -1,4 +1,4 @@
-//! The committed inputs, and many near them, hold in every build. No luck is in it: the same inputs each time.
+//! Runs every fuzz target on its committed corpus and on deterministic mutations of it.
 
 // A failed unwrap is a failed test.
 #![allow(clippy::unwrap_used)]
@@ -8,11 +8,11 @@ use std::path::{Path, PathBuf};
 
 use fuzz::{INPUT_BYTES_MAX, TARGETS, Target};
 
-/// Inputs near each committed one that are tried: it cut short, and it with one bit flipped.
+/// Mutations per corpus input: truncations and single bit flips.
 const NEIGHBOURS: usize = 300;
 /// The same for targets that read a whole configuration each time.
 const NEIGHBOURS_OF_SLOW: usize = 20;
-/// Files of one target: what the fuzzer finds new is kept only when it says something new to people too.
+/// Maximum corpus files per target. A new input is committed only if it shows a reader a new case.
 const FILES_MAX: usize = 24;
 
 fn corpus() -> PathBuf {
@@ -44,7 +44,7 @@ fn neighbours(input: &[u8], most: usize) -> impl Iterator<Item = Vec<u8>> {
     flips.chain((0..cuts).step_by((cuts / most).max(1)).map(|cut| input[..cut].to_vec()))
 }
 
-/// Says which input it was, when that breaks something.
+/// Prints the current input on a panic.
 struct Shown<'a> {
     target: &'a str,
     near: &'a str,

@@ -1,5 +1,5 @@
-//! The program that libFuzzer drives. `LINKSTEAD_FUZZ` names the target. Built by `cargo fuzz`, not by hand: without the
-//! flags that count which way the code went, it would search blindly.
+//! The program that libFuzzer drives. `LINKSTEAD_FUZZ` names the target. Build it with `cargo fuzz`, which
+//! adds the coverage instrumentation.
 
 #![no_main]
 

@@ -1,4 +1,5 @@
-//! An empty data directory of a server, made once on a machine and copied: making one takes seconds.
+//! An empty data directory for a server. Initialising one takes seconds, so it is made once per machine and
+//! copied.
 
 use std::fs::File;
 use std::path::PathBuf;
@@ -9,14 +10,14 @@ use anyhow::{Context, Result};
 use crate::Kind;
 use crate::program::{command, find, give, run};
 
-/// The directory to copy. Made by whoever comes first.
+/// Returns the template directory, creating it on first use.
 pub fn template(kind: Kind) -> Result<PathBuf> {
     let base = std::env::temp_dir().join(format!("linkstead-servers-{}", owner()?));
-    std::fs::create_dir_all(&base).context("a folder for servers")?;
-    // The server's user walks through it.
+    std::fs::create_dir_all(&base).context("failed to create the directory for servers")?;
+    // The server's user must be able to traverse it.
     run(Command::new("chmod").arg("755").arg(&base))?;
     let lock = File::create(base.join(format!("{}.lock", kind.name())))?;
-    lock.lock().context("waiting for whoever makes the directory")?;
+    lock.lock().context("failed to lock the template directory")?;
     let version = run(Command::new(find(kind.program())?).arg("--version"))?;
     let name: String = version.chars().filter(|c| c.is_ascii_alphanumeric() || *c == '.').collect();
     let ready = base.join(format!("{}-{name}", kind.name()));
@@ -24,7 +25,7 @@ pub fn template(kind: Kind) -> Result<PathBuf> {
         return Ok(ready);
     }
     let part = ready.with_extension("part");
-    // What is left of somebody who was killed meanwhile.
+    // Remove the remains of an interrupted run.
     if part.exists() {
         std::fs::remove_dir_all(&part)?;
     }
@@ -36,7 +37,7 @@ pub fn template(kind: Kind) -> Result<PathBuf> {
 }
 
 fn make(kind: Kind, dir: &std::path::Path) -> Result<Command> {
-    let dir = dir.to_str().context("a folder whose name is no text")?;
+    let dir = dir.to_str().context("the directory name is not UTF-8")?;
     Ok(match kind {
         Kind::Postgres => {
             let mut initdb = command(kind, "initdb")?;

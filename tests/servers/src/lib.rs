@@ -1,12 +1,12 @@
-//! Private database servers for tests and benches, from Debian's packages, on free ports: started, killed, frozen, brought
-//! back, and put on a disk that is too small.
+//! Private database servers for tests and benchmarks, from Debian's packages, on free ports. They can be
+//! started, killed, paused, restarted and run on a small disk.
 //!
-//! | module | is |
+//! | module | contents |
 //! |---|---|
-//! | [`server`] | a server that runs |
-//! | [`install`] | an empty data directory, made once on a machine and copied |
-//! | [`program`] | where the packages put their programs, and as whom they run |
-//! | [`proxy`] | the way to a server, which can be cut |
+//! | [`server`] | a running server |
+//! | [`install`] | the template data directory |
+//! | [`program`] | the packages' programs and users |
+//! | [`proxy`] | a fault-injecting TCP proxy |
 //! | [`ours`] | programs of this workspace |
 
 pub mod install;

@@ -12,7 +12,7 @@ use serde_json::Value;
 /// Names a file with cargo's JSON messages of a finished build. `./test.sh` sets it, so that no test starts cargo.
 const BUILD_MESSAGES: &str = "LINKSTEAD_TEST_BUILD";
 
-/// Where the test's own build has put things.
+/// The artifacts of the test's own build.
 #[derive(Debug)]
 pub struct Built {
     /// Programs.
@@ -20,16 +20,20 @@ pub struct Built {
     libraries: BTreeMap<String, Vec<PathBuf>>,
 }
 
-/// The program `name`, built from this tree as it stands.
+/// Returns the program `name`, built from the current tree.
 ///
-/// Errors: it does not build.
+/// # Errors
+///
+/// Fails if the build fails.
 pub fn program(name: &str) -> Result<PathBuf> {
     Ok(built()?.folder.join(name))
 }
 
 /// Returns the artifacts. Outside `./test.sh`, the first call in a process builds them with cargo.
 ///
-/// Errors: it does not build.
+/// # Errors
+///
+/// Fails if the build fails.
 pub fn built() -> Result<&'static Built> {
     static BUILT: OnceLock<Result<Built, String>> = OnceLock::new();
     match BUILT.get_or_init(|| locate().map_err(|error| format!("{error:#}"))) {
@@ -46,9 +50,8 @@ impl Built {
 }
 
 fn locate() -> Result<Built> {
-    let test = std::env::current_exe().context("where this test is")?;
-    let folder =
-        test.parent().and_then(Path::parent).context("a test stands in the folder of its profile")?;
+    let test = std::env::current_exe().context("failed to find the path of this test")?;
+    let folder = test.parent().and_then(Path::parent).context("the test is not in a profile directory")?;
     let messages = match std::env::var_os(BUILD_MESSAGES) {
         Some(file) => std::fs::read(file).context("failed to read the build messages of ./test.sh")?,
         None => build(folder)?,
@@ -62,7 +65,7 @@ fn locate() -> Result<Built> {
 
 /// Builds every program into `folder` and returns cargo's JSON messages.
 fn build(folder: &Path) -> Result<Vec<u8>> {
-    let target = folder.parent().context("the folder of a profile stands in the target folder")?;
+    let target = folder.parent().context("the profile directory has no parent")?;
     let mut build = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     // `--examples` makes cargo pick the features of a test build, so nothing is compiled twice.
     build.args(["build", "-q", "--workspace", "--bins", "--examples", "--message-format=json"]);
@@ -70,7 +73,7 @@ fn build(folder: &Path) -> Result<Vec<u8>> {
     if folder.ends_with("release") {
         build.arg("--release");
     }
-    // Some build scripts run anew when these change, and everything is built anew after them; they are about the tests.
+    // These test-only variables would rerun some build scripts and cause a full rebuild.
     for (name, _) in std::env::vars_os() {
         let text = name.to_string_lossy();
         if text.starts_with("CARGO_PKG_") || text.starts_with("CARGO_MANIFEST_") {

@@ -1,4 +1,5 @@
-//! Where the packages put their programs, and as whom they run: database servers refuse to run as root.
+//! Finds the packages' programs and runs them as the package's user, since database servers refuse to run as
+//! root.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -7,9 +8,11 @@ use anyhow::{Context, Result, bail};
 
 use crate::Kind;
 
-/// A program of a package.
+/// Finds a package's program.
 ///
-/// Errors: it is not installed.
+/// # Errors
+///
+/// Fails if it is not installed.
 pub fn find(name: &str) -> Result<PathBuf> {
     let path = std::env::var_os("PATH").unwrap_or_default();
     let mut dirs: Vec<PathBuf> = std::env::split_paths(&path).collect();
@@ -25,7 +28,7 @@ pub fn find(name: &str) -> Result<PathBuf> {
 }
 
 fn is_root() -> Result<bool> {
-    let output = Command::new("id").arg("-u").output().context("asking who we are")?;
+    let output = Command::new("id").arg("-u").output().context("failed to run `id -u`")?;
     Ok(output.stdout == b"0\n")
 }
 
@@ -49,9 +52,11 @@ pub fn give(kind: Kind, dir: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Runs a program to its end.
+/// Runs a program to completion.
 ///
-/// Errors: it failed, with what it said.
+/// # Errors
+///
+/// Fails with the program's output if it exits with an error.
 pub fn run(command: &mut Command) -> Result<String> {
     let output = command.output().with_context(|| format!("starting {:?}", command.get_program()))?;
     if !output.status.success() {

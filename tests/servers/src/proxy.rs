@@ -1,4 +1,4 @@
-//! The way to a server, which can be cut, and on which answers can get lost.
+//! A TCP proxy that can break connections or drop responses.
 
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
@@ -8,19 +8,19 @@ use std::sync::atomic::{AtomicU8, AtomicU16, Ordering};
 use anyhow::Result;
 use parking_lot::Mutex;
 
-/// What becomes of what is said.
+/// How the proxy treats traffic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Way {
-    /// It arrives.
+    /// Forwards everything.
     Open,
-    /// Nothing gets through, and whatever was open is broken.
+    /// Forwards nothing and breaks open connections.
     Cut,
-    /// The server hears everything; nobody hears the server.
+    /// Forwards requests and drops responses.
     Deaf,
 }
 
-/// See the module. Closed when it is dropped.
+/// A running proxy, closed on drop.
 #[derive(Debug)]
 pub struct Proxy {
     /// Where it listens.
@@ -36,7 +36,7 @@ struct Shared {
 }
 
 impl Proxy {
-    /// To a server of this machine.
+    /// Starts a proxy to a local port.
     pub fn start(to: u16) -> Result<Self> {
         let listener = TcpListener::bind("127.0.0.1:0")?;
         let port = listener.local_addr()?.port();
@@ -49,7 +49,7 @@ impl Proxy {
         std::thread::spawn(move || {
             for inbound in listener.incoming().map_while(Result::ok) {
                 let Some(shared) = there.upgrade() else { return };
-                // A server that is away refuses, and so does this.
+                // If the server refuses the connection, so does the proxy.
                 let _ = shared.open(inbound);
             }
         });
@@ -68,7 +68,7 @@ impl Proxy {
         self.shared.to.store(to, Ordering::SeqCst);
     }
 
-    /// Breaks whatever is open.
+    /// Breaks all open connections.
     pub fn break_all(&self) {
         for stream in self.shared.open.lock().drain(..) {
             // It may be closed already.
@@ -80,7 +80,7 @@ impl Proxy {
 impl Drop for Proxy {
     fn drop(&mut self) {
         self.set(Way::Cut);
-        // Whoever accepts notices by this that nobody is there any more.
+        // Wake the accept thread so that it sees the proxy was dropped.
         let _ = TcpStream::connect(("127.0.0.1", self.port));
     }
 }

@@ -1,4 +1,4 @@
-//! A server that runs, on a port and in a folder of its own.
+//! A running database server with its own port and directory.
 
 use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Stdio};
@@ -11,7 +11,7 @@ use tempfile::TempDir;
 use crate::install;
 use crate::program::{command, find, give, run};
 
-/// A server is there within this, also on a busy machine.
+/// Startup timeout, long enough for a busy machine.
 const PATIENCE: Duration = Duration::from_secs(60);
 
 /// A kind of server.
@@ -38,7 +38,7 @@ impl Kind {
         }
     }
 
-    /// As whom Debian runs it.
+    /// The Debian user that runs it.
     pub(crate) fn user(self) -> &'static str {
         match self {
             Kind::Postgres => "postgres",
@@ -46,10 +46,10 @@ impl Kind {
         }
     }
 
-    /// What it says when it takes connections.
+    /// The log text that signals readiness.
     fn ready(self) -> &'static str {
         match self {
-            // A standby says that it takes only those that read.
+            // Also matches a standby, which accepts read-only connections.
             Kind::Postgres => "database system is ready to accept",
             Kind::Mariadb => "ready for connections",
         }
@@ -62,9 +62,9 @@ pub struct Server {
     pub kind: Kind,
     pub port: u16,
     dir: TempDir,
-    /// It proves who it is, to those who ask for that.
+    /// Whether it serves TLS.
     proven: bool,
-    /// The disk that it is on has so many MiB; `None`: the machine's.
+    /// Size of its own disk in MiB, or `None` for the machine's disk.
     disk_mib: Option<u32>,
     /// The network namespace that it runs in, and its address there; `None`: the machine's own, on loopback.
     place: Option<(String, String)>,
@@ -72,14 +72,16 @@ pub struct Server {
 }
 
 impl Server {
-    /// Starts one with nothing in it.
+    /// Starts an empty server.
     ///
-    /// Errors: its package is not installed, or it does not start.
+    /// # Errors
+    ///
+    /// Fails if its package is not installed or it does not start.
     pub fn start(kind: Kind) -> Result<Self> {
         Self::on_disk(kind, None)
     }
 
-    /// Starts one that speaks TLS, with this certificate and its key, as PEM; it lets nobody in who does not.
+    /// Starts a server that requires TLS, with this PEM certificate and key.
     pub fn start_proven(kind: Kind, certificate: &str, key: &str) -> Result<Self> {
         let mut server = Self::reserved(kind, None)?;
         run(Command::new("cp").arg("-a").arg(install::template(kind)?).arg(server.data()))?;
@@ -90,7 +92,7 @@ impl Server {
             give(kind, &path)?;
         }
         if kind == Kind::Postgres {
-            // Who comes without is refused.
+            // Reject plaintext connections.
             let rules = "hostssl all all 127.0.0.1/32 trust\n";
             std::fs::write(server.data().join("pg_hba.conf"), rules)?;
         }
@@ -99,8 +101,8 @@ impl Server {
         Ok(server)
     }
 
-    /// Starts a PostgreSQL in a network namespace, where it lets everybody in who reaches this address of it. Root only; only
-    /// its [`url`](Self::url) leads to it.
+    /// Starts a PostgreSQL in a network namespace, which trusts every client of its subnet. Needs root, and
+    /// is reachable only through its [`url`](Self::url).
     pub fn start_in(namespace: &str, address: &str) -> Result<Self> {
         let mut server = Self::reserved(Kind::Postgres, None)?;
         run(Command::new("cp").arg("-a").arg(install::template(server.kind)?).arg(server.data()))?;
@@ -110,7 +112,7 @@ impl Server {
         Ok(server)
     }
 
-    /// On a disk of its own, of so many MiB. Root only.
+    /// Starts a server on its own disk of this size in MiB. Needs root.
     pub fn on_small_disk(kind: Kind, mib: u32) -> Result<Self> {
         Self::on_disk(kind, Some(mib))
     }
@@ -127,17 +129,17 @@ impl Server {
         Ok(server)
     }
 
-    /// A folder and a port, and nothing in them.
+    /// Reserves an empty directory and a port.
     fn reserved(kind: Kind, disk_mib: Option<u32>) -> Result<Self> {
         let dir = tempfile::Builder::new().prefix(&format!("linkstead-{}-", kind.name())).tempdir()?;
         let port = net::port::reserve()?.port();
         let server = Self { kind, port, dir, proven: false, disk_mib, place: None, child: None };
-        // Its user walks through it.
+        // The server's user must be able to traverse it.
         run(Command::new("chmod").arg("755").arg(server.dir.path()))?;
         Ok(server)
     }
 
-    /// A copy of a PostgreSQL that follows it, and without which nothing is committed there any more.
+    /// Starts a synchronous standby of this PostgreSQL. Commits then wait for the standby.
     pub fn standby(&self) -> Result<Self> {
         anyhow::ensure!(self.kind == Kind::Postgres, "only PostgreSQL");
         let mut standby = Self::reserved(self.kind, None)?;
@@ -165,7 +167,7 @@ impl Server {
         Ok(standby)
     }
 
-    /// A standby takes writes from now on.
+    /// Promotes a standby.
     pub fn promote(&self) -> Result<()> {
         self.sql("postgres", "select pg_promote()").map(drop)
     }
@@ -174,15 +176,15 @@ impl Server {
         self.dir.path().join("data")
     }
 
-    /// Starts it anew where it was, after [`kill`](Self::kill).
+    /// Restarts the server after [`kill`](Self::kill).
     pub fn run(&mut self) -> Result<()> {
         let mut child =
             self.command()?.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped()).spawn()?;
-        let (ready, lines) = (self.kind.ready(), child.stderr.take().context("it says nothing")?);
+        let (ready, lines) = (self.kind.ready(), child.stderr.take().context("the server has no stderr")?);
         let (sender, said) = mpsc::sync_channel(10_000);
         std::thread::spawn(move || {
             for line in BufReader::new(lines).lines().map_while(Result::ok) {
-                // Nobody listens once it runs; it goes on talking.
+                // The receiver is dropped after startup, but the log must still be drained.
                 let _ = sender.try_send(line);
             }
         });
@@ -199,7 +201,8 @@ impl Server {
 
     fn command(&self) -> Result<Command> {
         let (data, dir) = (self.data(), self.dir.path());
-        let (data, dir) = (data.to_str().context("no text")?, dir.to_str().context("no text")?);
+        let (data, dir) =
+            (data.to_str().context("the path is not UTF-8")?, dir.to_str().context("the path is not UTF-8")?);
         let mut server = command(self.kind, self.kind.program())?;
         server.current_dir("/");
         match self.kind {
@@ -255,7 +258,7 @@ impl Server {
         self.place.as_ref().map_or("127.0.0.1", |(_, address)| address)
     }
 
-    /// In a world of mounts of its own, so that nothing is left of the disk when it ends.
+    /// Runs it in a private mount namespace, so the disk disappears when it exits.
     fn on_own_disk(&self, server: &Command, data: &str, mib: u32) -> Result<Command> {
         let template = install::template(self.kind)?;
         let script = format!(
@@ -278,19 +281,19 @@ impl Server {
         if !full {
             return Ok(std::fs::remove_file(file)?);
         }
-        // As much as there is room for: this ends with an error.
+        // Write until the disk is full, which ends with an error.
         let _ = Command::new("dd").args(["if=/dev/zero", "bs=64k"]).arg(format!("of={file}")).output();
         let written = std::fs::metadata(&file)?.len();
-        anyhow::ensure!(written > 0, "there was no room to fill");
+        anyhow::ensure!(written > 0, "the disk was already full");
         Ok(())
     }
 
-    /// Where a database of it is.
+    /// Returns the URL of a database.
     pub fn url(&self, database: &str) -> String {
         self.url_at(self.port, database)
     }
 
-    /// By another port, which leads to it.
+    /// Returns the URL through another port, such as a proxy's.
     pub fn url_at(&self, port: u16, database: &str) -> String {
         match self.kind {
             Kind::Postgres => format!("postgres://linkstead@{}:{port}/{database}", self.address()),
@@ -308,7 +311,7 @@ impl Server {
         Ok(self.url(database))
     }
 
-    /// Runs statements by the server's own client; gives the rows, columns with tabs between them.
+    /// Runs statements with the server's own client and returns the rows, tab-separated.
     pub fn sql(&self, database: &str, statements: &str) -> Result<String> {
         let port = self.port.to_string();
         let mut client = match self.kind {
@@ -341,14 +344,14 @@ impl Server {
         let _ = child.wait();
     }
 
-    /// From now on it and whatever it starts run on the first core only: for benches in which one waits for the other.
+    /// Pins the server and its future children to the first core, for latency benchmarks.
     pub fn pin(&self) -> Result<()> {
         let pid = self.child.as_ref().context("it does not run")?.id().to_string();
         run(Command::new("taskset").args(["--all-tasks", "--cpu-list", "--pid", "0", &pid]))?;
         Ok(())
     }
 
-    /// Stops it where it is (`STOP`) or lets it go on (`CONT`), all of it.
+    /// Sends `STOP` or `CONT` to all its processes.
     pub fn signal(&self, name: &str) -> Result<()> {
         let pid = self.child.as_ref().context("it does not run")?.id().to_string();
         run(Command::new("kill").args(["-s", name, &pid]))?;

@@ -1,5 +1,5 @@
-//! `cargo run -p linkstead-tests --bin docs -- PAGE…`: runs the commands of the pages against
-//! the programs that are built beside this one.
+//! `cargo run -p linkstead-tests --bin docs -- PAGE…`: runs the commands on documentation pages, using the
+//! programs built in the same directory as this one.
 
 use std::process::ExitCode;
 use std::time::Duration;
@@ -15,13 +15,13 @@ struct Options {
     /// Pages, as paths from the root of the repository.
     #[arg(required = true)]
     pages: Vec<String>,
-    /// Shows the blocks and runs nothing.
+    /// Lists the blocks without running them.
     #[arg(long)]
     list: bool,
     /// Seconds that one block may take.
     #[arg(long, default_value_t = 120)]
     seconds: u64,
-    /// Seconds from Ctrl-C to the end.
+    /// Seconds that a block may take to exit after Ctrl-C.
     #[arg(long, default_value_t = 60)]
     stop_seconds: u64,
 }

@@ -5,15 +5,15 @@ use std::process::ExitCode;
 use anyhow::{Result, bail};
 use clap::Parser;
 use tests::fuzz::{CANARY, Fuzzer};
-use tests::lanes;
+use tests::workers;
 
 /// Time limit for finding the canary's bug.
 const CANARY_SECONDS_MAX: u64 = 20;
 
 #[derive(Parser)]
-#[command(name = "cargo fuzz", about = "Drives the readers of foreign bytes with made-up inputs")]
+#[command(name = "cargo fuzz", about = "Fuzzes the parsers of untrusted input")]
 struct Options {
-    /// Shows the targets and runs nothing.
+    /// Lists the targets without running them.
     #[arg(long)]
     list: bool,
     /// Seconds for each target.
@@ -36,21 +36,21 @@ fn main() -> Result<ExitCode> {
     }
     let all = options.targets.is_empty();
     let targets = if all { known } else { options.targets };
-    let failed = lanes::failures(&targets, |target| target_holds(&fuzzer, target, options.seconds))?;
+    let failed = workers::failures(&targets, |target| target_holds(&fuzzer, target, options.seconds))?;
     failed.iter().for_each(|target| println!("FAILED: cargo fuzz {target}"));
     let mut failed = failed.len();
     if all {
         let ran = fuzzer.run(CANARY, CANARY_SECONDS_MAX)?;
         let found = ran.finding.is_some_and(|finding| finding.contains("the canary was found"));
         failed += usize::from(!found);
-        let verdict = if found { "found, as it must" } else { "MISSED" };
+        let verdict = if found { "found as expected" } else { "MISSED" };
         println!("{CANARY:<18} {:>9} inputs {:>5.1} s  {verdict}", ran.inputs, ran.took.as_secs_f64());
     }
     println!("{} targets, {failed} failed", targets.len());
     Ok(if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// Tries one target; whether it is as it should be.
+/// Fuzzes one target and returns whether it passed.
 fn target_holds(fuzzer: &Fuzzer, target: &str, seconds: u64) -> Result<bool> {
     let ran = fuzzer.run(target, seconds)?;
     let verdict = if ran.finding.is_some() { "FOUND" } else { "ok" };

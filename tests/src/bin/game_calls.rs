@@ -1,12 +1,12 @@
-//! The game that `tests/tests/nets` runs as processes: calls that stay until they are given up, calls that say which start of
-//! which provider has run them, and counters that are counted once for each call.
+//! The game that `tests/tests/nets` runs as processes. It has calls that block until cancelled, calls that
+//! return the incarnation of the provider that ran them, and counters that detect repeated execution.
 
 use std::time::Duration;
 
 use linkstead::{Cx, Error, Nodes, Record, Result, ServerId, Service, Setup, Table, Tx, code, module};
 use tests::talk::{self, Call, say, word};
 
-/// How often a number was counted.
+/// How many times a number was counted.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(table = "counted", id = 511, key = u64)]
 pub struct Counted {
@@ -15,20 +15,20 @@ pub struct Counted {
 }
 
 struct Field {
-    /// This start of this provider.
+    /// This provider's incarnation: `node/epoch`.
     start: String,
     counted: Table<u64, Counted>,
 }
 
 #[module(id = 51)]
 impl Field {
-    /// Never ends by itself.
+    /// Blocks until cancelled.
     #[redirect_hash(groups = 8, timeout_ms = 60000)]
     async fn stay(&self, _cx: &Cx, _hash: u32, name: String) -> Result<()> {
         stay(&name).await
     }
 
-    /// Which start owns this hash.
+    /// Returns the incarnation that owns this hash.
     #[redirect_hash(groups = 8, timeout_ms = 60000)]
     async fn owner(&self, _cx: &Cx, _hash: u32) -> Result<String> {
         Ok(self.start.clone())
@@ -51,7 +51,7 @@ impl Field {
         Ok(counted.times)
     }
 
-    /// Which of so many numbers were counted how often, those that were not left out.
+    /// Returns the nonzero counts of the numbers below `numbers`.
     #[redirect_to_server(timeout_ms = 60000)]
     async fn tally(&self, tx: &mut Tx, _server: ServerId, numbers: u64) -> Result<Vec<(u64, u64)>> {
         let mut tally = Vec::new();
@@ -87,7 +87,7 @@ fn open(setup: &Setup) -> Result<Field> {
     Ok(Field { start, counted: setup.table()? })
 }
 
-/// What a line asks for.
+/// Parses a command line into a call.
 fn call(calls: &FieldCalls, cx: &Cx, nodes: &Nodes, words: &[&str]) -> Result<Call, String> {
     let (calls, cx) = (calls.clone(), cx.clone());
     let verb: String = word(words, 0)?;

@@ -1,5 +1,5 @@
-//! `cargo promises`: the promises of the project with the tests that hold them.
-//! Fails when a test names a promise that does not exist.
+//! `cargo promises`: lists the project's requirements and the tests that cover them. Fails if a test names an
+//! unknown requirement.
 
 use std::process::ExitCode;
 
@@ -9,12 +9,12 @@ use tests::promises::{self, Book};
 use tests::repo;
 
 #[derive(Parser)]
-#[command(name = "cargo promises", about = "Lists promises with the tests that name them")]
+#[command(name = "cargo promises", about = "Lists requirements and the tests that cover them")]
 struct Options {
     /// One JSON object instead of a table.
     #[arg(long)]
     json: bool,
-    /// Only the promises owed up to this step that no test names.
+    /// Lists only the uncovered requirements that are due by this step.
     #[arg(long, value_name = "STEP")]
     missing: Option<u32>,
 }
@@ -33,14 +33,14 @@ fn main() -> Result<ExitCode> {
                 for promise in &missing {
                     println!("{:<7} {:<5} {}", promise.id, promise.kinds, promise.text);
                 }
-                println!("{} promises up to step {step} have no test", missing.len());
+                println!("{} requirements up to step {step} have no test", missing.len());
             }
         }
         None if options.json => println!("{}", promises::as_json(&book, &found)),
         None => print!("{}", promises::as_table(&book, &found)),
     }
     for unknown in &found.unknown {
-        eprintln!("{}:{}: no promise is called `{}`", unknown.path, unknown.line, unknown.word);
+        eprintln!("{}:{}: unknown requirement `{}`", unknown.path, unknown.line, unknown.word);
     }
     Ok(if found.unknown.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }

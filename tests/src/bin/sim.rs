@@ -11,34 +11,34 @@ use clap::Parser;
 use tests::records::{self, Setting};
 use tests::sim::{self, Keep};
 
-/// How many seeds `--smoke` runs of clusters.
+/// Number of cluster seeds that `--smoke` runs.
 const SMOKE: u64 = 2_000;
-/// And of each setting of records.
+/// Number of seeds that `--smoke` runs for each records setting.
 const SMOKE_RECORDS: u64 = 20;
 
 #[derive(Parser)]
-#[command(name = "cargo sim", about = "Runs cores in virtual time, out of a seed")]
+#[command(name = "cargo sim", about = "Runs deterministic simulations in virtual time")]
 struct Options {
     /// The seed to replay.
     seed: Option<u64>,
-    /// Of records and who may hold them, in this setting; without one in each.
+    /// Runs the records simulator in this setting, or in all settings if none is given.
     #[arg(long, value_name = "SETTING", num_args = 0..=1, require_equals = true, default_missing_value = "each")]
     records: Option<String>,
     /// Prints every line of the run.
     #[arg(long)]
     trace: bool,
-    /// Runs many seeds and says how fast that went.
+    /// Runs many seeds and reports the speed.
     #[arg(long, conflicts_with = "seed")]
     smoke: bool,
     /// Runs the seeds from A to B, B not included.
     #[arg(long, value_name = "A..B", conflicts_with_all = ["seed", "smoke"])]
     seeds: Option<String>,
-    /// Goes on after a broken promise, with one line for each.
+    /// Continues after a violation, and prints one line for each.
     #[arg(long)]
     all: bool,
 }
 
-/// One run of either simulator, as far as a report needs it.
+/// The result of one run of either simulator.
 struct Ran {
     text: String,
     short: Option<String>,
@@ -88,7 +88,7 @@ fn settings(name: Option<&str>) -> Result<Vec<Setting>> {
             Some(setting) => vec![setting],
             None => {
                 let names: Vec<String> = Setting::EACH.iter().map(|setting| setting.name()).collect();
-                bail!("no setting is called {name}; there are {}", names.join(", "));
+                bail!("unknown setting {name}; expected one of {}", names.join(", "));
             }
         },
     })
@@ -96,7 +96,7 @@ fn settings(name: Option<&str>) -> Result<Vec<Setting>> {
 
 fn range(text: &str) -> Result<Range<u64>> {
     let (from, to) = text.split_once("..").context("write the seeds as A..B")?;
-    Ok(from.parse().context("A is no number")?..to.parse().context("B is no number")?)
+    Ok(from.parse().context("A is not a number")?..to.parse().context("B is not a number")?)
 }
 
 fn cluster(seed: u64, keep: Keep) -> Ran {
@@ -114,7 +114,7 @@ fn record(setting: Setting, seed: u64, keep: Keep) -> Ran {
 }
 
 fn broken(invariant: &str, at: impl Display, why: &str) -> String {
-    format!("breaks {invariant} at {at}: {why}")
+    format!("violates {invariant} at {at}: {why}")
 }
 
 fn replayed(runs: &[Ran]) -> ExitCode {
@@ -125,7 +125,7 @@ fn replayed(runs: &[Ran]) -> ExitCode {
     if good { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-/// Runs seeds until one breaks a promise, or all of them. Whether none did.
+/// Runs the seeds, stopping at the first violation unless `all` is set. Returns whether all passed.
 fn many(
     of: &str,
     seeds: Range<u64>,
@@ -152,7 +152,7 @@ fn many(
     println!("{of}: {count} seeds, {steps} steps in {wall:.1} s: {:.0} seeds a second", count as f64 / wall);
     println!("  {hours:.1} virtual hours, {:.1} for each minute of wall time", hours / (wall / 60.0));
     if bad > 0 {
-        println!("  {bad} of {count} seeds break a promise");
+        println!("  {bad} of {count} seeds violate an invariant");
     }
     bad == 0
 }

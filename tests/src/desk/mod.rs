@@ -1,12 +1,12 @@
-//! Two versions of one game, for tests in which both are there at once: in one process, and as two programs.
+//! Two versions of one game, for mixed-version tests in one process or as two programs.
 //!
 //! | method | [`older`] | [`newer`] |
 //! |---|---|---|
-//! | `quote` | version 1 | version 2, down to 1; one argument more, with a default |
+//! | `quote` | version 1 | version 2, accepts 1; an extra argument with a default |
 //! | `order` | version 1 | version 2 |
-//! | `haggle` | is there | is gone |
-//! | `refund` | | is there |
-//! | service `shop`, `quote` | one field | one more, with a default |
+//! | `haggle` | present | removed |
+//! | `refund` | | added |
+//! | service `shop`, `quote` | one field | an extra field with a default |
 
 pub mod newer;
 pub mod older;
@@ -18,10 +18,10 @@ use serde::Serialize;
 
 use crate::talk::Call;
 
-/// How long the service has for an answer.
+/// Timeout of a service call.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Asks the service of a node.
+/// Calls the `shop` service of a node.
 fn ask_shop(nodes: &Nodes, node: &str, item: impl Serialize + Send + Sync + 'static) -> Call {
     let (nodes, target) = (nodes.clone(), format!("{node}:shop"));
     Box::pin(async move { nodes.call(&target, "quote", &item, TIMEOUT).await })
@@ -31,7 +31,7 @@ fn no_thread(error: std::io::Error) -> Error {
     Error::framework(&code::EXCEPTION, error.to_string())
 }
 
-/// The result of what has none.
+/// Formats a unit result.
 fn done(result: Result<()>) -> Result<String> {
     result.map(|()| "done".to_owned())
 }

@@ -1,4 +1,4 @@
-//! The version that takes the older one's place.
+//! The version after the upgrade.
 
 use linkstead::{Builder, Cx, Nodes, Result, ServerId, Service, Setup};
 use serde::{Deserialize, Serialize};
@@ -32,7 +32,7 @@ impl Desk {
     }
 }
 
-/// What the service is asked.
+/// The service's request.
 #[derive(Serialize, Deserialize)]
 struct Item {
     item: String,

@@ -1,4 +1,4 @@
-//! The version that is there before.
+//! The version before the upgrade.
 
 use linkstead::{Builder, Cx, Nodes, Result, ServerId, Service, Setup};
 use serde::{Deserialize, Serialize};
@@ -26,7 +26,7 @@ impl Desk {
     }
 }
 
-/// What the service is asked.
+/// The service's request.
 #[derive(Serialize, Deserialize)]
 struct Item {
     item: String,

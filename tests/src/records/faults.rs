@@ -1,15 +1,15 @@
-//! What goes wrong, and how it ends.
+//! Fault injection and recovery.
 
 use base::Span;
 use global_cache::arbiter::Saves;
 
 use super::calls;
 use super::item::{Event, Item};
-use super::link::Way;
+use super::link::Direction;
+use super::messages::{Place, Up};
 use super::phase::Phase;
 use super::plan::Fault;
-use super::seat::{self, FIRST};
-use super::talk::{Place, Up};
+use super::shard::{self, FIRST};
 use super::world::World;
 
 impl World {
@@ -19,7 +19,7 @@ impl World {
         }
         self.say(|| format!("! {fault:?}"));
         self.watch.tally.faults += 1;
-        let group = if self.seats.len() > 1 { self.rng.below(2) as usize } else { FIRST };
+        let group = if self.shards.len() > 1 { self.rng.below(2) as usize } else { FIRST };
         match fault {
             Fault::Pause { who, span } => {
                 self.providers[who].paused = true;
@@ -38,9 +38,9 @@ impl World {
             }
             Fault::Cut { who } => self.cut(who, group),
             Fault::Silence { who, up, down, span } => {
-                self.links.weather(who).shut = self.now + span;
+                self.links.faults(who).shut = self.now + span;
                 if let Some(conn) = self.conn(who, group) {
-                    for (way, silent) in [(Way::Up, up), (Way::Down, down)] {
+                    for (way, silent) in [(Direction::Up, up), (Direction::Down, down)] {
                         if silent {
                             self.links.silence(conn, way);
                         }
@@ -48,14 +48,14 @@ impl World {
                 }
             }
             Fault::Slow { who, span, most } => {
-                self.links.weather(who).slow = Some((most, self.now + span));
+                self.links.faults(who).slow = Some((most, self.now + span));
             }
             Fault::Ghost { who } => self.ghost(who),
-            Fault::ArbiterCrash { span } => self.court_crash(group, span),
+            Fault::ArbiterCrash { span } => self.crash_leader(group, span),
             Fault::ArbiterPause { span } => {
-                self.seats[group].paused = true;
-                let life = self.seats[group].life;
-                self.after(span, seat::Event::Resume { life }.at(group));
+                self.shards[group].paused = true;
+                let life = self.shards[group].life;
+                self.after(span, shard::Event::Resume { life }.at(group));
             }
             Fault::Storage { trouble, span } => self.storage.trouble(trouble, self.now + span),
             Fault::Unlist { who, span } => {
@@ -73,8 +73,9 @@ impl World {
             }
             Fault::Double { who, other, span } => self.wires.double(who, other, self.now + span),
             Fault::StorageCrash => {
-                // What was on its way is made and not answered, or answered as a failure and not made.
-                let trouble = [super::storage::Trouble::Forgets, super::storage::Trouble::Refuses(None)];
+                // Batches in flight are either applied without a response, or fail without being applied.
+                let trouble =
+                    [super::storage::StorageFault::Forgets, super::storage::StorageFault::Refuses(None)];
                 let which = trouble[self.rng.below(2) as usize];
                 let span = self.rng.millis(2, 40);
                 self.storage.trouble(which, self.now + span);
@@ -84,23 +85,23 @@ impl World {
 
     pub(super) fn conn(&self, who: usize, group: usize) -> Option<u64> {
         self.providers[who]
-            .body
+            .process
             .as_ref()
-            .and_then(|body| if group == FIRST { body.conn } else { body.further.conn })
+            .and_then(|process| if group == FIRST { process.conn } else { process.further.conn })
     }
 
-    /// Both ends learn of it, each in its time.
+    /// Breaks a provider's global cache connection. Each end notices after a random delay.
     pub(super) fn cut(&mut self, who: usize, group: usize) {
         let Some(conn) = self.conn(who, group) else { return };
-        self.links.silence(conn, Way::Up);
-        self.links.silence(conn, Way::Down);
+        self.links.silence(conn, Direction::Up);
+        self.links.silence(conn, Direction::Down);
         let place = self.providers[who].place();
         let (up, down) = (self.rng.millis(0, 400), self.rng.millis(0, 400));
-        self.over(conn, up, seat::Event::Hung { conn });
+        self.over(conn, up, shard::Event::Hung { conn });
         self.after(down, Item::In { place, event: Event::Closed { conn } });
     }
 
-    /// The connections between two providers break; each end learns of it in its time.
+    /// Breaks the connections between two providers. Each end notices after a random delay.
     fn break_wires(&mut self, who: usize, other: usize) {
         for (wire, ends) in self.wires.between(who, other) {
             for (side, place) in ends.into_iter().enumerate() {
@@ -111,7 +112,7 @@ impl World {
         }
     }
 
-    /// A provider is no more, and with it its ends of connections. Others hear of that from its system, or from nobody.
+    /// Closes a dead provider's connections. If `said` is set, its operating system notifies the peers.
     fn drop_wires(&mut self, place: Place, said: bool) {
         self.watch.ledger.book.gone(place, self.now);
         for (wire, side) in self.wires.of(place) {
@@ -122,10 +123,10 @@ impl World {
         }
     }
 
-    /// The directory lists a start of a provider, or no longer does.
+    /// Adds an incarnation to the service manager's list, or removes it.
     pub fn list(&mut self, who: usize, life: u64, listed: bool) {
         let known = self.directory.get(&who).copied();
-        let there = self.providers[who].life == life && self.providers[who].body.is_some();
+        let there = self.providers[who].life == life && self.providers[who].process.is_some();
         if listed && there && known < Some(life) {
             self.directory.insert(who, life);
         } else if !listed && known == Some(life) {
@@ -136,65 +137,69 @@ impl World {
         self.relist();
     }
 
-    /// A login of an earlier connection arrives late, from somebody who no longer listens.
+    /// Delivers a delayed login from an abandoned connection.
     fn ghost(&mut self, who: usize) {
         let provider = &self.providers[who];
         let (place, sent) = (provider.place(), provider.clock.here(self.now));
-        if provider.body.is_none() {
+        if provider.process.is_none() {
             return;
         }
-        let Some(court) = &mut self.seats[FIRST].court else { return };
+        let Some(server) = &mut self.shards[FIRST].server else { return };
         let conn = self.links.open(place, FIRST);
-        court.opened(conn);
-        self.links.silence(conn, Way::Down);
+        server.opened(conn);
+        self.links.silence(conn, Direction::Down);
         let late = self.rng.millis(0, 1_500);
-        self.over(conn, late, seat::Event::Up { conn, up: Up::Login { place, sent } });
+        self.over(conn, late, shard::Event::Up { conn, up: Up::Login { place, sent } });
         let over = late + self.rng.millis(0, 800);
-        self.over(conn, over, seat::Event::Hung { conn });
+        self.over(conn, over, shard::Event::Hung { conn });
     }
 
     fn crash(&mut self, who: usize) {
         let provider = &mut self.providers[who];
         let place = provider.place();
-        let Some(body) = provider.body.take() else { return };
+        let Some(process) = provider.process.take() else { return };
         provider.backlog.clear();
         provider.paused = false;
         self.watch.ledger.lost(place);
-        self.watch.ledger.minds.remove(&who);
+        self.watch.ledger.local_states.remove(&who);
         let said = self.rng.one_in(2);
         self.drop_wires(place, said);
         let noticed = self.rng.millis(200, 6_000);
         self.after(noticed, Item::List { who, life: place.life, listed: false });
-        for conn in body.conn.into_iter().chain(body.further.conn) {
-            self.links.silence(conn, Way::Up);
-            self.links.silence(conn, Way::Down);
+        for conn in process.conn.into_iter().chain(process.further.conn) {
+            self.links.silence(conn, Direction::Up);
+            self.links.silence(conn, Direction::Down);
             let wait = self.rng.millis(0, 300);
-            self.over(conn, wait, seat::Event::Hung { conn });
+            self.over(conn, wait, shard::Event::Hung { conn });
         }
     }
 
-    fn court_crash(&mut self, group: usize, span: Span) {
-        let Some(court) = self.seats[group].court.take() else { return };
-        self.seats[group].archive.dies(&mut self.rng);
-        let several = self.seats[group].archive.saves != Saves::Nothing;
-        if several && self.seats[group].exile.is_none() && !self.seats[group].paused && self.rng.one_in(2) {
-            self.banish(group, court);
+    fn crash_leader(&mut self, group: usize, span: Span) {
+        let Some(server) = self.shards[group].server.take() else { return };
+        self.shards[group].log.dies(&mut self.rng);
+        let several = self.shards[group].log.saves != Saves::Nothing;
+        if several
+            && self.shards[group].stale_leader.is_none()
+            && !self.shards[group].paused
+            && self.rng.one_in(2)
+        {
+            self.isolate_leader(group, server);
         } else {
             for who in 0..self.providers.len() {
-                if self.conn(who, group).is_some_and(|conn| court.has(conn)) {
+                if self.conn(who, group).is_some_and(|conn| server.has(conn)) {
                     self.cut(who, group);
                 }
             }
         }
-        let life = self.seats[group].life;
-        self.after(span, seat::Event::Start { life }.at(group));
+        let life = self.shards[group].life;
+        self.after(span, shard::Event::Start { life }.at(group));
     }
 
-    /// A provider has written everything and is gone. It starts again, unless the run is about to end.
+    /// Handles a provider's clean exit. It restarts unless the run is ending.
     pub fn left(&mut self, place: Place) {
         self.say(|| format!("{place} has left"));
         self.drop_wires(place, true);
-        self.watch.ledger.minds.remove(&place.who);
+        self.watch.ledger.local_states.remove(&place.who);
         self.watch.ledger.lost(place);
         if !matches!(self.phase, Phase::Leaving(_)) {
             let wait = self.rng.millis(1, 1_000);
@@ -202,24 +207,26 @@ impl World {
         }
     }
 
-    /// Nothing goes wrong from now on.
+    /// Ends all faults.
     pub fn heal(&mut self) {
-        self.say(|| "all heals".to_owned());
+        self.say(|| "all faults end".to_owned());
         self.storage.heal();
         self.links.heal();
         self.wires.heal();
-        for group in 0..self.seats.len() {
-            self.end_exile(group);
-            self.court_start(group);
-            self.court_resume(group);
+        for group in 0..self.shards.len() {
+            self.end_stale_leader(group);
+            self.start_leader(group);
+            self.resume_leader(group);
         }
         for who in 0..self.providers.len() {
             let (place, life) = (self.providers[who].place(), self.providers[who].life);
-            if self.providers[who].body.is_none() {
+            if self.providers[who].process.is_none() {
                 self.after(Span::ZERO, Item::Start { who });
             }
-            for group in 0..self.seats.len() {
-                let whole = |conn| self.links.carries(conn, Way::Up) && self.links.carries(conn, Way::Down);
+            for group in 0..self.shards.len() {
+                let whole = |conn| {
+                    self.links.carries(conn, Direction::Up) && self.links.carries(conn, Direction::Down)
+                };
                 if let Some(conn) = self.conn(who, group).filter(|conn| !whole(*conn)) {
                     self.after(Span::ZERO, Item::In { place, event: Event::Closed { conn } });
                 }

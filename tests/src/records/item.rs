@@ -1,37 +1,37 @@
-//! What can happen in a run.
+//! The events of a run.
 
 use base::{Fence, NodeId};
 use tables::arbiter::Evicted;
 use tables::backend::{Applied, BackendError, Batch, Stored};
 use tables::cache::Load;
 
-use super::talk::{ConnId, Down, Place};
+use super::messages::{ConnId, Down, Place};
 
-/// One thing that happens.
+/// An entry of the event queue.
 pub enum Item {
-    /// Something happens to a group of arbiters.
+    /// An event for a global cache shard.
     At {
         group: usize,
-        event: super::seat::Event,
+        event: super::shard::Event,
     },
-    /// The groups look after each other.
+    /// The shards synchronise sessions and migrate slots.
     Carry,
     /// A read reaches the storage.
     Load {
         place: Place,
         load: Load,
     },
-    /// Fences reach it.
+    /// Raised fencing tokens reach the storage.
     Raise {
         place: Place,
         evicted: Vec<Evicted>,
     },
-    /// A batch does.
+    /// A batch reaches the storage.
     Apply {
         place: Place,
         batch: Batch,
     },
-    /// Something happens in the process of a provider.
+    /// An event for a provider process.
     In {
         place: Place,
         event: Event,
@@ -44,7 +44,7 @@ pub enum Item {
     Start {
         who: usize,
     },
-    /// The directory lists a provider, or no longer does.
+    /// The service manager lists or unlists a provider.
     List {
         who: usize,
         life: u64,
@@ -53,7 +53,7 @@ pub enum Item {
     Heal,
 }
 
-/// What happens to a provider.
+/// An event for a provider.
 pub enum Event {
     Dial,
     Down {
@@ -71,11 +71,11 @@ pub enum Event {
     Applied {
         result: Result<Applied, BackendError>,
     },
-    /// The batch that failed is said again.
+    /// Retries the failed batch.
     WriteAgain,
     Flush,
     Look,
-    /// Every so often: looks, and makes room.
+    /// Periodic cache maintenance and eviction.
     Beat,
     Tick,
     Abandon {
@@ -85,9 +85,9 @@ pub enum Event {
         worker: usize,
         ticket: u64,
     },
-    /// Writes everything and leaves.
+    /// Flushes all commits and exits.
     Stop,
-    /// To its calls, or to its connections with other providers.
+    /// An event of the provider's calls or mesh connections.
     Calls(super::calls::Event),
 }
 
@@ -97,7 +97,7 @@ impl Event {
     }
 }
 
-/// For a trace.
+/// Formats a node for the trace.
 pub fn name(node: &Option<NodeId>) -> String {
     node.as_ref().map_or_else(|| "everybody".to_owned(), ToString::to_string)
 }

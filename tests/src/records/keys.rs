@@ -1,28 +1,28 @@
-//! The records of a run: a few whose coins only move between them, and a few that come and go. Half of them are kept as
-//! usual, half of them so that answers wait for the storage.
+//! The records of a run: some hold coins that only move between them, and others are created and removed.
+//! Half use group commit, and half are synchronous.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use linkstead::sim::{CALLS_KEPT, Standing, judge};
+use linkstead::sim::{CALLS_KEPT, StoredMatch, compare_stored};
 use tables::cache::{Cache, arbiter_key};
 use tables::sim::Wants;
 use tables::{Error, Hold, Key, Mode, Record, Table, TableId, Tx};
 
 use super::calls;
 
-/// Coins, kept as usual.
+/// Coins in a table with group commit.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(crate = "tables", table = "purse", id = 1, key = u64, durability = "grouped")]
 pub struct Purse {
     #[prost(int64, tag = "1")]
     pub coins: i64,
-    /// Which transaction has written it.
+    /// The transaction that wrote the record.
     #[prost(uint64, tag = "2")]
     pub writer: u64,
 }
 
-/// Whose answer waits for the storage.
+/// Coins in a synchronous table.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(crate = "tables", table = "vault", id = 2, key = u64, durability = "sync")]
 pub struct Vault {
@@ -32,7 +32,7 @@ pub struct Vault {
     pub writer: u64,
 }
 
-/// What only this provider knows.
+/// A counter in a provider's in-memory table.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(crate = "tables", table = "scratch", id = 3, key = u64, durability = "memory")]
 pub struct Scratch {
@@ -42,12 +42,12 @@ pub struct Scratch {
     pub writer: u64,
 }
 
-/// What stands for a group of hashes that are called: whoever holds it runs the calls of the group.
+/// The lock record of a redirect partition. Its holder runs the partition's calls.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(crate = "tables", table = "turf", id = 4, key = u32)]
-pub struct Turf {}
+pub struct PartitionLock {}
 
-/// A call that was done, in its place: as the provider's own table of results has it.
+/// The stored result of an exactly-once call, mirroring the provider's results table.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(crate = "tables", table = "done", id = 5, key = (u64, u32, u64), durability = "sync")]
 pub struct Done {
@@ -57,7 +57,7 @@ pub struct Done {
     pub digest: u64,
     #[prost(uint64, tag = "3")]
     pub epoch: u64,
-    /// Which transaction has done it.
+    /// The transaction that executed the call.
     #[prost(uint64, tag = "4")]
     pub run: u64,
 }
@@ -65,7 +65,7 @@ pub struct Done {
 /// Coins and writer of a record.
 pub type Seen = Option<(i64, u64)>;
 
-/// A record of the run, by its place among all.
+/// Describes one record of the run.
 #[derive(Debug)]
 pub struct Info {
     pub table: TableId,
@@ -76,7 +76,7 @@ pub struct Info {
     pub money: bool,
 }
 
-/// All of them.
+/// All records of a run.
 #[derive(Debug)]
 pub struct Keys {
     pub all: Vec<Info>,
@@ -105,7 +105,7 @@ impl Keys {
         self.all.iter().position(|info| info.table == table && info.bytes == bytes)
     }
 
-    /// The record that calls of a hash change.
+    /// Returns the record that calls of a hash change.
     pub fn called(&self, hash: u32) -> usize {
         let others = (0..self.all.len()).filter(|at| !self.all[*at].money);
         others.clone().nth(hash as usize % others.count().max(1)).unwrap_or_default()
@@ -126,60 +126,60 @@ fn is_money(at: usize, count: usize) -> bool {
 }
 
 /// The tables of one provider.
-pub struct Shelves {
+pub struct Tables {
     purses: Table<u64, Purse>,
     vaults: Table<u64, Vault>,
     scratches: Table<u64, Scratch>,
-    turfs: Table<u32, Turf>,
+    locks: Table<u32, PartitionLock>,
     dones: Table<(u64, u32, u64), Done>,
 }
 
-/// A call that is done once.
+/// An exactly-once call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Once {
     pub call: u64,
-    /// The number of its transaction among those of its caller for the group.
+    /// The caller's transaction number for the partition.
     pub request: u64,
-    pub from: super::talk::Place,
+    pub from: super::messages::Place,
     pub group: u32,
 }
 
-impl std::fmt::Debug for Shelves {
+impl std::fmt::Debug for Tables {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Shelves").finish_non_exhaustive()
+        f.debug_struct("Tables").finish_non_exhaustive()
     }
 }
 
-impl Shelves {
+impl Tables {
     pub fn new(cache: &Arc<Cache>) -> Self {
         use tables::sim::table;
         Self {
             purses: table(cache),
             vaults: table(cache),
             scratches: table(cache),
-            turfs: table(cache),
+            locks: table(cache),
             dones: table(cache),
         }
     }
 
-    /// Holds the group of a hash, if it is this provider's alone.
+    /// Holds the partition of a hash, if this provider has it exclusively.
     pub fn try_hold(&self, hash: u32) -> Option<Hold> {
-        self.turfs.try_hold(&calls::group(hash).group)
+        self.locks.try_hold(&calls::group(hash).group)
     }
 
-    /// What is to be had for that.
+    /// Returns the acquires needed to hold the partition.
     pub fn want_hold(&self, hash: u32) -> Wants {
-        let cell = tables::sim::cell(&self.turfs, &calls::group(hash).group);
+        let cell = tables::sim::cell(&self.locks, &calls::group(hash).group);
         cell.into_iter().map(|cell| (cell, Mode::Modify)).collect()
     }
 
-    /// Which transaction has done a call before; `Ok(None)`: none has. Judged as a provider judges it.
+    /// Returns the transaction that already executed a call, if any. Uses the provider's comparison.
     pub fn done(&self, tx: &mut Tx, once: Once) -> Result<Option<u64>, Error> {
         let Some(done) = self.dones.get(tx, &place(once))? else { return Ok(None) };
         let there = (done.epoch, done.request, done.digest);
-        match judge(there, (once.from.life, once.request, digest(once))) {
-            Standing::Earlier => Ok(None),
-            Standing::Its => Ok(Some(done.run)),
+        match compare_stored(there, (once.from.life, once.request, digest(once))) {
+            StoredMatch::Earlier => Ok(None),
+            StoredMatch::Its => Ok(Some(done.run)),
             stands => Err(Error::Panicked(format!("{stands:?}"))),
         }
     }
@@ -198,7 +198,7 @@ impl Shelves {
         })
     }
 
-    /// Puts it there and says what was.
+    /// Writes a record.
     pub fn put(&self, tx: &mut Tx, at: usize, coins: i64, writer: u64) -> Result<(), Error> {
         let key = at as u64;
         if is_vault(at) {
@@ -213,17 +213,17 @@ impl Shelves {
         if is_vault(at) { self.vaults.remove(tx, &key) } else { self.purses.remove(tx, &key) }
     }
 
-    /// Says early what will be changed.
-    pub fn want_mut(&self, tx: &mut Tx, all: &[usize]) -> Result<(), Error> {
+    /// Prefetches records for writing.
+    pub fn prefetch_mut(&self, tx: &mut Tx, all: &[usize]) -> Result<(), Error> {
         let of = |vault| -> Vec<u64> {
             all.iter().filter(|at| is_vault(**at) == vault).map(|at| *at as u64).collect()
         };
-        let vaults = self.vaults.want_mut(tx, &of(true));
-        self.purses.want_mut(tx, &of(false))?;
+        let vaults = self.vaults.prefetch_mut(tx, &of(true));
+        self.purses.prefetch_mut(tx, &of(false))?;
         vaults
     }
 
-    /// Counts in what only this provider knows; how far it is.
+    /// Increments the in-memory counter and returns its value.
     pub fn scratch(&self, tx: &mut Tx) -> Result<i64, Error> {
         let scratch = self.scratches.get_or_default(tx, &0)?;
         scratch.coins += 1;
@@ -239,7 +239,7 @@ fn digest(once: Once) -> u64 {
     base::hash::mix(once.call)
 }
 
-/// What the storage has of a record.
+/// Decodes a stored record.
 pub fn read(info: &Info, bytes: &[u8]) -> Seen {
     use prost::Message;
     if info.sync {

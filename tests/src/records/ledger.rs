@@ -1,5 +1,5 @@
-//! What is known of a run from outside: which transactions were committed where and what they saw, what of it is in the
-//! storage, and what each provider believes. Everything that the invariants compare with.
+//! The observed history of a run, which the invariants check against: the committed transactions and their
+//! reads, the stored state, and each provider's local state.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -7,10 +7,10 @@ use base::{Fence, Mono};
 use tables::backend::Batch;
 use tables::{Level, Mode};
 
-use super::calls::Book;
+use super::calls::CallHistory;
 use super::keys::{Keys, Seen as Record, read};
+use super::messages::Place;
 use super::storage::{COINS, FOUNDER};
-use super::talk::Place;
 
 /// A transaction that was committed.
 #[derive(Debug, Clone)]
@@ -18,57 +18,57 @@ pub struct Run {
     pub id: u64,
     pub place: Place,
     pub level: Level,
-    /// Records that it read, and what it saw.
+    /// The records read, and their values.
     pub reads: Vec<(usize, Record)>,
     /// Records that it wrote; `None`: removed.
     pub writes: Vec<(usize, Option<i64>)>,
-    /// Its answer waits for the storage.
+    /// The response waits until the commit is durable.
     pub sync: bool,
     pub leased: bool,
 }
 
-/// What a provider believes of a record.
+/// A provider's local permission for a record.
 #[derive(Debug, Clone, Copy)]
 pub struct Belief {
     pub key: usize,
     pub held: Mode,
 }
 
-/// A provider as it sees itself.
+/// A provider's local permissions and lease.
 #[derive(Debug, Clone, Default)]
-pub struct Mind {
+pub struct LocalState {
     pub beliefs: Vec<Belief>,
-    /// Until when commits may be made, of the true clock.
+    /// The end of the lease, in true time.
     pub until: Mono,
 }
 
-/// A provider's commits on their way to the storage.
+/// A provider's unflushed commits.
 #[derive(Debug, Default)]
 struct Line {
     fence: Option<Fence>,
-    /// It has a session, as far as anybody knows.
+    /// Its session has not been lost or evicted.
     alive: bool,
     unbatched: VecDeque<u64>,
 }
 
-/// See the module.
+/// The history of one run.
 #[derive(Debug)]
 pub struct Ledger {
     pub now: Mono,
-    pub minds: BTreeMap<usize, Mind>,
+    pub local_states: BTreeMap<usize, LocalState>,
     pub runs: BTreeMap<u64, Run>,
     lines: BTreeMap<Place, Line>,
-    /// The transactions of each batch, by who wrote it and its first number.
+    /// The transactions of each batch, by writer and first commit number.
     batches: BTreeMap<(Place, u64), Vec<u64>>,
-    /// Of each record, what is committed and not in the storage, in order.
+    /// Each record's unflushed commits, in order.
     pending: Vec<Vec<(Place, u64, Record)>>,
-    /// What the storage has of each record.
+    /// The stored value of each record.
     pub stored: Vec<Record>,
-    /// All that ever became durable.
+    /// All transactions that became durable.
     pub durable: BTreeSet<u64>,
     money: Vec<usize>,
-    /// Of calls.
-    pub book: Book,
+    /// The history of calls.
+    pub book: CallHistory,
 }
 
 impl Ledger {
@@ -76,7 +76,7 @@ impl Ledger {
         let record = |money: bool| money.then_some((COINS, FOUNDER));
         Self {
             now: Mono::ZERO,
-            minds: BTreeMap::new(),
+            local_states: BTreeMap::new(),
             runs: BTreeMap::new(),
             lines: BTreeMap::new(),
             batches: BTreeMap::new(),
@@ -84,11 +84,11 @@ impl Ledger {
             stored: keys.all.iter().map(|info| record(info.money)).collect(),
             durable: BTreeSet::from([FOUNDER]),
             money: keys.money(),
-            book: Book::default(),
+            book: CallHistory::default(),
         }
     }
 
-    /// All coins there are.
+    /// Returns the total number of coins.
     pub fn coins(&self) -> i64 {
         COINS * self.money.len() as i64
     }
@@ -97,12 +97,12 @@ impl Ledger {
         self.money.contains(&key)
     }
 
-    /// What a record is after all commits that still count.
+    /// Returns a record's value after all commits that have not been lost.
     pub fn head(&self, key: usize) -> Record {
         self.pending[key].last().map_or(self.stored[key], |(_, _, record)| *record)
     }
 
-    /// What this provider has committed in a record and the storage has not.
+    /// Returns the provider's last unflushed transaction on a record.
     pub fn unwritten(&self, key: usize, place: Place) -> Option<u64> {
         self.pending[key].iter().rev().find(|(by, ..)| *by == place).map(|(_, id, _)| *id)
     }
@@ -111,23 +111,23 @@ impl Ledger {
         self.pending.iter().any(|pending| !pending.is_empty())
     }
 
-    /// Whether this provider has a session that counts.
+    /// Returns whether the provider has a valid session.
     pub fn is_alive(&self, place: Place) -> bool {
         self.lines.get(&place).is_some_and(|line| line.alive)
     }
 
-    /// Of the session that this provider has.
+    /// Returns the fencing token of the provider's session.
     pub fn fence(&self, place: Place) -> Option<Fence> {
         self.lines.get(&place)?.fence
     }
 
-    /// A session has begun, or goes on under this fence.
+    /// Records that a session has started or continues under this fencing token.
     pub fn opened(&mut self, place: Place, fence: Fence) {
         let line = self.lines.entry(place).or_default();
         (line.fence, line.alive) = (Some(fence), true);
     }
 
-    /// Everything that this provider had and was in no batch is lost; what is on its way may still arrive.
+    /// Discards the provider's unbatched commits. Batches in flight may still be applied.
     pub fn lost(&mut self, place: Place) {
         if let Some(line) = self.lines.get_mut(&place) {
             (line.alive, line.fence) = (false, None);
@@ -142,7 +142,7 @@ impl Ledger {
         }
     }
 
-    /// Others may have what was held under such fences. The holder may not know yet.
+    /// Evicts the sessions with matching fencing tokens. Their providers may not have noticed yet.
     pub fn evicted(&mut self, which: impl Fn(Fence) -> bool) {
         let dead = self.lines.iter_mut().filter(|(_, line)| line.fence.is_some_and(&which));
         let dead: Vec<Place> = dead
@@ -167,7 +167,7 @@ impl Ledger {
         self.runs.insert(run.id, run);
     }
 
-    /// A batch of so many commits is on its way.
+    /// Records that a batch of `commits` commits was sent.
     pub fn taken(&mut self, place: Place, first: u64, commits: u64) {
         let line = self.lines.entry(place).or_default();
         let count = (commits as usize).min(line.unbatched.len());
@@ -181,7 +181,7 @@ impl Ledger {
         ids.iter().filter_map(|id| self.runs.get(id)).collect()
     }
 
-    /// What a batch says of each record, for comparison with its transactions.
+    /// Decodes a batch's changes, for comparison with its transactions.
     pub fn contents(keys: &Keys, batch: &Batch) -> BTreeMap<usize, Record> {
         let change = |change: &tables::backend::Change| {
             let key = keys.of_bytes(change.table, &change.key)?;
@@ -190,7 +190,7 @@ impl Ledger {
         batch.changes.iter().filter_map(change).collect()
     }
 
-    /// The storage has made a batch.
+    /// Records that the storage has applied a batch.
     pub fn applied(&mut self, place: Place, first: u64) {
         let ids = self.batches.get(&(place, first)).cloned().unwrap_or_default();
         for id in ids {

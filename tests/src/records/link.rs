@@ -1,5 +1,5 @@
-//! Connections between providers and the arbiter: in order, each way by itself. What is under way when one breaks is lost,
-//! and a broken one may look whole to either end for long.
+//! Connections between providers and the global cache, ordered in each direction. A break loses the messages
+//! in flight, and either end may take a long time to notice it.
 
 use std::collections::BTreeMap;
 
@@ -7,11 +7,11 @@ use base::{Mono, Span};
 
 use crate::sim::Rng;
 
-use super::talk::{ConnId, Place};
+use super::messages::{ConnId, Place};
 
-/// Which way.
+/// The direction: `Up` is towards the global cache.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Way {
+pub enum Direction {
     Up,
     Down,
 }
@@ -20,28 +20,28 @@ pub enum Way {
 #[derive(Debug)]
 pub struct Link {
     pub place: Place,
-    /// Of arbiters.
+    /// The global cache shard.
     pub group: usize,
-    /// Nothing passes any more.
+    /// Whether each direction drops messages.
     broken: [bool; 2],
-    /// When the last message of each way arrives.
+    /// Arrival time of the last message in each direction.
     last: [Mono; 2],
 }
 
-/// What is wrong with the way of a provider to the arbiter.
+/// Network faults between a provider and the global cache.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Weather {
-    /// Everything takes up to this much longer until then.
+pub struct LinkFaults {
+    /// Maximum extra latency, and until when it applies.
     pub slow: Option<(Span, Mono)>,
-    /// Nobody gets through until then.
+    /// New connections fail until this time.
     pub shut: Mono,
 }
 
-/// All of them.
+/// All global cache connections.
 #[derive(Debug, Default)]
 pub struct Links {
     links: BTreeMap<ConnId, Link>,
-    weather: BTreeMap<usize, Weather>,
+    faults: BTreeMap<usize, LinkFaults>,
     made: ConnId,
 }
 
@@ -57,13 +57,13 @@ impl Links {
         self.links.get(&conn)
     }
 
-    /// Whether what was sent this way still arrives.
-    pub fn carries(&self, conn: ConnId, way: Way) -> bool {
+    /// Returns whether this direction still delivers messages.
+    pub fn carries(&self, conn: ConnId, way: Direction) -> bool {
         self.links.get(&conn).is_some_and(|link| !link.broken[way as usize])
     }
 
-    /// Nothing passes this way any more, and nobody is told.
-    pub fn silence(&mut self, conn: ConnId, way: Way) {
+    /// Drops all further messages in this direction, without notifying either end.
+    pub fn silence(&mut self, conn: ConnId, way: Direction) {
         if let Some(link) = self.links.get_mut(&conn) {
             link.broken[way as usize] = true;
         }
@@ -74,11 +74,11 @@ impl Links {
     }
 
     /// When a message that is sent now arrives: never before an earlier one.
-    pub fn arrives(&mut self, conn: ConnId, way: Way, now: Mono, rng: &mut Rng) -> Option<Mono> {
+    pub fn arrives(&mut self, conn: ConnId, way: Direction, now: Mono, rng: &mut Rng) -> Option<Mono> {
         let link = self.links.get_mut(&conn)?;
-        let slow = self.weather.get(&link.place.who).and_then(|weather| weather.slow);
+        let slow = self.faults.get(&link.place.who).and_then(|faults| faults.slow);
         let more = slow.filter(|(_, until)| *until > now).map_or(0, |(most, _)| rng.below(most.0));
-        // Rarely a packet is lost, and sent again a little later.
+        // Occasionally a packet is lost and retransmitted.
         let lost = if rng.one_in(200) { rng.between(20_000, 250_000) } else { 0 };
         let at = now + Span(rng.between(100, 2_000) + more + lost);
         let last = &mut link.last[way as usize];
@@ -86,15 +86,15 @@ impl Links {
         Some(*last)
     }
 
-    pub fn weather(&mut self, who: usize) -> &mut Weather {
-        self.weather.entry(who).or_default()
+    pub fn faults(&mut self, who: usize) -> &mut LinkFaults {
+        self.faults.entry(who).or_default()
     }
 
     pub fn is_shut(&self, who: usize, now: Mono) -> bool {
-        self.weather.get(&who).is_some_and(|weather| weather.shut > now)
+        self.faults.get(&who).is_some_and(|faults| faults.shut > now)
     }
 
     pub fn heal(&mut self) {
-        self.weather.clear();
+        self.faults.clear();
     }
 }

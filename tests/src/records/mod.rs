@@ -1,38 +1,40 @@
-//! The simulator of records: the production arbiter, and providers with the production cache, transactions and session, in
-//! front of one storage, in virtual time and on one thread. Connections break, are silent and slow; processes stand still,
-//! crash and start again; clocks run at different rates; the storage fails, and fails after it has done what was asked.
+//! The records simulator. It runs the production global cache core and providers with the production cache,
+//! transactions and session against one storage, in virtual time on one thread. Connections break, stall and
+//! slow down; processes pause, crash and restart; clocks drift; the storage fails before or after applying a
+//! write.
 //!
-//! A setting and a seed are a [`Plan`]; the same ones give the same run. Every run ends by healing everything, demanding
-//! that everybody changes every record, and letting all leave. What must hold is in `invariants`, one file each.
+//! A setting and a seed determine a [`Plan`], and so the whole run. Every run ends by removing all faults,
+//! requiring every provider to change every record, and shutting the providers down. The checks are in
+//! `invariants`, one per file.
 //!
-//! Reading order: `plan`, `world` (the loop), `inside` (one provider), `work` (its transactions), `ledger` (what is known
-//! from outside), then `invariants`. `calls` has the calls that providers make to each other, and the mesh between them, in the
-//! settings with that name. `seat` is one group of arbiters; `moves` and `further` are what a second one adds, between the groups
-//! and in a provider.
+//! Reading order: `plan`, `world` (the loop), `process` (one provider), `work` (its transactions), `ledger`
+//! (the observed history), then `invariants`. `calls` has the mesh and the calls between providers, for the
+//! settings of that name. `shard` is one global cache shard. `moves` and `second_shard` add a second shard,
+//! on the server and the provider side.
 //!
-//! Not simulated: bytes of the wire, what threads do to each other, the waits of `tables`' own runner of transactions.
+//! Not simulated: wire encoding, thread interleavings, and the waits of the transaction runner in `tables`.
 
-mod archive;
+mod cache_server;
 mod calls;
-mod court;
-mod exile;
 mod faults;
-mod further;
-mod hands;
-mod inside;
 mod invariants;
+mod io;
 mod item;
 mod keys;
 mod ledger;
 mod link;
+mod messages;
 mod moves;
 mod phase;
 mod plan;
+mod process;
 mod provider;
-mod seat;
+mod raft_log;
+mod second_shard;
+mod shard;
+mod stale_leader;
 mod steps;
 mod storage;
-mod talk;
 mod work;
 mod world;
 
@@ -46,14 +48,14 @@ use world::World;
 pub use invariants::{Tally, Violation};
 pub use plan::{Plan, Setting};
 
-/// What became of a run.
+/// The result of a run.
 #[derive(Debug)]
 pub struct Outcome {
     pub plan: Plan,
     pub steps: u64,
     /// How much virtual time it took.
     pub lasted: Mono,
-    /// The same for two runs that did the same; of nothing unless a trace was kept.
+    /// Hash of the trace, equal for identical runs. Meaningless unless a trace was kept.
     pub hash: u64,
     pub violation: Option<Violation>,
     /// The last lines of the trace.
@@ -78,26 +80,26 @@ pub fn run(setting: Setting, seed: u64, keep: Keep) -> Outcome {
     Outcome { plan, steps, lasted: now, hash, violation, tail, tally: watch.tally }
 }
 
-/// Runs one seed, and when it breaks a promise runs it again for its trace.
+/// Runs one seed, and reruns it with a trace if it violates an invariant.
 pub fn examine(setting: Setting, seed: u64) -> Outcome {
     let outcome = run(setting, seed, Keep::Nothing);
     if outcome.violation.is_some() { run(setting, seed, Keep::Tail) } else { outcome }
 }
 
-/// Everything that somebody needs who must find out why.
+/// A report with everything needed to debug a violation.
 impl std::fmt::Display for Outcome {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{}", self.plan)?;
         let (seed, setting, steps, lasted) =
             (self.plan.seed, self.plan.setting.name(), self.steps, self.lasted);
         let Some(violation) = &self.violation else {
-            return write!(f, "seed {seed}: {steps} steps, {lasted} of virtual time, every promise kept");
+            return write!(f, "seed {seed}: {steps} steps, {lasted} of virtual time, no violations");
         };
         for line in &self.tail {
             writeln!(f, "    {line}")?;
         }
         let Violation { invariant, at, why } = violation;
-        writeln!(f, "seed {seed} of {setting} breaks {invariant} at step {steps}, {at}: {why}")?;
+        writeln!(f, "seed {seed} of {setting} violates {invariant} at step {steps}, {at}: {why}")?;
         write!(f, "replay: cargo sim --records={setting} {seed} --trace")
     }
 }

@@ -1,34 +1,34 @@
-//! How a run goes from faults to rest: what workers do in each phase, and when it is over.
+//! The phases of a run, from faults to shutdown, and the workload in each.
 
 use base::{Mono, Span};
 
 use super::invariants::Seen;
 use super::item::{Event, Item};
+use super::messages::Place;
 use super::plan::HEAL;
-use super::talk::Place;
 use super::work::Op;
 use super::world::World;
 
-/// So long after healing everybody has changed every record.
+/// Every provider must change every record within this time after the faults end.
 pub const PROGRESS: Span = Span::secs(60);
-/// From the last transaction to the last look.
+/// Time from the last transaction to the final check.
 const REST: Span = Span::secs(8);
 
-/// Where the run stands.
+/// The phase of a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Phase {
-    /// Things go wrong.
+    /// Faults are injected.
     Faults,
-    /// Nothing does any more, and everybody is to change every record.
+    /// The faults have ended, and every provider must change every record.
     Healed,
-    /// Nothing is begun any more; what is under way ends, by then.
+    /// No new work starts. Running work must finish by this time.
     Rest(Mono),
-    /// Everybody leaves, by then.
+    /// All providers must exit by this time.
     Leaving(Mono),
 }
 
 impl World {
-    /// What a worker does next.
+    /// Chooses a worker's next operation.
     pub fn next_op(&mut self, place: Place) -> Option<Op> {
         match self.phase {
             Phase::Faults => {}
@@ -43,7 +43,7 @@ impl World {
         Some(Op::draw(&self.keys, &mut self.rng))
     }
 
-    /// Goes from phase to phase; true: it is over.
+    /// Advances the phase and returns whether the run is over.
     pub fn is_over(&mut self) -> bool {
         match self.phase {
             Phase::Faults => false,
@@ -52,7 +52,7 @@ impl World {
                     self.phase = Phase::Rest(self.now + REST);
                 } else if self.now.since(HEAL) > PROGRESS {
                     let (changed, called) = (&self.changed, &self.called);
-                    let why = format!("who has changed what: {changed:?}, and called what: {called:?}");
+                    let why = format!("records changed per provider: {changed:?}; hashes called: {called:?}");
                     self.watch.fail("progress", self.now, why);
                 }
                 false
@@ -68,9 +68,9 @@ impl World {
                 false
             }
             Phase::Leaving(until) if self.now >= until => {
-                for court in self.seats.iter().filter_map(|seat| seat.court.as_ref()) {
-                    let status = court.core.status();
-                    court.core.check();
+                for server in self.shards.iter().filter_map(|shard| shard.server.as_ref()) {
+                    let status = server.core.status();
+                    server.core.check();
                     self.watch.see(self.now, &Seen::Left { status });
                 }
                 true

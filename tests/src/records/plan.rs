@@ -1,5 +1,5 @@
-//! What a seed means: a shape, and what goes wrong when. A setting chooses what may go wrong; the names of most are those
-//! of the scenarios that they stand for.
+//! Derives a cluster shape and a fault schedule from a seed. A setting selects the kinds of fault; most are
+//! named after their scenario.
 
 use std::fmt;
 
@@ -8,57 +8,58 @@ use global_cache::arbiter::Saves;
 
 use crate::sim::Rng;
 
-use super::storage::Trouble;
+use super::storage::StorageFault;
 
-/// When everything that goes wrong begins at the latest.
+/// The latest start of a fault, in milliseconds.
 const FAULTS_UNTIL: u64 = 26_000;
 /// When all faults end.
 pub const HEAL: Mono = Mono(30_000_000);
 
-/// What may go wrong.
+/// The kinds of fault in a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Setting {
-    /// S1: nothing, but everybody wants the same.
+    /// S1: no faults, but high contention.
     Transfers,
     /// S2: the network is slow.
     Delays,
-    /// S3: providers stand still for longer than their leases.
+    /// S3: providers pause for longer than their leases.
     Pauses,
     /// S4: providers crash and start again.
     Crashes,
-    /// S5: providers stop in the middle of it all.
+    /// S5: providers shut down under load.
     Stops,
-    /// S6: the arbiter crashes and starts with nothing.
+    /// S6: the global cache crashes and restarts without state.
     Restarts,
-    /// Whoever leads several arbiters crashes, and the next one goes on with what a majority has written down.
+    /// The leader of a replicated global cache crashes, and its successor continues from the committed state.
     Leads,
-    /// The same, and the next one has the holders say again what they hold.
+    /// Like `Leads`, but the new leader has the holders reassert their records.
     Reclaims,
-    /// S9: one way of a connection is silent.
+    /// S9: one direction of a connection drops messages.
     OneWay,
     /// S10: clocks run at different rates, and leases end.
     Clocks,
-    /// S11: connections break, logins are said twice and arrive late.
+    /// S11: connections break, and logins are duplicated and delayed.
     Doubles,
-    /// S12: sessions end at every moment.
+    /// S12: sessions end at arbitrary points.
     Kills,
-    /// S13: the storage fails, is slow, and forgets to say what it did.
+    /// S13: the storage fails, is slow, and loses its responses.
     Disk,
     /// S15: memory is short.
     Memory,
-    /// S18: one provider can't write, so what it has changed can't be had.
+    /// S18: one provider cannot write, so it cannot release its changed records.
     Stuck,
     /// Any of these.
     All,
-    /// Providers call each other, and disagree about who is there.
+    /// Providers call each other, and their membership views disagree.
     Calls,
-    /// And connections between them break, are silent one way, and say things twice.
+    /// Like `Calls`, with connections that break, stall in one direction and duplicate frames.
     CallsApart,
-    /// And they stand still, crash, start again and leave.
+    /// Like `Calls`, with providers that pause, crash, restart and shut down.
     CallsKilled,
-    /// And anything else.
+    /// Like `Calls`, with all faults.
     CallsAll,
-    /// S21: records move between two groups of arbiters all the time, while leads change and anything else goes wrong.
+    /// S21: slots migrate continuously between two global cache shards, during leader changes and all other
+    /// faults.
     Moves,
 }
 
@@ -86,7 +87,7 @@ impl Setting {
         Self::CallsAll,
         Self::Moves,
     ];
-    /// What may go wrong without calls.
+    /// The fault settings without calls.
     const WRONG: [Self; 12] = [
         Self::Delays,
         Self::Pauses,
@@ -110,12 +111,12 @@ impl Setting {
         Self::EACH.into_iter().find(|setting| setting.name() == name)
     }
 
-    /// Providers call each other in it.
+    /// Returns whether providers call each other in this setting.
     pub fn has_calls(self) -> bool {
         matches!(self, Self::Calls | Self::CallsApart | Self::CallsKilled | Self::CallsAll)
     }
 
-    /// One thing that goes wrong in it.
+    /// Draws one fault.
     fn fault(self, rng: &mut Rng, providers: usize) -> Fault {
         let who = rng.below(providers as u64) as usize;
         let span = |rng: &mut Rng, most| rng.millis(50, most);
@@ -123,11 +124,11 @@ impl Setting {
             Self::Transfers | Self::Memory => Fault::Cut { who },
             Self::Delays => Fault::Slow { who, span: span(rng, 6_000), most: span(rng, 800) },
             Self::Pauses if rng.one_in(3) => {
-                Fault::Storage { trouble: Trouble::Refuses(Some(who)), span: span(rng, 14_000) }
+                Fault::Storage { trouble: StorageFault::Refuses(Some(who)), span: span(rng, 14_000) }
             }
             Self::Pauses => Fault::Pause { who, span: span(rng, 20_000) },
             Self::Crashes if rng.one_in(3) => {
-                Fault::Storage { trouble: Trouble::Slow(span(rng, 6_000)), span: span(rng, 9_000) }
+                Fault::Storage { trouble: StorageFault::Slow(span(rng, 6_000)), span: span(rng, 9_000) }
             }
             Self::Crashes => Fault::Crash { who, span: span(rng, 1_500) },
             Self::Stops => Fault::Stop { who },
@@ -136,7 +137,7 @@ impl Setting {
                 1 => Fault::Pause { who, span: span(rng, 9_000) },
                 _ => Fault::ArbiterCrash { span: span(rng, 3_000) },
             },
-            // Everything else that providers do and suffer goes on meanwhile.
+            // Provider faults continue during leader changes.
             Self::Leads | Self::Reclaims | Self::Moves if rng.one_in(2) => {
                 Fault::ArbiterCrash { span: span(rng, 2_000) }
             }
@@ -165,13 +166,15 @@ impl Setting {
                 _ => Fault::Cut { who },
             },
             Self::Disk => match rng.below(5) {
-                0 => Fault::Storage { trouble: Trouble::Slow(span(rng, 5_000)), span: span(rng, 8_000) },
-                1 => Fault::Storage { trouble: Trouble::Refuses(None), span: span(rng, 6_000) },
-                2 => Fault::Storage { trouble: Trouble::Forgets, span: span(rng, 6_000) },
+                0 => Fault::Storage { trouble: StorageFault::Slow(span(rng, 5_000)), span: span(rng, 8_000) },
+                1 => Fault::Storage { trouble: StorageFault::Refuses(None), span: span(rng, 6_000) },
+                2 => Fault::Storage { trouble: StorageFault::Forgets, span: span(rng, 6_000) },
                 3 => Fault::Crash { who, span: span(rng, 1_000) },
                 _ => Fault::StorageCrash,
             },
-            Self::Stuck => Fault::Storage { trouble: Trouble::Refuses(Some(who)), span: span(rng, 9_000) },
+            Self::Stuck => {
+                Fault::Storage { trouble: StorageFault::Refuses(Some(who)), span: span(rng, 9_000) }
+            }
             Self::All | Self::Moves => {
                 let kind = rng.pick(&Self::WRONG).unwrap_or(Self::Pauses);
                 kind.fault(rng, providers)
@@ -182,7 +185,7 @@ impl Setting {
         }
     }
 
-    /// One thing that goes wrong while providers call each other.
+    /// Draws one fault for a setting with calls.
     fn fault_of_calls(self, rng: &mut Rng, providers: usize) -> Fault {
         let who = rng.below(providers as u64) as usize;
         let span = |rng: &mut Rng, most| rng.millis(50, most);
@@ -225,7 +228,7 @@ impl Setting {
     }
 }
 
-/// One thing that goes wrong.
+/// One injected fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fault {
     Pause {
@@ -263,11 +266,11 @@ pub enum Fault {
         span: Span,
     },
     Storage {
-        trouble: Trouble,
+        trouble: StorageFault,
         span: Span,
     },
     StorageCrash,
-    /// The directory does not list a provider that is there.
+    /// The service manager unlists a live provider.
     Unlist {
         who: usize,
         span: Span,
@@ -277,14 +280,14 @@ pub enum Fault {
         who: usize,
         other: usize,
     },
-    /// Nothing gets from one to the other.
+    /// Traffic from one provider to another is blocked.
     Shut {
         who: usize,
         other: usize,
         both: bool,
         span: Span,
     },
-    /// What they say to each other comes twice.
+    /// Frames between two providers are duplicated.
     Double {
         who: usize,
         other: usize,
@@ -292,7 +295,7 @@ pub enum Fault {
     },
 }
 
-/// See the module.
+/// The shape and fault schedule of a run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Plan {
     pub seed: u64,
@@ -300,17 +303,17 @@ pub struct Plan {
     pub providers: usize,
     pub workers: usize,
     pub keys: usize,
-    /// From one transaction of a worker to its next, at most.
+    /// Maximum think time between a worker's transactions.
     pub think: Span,
     pub cache_bytes: usize,
-    /// How fast the clock of each provider runs, and the arbiter's: millionths of the true one.
+    /// Clock rate of each provider, in millionths of true time. `arbiter_rate` is the global cache's.
     pub rates: Vec<u64>,
     pub arbiter_rate: u64,
     /// Providers call each other.
     pub calls: bool,
-    /// What the arbiter has written down by others.
+    /// The state that the global cache replicates.
     pub saves: Saves,
-    /// Of arbiters.
+    /// Number of global cache shards.
     pub groups: usize,
     pub faults: Vec<(Mono, Fault)>,
 }
@@ -324,7 +327,7 @@ impl Plan {
         let calls = setting.has_calls();
         let keys = match setting {
             Setting::Transfers => rng.between(2, 3),
-            // As many that are called as there are hashes.
+            // One called record for each hash.
             _ if calls => 2 * u64::from(super::calls::HASHES),
             _ => rng.between(2, 8),
         } as usize;
@@ -334,7 +337,7 @@ impl Plan {
             setting == Setting::Memory || (matches!(setting, Setting::All | Setting::Moves) && rng.one_in(4));
         let cache_bytes = match short {
             true => rng.between(400, 1_600) as usize,
-            // Results of calls are many, and looked at again only now and then.
+            // Call results are numerous and rarely reread.
             false if calls => rng.between(3_000, 9_000) as usize,
             false => 1 << 20,
         };
@@ -383,7 +386,7 @@ impl fmt::Display for Plan {
             setting.name()
         )?;
         if self.rates.iter().any(|rate| *rate != 1_000_000) {
-            writeln!(f, "  clocks at {:?}, the arbiter's at {}", self.rates, self.arbiter_rate)?;
+            writeln!(f, "  clock rates {:?}, global cache {}", self.rates, self.arbiter_rate)?;
         }
         for (at, fault) in &self.faults {
             writeln!(f, "  {at} {fault:?}")?;

@@ -1,5 +1,5 @@
-//! One provider's process: the production cache with its tables, the production session, and workers. Also its clock, and
-//! what waits for it while it stands still.
+//! One provider process: the production cache, tables and session, plus workers, a clock, and a backlog for
+//! pauses.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -10,23 +10,23 @@ use tables::arbiter::routing::Routing;
 use tables::arbiter::session::Session;
 use tables::backend::Batch;
 use tables::cache::Cache;
-use tables::flush::pipeline::Cut;
+use tables::flush::pipeline::SealedBatch;
 use tables::sim;
 
-use super::calls::Office;
-use super::court::node;
-use super::further::Further;
-use super::hands::Hands;
+use super::cache_server::node;
+use super::calls::RpcRuntime;
+use super::io::RecordedIo;
 use super::item::Item;
-use super::keys::{Keys, Shelves};
-use super::ledger::{Belief, Mind};
-use super::talk::{ConnId, Place};
+use super::keys::{Keys, Tables};
+use super::ledger::{Belief, LocalState};
+use super::messages::{ConnId, Place};
+use super::second_shard::SecondShard;
 use super::work::Worker;
 
 /// A clock that runs at its own rate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Clock {
-    /// Millionths of the true one.
+    /// Millionths of true time.
     pub rate: u64,
     pub offset: u64,
 }
@@ -37,7 +37,7 @@ impl Clock {
         Mono(self.offset + here as u64)
     }
 
-    /// When this clock shows `here`, not earlier.
+    /// Returns the earliest true time at which this clock shows `here`.
     pub fn there(self, here: Mono) -> Mono {
         let since = u128::from(here.0.saturating_sub(self.offset));
         let there = (since * 1_000_000).div_ceil(u128::from(self.rate));
@@ -45,66 +45,66 @@ impl Clock {
     }
 }
 
-/// A batch on its way to the storage, which is said until it is made or refused.
+/// A batch in flight, which is retried until it is applied or rejected.
 pub struct Writing {
-    pub cut: Cut,
+    pub cut: SealedBatch,
     pub batch: Batch,
     pub wait: Span,
 }
 
-/// What lives and dies with the process.
-pub struct Body {
+/// The state that is lost when the process ends.
+pub struct Process {
     pub place: Place,
     pub cache: Arc<Cache>,
-    pub shelves: Shelves,
-    pub hands: Arc<Hands>,
+    pub tables: Tables,
+    pub io: Arc<RecordedIo>,
     hand: Arc<AtomicU64>,
     pub session: Session,
     pub conn: Option<ConnId>,
-    /// It is logged in over the connection: what is said leaves.
+    /// The connection is logged in, so messages can be sent.
     pub inside: bool,
-    pub further: Further,
+    pub further: SecondShard,
     pub routing: Routing,
-    /// Reassertions without an answer.
+    /// Unacknowledged reassertions.
     pub asserting: usize,
-    /// When the session wants to look at the clock.
+    /// The session's next tick.
     pub tick: Option<Mono>,
-    /// Its own, and then those of calls.
+    /// The workload's workers, followed by those for calls.
     pub workers: Vec<Worker>,
     own: usize,
     pub writing: Option<Writing>,
-    /// Something came to be written meanwhile.
+    /// More commits arrived during the current flush.
     pub more: Option<bool>,
     pub scratch: i64,
     /// Sessions that the cache has dropped.
     pub losses: u64,
-    /// It begins nothing and writes what it has, to leave.
+    /// It is shutting down: it starts no work and flushes its commits.
     pub stopping: bool,
     pub left: bool,
-    /// It has said goodbye, which the arbiter may never hear.
+    /// It has sent its goodbye, which the global cache may never receive.
     pub bye: bool,
-    /// Of its calls.
-    pub office: Office,
+    /// The RPC state.
+    pub rpc: RpcRuntime,
 }
 
-impl Body {
+impl Process {
     pub fn new(place: Place, keys: usize, bytes: usize, workers: usize) -> Self {
-        let (hands, hand) = (Hands::new(), Arc::new(AtomicU64::new(0)));
+        let (io, hand) = (RecordedIo::new(), Arc::new(AtomicU64::new(0)));
         let reading = hand.clone();
         let clock = Box::new(move || Mono(reading.load(Ordering::Relaxed)));
         let bytes = bytes + keys;
-        let cache = Cache::new(node(place.who), "sim", bytes, clock, hands.clone(), hands.clone());
+        let cache = Cache::new(node(place.who), "sim", bytes, clock, io.clone(), io.clone());
         let cache = Arc::new(cache);
         Self {
             place,
-            shelves: Shelves::new(&cache),
+            tables: Tables::new(&cache),
             cache,
-            hands,
+            io,
             hand,
             session: Session::default(),
             conn: None,
             inside: false,
-            further: Further::default(),
+            further: SecondShard::default(),
             routing: Routing::default(),
             asserting: 0,
             tick: None,
@@ -117,16 +117,16 @@ impl Body {
             stopping: false,
             left: false,
             bye: false,
-            office: Office::new(place),
+            rpc: RpcRuntime::new(place),
         }
     }
 
-    /// Whether this worker is there for calls.
+    /// Returns whether this worker serves calls.
     pub fn is_of_calls(&self, worker: usize) -> bool {
         worker >= self.own
     }
 
-    /// A worker for a call: one that has nothing to do, or a new one.
+    /// Returns an idle worker for a call, creating one if needed.
     pub fn free_worker(&mut self) -> usize {
         let free =
             |(at, worker): (usize, &Worker)| at >= self.own && worker.is_idle() && worker.call.is_none();
@@ -141,31 +141,31 @@ impl Body {
         self.hand.store(now.0, Ordering::Relaxed);
     }
 
-    /// What it believes.
-    pub fn mind(&self, keys: &Keys, clock: Clock) -> Mind {
-        let belief = |belief: sim::Belief| {
+    /// Returns the local permissions and lease.
+    pub fn local_state(&self, keys: &Keys, clock: Clock) -> LocalState {
+        let belief = |belief: sim::RecordState| {
             let key = keys.of_record(belief.record)?;
             let held = if belief.current { belief.held } else { tables::Mode::Invalid };
             Some(Belief { key, held })
         };
         let beliefs = sim::beliefs(&self.cache).into_iter().filter_map(belief).collect();
-        Mind { beliefs, until: clock.there(sim::leased_until(&self.cache)) }
+        LocalState { beliefs, until: clock.there(sim::leased_until(&self.cache)) }
     }
 
-    /// Nothing that it has committed is still to be written.
+    /// Returns whether all commits are flushed.
     pub fn is_written(&self) -> bool {
         self.writing.is_none() && sim::unwritten(&self.cache) == 0
     }
 }
 
-/// A provider through all its lives.
+/// A provider across restarts.
 pub struct Provider {
     pub who: usize,
     pub life: u64,
     pub clock: Clock,
-    pub body: Option<Body>,
+    pub process: Option<Process>,
     pub paused: bool,
-    /// What happens to it when it goes on.
+    /// Events to deliver when it resumes.
     pub backlog: VecDeque<Item>,
 }
 

@@ -1,43 +1,43 @@
-//! The steps of a provider's workers, each with its transaction.
+//! Steps a provider's workers through their transactions.
 
 use base::Span;
 
 use super::invariants::Seen;
 use super::item::{Event, Item};
 use super::phase::Phase;
-use super::provider::Body;
+use super::provider::Process;
 use super::work::{Ended, Op, State, Worker};
 use super::world::World;
 
 impl World {
-    pub fn work(&mut self, body: &mut Body, at: usize, ticket: u64) {
-        if body.workers[at].ticket != ticket {
+    pub fn work(&mut self, process: &mut Process, at: usize, ticket: u64) {
+        if process.workers[at].ticket != ticket {
             return;
         }
-        let mut worker = std::mem::replace(&mut body.workers[at], Worker::new());
+        let mut worker = std::mem::replace(&mut process.workers[at], Worker::new());
         worker.called = false;
-        let over = self.step(body, &mut worker, at);
+        let over = self.step(process, &mut worker, at);
         let (call, before) = (worker.call, worker.before);
-        body.workers[at] = worker;
+        process.workers[at] = worker;
         if let Some((ticket, ended)) = call.zip(over) {
-            self.transacted(body, ticket, &ended, before);
+            self.transacted(process, ticket, &ended, before);
         }
     }
 
-    /// How its transaction has ended, if it has.
-    fn step(&mut self, body: &mut Body, worker: &mut Worker, at: usize) -> Option<Ended> {
-        let place = body.place;
+    /// Performs one step and returns the transaction's outcome if it has ended.
+    fn step(&mut self, process: &mut Process, worker: &mut Worker, at: usize) -> Option<Ended> {
+        let place = process.place;
         let mut ended = None;
-        if worker.call.is_some_and(|call| !self.may_go_on(body, call)) {
+        if worker.call.is_some_and(|call| !self.may_go_on(process, call)) {
             ended = Some(Ended::Late);
         } else if worker.is_idle() {
-            if body.is_of_calls(at) {
+            if process.is_of_calls(at) {
                 return None;
             }
-            let op = self.next_op(place).filter(|_| !body.stopping)?;
+            let op = self.next_op(place).filter(|_| !process.stopping)?;
             worker.begin(op, self.rng.one_in(6), self.now);
         } else if matches!(worker.state, State::Ran { .. }) {
-            let (committed, over) = worker.finish(body, &self.keys);
+            let (committed, over) = worker.finish(process, &self.keys);
             ended = over;
             if let Some((run, notes)) = committed {
                 self.say(|| format!("{place}: commits {run:?}"));
@@ -50,13 +50,13 @@ impl World {
                 self.watch.ledger.committed(run);
                 self.watch.tally.commits += 1;
                 if let Some(count) = notes.scratch {
-                    body.scratch += 1;
-                    let known = body.scratch;
+                    process.scratch += 1;
+                    let known = process.scratch;
                     self.see(&Seen::Scratch { place, count, known });
                 }
             }
         } else {
-            ended = worker.look(body);
+            ended = worker.look(process);
         }
         if ended.is_none()
             && !worker.is_idle()
@@ -66,15 +66,15 @@ impl World {
             ended = Some(Ended::Late);
         }
         match &ended {
-            Some(ended) => self.end(body, worker, at, ended),
-            None => self.go_on(body, worker, at),
+            Some(ended) => self.end(process, worker, at, ended),
+            None => self.go_on(process, worker, at),
         }
         ended
     }
 
-    /// The next step of a transaction that is not over.
-    fn go_on(&mut self, body: &mut Body, worker: &mut Worker, at: usize) {
-        let (place, ticket) = (body.place, worker.ticket);
+    /// Schedules the next step of an unfinished transaction.
+    fn go_on(&mut self, process: &mut Process, worker: &mut Worker, at: usize) {
+        let (place, ticket) = (process.place, worker.ticket);
         let event = Event::Work { worker: at, ticket };
         if worker.waits() {
             let until = worker.until.max(self.now + Span::millis(1));
@@ -82,22 +82,22 @@ impl World {
         }
         if let State::Denied(after) = worker.state {
             self.watch.tally.denied += 1;
-            worker.leave(body);
+            worker.leave(process);
             worker.state = State::Again;
             return self.later(place, after.max(Span::millis(5)), event);
         }
         if matches!(worker.state, State::Again | State::Lease) {
             self.ids += 1;
-            worker.run(body, self.ids);
+            worker.run(process, self.ids);
         }
         let slow = if self.rng.one_in(40) { 60_000 } else { 800 };
         let wait = Span::micros(self.rng.between(0, slow));
         self.after(wait, Item::In { place, event });
     }
 
-    fn end(&mut self, body: &mut Body, worker: &mut Worker, at: usize, ended: &Ended) {
-        let place = body.place;
-        worker.end(body);
+    fn end(&mut self, process: &mut Process, worker: &mut Worker, at: usize, ended: &Ended) {
+        let place = process.place;
+        worker.end(process);
         self.watch.count(ended);
         if let Ended::Acked(id) = ended {
             self.see(&Seen::Acked { id: *id });

@@ -1,5 +1,5 @@
-//! The storage that all providers share: the contract of `tables::backend`, as a map. It judges a batch as `Local` does,
-//! and it can be slow, refuse, or fail after it has done what was asked.
+//! The shared storage: the `tables::backend` contract over a map. It validates batches as `Local` does, and
+//! it can be slow, fail, or report a failure after applying a batch.
 
 use std::collections::BTreeMap;
 
@@ -13,29 +13,29 @@ use crate::sim::Rng;
 
 use super::keys::{Keys, write};
 
-/// What a record that was there from the start says of its writer.
+/// The writer of the initial records.
 pub const FOUNDER: u64 = 0;
-/// And how many coins it has.
+/// The initial coins of a record.
 pub const COINS: i64 = 1_000;
 
-/// What is wrong with it for now.
+/// A temporary storage fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Trouble {
-    /// Everything takes up to this long.
+pub enum StorageFault {
+    /// Operations take up to this long.
     Slow(Span),
-    /// It does nothing; with a provider's place, only for that one.
+    /// Operations fail without effect, for one provider or for all.
     Refuses(Option<usize>),
-    /// It does what was asked of it and says that it failed.
+    /// Operations take effect but report a failure.
     Forgets,
 }
 
-/// See the module.
+/// The simulated storage.
 #[derive(Debug, Default)]
 pub struct Storage {
     records: BTreeMap<(TableId, Bytes), Stored>,
     fences: BTreeMap<Option<NodeId>, Fence>,
     marks: BTreeMap<NodeId, (Fence, Csn)>,
-    trouble: Vec<(Trouble, Mono)>,
+    trouble: Vec<(StorageFault, Mono)>,
 }
 
 impl Storage {
@@ -53,7 +53,7 @@ impl Storage {
         self.records.get(&(table, Bytes::copy_from_slice(key)))
     }
 
-    /// Below which fence this node does not write.
+    /// Returns the node's minimum fencing token.
     pub fn fence(&self, node: &NodeId) -> Fence {
         let of = |who: &Option<NodeId>| self.fences.get(who).copied().unwrap_or_default();
         of(&Some(node.clone())).max(of(&None))
@@ -99,7 +99,7 @@ impl Storage {
         Ok(Applied::Now)
     }
 
-    pub fn trouble(&mut self, trouble: Trouble, until: Mono) {
+    pub fn trouble(&mut self, trouble: StorageFault, until: Mono) {
         self.trouble.push((trouble, until));
     }
 
@@ -107,11 +107,11 @@ impl Storage {
         self.trouble.clear();
     }
 
-    /// How long the next thing takes.
+    /// Draws the latency of the next operation.
     pub fn takes(&mut self, now: Mono, rng: &mut Rng) -> Span {
         self.trouble.retain(|(_, until)| *until > now);
         let slow = self.trouble.iter().find_map(|(trouble, _)| match trouble {
-            Trouble::Slow(most) => Some(*most),
+            StorageFault::Slow(most) => Some(*most),
             _ => None,
         });
         match slow {
@@ -120,18 +120,18 @@ impl Storage {
         }
     }
 
-    /// Whether it does nothing for this provider now.
+    /// Returns whether this provider's operations currently fail.
     pub fn refuses(&self, now: Mono, who: usize) -> bool {
-        let refuses = |(trouble, until): &(Trouble, Mono)| match trouble {
-            Trouble::Refuses(whom) => *until > now && whom.is_none_or(|whom| whom == who),
+        let refuses = |(trouble, until): &(StorageFault, Mono)| match trouble {
+            StorageFault::Refuses(whom) => *until > now && whom.is_none_or(|whom| whom == who),
             _ => false,
         };
         self.trouble.iter().any(refuses)
     }
 
-    /// Whether it says that it failed though it did not.
+    /// Returns whether successful operations currently report a failure.
     pub fn forgets(&self, now: Mono) -> bool {
-        self.trouble.iter().any(|(trouble, until)| *until > now && *trouble == Trouble::Forgets)
+        self.trouble.iter().any(|(trouble, until)| *until > now && *trouble == StorageFault::Forgets)
     }
 }
 

@@ -1,5 +1,5 @@
-//! Transactions of one provider: each worker has one at a time, and runs it again until it is over, as `tables` does it for
-//! handlers, but step by step, so that anything can happen between its reads and its commit.
+//! A provider's transactions. Each worker runs one at a time and retries it as `tables` does for handlers,
+//! but step by step, so that any event can occur between its reads and its commit.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -13,26 +13,26 @@ use tables::{Error, Level, Tx, sim};
 
 use crate::sim::Rng;
 
-use super::keys::{Keys, Once, Seen as Record, Shelves};
+use super::keys::{Keys, Once, Seen as Record, Tables};
 use super::ledger::Run;
-use super::provider::Body;
+use super::provider::Process;
 
-/// How long a transaction may take with all its runs.
+/// Timeout of a transaction, including retries.
 const TIMEOUT: Span = Span::secs(5);
-/// Runs of that kind after which it waits for all its records one after another.
+/// Conflicts after which a transaction acquires its records one at a time, in order.
 const OVERTAKEN_FREE: u32 = 3;
 
-/// What a transaction does.
+/// The operation of a transaction.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Op {
-    /// Coins go from one to another; `early`: says first what it will change.
+    /// Moves coins between records. `early` prefetches them.
     Transfer {
         from: usize,
         to: usize,
         coins: i64,
         early: bool,
     },
-    /// Reads, and changes what it has read.
+    /// Increments a record.
     Bump {
         key: usize,
     },
@@ -44,34 +44,34 @@ pub enum Op {
         keys: Vec<usize>,
         level: Level,
     },
-    /// Counts in what only this provider knows.
+    /// Increments the in-memory counter.
     Scratch,
-    /// A call of another provider, or of this one: changes a record, once.
+    /// A local or remote call, which changes a record exactly once.
     Called {
         once: Once,
         key: usize,
     },
 }
 
-/// What a run has seen and written.
+/// The reads and writes of one attempt.
 #[derive(Debug, Default)]
 pub struct Notes {
     pub reads: Vec<(usize, Record)>,
     pub writes: Vec<(usize, Option<i64>)>,
     pub scratch: Option<i64>,
-    /// The transaction that has done the call before.
+    /// The transaction that already executed the call.
     pub before: Option<u64>,
 }
 
-/// Records that a run has waited for, and has its turn with.
+/// Records that an attempt has requested and pinned.
 #[derive(Debug)]
 pub struct Turn {
     wants: sim::Wants,
     waiter: Arc<Waiter>,
 }
 
-/// Where a transaction stands.
-// One of a worker: its size is nothing to save.
+/// The state of a transaction.
+// There is one per worker, so its size does not matter.
 #[allow(clippy::large_enum_variant)]
 pub enum State {
     Idle,
@@ -85,7 +85,7 @@ pub enum State {
     Waiting(Turn),
     /// It waits for the lease.
     Lease,
-    /// It was refused a record, and asks again after this time.
+    /// An acquire was denied; retry after this delay.
     Denied(Span),
     /// It runs again at its next step.
     Again,
@@ -96,39 +96,39 @@ pub enum State {
     },
 }
 
-/// See the module.
+/// Runs one transaction at a time.
 pub struct Worker {
     pub state: State,
     pub op: Op,
     pub sync: bool,
     pub turns: Vec<Turn>,
-    /// What it has yet to wait for, one after another.
+    /// Records still to be acquired, in order.
     line: VecDeque<(CellRef, Mode)>,
-    /// Runs that were overtaken, or that lost again what they had waited for.
+    /// Attempts that conflicted or lost an acquired record.
     overtaken: u32,
     waited: BTreeSet<u128>,
     pub until: Mono,
-    /// Steps that were planned before this one are void.
+    /// Steps scheduled with an older ticket are ignored.
     pub ticket: u64,
-    /// A step is planned for what it waits for.
+    /// A step is already scheduled for the current wait.
     pub called: bool,
-    /// It works for this call.
+    /// The call that it executes.
     pub call: Option<linkstead::sim::Ticket>,
-    /// The transaction that has done it before.
+    /// The transaction that already executed the call.
     pub before: Option<u64>,
 }
 
 /// How a transaction ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Ended {
-    /// Answered; of this number.
+    /// Acknowledged, with this transaction ID.
     Acked(u64),
     Failed(Error),
     Late,
 }
 
 impl Op {
-    /// Drawn; `writes`: a change of this record.
+    /// Draws a random operation.
     pub fn draw(keys: &Keys, rng: &mut Rng) -> Self {
         let (money, count) = (keys.money(), keys.all.len());
         let one = |rng: &mut Rng| rng.below(count as u64) as usize;
@@ -151,7 +151,7 @@ impl Op {
         }
     }
 
-    /// Something that changes this record.
+    /// Returns an operation that changes this record.
     pub fn change(keys: &Keys, key: usize) -> Self {
         if !keys.all[key].money {
             return Self::Bump { key };
@@ -161,45 +161,45 @@ impl Op {
     }
 
     /// The transaction's code.
-    fn run(&self, shelves: &Shelves, tx: &mut Tx, id: u64, notes: &mut Notes) -> Result<(), Error> {
+    fn run(&self, tables: &Tables, tx: &mut Tx, id: u64, notes: &mut Notes) -> Result<(), Error> {
         match self {
             Self::Transfer { from, to, coins, early } => {
                 if *early {
-                    shelves.want_mut(tx, &[*from, *to])?;
+                    tables.prefetch_mut(tx, &[*from, *to])?;
                 }
                 for (key, change) in [(*from, -coins), (*to, *coins)] {
-                    let before = shelves.get(tx, key)?;
+                    let before = tables.get(tx, key)?;
                     notes.reads.push((key, before));
                     let after = before.map_or(0, |(coins, _)| coins) + change;
-                    shelves.put(tx, key, after, id)?;
+                    tables.put(tx, key, after, id)?;
                     notes.writes.push((key, Some(after)));
                 }
             }
             Self::Bump { key } => {
-                let before = shelves.get(tx, *key)?;
+                let before = tables.get(tx, *key)?;
                 notes.reads.push((*key, before));
                 let after = before.map_or(0, |(coins, _)| coins) + 1;
-                shelves.put(tx, *key, after, id)?;
+                tables.put(tx, *key, after, id)?;
                 notes.writes.push((*key, Some(after)));
             }
             Self::Remove { key } => {
-                let before = shelves.get(tx, *key)?;
+                let before = tables.get(tx, *key)?;
                 notes.reads.push((*key, before));
-                if shelves.remove(tx, *key)? {
+                if tables.remove(tx, *key)? {
                     notes.writes.push((*key, None));
                 }
             }
             Self::Look { keys, .. } => {
                 for key in keys {
-                    notes.reads.push((*key, shelves.get(tx, *key)?));
+                    notes.reads.push((*key, tables.get(tx, *key)?));
                 }
             }
-            Self::Scratch => notes.scratch = Some(shelves.scratch(tx)?),
+            Self::Scratch => notes.scratch = Some(tables.scratch(tx)?),
             Self::Called { once, key } => {
-                notes.before = shelves.done(tx, *once)?;
+                notes.before = tables.done(tx, *once)?;
                 if notes.before.is_none() {
-                    Self::Bump { key: *key }.run(shelves, tx, id, notes)?;
-                    shelves.put_done(tx, *once, id)?;
+                    Self::Bump { key: *key }.run(tables, tx, id, notes)?;
+                    tables.put_done(tx, *once, id)?;
                 }
             }
         }
@@ -241,12 +241,12 @@ impl Worker {
         matches!(self.state, State::Idle)
     }
 
-    /// Whether what it waits for has come, or never will.
-    pub fn is_ready(&self, body: &Body) -> bool {
+    /// Returns whether the current wait has succeeded or failed.
+    pub fn is_ready(&self, process: &Process) -> bool {
         match &self.state {
             State::Waiting(turn) => turn.waiter.outcome().is_some(),
-            State::Lease => body.cache.is_leased(),
-            State::Durable { committed, .. } => sim::durable(&body.cache, *committed).is_some(),
+            State::Lease => process.cache.is_leased(),
+            State::Durable { committed, .. } => sim::durable(&process.cache, *committed).is_some(),
             _ => false,
         }
     }
@@ -256,34 +256,35 @@ impl Worker {
     }
 
     /// Runs the code.
-    pub fn run(&mut self, body: &Body, id: u64) {
-        let mut tx = sim::begin(&body.cache, self.op.level());
+    pub fn run(&mut self, process: &Process, id: u64) {
+        let mut tx = sim::begin(&process.cache, self.op.level());
         if self.sync {
             tx.require(tables::Durability::Sync);
         }
         let mut notes = Notes::default();
-        let succeeded = self.op.run(&body.shelves, &mut tx, id, &mut notes).is_ok();
+        let succeeded = self.op.run(&process.tables, &mut tx, id, &mut notes).is_ok();
         self.state = State::Ran { tx, id, notes, succeeded };
     }
 
-    /// Ends the run. What was committed, if anything was; the answer may have to wait.
-    pub fn finish(&mut self, body: &Body, all: &Keys) -> (Option<(Run, Notes)>, Option<Ended>) {
+    /// Ends the attempt. Returns the commit, if any, and the outcome, unless the transaction must wait or
+    /// retry.
+    pub fn finish(&mut self, process: &Process, all: &Keys) -> (Option<(Run, Notes)>, Option<Ended>) {
         let State::Ran { tx, id, notes, succeeded } = std::mem::replace(&mut self.state, State::Again) else {
             return (None, None);
         };
-        let leased = sim::leased_until(&body.cache) > body.cache.now();
-        let (finish, wants, touched) = sim::finish(&body.cache, tx, succeeded);
-        self.leave(body);
+        let leased = sim::leased_until(&process.cache) > process.cache.now();
+        let (finish, wants, touched) = sim::finish(&process.cache, tx, succeeded);
+        self.leave(process);
         match finish {
             Finish::Committed(committed) => {
                 self.before = notes.before;
                 let sync = self.sync || notes.writes.iter().any(|(key, _)| all.all[*key].sync);
                 let sync = sync && !notes.writes.is_empty();
-                let (place, level) = (body.place, self.op.level());
+                let (place, level) = (process.place, self.op.level());
                 let (reads, writes) = (notes.reads.clone(), notes.writes.clone());
                 let run = Run { id, place, level, reads, writes, sync, leased };
                 let ended = if committed.waits {
-                    sim::hurry(&body.cache);
+                    sim::hurry(&process.cache);
                     self.state = State::Durable { committed, id };
                     None
                 } else {
@@ -292,7 +293,7 @@ impl Worker {
                 (Some((run, notes)), ended)
             }
             Finish::NotYet => {
-                self.wait(body, wants, touched);
+                self.wait(process, wants, touched);
                 (None, None)
             }
             Finish::NoLease => {
@@ -308,33 +309,33 @@ impl Worker {
         }
     }
 
-    /// Waits for records: all at once, or one after another if that did not help.
-    fn wait(&mut self, body: &Body, wants: sim::Wants, touched: sim::Wants) {
+    /// Acquires records: all at once, or one at a time after repeated conflicts.
+    fn wait(&mut self, process: &Process, wants: sim::Wants, touched: sim::Wants) {
         let mut again = false;
         for (cell, _) in &wants {
             again |= !self.waited.insert(cell.lock().record);
         }
         self.overtaken += u32::from(again);
         if self.overtaken < OVERTAKEN_FREE {
-            return self.turn(body, wants);
+            return self.turn(process, wants);
         }
         self.line = sim::in_order(touched.into_iter().chain(wants).collect()).into();
-        self.next_in_line(body);
+        self.next_in_line(process);
     }
 
-    fn next_in_line(&mut self, body: &Body) {
+    fn next_in_line(&mut self, process: &Process) {
         if let Some(next) = self.line.pop_front() {
-            self.turn(body, vec![next]);
+            self.turn(process, vec![next]);
         }
     }
 
-    fn turn(&mut self, body: &Body, mut wants: sim::Wants) {
-        let waiter = sim::want(&body.cache, &mut wants);
+    fn turn(&mut self, process: &Process, mut wants: sim::Wants) {
+        let waiter = sim::want(&process.cache, &mut wants);
         self.state = State::Waiting(Turn { wants, waiter });
     }
 
-    /// Looks at what it waits for; `Some`: it is over.
-    pub fn look(&mut self, body: &Body) -> Option<Ended> {
+    /// Polls the current wait. Returns the outcome if the transaction has ended.
+    pub fn look(&mut self, process: &Process) -> Option<Ended> {
         match std::mem::replace(&mut self.state, State::Again) {
             State::Waiting(turn) => match turn.waiter.outcome() {
                 None => {
@@ -344,7 +345,7 @@ impl Worker {
                 Some(outcome) => {
                     self.turns.push(turn);
                     match outcome {
-                        Ok(()) => self.next_in_line(body),
+                        Ok(()) => self.next_in_line(process),
                         Err(Error::Denied { retry_after, .. }) => {
                             self.line.clear();
                             self.state = State::Denied(retry_after);
@@ -354,7 +355,7 @@ impl Worker {
                     None
                 }
             },
-            State::Durable { committed, id } => match sim::durable(&body.cache, committed) {
+            State::Durable { committed, id } => match sim::durable(&process.cache, committed) {
                 None => {
                     self.state = State::Durable { committed, id };
                     None
@@ -369,19 +370,19 @@ impl Worker {
         }
     }
 
-    /// Its turns are over.
-    pub fn leave(&mut self, body: &Body) {
+    /// Unpins the records.
+    pub fn leave(&mut self, process: &Process) {
         for turn in self.turns.drain(..) {
-            sim::done(&body.cache, &turn.wants, &turn.waiter);
+            sim::done(&process.cache, &turn.wants, &turn.waiter);
         }
     }
 
-    /// It is over, however.
-    pub fn end(&mut self, body: &Body) {
+    /// Ends the transaction, whatever its outcome.
+    pub fn end(&mut self, process: &Process) {
         if let State::Waiting(turn) = std::mem::replace(&mut self.state, State::Idle) {
             self.turns.push(turn);
         }
-        self.leave(body);
+        self.leave(process);
         self.line.clear();
         self.ticket += 1;
     }

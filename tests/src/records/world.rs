@@ -1,4 +1,4 @@
-//! The world of a run, and its loop: the next thing happens, to whom it happens, until all has come to rest.
+//! The state of a run and its event loop.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -15,13 +15,13 @@ use super::invariants::{Seen, Watch};
 use super::item::{Event, Item, name};
 use super::keys::Keys;
 use super::ledger::Ledger;
-use super::link::{Links, Way};
+use super::link::{Direction, Links};
+use super::messages::{ConnId, Down, Place, Up};
 use super::phase::Phase;
 use super::plan::{HEAL, Plan};
-use super::provider::{Body, Clock, Provider};
-use super::seat::{self, Seat};
+use super::provider::{Clock, Process, Provider};
+use super::shard::{self, Shard};
 use super::storage::{Storage, failure};
-use super::talk::{ConnId, Down, Place, Up};
 
 pub struct World {
     pub plan: Plan,
@@ -32,22 +32,22 @@ pub struct World {
     pub trace: Trace,
     pub links: Links,
     pub storage: Storage,
-    /// The groups of arbiters; the first keeps the sessions.
-    pub seats: Vec<Seat>,
-    /// Which of them has which records, as the directory says.
+    /// The global cache shards. The first owns the sessions.
+    pub shards: Vec<Shard>,
+    /// The slots of each shard, as the service manager publishes them.
     pub routes: Routes,
     pub providers: Vec<Provider>,
     pub watch: Watch,
     pub phase: Phase,
     pub ids: u64,
     pub steps: u64,
-    /// Records that each provider has changed since all healed.
+    /// Records that each provider has changed since the faults ended.
     pub changed: Vec<Vec<bool>>,
     /// Hashes that each has called since then.
     pub called: Vec<Vec<bool>>,
     /// Connections between providers.
     pub wires: Wires,
-    /// Who is listed, under which epoch.
+    /// The listed providers and their epochs.
     pub directory: BTreeMap<usize, u64>,
     pub directory_version: u64,
 }
@@ -60,14 +60,14 @@ impl World {
             who,
             life: 0,
             clock: Clock { rate: *rate, offset: 1_000_000 * (who as u64 + 1) },
-            body: None,
+            process: None,
             paused: false,
             backlog: VecDeque::new(),
         };
         let providers: Vec<Provider> = plan.rates.iter().enumerate().map(provider).collect();
         let mut world = Self {
             storage: Storage::new(&keys),
-            seats: (0..plan.groups).map(|_| Seat::new(&plan)).collect(),
+            shards: (0..plan.groups).map(|_| Shard::new(&plan)).collect(),
             routes: Routes::default(),
             watch: Watch::new(Ledger::new(&keys), &keys),
             changed: vec![vec![false; plan.keys]; plan.providers],
@@ -87,8 +87,8 @@ impl World {
             plan,
             rng: rng.clone(),
         };
-        (0..world.seats.len()).for_each(|group| world.court_start(group));
-        if world.seats.len() > 1 {
+        (0..world.shards.len()).for_each(|group| world.start_leader(group));
+        if world.shards.len() > 1 {
             world.after(Span::ZERO, Item::Carry);
         }
         for who in 0..world.providers.len() {
@@ -101,7 +101,7 @@ impl World {
         world
     }
 
-    /// Runs to the end, or to the first broken promise.
+    /// Runs to the end or to the first violation.
     pub fn run(&mut self) {
         while let Some((at, item)) = self.queue.pop() {
             self.now = self.now.max(at);
@@ -128,7 +128,7 @@ impl World {
 
     fn happen(&mut self, item: Item) {
         match item {
-            Item::At { group, event } => self.at_seat(group, event),
+            Item::At { group, event } => self.at_shard(group, event),
             Item::Carry => self.carry(),
             Item::Load { place, load } => {
                 let stored = self.storage.get(load.table, &load.key).cloned();
@@ -149,7 +149,7 @@ impl World {
         }
     }
 
-    /// A provider gets an answer of the storage.
+    /// Delivers a storage response to a provider.
     fn answer(&mut self, place: Place, event: Event) {
         let takes = Span::micros(self.rng.between(50, 1_000));
         self.after(takes, Item::In { place, event });
@@ -161,7 +161,9 @@ impl World {
             return self.after(wait, Item::Raise { place, evicted });
         }
         for one in evicted {
-            self.say(|| format!("{place}: {} writes nothing below {}", name(&one.node), one.below));
+            self.say(|| {
+                format!("{place}: the minimum fencing token of {} is {}", name(&one.node), one.below)
+            });
             self.see(&Seen::Raised { node: one.node.as_ref(), below: one.below });
             self.storage.raise(one.node, one.below);
         }
@@ -197,44 +199,45 @@ impl World {
         result
     }
 
-    /// A new connection to whoever leads a group, if somebody does and can be reached.
+    /// Connects to a shard's leader, if there is one and it is reachable.
     pub fn connect(&mut self, place: Place, group: usize) -> Option<ConnId> {
-        let court = self.seats[group].court.as_mut().filter(|_| !self.links.is_shut(place.who, self.now))?;
+        let server =
+            self.shards[group].server.as_mut().filter(|_| !self.links.is_shut(place.who, self.now))?;
         let conn = self.links.open(place, group);
-        court.opened(conn);
+        server.opened(conn);
         Some(conn)
     }
 
-    /// A provider cuts a connection; the arbiter learns of it sooner or later.
+    /// Closes a connection from the provider's side. The global cache notices after a random delay.
     pub fn hang_up(&mut self, conn: ConnId) {
-        self.links.silence(conn, Way::Up);
-        self.links.silence(conn, Way::Down);
+        self.links.silence(conn, Direction::Up);
+        self.links.silence(conn, Direction::Down);
         let wait = self.rng.millis(1, 400);
-        self.over(conn, wait, seat::Event::Hung { conn });
+        self.over(conn, wait, shard::Event::Hung { conn });
     }
 
     pub fn send_down(&mut self, conn: ConnId, down: Down) {
         let Some(place) = self.links.get(conn).map(|link| link.place) else { return };
-        if let Some(at) = self.links.arrives(conn, Way::Down, self.now, &mut self.rng) {
+        if let Some(at) = self.links.arrives(conn, Direction::Down, self.now, &mut self.rng) {
             self.queue.push(at, Item::In { place, event: Event::Down { conn, down } });
         }
     }
 
     pub fn send_up(&mut self, conn: ConnId, up: Up) {
-        if let Some(at) = self.links.arrives(conn, Way::Up, self.now, &mut self.rng) {
-            self.over(conn, at.since(self.now), seat::Event::Up { conn, up });
+        if let Some(at) = self.links.arrives(conn, Direction::Up, self.now, &mut self.rng) {
+            self.over(conn, at.since(self.now), shard::Event::Up { conn, up });
         }
     }
 
-    /// After so long something reaches the arbiter that this connection is to.
-    pub fn over(&mut self, conn: ConnId, span: Span, event: seat::Event) {
+    /// Schedules an event for the shard that this connection belongs to.
+    pub fn over(&mut self, conn: ConnId, span: Span, event: shard::Event) {
         if let Some(group) = self.links.get(conn).map(|link| link.group) {
             self.after(span, event.at(group));
         }
     }
 
     pub fn start(&mut self, who: usize) {
-        if self.providers[who].body.is_some() {
+        if self.providers[who].process.is_some() {
             return;
         }
         let Plan { keys, cache_bytes, workers, .. } = self.plan;
@@ -242,7 +245,7 @@ impl World {
         provider.life += 1;
         (provider.paused, provider.backlog) = (false, VecDeque::new());
         let place = provider.place();
-        provider.body = Some(Body::new(place, keys, cache_bytes, workers));
+        provider.process = Some(Process::new(place, keys, cache_bytes, workers));
         self.say(|| format!("{place} starts"));
         let span = self.rng.millis(0, 20);
         self.after(span, Item::In { place, event: Event::Dial });
@@ -266,9 +269,9 @@ impl World {
         }
         let place = provider.place();
         let mut backlog: Vec<Item> = std::mem::take(&mut provider.backlog).into();
-        self.say(|| format!("{place} goes on"));
+        self.say(|| format!("{place} resumes"));
         self.watch.ledger.book.goes_on(place, self.now);
-        // Its threads run again in any order: often workers go on before the session looks at the clock.
+        // Threads resume in any order, so workers often run before the session checks its lease.
         if self.rng.one_in(2) {
             backlog.sort_by_key(|item| !matches!(item, Item::In { event, .. } if event.is_work()));
         }
@@ -279,7 +282,7 @@ impl World {
 
     fn to(&mut self, place: Place, event: Event) {
         let provider = &mut self.providers[place.who];
-        if provider.place() != place || provider.body.is_none() {
+        if provider.place() != place || provider.process.is_none() {
             return;
         }
         if provider.paused {

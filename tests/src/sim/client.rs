@@ -1,5 +1,5 @@
-//! A player: dials some linkd, shakes hands in one of the ways clients do, logs in, asks for things, and dials again
-//! when the connection ends.
+//! A model client. It dials a linkd, performs one of several handshakes, logs in, sends requests and
+//! reconnects when the connection closes.
 
 use std::collections::BTreeSet;
 
@@ -9,42 +9,43 @@ use wire::payload::{self, Family};
 use wire::{auth, code, handshake, report};
 
 use super::env::Env;
-use super::frames::{self, Asked, Way};
+use super::frames::{self, Asked, Route};
 use super::invariants::{Saw, Seen};
 use super::linkd::own;
 use super::network::{ConnId, Place};
-use super::talk::{Syn, Talk};
+use super::talk::{Packet, Syn};
 
 /// How long a dial and a login may take.
 const LOGIN: Span = Span::secs(12);
-/// A linkd not heard for so long is given up.
+/// Idle timeout for the linkd connection.
 const SILENCE: Span = Span::secs(14);
 const KEEP_ALIVE: Span = Span::secs(4);
 const KEYS: &[&str] = &["attic", "cellar", "garden", "tower", "moat"];
 
 /// How a client begins a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Shake {
+enum Handshake {
     /// Waits for the linkd's hello, answers, logs in.
     Waits,
     /// Asks for a handshake without encryption first.
     Asks,
-    /// Says everything at once, before it has heard anything.
+    /// Sends the handshake and login at once, without waiting for the hello.
     Eager,
     /// Logs in without any handshake.
     Bare,
-    /// Asks for business before login, and logs in then.
+    /// Sends a game request before it logs in.
     Early,
     /// Handshakes twice: closed.
     Rude,
-    /// Logs in a second time, as somebody else: refused.
+    /// Logs in a second time with another account, which is rejected.
     Twice,
-    /// Says nothing: closed when its time is over.
+    /// Sends nothing, and is closed after the timeout.
     Mute,
 }
 
-const POLITE: &[Shake] = &[Shake::Waits, Shake::Waits, Shake::Asks, Shake::Eager, Shake::Bare];
-const ODD: &[Shake] = &[Shake::Early, Shake::Rude, Shake::Twice, Shake::Mute];
+const POLITE: &[Handshake] =
+    &[Handshake::Waits, Handshake::Waits, Handshake::Asks, Handshake::Eager, Handshake::Bare];
+const ODD: &[Handshake] = &[Handshake::Early, Handshake::Rude, Handshake::Twice, Handshake::Mute];
 
 #[derive(Debug)]
 pub struct ClientNode {
@@ -53,8 +54,8 @@ pub struct ClientNode {
     version: &'static str,
     uids: u64,
     state: State,
-    /// After healing: ways on which no answer came yet.
-    pub owed: BTreeSet<Way>,
+    /// After healing: the routes that have not responded yet.
+    pub owed: BTreeSet<Route>,
     /// After healing: logged in at least once since.
     pub logged_in: bool,
 }
@@ -62,7 +63,7 @@ pub struct ClientNode {
 #[derive(Debug)]
 enum State {
     Away { until: Mono },
-    Here { conn: ConnId, shake: Shake, authed: bool, until: Mono, heard: Mono, ping: Mono, refusals: u32 },
+    Here { conn: ConnId, shake: Handshake, authed: bool, until: Mono, heard: Mono, ping: Mono, refusals: u32 },
 }
 
 impl ClientNode {
@@ -78,9 +79,9 @@ impl ClientNode {
         }
     }
 
-    /// From now on everything must work.
+    /// Marks the end of the faults; every route must now respond.
     pub fn heal(&mut self) {
-        self.owed = Way::ALL.into();
+        self.owed = Route::ALL.into();
         self.logged_in = matches!(self.state, State::Here { authed: true, .. });
     }
 
@@ -125,22 +126,22 @@ impl ClientNode {
 
     fn dial(&mut self, env: &mut Env, slot: usize) {
         let odd = !env.healed && env.rng.one_in(8);
-        let shake = env.rng.pick(if odd { ODD } else { POLITE }).unwrap_or(Shake::Waits);
+        let shake = env.rng.pick(if odd { ODD } else { POLITE }).unwrap_or(Handshake::Waits);
         let conn = env.dial(self.me, slot, Syn::Client);
         let (until, heard, ping) = (env.now + LOGIN, env.now, env.now + KEEP_ALIVE);
         self.state = State::Here { conn, shake, authed: false, until, heard, ping, refusals: 0 };
         match shake {
-            Shake::Eager => {
+            Handshake::Eager => {
                 self.say(env, conn, own(handshake::client_done));
                 self.say(env, conn, frames::auth(&self.account, self.version));
             }
-            Shake::Bare => self.say(env, conn, frames::auth(&self.account, self.version)),
+            Handshake::Bare => self.say(env, conn, frames::auth(&self.account, self.version)),
             _ => {}
         }
     }
 
     fn say(&self, env: &mut Env, conn: ConnId, frame: Bytes) {
-        env.send(self.me, conn, Talk::Frame(frame));
+        env.send(self.me, conn, Packet::Frame(frame));
     }
 
     fn leave(&mut self, env: &mut Env) {
@@ -162,7 +163,7 @@ impl ClientNode {
         }
     }
 
-    /// Some of what a player wants.
+    /// Sends random requests.
     fn play(&mut self, env: &mut Env, conn: ConnId) {
         if !env.healed && env.rng.one_in(120) {
             return self.leave(env);
@@ -176,22 +177,22 @@ impl ClientNode {
         for _ in 0..count {
             self.ask(env, conn);
         }
-        // Whoever still waits to hear from a module asks there.
+        // Retry a route that has not responded since healing.
         if let Some(&way) = self.owed.first().filter(|_| env.healed) {
             self.ask_for(env, conn, way, true);
         }
     }
 
     fn ask(&mut self, env: &mut Env, conn: ConnId) {
-        let way = env.rng.pick(&Way::ALL).unwrap_or(Way::Hall);
+        let way = env.rng.pick(&Route::ALL).unwrap_or(Route::Hall);
         let wants_answer = !env.rng.one_in(4);
         self.ask_for(env, conn, way, wants_answer);
     }
 
-    fn ask_for(&mut self, env: &mut Env, conn: ConnId, way: Way, wants_answer: bool) {
+    fn ask_for(&mut self, env: &mut Env, conn: ConnId, way: Route, wants_answer: bool) {
         self.uids += 1;
-        let key = (way == Way::Key).then(|| env.rng.pick(KEYS).unwrap_or("attic").to_owned());
-        let critical = way != Way::Key && env.rng.one_in(5);
+        let key = (way == Route::Key).then(|| env.rng.pick(KEYS).unwrap_or("attic").to_owned());
+        let critical = way != Route::Key && env.rng.one_in(5);
         let asked = Asked { uid: self.uids, way, critical, key, wants_answer };
         env.see(&Seen::Client { conn, saw: Saw::Asked(&asked) });
         self.say(env, conn, asked.frame());
@@ -210,12 +211,12 @@ impl ClientNode {
             handshake::SHANDSHAKE0 => self.greeted(env, conn, shake),
             handshake::SHANDSHAKE => self.log_in(env, conn),
             auth::AUTH if head.code == 0 => self.authed(env, conn, shake),
-            // Who logs in twice is refused and plays on as before.
+            // A second login is rejected and the session continues.
             auth::AUTH => {}
             report::REPORT_ERROR => {
                 let code = report::ReportError::decode(body).map_or(0, |report| report.code);
                 env.see(&Seen::Client { conn, saw: Saw::Told(code) });
-                // Some log in anew when their provider is gone, as the code advises.
+                // Some clients log in again when their provider fails, as the code advises.
                 if code == i64::from(code::PROVIDER_BROKEN.number) && env.rng.one_in(3) {
                     self.leave(env);
                 }
@@ -229,25 +230,25 @@ impl ClientNode {
         }
     }
 
-    fn greeted(&mut self, env: &mut Env, conn: ConnId, shake: Shake) {
+    fn greeted(&mut self, env: &mut Env, conn: ConnId, shake: Handshake) {
         let done = || own(handshake::client_done);
         match shake {
-            Shake::Waits | Shake::Twice => self.log_in(env, conn),
-            Shake::Asks => {
+            Handshake::Waits | Handshake::Twice => self.log_in(env, conn),
+            Handshake::Asks => {
                 let plain = frames::whole(handshake::CHANDSHAKE, payload::Head::PROTOCOL, |out| {
                     out.extend_from_slice(&[0; 4]);
                 });
                 self.say(env, conn, plain);
             }
-            Shake::Early => {
-                self.ask_for(env, conn, Way::Hall, true);
+            Handshake::Early => {
+                self.ask_for(env, conn, Route::Hall, true);
                 self.log_in(env, conn);
             }
-            Shake::Rude => {
+            Handshake::Rude => {
                 self.say(env, conn, done());
                 self.log_in(env, conn);
             }
-            Shake::Eager | Shake::Bare | Shake::Mute => {}
+            Handshake::Eager | Handshake::Bare | Handshake::Mute => {}
         }
     }
 
@@ -256,12 +257,12 @@ impl ClientNode {
         self.say(env, conn, frames::auth(&self.account, self.version));
     }
 
-    fn authed(&mut self, env: &mut Env, conn: ConnId, shake: Shake) {
+    fn authed(&mut self, env: &mut Env, conn: ConnId, shake: Handshake) {
         if let State::Here { authed, .. } = &mut self.state {
             *authed = true;
         }
         self.logged_in |= env.healed;
-        if shake == Shake::Twice {
+        if shake == Handshake::Twice {
             let other = format!("other-{}", self.account);
             self.say(env, conn, frames::auth(&other, self.version));
         }
@@ -274,8 +275,8 @@ impl ClientNode {
             return;
         }
         *refusals = 0;
-        let keyed = |way: &Way| way.is(id);
-        if let Some(way) = Way::ALL.into_iter().find(keyed) {
+        let keyed = |way: &Route| way.is(id);
+        if let Some(way) = Route::ALL.into_iter().find(keyed) {
             self.owed.remove(&way);
         }
     }

@@ -1,4 +1,4 @@
-//! The whole cluster and its one loop: the next thing happens, to whom it happens, until all has come to rest.
+//! The simulated cluster and its event loop.
 
 use base::{Mono, Span};
 use linkstead::LinkRef;
@@ -17,16 +17,16 @@ use super::process::{Node, Slot};
 use super::provider::ProviderNode;
 use super::queue::{Item, Queue};
 use super::rng::Rng;
-use super::talk::Talk;
+use super::talk::Packet;
 use super::trace::{Keep, Trace};
 
-/// So long after healing every client has logged in and heard from every module.
+/// Within this time after healing, every client must log in and get a response from every module.
 pub const PROGRESS: Span = Span::secs(60);
-/// How long a node may be gone before what it left behind is handed over.
+/// How long a node may be absent before its work is handed over.
 pub const LINGER: Span = Span::secs(8);
-/// From the last request to the last look.
+/// Time from the last request to the final check.
 const REST: Span = Span::secs(6);
-/// What the wall clock says at the start, in microseconds.
+/// The initial wall clock, in microseconds.
 const WALL: u64 = 1_700_000_000_000_000;
 
 #[derive(Debug)]
@@ -35,7 +35,7 @@ pub struct Cluster {
     pub env: Env,
     pub slots: Vec<Slot>,
     pub steps: u64,
-    /// By how much the directory's wall clock was set back.
+    /// How far the service manager's wall clock was set back.
     pub wall_back: Span,
     /// When the run ends, once it is known.
     over: Option<Mono>,
@@ -72,7 +72,7 @@ impl Cluster {
         Self { plan, env, slots, steps: 0, wall_back: Span::ZERO, over: None }
     }
 
-    /// Runs to the end, or to the first broken promise.
+    /// Runs to the end or to the first violation.
     pub fn run(&mut self) {
         while let Some((at, item)) = self.env.queue.pop() {
             self.env.now = at;
@@ -81,13 +81,13 @@ impl Cluster {
             }
             self.steps += 1;
             self.happen(item);
-            self.bury();
-            self.judge_progress();
+            self.restart_exited();
+            self.check_progress();
         }
     }
 
-    /// When everybody is content: a last quiet while, and the end.
-    fn judge_progress(&mut self) {
+    /// Schedules a quiet period and the end of the run once all clients have been served.
+    fn check_progress(&mut self) {
         if !self.env.healed || self.over.is_some() {
             return;
         }
@@ -101,7 +101,7 @@ impl Cluster {
         }
     }
 
-    /// Nothing of whoever is gone waits for somebody to go on with it.
+    /// Returns whether all orphaned work has been taken over.
     fn is_handed_over(&self) -> bool {
         self.directory().is_some_and(|directory| directory.core.status().left == 0)
     }
@@ -137,10 +137,10 @@ impl Cluster {
         }
     }
 
-    fn deliver(&mut self, conn: ConnId, to: Side, talk: Talk) {
+    fn deliver(&mut self, conn: ConnId, to: Side, talk: Packet) {
         let Some(place) = self.env.network.receiver(conn, to) else { return };
         let Some(slot) = self.slots.get_mut(place.slot) else { return self.env.refuse(conn) };
-        if let Talk::Syn(syn) = &talk {
+        if let Packet::Syn(syn) = &talk {
             if !slot.node.as_ref().is_some_and(|node| node.accepts(syn)) {
                 return self.env.refuse(conn);
             }
@@ -155,8 +155,8 @@ impl Cluster {
         let place = Place { slot: place.slot, life: slot.life };
         self.env.network.heard(conn, to, self.env.now);
         match talk {
-            Talk::Ping => return self.env.send(place, conn, Talk::Pong),
-            Talk::Pong => return,
+            Packet::Ping => return self.env.send(place, conn, Packet::Pong),
+            Packet::Pong => return,
             _ => {}
         }
         let who = slot.who;
@@ -174,7 +174,7 @@ impl Cluster {
             slot.backlog.push_back(Item::Gone { conn, to });
             return;
         }
-        // Whoever hears of the end closes its own half.
+        // The end that sees the close also closes its own half.
         self.env.end_told(conn, 1 - to);
         self.env.network.shut(conn, to);
         if let Some(node) = slot.node.as_mut().filter(|_| slot.life == place.life) {
@@ -244,8 +244,8 @@ impl Cluster {
         }
     }
 
-    /// Processes that ended by themselves are started anew, as a supervisor does.
-    fn bury(&mut self) {
+    /// Restarts processes that exited, as a supervisor does.
+    fn restart_exited(&mut self) {
         while let Some(place) = self.env.ended.pop() {
             self.stop(place.slot, false);
             if !self.slots[place.slot].twin {
@@ -278,13 +278,13 @@ impl Cluster {
         })
     }
 
-    /// Everybody who has a session with the directory.
+    /// Returns the nodes that have a session with the service manager.
     pub fn joined(&self) -> impl Iterator<Item = &Member> {
         let linkds = self.linkds().map(|linkd| &linkd.member);
         linkds.chain(self.providers().map(|provider| &provider.member)).filter(|member| member.is_admitted())
     }
 
-    /// Whether the linkd of this session has it.
+    /// Returns whether this session is still open on its linkd.
     pub fn holds(&self, link: &LinkRef) -> bool {
         let its = |linkd: &&LinkdNode| *linkd.name() == link.linkd && linkd.member.epoch == link.epoch;
         self.linkds().filter(its).any(|linkd| linkd.sids().any(|sid| sid == link.sid))

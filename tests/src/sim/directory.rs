@@ -1,5 +1,5 @@
-//! The directory's process: the `Directory` core between its sessions, and as `service_manager::server` does, nothing that
-//! it says leaves before what it must remember is on the disk. What comes in meanwhile waits.
+//! The service manager process: the `Directory` core and its sessions. As in `service_manager::server`, no
+//! output is sent before the related state is on disk. Input is queued during the write.
 
 mod show;
 
@@ -15,7 +15,7 @@ use super::invariants::Seen;
 use super::member::CLUSTER;
 use super::network::{ConnId, Place};
 use super::queue::Item;
-use super::talk::Talk;
+use super::talk::Packet;
 
 const LIMITS: Limits = Limits {
     sessions: 64,
@@ -40,16 +40,16 @@ pub struct DirectoryNode {
     generations: Generations,
     sessions: BTreeMap<Generation, Session>,
     by_conn: BTreeMap<ConnId, Generation>,
-    /// The start of each node that was let in last.
+    /// The last admitted incarnation of each node.
     starts: BTreeMap<NodeId, Place>,
-    /// What this turn must save, and what it says after that.
+    /// The current batch's state changes, and the output to send after they are saved.
     saves: Vec<Save>,
     said: Vec<Said>,
-    /// The turn's saves are being written.
+    /// The batch is being written.
     writing: bool,
-    /// Sessions that ended in this turn; what was said of them is still shown.
+    /// Sessions that ended in this batch. Their output is still shown to the checkers.
     ended: Vec<Generation>,
-    /// What came in meanwhile.
+    /// Input queued during the write.
     waiting: VecDeque<Input>,
 }
 
@@ -60,29 +60,29 @@ struct Session {
     /// From its hello.
     node: String,
     claimed: u64,
-    /// The core has closed it and says so with this turn.
+    /// The core has closed it; the close is sent with this batch.
     closed: bool,
-    /// That is said; the connection may still say something.
+    /// The close has been sent, but the connection may still deliver messages.
     over: bool,
 }
 
 #[derive(Debug)]
 enum Input {
-    /// With who dialled.
+    /// Holds the dialling process.
     Opened(ConnId, Option<Place>),
     Message(ConnId, To),
     Gone(ConnId),
     Tick,
 }
 
-/// What the core said to one input.
+/// The core's output for one input.
 #[derive(Debug)]
 struct Said {
     at: Mono,
     actions: Vec<Action>,
-    /// Nodes that are here no more since.
+    /// Nodes that this input removed.
     lost: Vec<NodeId>,
-    /// The input's session with what it asked.
+    /// The input's session and request.
     asked: Option<(Generation, To)>,
     warm: bool,
 }
@@ -140,7 +140,7 @@ impl DirectoryNode {
         }
     }
 
-    /// Everything that waits shares one write.
+    /// Processes all queued input as one batch with one write.
     fn turn(&mut self, env: &mut Env) {
         while let Some(input) = self.waiting.pop_front() {
             self.happen(env, input);
@@ -154,7 +154,7 @@ impl DirectoryNode {
         env.after(span, Item::Saved(self.me));
     }
 
-    /// The turn is on the disk.
+    /// Completes the batch's write.
     pub fn saved(&mut self, env: &mut Env) {
         self.writing = false;
         env.disk.write(std::mem::take(&mut self.saves));
@@ -162,7 +162,7 @@ impl DirectoryNode {
         self.turn(env);
     }
 
-    /// The process ends while its last turn is being written: that may have reached the disk or not, and is never said.
+    /// Handles a crash. The batch being written may or may not reach the disk, and its output is never sent.
     pub fn crash(&mut self, env: &mut Env) {
         if !self.saves.is_empty() && env.rng.one_in(2) {
             env.disk.write(std::mem::take(&mut self.saves));
@@ -233,14 +233,14 @@ impl DirectoryNode {
         self.said.push(Said { at: env.now, actions, lost, asked, warm });
     }
 
-    /// Says what the turn has saved.
+    /// Sends the output of the saved batch.
     fn speak(&mut self, env: &mut Env) {
         for said in std::mem::take(&mut self.said) {
             self.show(env, &said);
             for action in said.actions {
                 for (session, message) in action.said() {
                     if let Some(known) = self.sessions.get(&session) {
-                        env.send(self.me, known.conn, Talk::From(message.clone()));
+                        env.send(self.me, known.conn, Packet::From(message.clone()));
                     }
                 }
                 if let Action::Close { session } = action {
@@ -253,8 +253,8 @@ impl DirectoryNode {
         }
     }
 
-    /// The core is done with the session. Its connection closes a little later, as a stream does that must first be
-    /// written, and what it says until then comes too late.
+    /// Closes a session that the core has ended. The connection closes after its pending output, and messages
+    /// received until then are stale.
     fn close(&mut self, env: &mut Env, session: Generation) {
         if let Some(known) = self.sessions.get_mut(&session) {
             known.over = true;

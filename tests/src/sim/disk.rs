@@ -1,5 +1,5 @@
-//! What a directory with a store has on its disk, as `service_manager::server` keeps it: the last word on each fact.
-//! It outlives the process.
+//! The disk of a persistent service manager, laid out as in `service_manager::server`: the latest value of
+//! each key. It survives restarts.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use service_manager::directory::Save;
 pub struct Disk(BTreeMap<String, Save>);
 
 impl Disk {
-    /// One write: all of it is there afterwards.
+    /// Writes atomically.
     pub fn write(&mut self, saves: Vec<Save>) {
         for save in saves {
             let key = match &save {
@@ -27,7 +27,7 @@ impl Disk {
         }
     }
 
-    /// Everything, for the next life.
+    /// Returns all saved state.
     pub fn read(&self) -> Vec<Save> {
         self.0.values().cloned().collect()
     }

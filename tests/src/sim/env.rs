@@ -1,4 +1,4 @@
-//! What every process of the simulation stands in: time, chance, the network and whoever watches.
+//! The environment of all simulated processes: time, randomness, the network and the checkers.
 
 use base::{Mono, Span};
 use service_manager::directory::Terms;
@@ -10,7 +10,7 @@ use super::queue::{Item, Queue};
 use super::rng::Rng;
 use super::trace::Trace;
 
-/// How often a process looks at its clock.
+/// The tick interval of a process.
 pub const TICK: Span = Span::millis(400);
 
 #[derive(Debug)]
@@ -21,22 +21,22 @@ pub struct Env {
     pub network: Network,
     pub trace: Trace,
     pub watch: Watch,
-    /// What a directory with a store has saved.
+    /// The service manager's saved state.
     pub disk: Disk,
-    /// Starts that have ended by themselves.
+    /// Processes that exited by themselves.
     pub ended: Vec<Place>,
-    /// The directory's times.
+    /// The service manager's timeouts.
     pub terms: Terms,
-    /// A connection between linkd and provider that was silent for so long is asked, for twice as long given up.
+    /// A linkd-provider connection is pinged after this idle time, and closed after twice as long.
     pub beat: Span,
-    /// No more faults: whoever misbehaved behaves.
+    /// All faults have ended.
     pub healed: bool,
-    /// Clients ask for nothing more, so that what is under way can end.
+    /// Clients send no new requests, so that those in flight can finish.
     pub quiet: bool,
 }
 
 impl Env {
-    /// Everybody who watches looks at this.
+    /// Passes an event to all checkers.
     pub fn see(&mut self, seen: &Seen<'_>) {
         self.watch.see(self.now, seen);
     }

@@ -1,14 +1,14 @@
-//! The plan's faults, done to the cluster, and the end of all of them.
+//! Injects the plan's faults, and ends them.
 
 use base::Span;
 
 use super::cluster::Cluster;
-use super::plan::{Fault, Mood, Who};
+use super::plan::{Condition, Fault, Who};
 use super::process::{Node, Slot};
 use super::queue::Item;
 
 impl Cluster {
-    /// The slot of a part; its twins have others.
+    /// Returns the slot of a node. Its duplicates have other slots.
     fn slot(&self, who: Who) -> usize {
         self.slots.iter().position(|slot| slot.who == who).unwrap_or(0)
     }
@@ -49,7 +49,7 @@ impl Cluster {
                 self.start(self.slots.len() - 1);
                 self.env.after(span, Item::Lift(index));
             }
-            Fault::Mood { provider, mood, span } => {
+            Fault::Condition { provider, mood, span } => {
                 self.set(provider, mood, true);
                 self.env.after(span, Item::Lift(index));
             }
@@ -88,7 +88,7 @@ impl Cluster {
         for conn in self.env.network.between(slots[0], slots[1]) {
             self.env.network.cut(conn);
             if slots.contains(&0) {
-                // A node that does not know it is cut off from the directory can't speak there.
+                // A node that has not noticed the cut cannot send heartbeats to the service manager.
                 self.env.network.disturb(slots[0].max(slots[1]), self.env.now + self.env.terms.ttl);
             }
             for to in 0..2 {
@@ -101,11 +101,11 @@ impl Cluster {
         }
     }
 
-    /// Ends what lasts; pauses and crashes end by themselves.
+    /// Ends a lasting fault. Pauses and crashes end by themselves.
     pub(super) fn lift(&mut self, index: usize) {
         let Some(planned) = self.plan.faults.get(index).cloned() else { return };
         match planned.fault {
-            Fault::Mood { provider, mood, .. } => self.set(provider, mood, false),
+            Fault::Condition { provider, mood, .. } => self.set(provider, mood, false),
             Fault::Clog { linkd, .. } => self.clog(linkd, false),
             Fault::Twin { of, .. } => {
                 let twin = |slot: &Slot| slot.twin && slot.who == of && slot.node.is_some();
@@ -117,7 +117,7 @@ impl Cluster {
         }
     }
 
-    fn set(&mut self, provider: u8, mood: Mood, on: bool) {
+    fn set(&mut self, provider: u8, mood: Condition, on: bool) {
         let slot = self.slot(Who::Provider(provider));
         if let Some(Node::Provider(node)) = &mut self.slots[slot].node {
             node.set(&mut self.env, mood, on);
@@ -131,7 +131,7 @@ impl Cluster {
         }
     }
 
-    /// All faults end: from now on the cluster has to come right by itself.
+    /// Ends all faults. The cluster must now recover by itself.
     pub(super) fn heal(&mut self) {
         self.env.trace.say(self.env.now, || "--- all healed".into());
         self.env.network.heal();
@@ -146,7 +146,7 @@ impl Cluster {
             let who = self.slots[index].who;
             match &mut self.slots[index].node {
                 Some(Node::Provider(node)) => {
-                    for mood in [Mood::Overloaded, Mood::Disabled, Mood::Withdrawn] {
+                    for mood in [Condition::Overloaded, Condition::Disabled, Condition::Withdrawn] {
                         node.set(&mut self.env, mood, false);
                     }
                     // A lost change is noticed with the next one, so there must be a next one.

@@ -1,4 +1,4 @@
-//! The game of the simulation: three modules, and the client frames that ask for them and answer.
+//! The simulated game: three modules, and their request and response frames.
 
 use base::{AppVersion, ModuleId, ProtocolId, TypeId};
 use bytes::{BufMut, Bytes, BytesMut};
@@ -16,50 +16,50 @@ pub const SHOP: ModuleId = ModuleId(8);
 pub const ROOM: ModuleId = ModuleId(9);
 
 const PLAIN: ProtocolId = ProtocolId(1);
-/// Passes overload.
+/// Is not shed under overload.
 const CRITICAL: ProtocolId = ProtocolId(2);
 const KEYED: ProtocolId = ProtocolId(3);
-/// What providers say unasked.
+/// The type of a provider's pushes.
 pub const PUSH: TypeId = TypeId::new(HALL, ProtocolId(9));
 
-/// A way through the cluster; after healing every client must get an answer on each.
+/// A route through the cluster. After healing, every client must get a response on each.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Way {
+pub enum Route {
     Hall,
     Shop,
     Room,
     Key,
 }
 
-impl Way {
-    pub const ALL: [Way; 4] = [Way::Hall, Way::Shop, Way::Room, Way::Key];
+impl Route {
+    pub const ALL: [Route; 4] = [Route::Hall, Route::Shop, Route::Room, Route::Key];
 
     pub fn module(self) -> ModuleId {
         match self {
-            Way::Hall => HALL,
-            Way::Shop => SHOP,
-            Way::Room | Way::Key => ROOM,
+            Route::Hall => HALL,
+            Route::Shop => SHOP,
+            Route::Room | Route::Key => ROOM,
         }
     }
 
-    /// Whether frames of this type go this way.
+    /// Returns whether frames of this type take this route.
     pub fn is(self, id: TypeId) -> bool {
-        id.module() == self.module() && (self == Way::Key) == (id.protocol() == KEYED)
+        id.module() == self.module() && (self == Route::Key) == (id.protocol() == KEYED)
     }
 }
 
 /// A client's request or one-way message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Asked {
-    /// Never given twice in a run.
+    /// Unique within a run.
     pub uid: u64,
-    pub way: Way,
+    pub way: Route,
     pub critical: bool,
     pub key: Option<String>,
     pub wants_answer: bool,
 }
 
-/// What a client's frame says, as far as anybody who watches cares.
+/// The parts of a client frame that the checkers need.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Said {
     Auth { account: String, version: AppVersion },
@@ -70,7 +70,7 @@ pub enum Said {
 impl Asked {
     pub fn type_id(&self) -> TypeId {
         let protocol = match self.way {
-            Way::Key => KEYED,
+            Route::Key => KEYED,
             _ if self.critical => CRITICAL,
             _ => PLAIN,
         };
@@ -89,7 +89,7 @@ impl Asked {
         })
     }
 
-    /// Reads a request back: what `payload` of this type asks for.
+    /// Decodes a request.
     pub fn read(type_id: TypeId, payload: &[u8]) -> Option<Self> {
         let (head, body) = payload::decode(payload).ok()?;
         let key = match skim::field(body, 1) {
@@ -98,10 +98,10 @@ impl Asked {
         };
         let Ok(Some(Key::Number(uid))) = skim::field(body, 2) else { return None };
         let way = match (type_id.module(), type_id.protocol()) {
-            (HALL, _) => Way::Hall,
-            (SHOP, _) => Way::Shop,
-            (ROOM, KEYED) => Way::Key,
-            (ROOM, _) => Way::Room,
+            (HALL, _) => Route::Hall,
+            (SHOP, _) => Route::Shop,
+            (ROOM, KEYED) => Route::Key,
+            (ROOM, _) => Route::Room,
             _ => return None,
         };
         let (critical, wants_answer) = (type_id.protocol() == CRITICAL, head.family == Family::Request);
@@ -172,7 +172,7 @@ pub fn said(bytes: &[u8]) -> Said {
 
 /// A frame for the trace.
 pub fn show(bytes: &[u8]) -> String {
-    let Some(frame) = open(bytes) else { return format!("{} bytes that are no frame", bytes.len()) };
+    let Some(frame) = open(bytes) else { return format!("{} bytes that are not a frame", bytes.len()) };
     match payload::decode(frame.payload) {
         Ok((head, _)) => match (said(bytes), head.family) {
             (Said::Asked(asked), Family::Request | Family::Protocol) => {

@@ -1,4 +1,4 @@
-//! The router's events in a form that owns its bytes and can be shown to whoever watches.
+//! Owned versions of the router's events, which can be passed to the checkers.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use base::{AppVersion, Epoch, Generation, LinkSid, ModuleId, Mono, NodeId, Role};
 use bytes::Bytes;
-use linkd::router::{Asked, Event, Loss, ProviderRef, Pushed};
+use linkd::router::{Event, Loss, ProviderRef, Pushed, RequestKey};
 use wire::Frame;
 use wire::link::message;
 use wire::payload::{self, Family};
@@ -33,7 +33,7 @@ pub enum Input {
 }
 
 impl Input {
-    /// `None`: the bytes are no frame.
+    /// Returns `None` if the bytes are not a frame.
     pub fn event(&self) -> Option<Event<'_>> {
         Some(match self {
             Input::ClientOpened { token, addr, since } => {
@@ -65,7 +65,7 @@ impl Input {
         })
     }
 
-    /// The provider's connection that says this.
+    /// Returns the provider connection that this input came from.
     pub fn conn(&self) -> Option<Generation> {
         match self {
             Input::Call { conn, .. }
@@ -78,7 +78,7 @@ impl Input {
         }
     }
 
-    /// What a Forward of this step carries.
+    /// Returns the frame that a `Forward` action of this step carries.
     pub fn forwarded(&self) -> Option<&Bytes> {
         match self {
             Input::Send { frame, .. } | Input::Broadcast { frame, .. } => Some(frame),
@@ -92,7 +92,7 @@ fn pushed(frame: &Bytes) -> Pushed {
         let frame = frames::open(bytes)?;
         let (head, _) =
             payload::decode(frame.payload).ok().filter(|(head, _)| head.family == Family::Response)?;
-        Some(Asked { type_id: frame.type_id, session: head.session })
+        Some(RequestKey { type_id: frame.type_id, session: head.session })
     };
     Pushed { level: wire::Level::Normal, bytes: frame.len(), reply: answers(frame) }
 }

@@ -1,5 +1,5 @@
-//! A linkd's process: one `Router` per worker between clients and providers. It does what `linkd::worker` does with
-//! sockets: opens its ports when it has an epoch, greets, performs actions, notices silence.
+//! A linkd process, with one `Router` per worker. It mirrors `linkd::worker`: it opens its ports once it has
+//! an epoch, sends hellos, performs actions and detects idle connections.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -16,13 +16,13 @@ use super::input::Input;
 use super::invariants::{RouterId, Seen};
 use super::member::{Member, News};
 use super::network::{ConnId, Place};
-use super::talk::{Syn, Talk};
+use super::talk::{Packet, Syn};
 
 /// The names under which providers offer modules.
 pub const MODULES: &str = "module/";
 /// The name under which linkds are found.
 pub const LINKD: &str = "linkd";
-/// How long a provider has to close after it was told goodbye.
+/// Time for a provider to close after a goodbye.
 const FAREWELL: Span = Span::secs(2);
 
 #[derive(Debug)]
@@ -34,7 +34,7 @@ pub struct LinkdNode {
     pub workers: Vec<Worker>,
     pub(super) conns: BTreeMap<ConnId, Role>,
     generations: Generations,
-    /// Its outboxes to providers are full now and then.
+    /// Its send buffers to providers are intermittently full.
     pub clogged: bool,
 }
 
@@ -43,11 +43,11 @@ pub struct Worker {
     pub router: Router,
     pub(super) providers: BTreeMap<Generation, ConnId>,
     pub(super) clients: BTreeMap<LinkSid, ConnId>,
-    /// The frames of broadcasts on their way.
+    /// The frames of broadcasts in progress.
     pub(super) kept: BTreeMap<u64, bytes::Bytes>,
 }
 
-/// Who is at the other end.
+/// The peer of a connection.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Role {
     Client { worker: usize, sid: LinkSid },
@@ -110,9 +110,9 @@ impl LinkdNode {
             Syn::Provider { node, epoch, worker } if usize::from(worker) < self.workers.len() => {
                 let (worker, generation) = (usize::from(worker), self.generations.begin());
                 self.member.met(env, epoch);
-                env.send(self.me, conn, Talk::Hello { node: self.node.clone(), epoch: self.member.epoch });
+                env.send(self.me, conn, Packet::Hello { node: self.node.clone(), epoch: self.member.epoch });
                 self.conns.insert(conn, Role::Provider { worker, conn: generation, leaving: None });
-                // Known before the step, so that what the step says to it is sent.
+                // Register before the step, so that the step's output to it is sent.
                 self.workers[worker].providers.insert(generation, conn);
                 self.feed(env, worker, Input::ProviderOpened { conn: generation, node, epoch });
             }
@@ -130,19 +130,19 @@ impl LinkdNode {
         if self.conns.len() == before {
             env.close(self.me, conn);
         } else {
-            env.send(self.me, conn, Talk::Frame(own(wire::handshake::server_hello)));
+            env.send(self.me, conn, Packet::Frame(own(wire::handshake::server_hello)));
         }
     }
 
-    pub fn message(&mut self, env: &mut Env, conn: ConnId, talk: Talk) -> Option<News> {
-        if let Talk::From(message) = talk {
+    pub fn message(&mut self, env: &mut Env, conn: ConnId, talk: Packet) -> Option<News> {
+        if let Packet::From(message) = talk {
             let news = self.member.message(env, conn, message);
             self.learn(env, news);
             return news;
         }
         match *self.conns.get(&conn)? {
             Role::Client { worker, sid } => {
-                if let Talk::Frame(bytes) = talk {
+                if let Packet::Frame(bytes) = talk {
                     self.feed(env, worker, Input::Frame { sid, said: frames::said(&bytes), bytes });
                 }
             }
@@ -211,14 +211,14 @@ impl LinkdNode {
         }
         for worker in 0..self.workers.len() {
             self.feed(env, worker, Input::Tick);
-            // A broadcast takes its turn only now, so that what is sent meanwhile must not overtake it.
+            // Fan out only now, to test that later sends do not overtake a broadcast.
             while self.workers[worker].router.fans_out() {
                 self.feed(env, worker, Input::FanOut);
             }
         }
     }
 
-    /// One step of a router, watched and performed.
+    /// Steps a router, reports the step to the checkers and performs its actions.
     fn feed(&mut self, env: &mut Env, worker: usize, input: Input) {
         let Some(event) = input.event() else { return };
         let stale = input.conn().is_some_and(|conn| !self.workers[worker].is_heard(conn));
@@ -237,7 +237,7 @@ impl LinkdNode {
         self.perform(env, worker, &input, actions);
     }
 
-    /// Performs, and gives the router back what could not be sent.
+    /// Performs actions, and returns an unsent frame to the router.
     fn perform(&mut self, env: &mut Env, worker: usize, input: &Input, actions: Vec<Action>) {
         let mut not_sent = None;
         for action in actions {
@@ -257,10 +257,10 @@ impl LinkdNode {
         }
     }
 
-    /// Says goodbye. The connection is read until the provider closes it.
+    /// Sends a goodbye. The connection is read until the provider closes it.
     fn part(&mut self, env: &mut Env, worker: usize, gone: Generation) {
         let Some(conn) = self.workers[worker].providers.remove(&gone) else { return };
-        env.send(self.me, conn, Talk::Goodbye);
+        env.send(self.me, conn, Packet::Goodbye);
         env.finish(self.me, conn);
         let leaving = Some(env.now + FAREWELL);
         self.conns.insert(conn, Role::Provider { worker, conn: gone, leaving });
@@ -268,26 +268,26 @@ impl LinkdNode {
 }
 
 impl Worker {
-    /// Whether this connection still speaks for its node.
+    /// Returns whether this is still its node's current connection.
     fn is_heard(&self, conn: Generation) -> bool {
         self.providers.contains_key(&conn)
     }
 }
 
-/// A frame of linkd's own.
+/// Builds a frame that linkd itself sends.
 pub(super) fn own(write: impl FnOnce(&mut bytes::BytesMut)) -> bytes::Bytes {
     let mut out = bytes::BytesMut::new();
     write(&mut out);
     out.freeze()
 }
 
-fn input(conn: Generation, talk: Talk) -> Option<Input> {
+fn input(conn: Generation, talk: Packet) -> Option<Input> {
     Some(match talk {
-        Talk::Call { call, ask } => Input::Call { conn, call, ask },
-        Talk::Load(load) => Input::Loaded { conn, load },
-        Talk::Send { sids, frame } => Input::Send { conn, sids, frame },
-        Talk::Broadcast { version, frame } => Input::Broadcast { conn, version, frame },
-        Talk::UserState(UserState { link_sid: sid, role }) => Input::UserState { conn, sid, role },
+        Packet::Call { call, ask } => Input::Call { conn, call, ask },
+        Packet::Load(load) => Input::Loaded { conn, load },
+        Packet::Send { sids, frame } => Input::Send { conn, sids, frame },
+        Packet::Broadcast { version, frame } => Input::Broadcast { conn, version, frame },
+        Packet::UserState(UserState { link_sid: sid, role }) => Input::UserState { conn, sid, role },
         _ => return None,
     })
 }

@@ -1,5 +1,5 @@
-//! A node's side of its session with the directory: `node::directory::session` without sockets, around the same
-//! `View`. It joins, beats, replays what it offers and follows, and comes back whatever happens.
+//! A node's session with the service manager: `node::directory::session` without sockets, using the same
+//! `View`. It joins, sends heartbeats, replays its registrations and subscriptions, and always reconnects.
 
 use base::{Epoch, Mono, NodeId, Retry, Span};
 use node::directory::view::{self, View};
@@ -10,19 +10,19 @@ use wire::directory::{self as msg, from_directory::Kind as From, to_directory::K
 use super::env::Env;
 use super::invariants::{Listing, Seen};
 use super::network::{ConnId, Place};
-use super::talk::{Syn, Talk};
+use super::talk::{Packet, Syn};
 use super::wants::Wants;
 
-/// Everybody's.
+/// The cluster name.
 pub const CLUSTER: &str = "sim";
-/// The directory's slot.
+/// The service manager's slot.
 const DIRECTORY: usize = 0;
 const ADMISSION: Span = Span::secs(5);
-/// A session that lived this long begins the waits anew.
+/// A session that lasts this long resets the backoff.
 const HELD: Span = Span::secs(1);
 const WAIT_MS_MAX: u64 = 2_000;
 
-/// What the node learns.
+/// A notification for the node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum News {
     /// It was given an epoch, the first or another one.
@@ -41,7 +41,7 @@ pub struct Member {
     pub epoch: Epoch,
     pub view: View,
     wanted: Vec<Service>,
-    /// Counts what was wanted; 0 before the first.
+    /// Sequence number of the registration; 0 before the first.
     seq: u64,
     pub name: &'static str,
     stage: Stage,
@@ -57,7 +57,7 @@ enum Stage {
 }
 
 impl Member {
-    /// Will follow `name`.
+    /// Creates a member that subscribes to `name`.
     pub fn new(me: Place, node: NodeId, role: &'static str, name: &'static str) -> Self {
         Self {
             me,
@@ -81,7 +81,7 @@ impl Member {
         self.sync(env);
     }
 
-    /// Offers the same again in another version: a change that everybody who follows is told.
+    /// Re-registers with a new version, which notifies all subscribers.
     pub fn renew(&mut self, env: &mut Env) {
         let renew = |service: Service| Service { version: service.version + 1, ..service };
         let services = std::mem::take(&mut self.wanted).into_iter().map(renew).collect();
@@ -98,29 +98,29 @@ impl Member {
                 let conn = env.dial(self.me, DIRECTORY, Syn::Member);
                 self.stage = Stage::Hello { conn, until: env.now + ADMISSION };
                 let hello = self.hello();
-                env.send(self.me, conn, Talk::To(To::Hello(hello)));
+                env.send(self.me, conn, Packet::To(To::Hello(hello)));
             }
             Stage::Hello { until, .. } if env.now >= *until => self.end(env),
             Stage::Admitted { heard, ttl, .. } if env.now.since(*heard) >= *ttl => self.end(env),
             Stage::Admitted { conn, beat, every, .. } if env.now >= *beat => {
                 *beat = env.now + *every;
                 let conn = *conn;
-                env.send(self.me, conn, Talk::To(To::Heartbeat(msg::Heartbeat { seq: 1 })));
+                env.send(self.me, conn, Packet::To(To::Heartbeat(msg::Heartbeat { seq: 1 })));
             }
             _ => {}
         }
         if let Stage::Admitted { conn, .. } = self.stage {
             for asked in self.wants.tick(env, self.node.as_str(), self.epoch) {
-                env.send(self.me, conn, Talk::To(asked));
+                env.send(self.me, conn, Packet::To(asked));
             }
         }
     }
 
-    /// Asks again for the list that it has.
+    /// Repeats the subscription.
     pub fn repeat(&mut self, env: &mut Env) {
         if let Stage::Admitted { conn, .. } = self.stage {
             let again = msg::Subscribe { name: self.name.into(), loads: false };
-            env.send(self.me, conn, Talk::To(To::Subscribe(again)));
+            env.send(self.me, conn, Packet::To(To::Subscribe(again)));
         }
     }
 
@@ -153,7 +153,7 @@ impl Member {
         }
     }
 
-    /// The session is over; another is begun after a wait.
+    /// Ends the session and reconnects after a backoff.
     fn end(&mut self, env: &mut Env) {
         if let Some(conn) = self.conn() {
             env.close(self.me, conn);
@@ -196,7 +196,7 @@ impl Member {
         self.feed(env, view::Event::Connected);
         self.feed(env, view::Event::Follow { name: self.name.into() });
         for said in self.wants.open(now, another) {
-            env.send(self.me, conn, Talk::To(said));
+            env.send(self.me, conn, Packet::To(said));
         }
         News::Epoch
     }
@@ -231,12 +231,12 @@ impl Member {
             }
             From::Warm(_) => view::Event::Warm,
             From::Ping(ping) => {
-                env.send(self.me, conn, Talk::To(To::Pong(msg::Pong { nonce: ping.nonce })));
+                env.send(self.me, conn, Packet::To(To::Pong(msg::Pong { nonce: ping.nonce })));
                 return None;
             }
             other => {
                 if let Some(answer) = self.wants.message(env, other) {
-                    env.send(self.me, conn, Talk::To(answer));
+                    env.send(self.me, conn, Packet::To(answer));
                 }
                 return None;
             }
@@ -244,13 +244,13 @@ impl Member {
         self.feed(env, event)
     }
 
-    /// A peer said hello under this epoch.
+    /// Records the epoch in a peer's hello.
     pub fn met(&mut self, env: &mut Env, epoch: Epoch) {
         self.view.step(env.now, view::Event::Met { epoch }, &mut Vec::new());
         env.see(&Seen::Met { at: self.me, epoch: epoch.0 });
     }
 
-    /// Sends what this node offers if the session does not know it.
+    /// Sends the registration if this session has not sent it yet.
     fn sync(&mut self, env: &mut Env) {
         if let Stage::Admitted { conn, registered, .. } = &mut self.stage
             && self.seq > *registered
@@ -258,7 +258,7 @@ impl Member {
             *registered = self.seq;
             let services = self.wanted.iter().map(Into::into).collect();
             let register = msg::Register { seq: self.seq, services };
-            env.send(self.me, *conn, Talk::To(To::Register(register)));
+            env.send(self.me, *conn, Packet::To(To::Register(register)));
         }
     }
 
@@ -283,7 +283,7 @@ impl Member {
                         env.send(
                             self.me,
                             conn,
-                            Talk::To(To::Subscribe(msg::Subscribe { name, loads: false })),
+                            Packet::To(To::Subscribe(msg::Subscribe { name, loads: false })),
                         );
                     }
                 }

@@ -1,14 +1,15 @@
-//! The seeded simulator: a whole cluster of pure cores in virtual time. One `Directory`, linkds with a `Router` per
-//! worker, providers with `Sessions` per connection and a `View` of the directory, and model clients, on a network that
-//! delays, cuts, stalls and leaves connections half-open, among processes that pause, crash and start twice.
+//! The cluster simulator: sans-I/O cores in virtual time. It has one service manager (`Directory`), linkds
+//! with a `Router` per worker, providers with `Sessions` per connection and a `View`, and model clients. The
+//! network delays, cuts, stalls and half-opens connections. Processes pause, crash and start twice.
 //!
-//! A seed is a [`Plan`]: a shape and a list of faults. The same seed gives the same run, byte for byte. Every run ends by
-//! healing everything and demanding progress. Half of the plans have a directory with a store, whose disk outlives it. What must hold is in `invariants`, one file each.
+//! A seed determines a [`Plan`], which is a cluster shape and a list of faults, and so the whole run, byte
+//! for byte. Every run ends by removing all faults and requiring progress. In half of the plans the service
+//! manager is persistent. The checks are in `invariants`, one per file.
 //!
 //! Reading order: `plan`, `cluster` (the loop), `network`, then one process (`linkd`), then `invariants`.
 //!
-//! Not simulated: sockets and encodings between nodes (the client wire is), back-pressure by bytes, clocks that run at
-//! different rates.
+//! Not simulated: sockets, encodings between nodes (client frames are encoded), backpressure by bytes, and
+//! clock drift.
 
 mod client;
 mod cluster;
@@ -43,14 +44,14 @@ pub use plan::Plan;
 pub use rng::Rng;
 pub use trace::Keep;
 
-/// What became of a run.
+/// The result of a run.
 #[derive(Debug)]
 pub struct Outcome {
     pub plan: Plan,
     pub steps: u64,
     /// How much virtual time it took.
     pub lasted: Mono,
-    /// The same for two runs that did the same; of nothing unless a trace was kept.
+    /// Hash of the trace, equal for identical runs. Meaningless unless a trace was kept.
     pub hash: u64,
     pub violation: Option<Violation>,
     /// The last lines of the trace.
@@ -66,7 +67,7 @@ pub fn run(seed: u64, keep: Keep) -> Outcome {
     let watch = std::mem::take(&mut cluster.env.watch);
     let tally = watch.tally.clone();
     let violation = match ran {
-        // What was seen from outside says more than the core's own assertion.
+        // A checker's violation is more informative than the core's own assertion.
         _ if watch.violation.is_some() => watch.violation,
         Err(panic) => Some(Violation { invariant: "check", at: now, why: text(&*panic) }),
         Ok(()) => watch.end(now, &cluster),
@@ -75,30 +76,30 @@ pub fn run(seed: u64, keep: Keep) -> Outcome {
     Outcome { plan, steps, lasted: now, hash: env.trace.hash(), violation, tail: env.trace.tail(), tally }
 }
 
-/// Runs one seed, and when it breaks a promise runs it again for its trace.
+/// Runs one seed, and reruns it with a trace if it violates an invariant.
 pub fn examine(seed: u64) -> Outcome {
     let outcome = run(seed, Keep::Nothing);
     if outcome.violation.is_some() { run(seed, Keep::Tail) } else { outcome }
 }
 
-/// A core's own promise to itself, as its assertion says it.
+/// Returns the message of a core's failed assertion.
 fn text(panic: &(dyn std::any::Any + Send)) -> String {
     base::fault::panic_text(panic).unwrap_or("a core panicked").to_owned()
 }
 
-/// Everything that somebody needs who must find out why.
+/// A report with everything needed to debug a violation.
 impl std::fmt::Display for Outcome {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         writeln!(f, "{}", self.plan)?;
         let (seed, steps, lasted) = (self.plan.seed, self.steps, self.lasted);
         let Some(violation) = &self.violation else {
-            return write!(f, "seed {seed}: {steps} steps, {lasted} of virtual time, every promise kept");
+            return write!(f, "seed {seed}: {steps} steps, {lasted} of virtual time, no violations");
         };
         for line in &self.tail {
             writeln!(f, "    {line}")?;
         }
         let Violation { invariant, at, why } = violation;
-        writeln!(f, "seed {seed} breaks {invariant} at step {steps}, {at}: {why}")?;
+        writeln!(f, "seed {seed} violates {invariant} at step {steps}, {at}: {why}")?;
         write!(f, "replay: cargo sim {seed} --trace")
     }
 }

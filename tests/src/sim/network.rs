@@ -1,5 +1,5 @@
-//! The network between processes: each connection is an ordered stream each way with delays of its own, and nothing is
-//! promised across connections. Connections are cut, stalled or left half-open as the plan says.
+//! The simulated network. Each connection is an ordered stream in each direction with its own delays; there
+//! is no ordering across connections. The plan cuts, stalls and half-opens connections.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -8,9 +8,9 @@ use base::{Mono, Span};
 
 use super::env::Env;
 use super::queue::Item;
-use super::talk::{Syn, Talk};
+use super::talk::{Packet, Syn};
 
-/// No wire outside a block delays a message longer than this.
+/// Maximum latency of a connection that is not blocked.
 pub const DELAY_MS_MAX: u64 = 300;
 
 /// One connection, counted over the whole run.
@@ -23,7 +23,7 @@ impl fmt::Display for ConnId {
     }
 }
 
-/// One start of the process in a slot.
+/// One incarnation of the process in a slot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Place {
     pub slot: usize,
@@ -39,17 +39,17 @@ impl fmt::Display for Place {
 /// 0 dialled, 1 accepted.
 pub type Side = usize;
 
-/// A life that no process has: nobody has accepted yet.
+/// Placeholder incarnation for a connection that has not been accepted yet.
 const NOBODY: u32 = u32::MAX;
 
 #[derive(Debug)]
 struct Wire {
     ends: [End; 2],
-    /// Nothing sent or under way arrives any more, and neither end is told.
+    /// All messages are dropped, including those in flight, and neither end is notified.
     cut: bool,
-    /// The next change or question that the directory tells here vanishes.
+    /// The service manager's next notification is lost.
     loses_notice: bool,
-    /// It comes twice.
+    /// The next notification is duplicated.
     doubles_notice: bool,
 }
 
@@ -57,7 +57,7 @@ struct Wire {
 struct End {
     place: Place,
     open: bool,
-    /// Whatever reaches this end next does so no earlier.
+    /// The earliest arrival time of the next message.
     due: Mono,
     heard: Mono,
     asked: bool,
@@ -74,13 +74,13 @@ pub struct Network {
 }
 
 impl Network {
-    /// Where a message for this end goes. `None`: nobody is there, or it was lost.
+    /// Returns the receiver at this end, or `None` if the end is closed or the connection is cut.
     pub fn receiver(&self, conn: ConnId, to: Side) -> Option<Place> {
         let wire = self.wires.get(&conn).filter(|wire| !wire.cut)?;
         wire.ends[to].open.then_some(wire.ends[to].place)
     }
 
-    /// Who is told of the end: also over a cut connection, when its end notices by itself.
+    /// Returns the process at this end, even if the connection is cut.
     pub fn end(&self, conn: ConnId, to: Side) -> Option<Place> {
         let wire = self.wires.get(&conn)?;
         wire.ends[to].open.then_some(wire.ends[to].place)
@@ -143,7 +143,7 @@ impl Network {
         self.blocked.insert((from, to), until);
     }
 
-    /// Nothing new is held up or lost. Cut connections stay cut: their ends must notice.
+    /// Ends blocking and loss. Cut connections stay cut: their ends must detect that.
     pub fn heal(&mut self) {
         self.blocked.clear();
         self.wires.values_mut().for_each(|wire| (wire.loses_notice, wire.doubles_notice) = (false, false));
@@ -155,13 +155,13 @@ impl Network {
         *known = until.max(*known);
     }
 
-    /// Nothing has touched this connection or its ends for so long that whatever was asked there is answered.
+    /// Returns whether the connection and its ends have been free of faults long enough to respond.
     pub fn is_healthy(&self, conn: ConnId, now: Mono) -> bool {
         let Some(wire) = self.wires.get(&conn).filter(|wire| !wire.cut) else { return false };
         wire.ends.iter().all(|end| end.open && self.is_calm(end.place.slot, now))
     }
 
-    /// This start runs, and nothing has kept it from speaking for a while.
+    /// Returns whether this incarnation is running and has been free of faults for a while.
     pub fn could_speak(&self, place: Place, now: Mono) -> bool {
         let mine = |wire: &Wire| wire.ends.iter().any(|end| end.place == place && end.open);
         self.is_calm(place.slot, now) && self.wires.values().any(mine)
@@ -187,11 +187,11 @@ impl Env {
         self.network
             .wires
             .insert(conn, Wire { ends, cut: false, loses_notice: false, doubles_notice: false });
-        self.send(from, conn, Talk::Syn(syn));
+        self.send(from, conn, Packet::Syn(syn));
         conn
     }
 
-    pub fn send(&mut self, from: Place, conn: ConnId, talk: Talk) {
+    pub fn send(&mut self, from: Place, conn: ConnId, talk: Packet) {
         let Some(side) = self.network.side(conn, from) else { return };
         let Some(wire) = self.network.wires.get_mut(&conn).filter(|wire| !wire.cut) else { return };
         if wire.loses_notice && talk.is_notice() {
@@ -221,7 +221,7 @@ impl Env {
         self.network.shut(conn, side);
     }
 
-    /// Ends the sending half only: what the other still says is heard until it has noticed and closes.
+    /// Closes only the sending half. Messages are received until the peer closes.
     pub fn finish(&mut self, from: Place, conn: ConnId) {
         if let Some(side) = self.network.side(conn, from) {
             self.end_told(conn, 1 - side);
@@ -237,7 +237,7 @@ impl Env {
         }
     }
 
-    /// The process is gone. Killed softly its system closes its connections; hard, nobody says anything.
+    /// Closes a dead process's connections. Peers are notified unless `hard` is set.
     pub fn hang_up(&mut self, place: Place, hard: bool) {
         let ends = |(&conn, wire): (&ConnId, &Wire)| {
             (0..2)
@@ -253,20 +253,20 @@ impl Env {
         }
     }
 
-    /// Nobody accepts at the other end.
+    /// Refuses a connection.
     pub fn refuse(&mut self, conn: ConnId) {
         self.end_told(conn, 0);
         self.network.shut(conn, 1);
     }
 
-    /// How long this end has heard nothing; asks once when that is long. `None`: the end is closed.
+    /// Returns this end's idle time, or `None` if it is closed. Pings once when it has been idle too long.
     pub fn silence(&mut self, me: Place, conn: ConnId) -> Option<Span> {
         let side = self.network.side(conn, me)?;
         let end = &mut self.network.wires.get_mut(&conn)?.ends[side];
         let silent = self.now.since(end.heard);
         if silent >= self.beat && !end.asked {
             end.asked = true;
-            self.send(me, conn, Talk::Ping);
+            self.send(me, conn, Packet::Ping);
         }
         Some(silent)
     }

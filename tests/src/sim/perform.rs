@@ -1,4 +1,4 @@
-//! What a linkd's actions become on its connections.
+//! Performs a linkd's actions on its connections.
 
 use base::LinkSid;
 use linkd::router::{Action, ProviderRef};
@@ -11,7 +11,7 @@ use super::frames;
 use super::input::Input;
 use super::linkd::{LinkdNode, Role, own};
 use super::network::ConnId;
-use super::talk::Talk;
+use super::talk::Packet;
 
 impl LinkdNode {
     pub(super) fn do_one(&mut self, env: &mut Env, worker: usize, input: &Input, action: Action) {
@@ -73,18 +73,18 @@ impl LinkdNode {
                 let Input::Frame { bytes, .. } = input else { return };
                 // Everything behind the 12 bytes of the header.
                 let payload = bytes.slice(wire::frame::HEADER_BYTES..);
-                self.to_provider(env, worker, to, Talk::Dispatch { sid, type_id, payload });
+                self.to_provider(env, worker, to, Packet::Dispatch { sid, type_id, payload });
             }
-            Action::Opened { to, opened } => self.to_provider(env, worker, to, Talk::Opened(opened)),
+            Action::Opened { to, opened } => self.to_provider(env, worker, to, Packet::Opened(opened)),
             Action::UserState { to, sid, role } => {
-                self.to_provider(env, worker, to, Talk::UserState(UserState { link_sid: sid, role }));
+                self.to_provider(env, worker, to, Packet::UserState(UserState { link_sid: sid, role }));
             }
             Action::LinkBroken { to, sid, cause } => {
-                self.to_provider(env, worker, to, Talk::LinkBroken(LinkBroken { link_sid: sid, cause }));
+                self.to_provider(env, worker, to, Packet::LinkBroken(LinkBroken { link_sid: sid, cause }));
             }
             Action::Answer { conn, call, answer } => {
                 if let Some(&conn) = self.workers[worker].providers.get(&conn) {
-                    env.send(self.me, conn, Talk::Reply { call, answer });
+                    env.send(self.me, conn, Packet::Reply { call, answer });
                 }
             }
             Action::Dropped(loss) => *env.watch.tally.lost.entry(loss.as_str()).or_default() += 1,
@@ -94,11 +94,11 @@ impl LinkdNode {
 
     fn to_client(&self, env: &mut Env, worker: usize, sid: LinkSid, frame: bytes::Bytes) {
         if let Some(&conn) = self.workers[worker].clients.get(&sid) {
-            env.send(self.me, conn, Talk::Frame(frame));
+            env.send(self.me, conn, Packet::Frame(frame));
         }
     }
 
-    fn to_provider(&self, env: &mut Env, worker: usize, to: ProviderRef, talk: Talk) {
+    fn to_provider(&self, env: &mut Env, worker: usize, to: ProviderRef, talk: Packet) {
         if let Some(&conn) = self.workers[worker].providers.get(&to.conn) {
             env.send(self.me, conn, talk);
         }

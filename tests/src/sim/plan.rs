@@ -1,4 +1,4 @@
-//! What a seed stands for: the cluster's shape, and the faults with their times. Data, so that it can be printed.
+//! Derives a cluster shape and a fault schedule from a seed. The plan is plain data, so it can be printed.
 
 use std::fmt;
 
@@ -41,25 +41,25 @@ pub struct Offer {
     pub modules: Vec<ModuleId>,
 }
 
-/// How a provider is out of order without being ill.
+/// A state in which a healthy provider should not be chosen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Mood {
+pub enum Condition {
     /// Reports overload.
     Overloaded,
-    /// Chosen for nothing new.
+    /// Takes no new sessions.
     Disabled,
-    /// Says that it serves its modules no longer, and later that it does.
+    /// Unbinds its modules, and later binds them again.
     Withdrawn,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Fault {
-    /// All connections between two are cut. Each end notices after a while, or only by silence.
+    /// Cuts all connections between two nodes. Each end notices after a delay, or only by its idle timeout.
     Cut {
         ends: [Who; 2],
         noticed: [Option<Span>; 2],
     },
-    /// What one sends to the other arrives only afterwards.
+    /// Delays traffic from one node to another until the block ends.
     Block {
         from: Who,
         to: Who,
@@ -71,8 +71,8 @@ pub enum Fault {
         who: Who,
         span: Span,
     },
-    /// The process ends and starts anew. Hard: nobody's connections are closed by its end. The directory's wall clock
-    /// may meanwhile be set back.
+    /// The process crashes and restarts. A hard crash does not close its connections. The service manager's
+    /// wall clock may be set back meanwhile.
     Crash {
         who: Who,
         hard: bool,
@@ -84,17 +84,17 @@ pub enum Fault {
         of: Who,
         span: Span,
     },
-    Mood {
+    Condition {
         provider: u8,
-        mood: Mood,
+        mood: Condition,
         span: Span,
     },
-    /// A linkd's outboxes to its providers are full now and then.
+    /// A linkd's send buffers to its providers are intermittently full.
     Clog {
         linkd: u8,
         span: Span,
     },
-    /// The directory's next notice, a change or a question, is not delivered.
+    /// The service manager's next notification, a change or a takeover request, is lost.
     LoseNotice {
         to: Who,
     },
@@ -102,7 +102,7 @@ pub enum Fault {
     DoubleNotice {
         to: Who,
     },
-    /// A node asks again for the list that it has.
+    /// A node repeats its subscription.
     Repeat {
         who: Who,
     },
@@ -129,7 +129,7 @@ pub struct Plan {
     pub offers: Vec<Offer>,
     /// Leases of 6 s instead of the default 15 s.
     pub brisk: bool,
-    /// The directory has one.
+    /// The service manager is persistent.
     pub store: bool,
     pub faults: Vec<Planned>,
 }
@@ -190,9 +190,9 @@ impl Plan {
             }
             13..15 => Fault::Twin { of: self.member(rng), span: span(rng, 3_000, 20_000) },
             15..18 => {
-                let mood = rng.pick(&[Mood::Overloaded, Mood::Disabled, Mood::Withdrawn]);
-                let (provider, mood) = (rng.below(providers) as u8, mood.unwrap_or(Mood::Disabled));
-                Fault::Mood { provider, mood, span: span(rng, 1_000, 15_000) }
+                let mood = rng.pick(&[Condition::Overloaded, Condition::Disabled, Condition::Withdrawn]);
+                let (provider, mood) = (rng.below(providers) as u8, mood.unwrap_or(Condition::Disabled));
+                Fault::Condition { provider, mood, span: span(rng, 1_000, 15_000) }
             }
             18 => Fault::Clog { linkd: rng.below(self.linkds.into()) as u8, span: span(rng, 2_000, 15_000) },
             19..21 => Fault::LoseNotice { to: self.member(rng) },
@@ -202,7 +202,7 @@ impl Plan {
         }
     }
 
-    /// Somebody without whom everybody can still be served.
+    /// Picks a node that is not needed to serve all clients.
     fn spare(&self, rng: &mut Rng) -> Who {
         let last = self.offers.len() as u8 - 1;
         let second = self.offers[usize::from(last)].version.main() == 2;
@@ -236,7 +236,7 @@ impl Plan {
     }
 }
 
-/// The first serves everything, so that every module has somebody; the third may be of a second main version.
+/// The first provider serves every module. The third may have a second major version.
 fn offer(index: u8, rng: &mut Rng) -> Offer {
     let version = match index {
         2 if rng.one_in(3) => AppVersion::new(2, 0, 0, 0),
@@ -277,7 +277,7 @@ impl fmt::Display for Fault {
         match self {
             Fault::Cut { ends: [a, b], noticed } => {
                 let word = |noticed: &Option<Span>| {
-                    noticed.map_or("by silence".into(), |span| format!("after {span}"))
+                    noticed.map_or("by timeout".into(), |span| format!("after {span}"))
                 };
                 let [first, second] = noticed.each_ref().map(word);
                 write!(f, "cut {a} from {b}; {a} notices {first}, {b} {second}")
@@ -292,14 +292,14 @@ impl fmt::Display for Fault {
                 if *back > Span::ZERO { write!(f, ", its clock set back {back}") } else { Ok(()) }
             }
             Fault::Twin { of, span } => write!(f, "start a second {of} for {span}"),
-            Fault::Mood { provider, mood, span } => write!(f, "{mood:?} game-{provider} for {span}"),
+            Fault::Condition { provider, mood, span } => write!(f, "{mood:?} game-{provider} for {span}"),
             Fault::Clog { linkd, span } => write!(f, "clog linkd-{linkd} for {span}"),
             Fault::Retire { who, hard } => {
                 write!(f, "end {}{who} for good", if *hard { "the machine of " } else { "" })
             }
             Fault::LoseNotice { to } => write!(f, "lose a notice to {to}"),
             Fault::DoubleNotice { to } => write!(f, "double a notice to {to}"),
-            Fault::Repeat { who } => write!(f, "{who} asks for its list again"),
+            Fault::Repeat { who } => write!(f, "{who} repeats its subscription"),
         }
     }
 }

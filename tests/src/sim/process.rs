@@ -1,4 +1,4 @@
-//! One slot of the cluster: the process that runs there now, and what waits while it is paused.
+//! One slot of the cluster: its current process, and the events queued while it is paused.
 
 use std::collections::VecDeque;
 
@@ -14,7 +14,7 @@ use super::network::{ConnId, Place};
 use super::plan::{Plan, Who};
 use super::provider::{Job, ProviderNode};
 use super::queue::Item;
-use super::talk::{Syn, Talk};
+use super::talk::{Packet, Syn};
 
 #[derive(Debug)]
 pub struct Slot {
@@ -43,7 +43,7 @@ impl Slot {
         Self { who, twin, retired: false, life: 0, node: None, paused: false, backlog: VecDeque::new() }
     }
 
-    /// Whether this start is the one that runs.
+    /// Returns whether this incarnation is running.
     pub fn runs(&self, place: Place) -> bool {
         self.node.is_some() && self.life == place.life
     }
@@ -65,7 +65,7 @@ impl Node {
         }
     }
 
-    /// Whether somebody who dials is let in.
+    /// Returns whether the node accepts this connection.
     pub fn accepts(&self, syn: &Syn) -> bool {
         match (self, syn) {
             (Node::Directory(_), Syn::Member) => true,
@@ -74,14 +74,14 @@ impl Node {
         }
     }
 
-    pub fn take(&mut self, env: &mut Env, conn: ConnId, talk: Talk) -> Option<News> {
+    pub fn take(&mut self, env: &mut Env, conn: ConnId, talk: Packet) -> Option<News> {
         match (self, talk) {
-            (Node::Directory(directory), Talk::Syn(_)) => directory.opened(env, conn),
-            (Node::Directory(directory), Talk::To(message)) => directory.message(env, conn, message),
-            (Node::Linkd(linkd), Talk::Syn(syn)) => linkd.opened(env, conn, syn),
+            (Node::Directory(directory), Packet::Syn(_)) => directory.opened(env, conn),
+            (Node::Directory(directory), Packet::To(message)) => directory.message(env, conn, message),
+            (Node::Linkd(linkd), Packet::Syn(syn)) => linkd.opened(env, conn, syn),
             (Node::Linkd(linkd), talk) => return linkd.message(env, conn, talk),
             (Node::Provider(provider), talk) => return provider.message(env, conn, talk),
-            (Node::Client(client), Talk::Frame(bytes)) => client.message(env, conn, &bytes),
+            (Node::Client(client), Packet::Frame(bytes)) => client.message(env, conn, &bytes),
             _ => {}
         }
         None

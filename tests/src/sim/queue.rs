@@ -1,4 +1,4 @@
-//! What is going to happen, in order of time and, at one time, in the order in which it was decided.
+//! The event queue, ordered by time and then by insertion.
 
 use std::collections::BTreeMap;
 
@@ -6,23 +6,23 @@ use base::{LinkSid, Mono};
 
 use super::network::{ConnId, Place, Side};
 use super::provider::Job;
-use super::talk::Talk;
+use super::talk::Packet;
 
-/// One thing that happens.
+/// A scheduled event.
 #[derive(Debug)]
 pub enum Item {
     /// A message reaches the end `to` of a connection.
     Deliver {
         conn: ConnId,
         to: Side,
-        talk: Talk,
+        talk: Packet,
     },
     /// The end `to` of a connection learns that the connection is over.
     Gone {
         conn: ConnId,
         to: Side,
     },
-    /// A process looks at its clock.
+    /// A process's timer.
     Tick(Place),
     /// A handler of a provider has done its work.
     Worked {
@@ -31,12 +31,12 @@ pub enum Item {
         sid: LinkSid,
         job: Job,
     },
-    /// The directory's turn is on the disk.
+    /// The service manager's batch is on disk.
     Saved(Place),
     /// The plan's fault of this number begins, or ends.
     Fault(usize),
     Lift(usize),
-    /// The process in this slot starts, for the first time or anew.
+    /// The process in this slot starts or restarts.
     Start(usize),
     /// A paused process goes on.
     Resume(usize),
@@ -44,7 +44,7 @@ pub enum Item {
     Heal,
 }
 
-/// Of these, or of what another simulation has instead.
+/// An event queue, generic so that the records simulator can share it.
 #[derive(Debug)]
 pub struct Queue<T = Item> {
     items: BTreeMap<(Mono, u64), T>,

@@ -1,4 +1,4 @@
-//! Chance, out of the seed and nothing else.
+//! Deterministic random numbers.
 
 use base::{Span, hash};
 
@@ -34,7 +34,7 @@ impl Rng {
         Span::micros(self.between(low * 1_000, high * 1_000))
     }
 
-    /// `None` of nothing.
+    /// Picks a random element, or `None` from an empty slice.
     pub fn pick<T: Copy>(&mut self, from: &[T]) -> Option<T> {
         from.get(self.below(from.len() as u64) as usize).copied()
     }

@@ -1,4 +1,4 @@
-//! What travels on a connection. Client frames are real bytes; between nodes it is the messages of `wire`.
+//! Messages on a simulated connection. Client frames are real bytes; nodes exchange decoded `wire` messages.
 
 use std::fmt;
 
@@ -8,7 +8,7 @@ use linkd::router::{Answer, Request};
 use wire::directory::{from_directory, to_directory};
 use wire::link::{LinkBroken, UserState, message};
 
-/// Who dials and what for.
+/// The kind of peer that opens a connection.
 #[derive(Debug, Clone)]
 pub enum Syn {
     Client,
@@ -17,11 +17,11 @@ pub enum Syn {
         epoch: Epoch,
         worker: u8,
     },
-    /// A node to the directory.
+    /// A node that connects to the service manager.
     Member,
 }
 
-/// A provider's call to a linkd. Unlike the router's own type it can be looked at again after it was said.
+/// A provider's call to a linkd. Unlike the router's own type, it can still be inspected after the step.
 #[derive(Debug, Clone)]
 pub enum Ask {
     Announce(message::Announce),
@@ -47,7 +47,7 @@ impl Ask {
 
 /// One message.
 #[derive(Debug)]
-pub enum Talk {
+pub enum Packet {
     Syn(Syn),
     /// One whole frame of the client wire.
     Frame(Bytes),
@@ -88,32 +88,32 @@ pub enum Talk {
     From(from_directory::Kind),
 }
 
-impl Talk {
-    /// What the directory says by itself, and nobody asks for again.
+impl Packet {
+    /// Returns whether this is an unsolicited notification from the service manager.
     pub fn is_notice(&self) -> bool {
         use from_directory::Kind::{Delta, Offline};
-        matches!(self, Talk::From(Delta(_) | Offline(_)))
+        matches!(self, Packet::From(Delta(_) | Offline(_)))
     }
 
     /// The same notice once more.
     pub fn again(&self) -> Option<Self> {
         match self {
-            Talk::From(kind) if self.is_notice() => Some(Talk::From(kind.clone())),
+            Packet::From(kind) if self.is_notice() => Some(Packet::From(kind.clone())),
             _ => None,
         }
     }
 }
 
 /// Short, for the trace.
-impl fmt::Display for Talk {
+impl fmt::Display for Packet {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Talk::Frame(bytes) => f.write_str(&super::frames::show(bytes)),
-            Talk::Send { sids, frame } => {
+            Packet::Frame(bytes) => f.write_str(&super::frames::show(bytes)),
+            Packet::Send { sids, frame } => {
                 write!(f, "send to {}: {}", sids.len() / 8, super::frames::show(frame))
             }
-            Talk::Broadcast { frame, .. } => write!(f, "broadcast: {}", super::frames::show(frame)),
-            Talk::Dispatch { sid, type_id, payload } => {
+            Packet::Broadcast { frame, .. } => write!(f, "broadcast: {}", super::frames::show(frame)),
+            Packet::Dispatch { sid, type_id, payload } => {
                 write!(f, "dispatch {sid} {type_id}, {} bytes", payload.len())
             }
             other => write!(f, "{other:?}"),

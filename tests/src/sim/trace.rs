@@ -1,5 +1,4 @@
-//! What happened, line by line: hashed, so that two runs can be compared, and its end kept for whoever must find out
-//! why a promise broke.
+//! The trace of a run. Its hash compares runs, and its tail helps to debug a violation.
 
 use std::collections::VecDeque;
 
@@ -51,7 +50,7 @@ impl Trace {
         self.tail.push_back(line);
     }
 
-    /// The same for two runs exactly when they said the same.
+    /// Returns a hash that is equal for runs with the same trace.
     pub fn hash(&self) -> u64 {
         hash::mix(self.hash ^ self.lines)
     }

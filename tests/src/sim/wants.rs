@@ -1,5 +1,5 @@
-//! What a node asks the directory for beside who is there: claims, as `node::directory::claims` keeps and says again,
-//! ids, and who goes on with what it leaves behind.
+//! A node's other requests to the service manager: claims (replayed as in `node::directory::claims`), ID
+//! allocation and takeover of orphaned work.
 
 use std::collections::BTreeMap;
 
@@ -11,30 +11,30 @@ use super::env::Env;
 use super::invariants::Seen;
 use super::network::Place;
 
-/// One of all nodes has this at a time, for as long as it is there.
+/// The singleton claim, which one node holds for as long as it lives.
 pub const OWNED: &str = "owner";
-/// What a provider would leave behind.
+/// The ID of a provider's work that needs a takeover.
 const TIMERS: &str = "timers";
-/// The kind of ids that all count together.
+/// The shared ID sequence.
 const IDS: &str = "orders";
-/// How often a node asks for what one of all has.
+/// Interval between attempts to get the singleton claim.
 const EVERY: Span = Span::secs(3);
-/// Far longer than a run: what is owned is free only when its node ends.
+/// Far longer than a run, so the claim is released only when its node dies.
 const OWNED_MS: u32 = 500_000;
 const TICKET_MS: u32 = 12_000;
-/// Nodes that take a ticket in the same while take the same one.
+/// Nodes claim the same ticket within one such period.
 const TICKET: Span = Span::secs(3);
 
 #[derive(Debug)]
 pub struct Wants {
     me: Place,
     seq: u64,
-    /// Claims that this session asked for.
+    /// This session's pending claims.
     asked: BTreeMap<u64, Claim>,
-    /// Said again on each session until it ends.
+    /// Held claims, replayed on each session until they expire.
     kept: BTreeMap<String, (Claim, Mono)>,
     next: Mono,
-    /// Something would be left behind.
+    /// The node has work that needs a takeover.
     leaves: bool,
 }
 
@@ -51,13 +51,13 @@ impl Wants {
         Self { me, seq: 0, asked: BTreeMap::new(), kept: BTreeMap::new(), next: Mono::ZERO, leaves }
     }
 
-    /// As far as this node knows.
+    /// Returns whether this node considers itself the holder.
     pub fn holds(&self, key: &str) -> bool {
         self.kept.contains_key(key)
     }
 
-    /// A session begins: what was asked on the one before is answered no more, and what is held is said again.
-    /// Under another epoch than before nothing is held any more that ends with a start.
+    /// Starts a session: drops pending claims and replays held ones. A new epoch drops the claims that are
+    /// tied to the node.
     pub fn open(&mut self, now: Mono, another: bool) -> Vec<To> {
         self.asked.clear();
         self.kept.retain(|_, (kept, _)| !another || kept.outlives_node);
@@ -70,7 +70,7 @@ impl Wants {
         names.into_iter().chain(again).collect()
     }
 
-    /// What is asked for now.
+    /// Returns the requests that are due.
     pub fn tick(&mut self, env: &mut Env, node: &str, epoch: Epoch) -> Vec<To> {
         if env.now < self.next {
             return Vec::new();
@@ -81,7 +81,7 @@ impl Wants {
             vec![self.ask(Claim { key: OWNED.into(), value, ttl_ms: OWNED_MS, outlives_node: false })];
         if !env.healed && env.rng.one_in(2) {
             let key = format!("ticket/{}", env.now.0 / TICKET.0);
-            // As linkd does: who asks is this session of this start.
+            // As in linkd, the value identifies this session of this incarnation.
             let value = format!("{node} {epoch} {}", self.seq).into_bytes();
             says.push(self.ask(Claim { key, value, ttl_ms: TICKET_MS, outlives_node: true }));
         }
@@ -99,7 +99,7 @@ impl Wants {
         To::Claim(message)
     }
 
-    /// An answer, or a question that is answered.
+    /// Handles a response or a takeover request.
     pub fn message(&mut self, env: &mut Env, message: From) -> Option<To> {
         match message {
             From::Claimed(answer) => self.claimed(env.now, &answer),
@@ -122,7 +122,7 @@ impl Wants {
             let until = now + Span::millis(claim.ttl_ms.into());
             self.kept.insert(claim.key.clone(), (claim, until));
         } else if answer.code == code::TAKEN.number {
-            // It had this once, and it is somebody else's now.
+            // Another node has taken a claim that this node held.
             self.kept.retain(|_, (kept, _)| *kept != claim);
         }
     }

@@ -1,4 +1,4 @@
-//! Providers that come and go while all are called.
+//! Providers join and leave under a load of calls.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -7,12 +7,12 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use crate::world::World;
 
 const HASHES: u32 = 8;
-/// Times that a provider comes or goes.
+/// Number of joins and leaves.
 const CHANGES: u32 = 6;
 
 /// Holds: Z-41, Z-36.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn no_hash_runs_at_two_providers_while_they_come_and_go() {
+async fn hash_never_runs_on_two_providers_during_churn() {
     let mut world = World::start(2).await;
     let (stop, ran) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicU64::new(0)));
     let mut callers = Vec::new();
@@ -25,7 +25,7 @@ async fn no_hash_runs_at_two_providers_while_they_come_and_go() {
                     if stop.load(Ordering::Relaxed) {
                         return;
                     }
-                    // An error is an answer too: its owner was about to go.
+                    // Errors are expected while an owner is leaving.
                     let name = format!("{hash}/{caller}/{round}");
                     ran.fetch_add(
                         u64::from(calls.linger(&cx, hash, name, 20).await.is_ok()),
@@ -49,12 +49,12 @@ async fn no_hash_runs_at_two_providers_while_they_come_and_go() {
     for caller in callers {
         caller.await.unwrap();
     }
-    judge(&world.log.take());
+    check_log(&world.log.take());
     world.stop().await;
 }
 
-/// Each hash has at most one call at a time, wherever it runs, and each call one run.
-fn judge(lines: &[String]) {
+/// Checks that each hash runs one call at a time across all providers, and that each call runs once.
+fn check_log(lines: &[String]) {
     let (mut runs, mut begun) = (BTreeMap::<&str, &str>::new(), BTreeSet::new());
     for line in lines {
         let (name, what) = line.split_once(' ').unwrap();

@@ -1,4 +1,4 @@
-//! How calls end: with what the callee said, in time, and with nothing left behind.
+//! Call completion: errors, timeouts, cancellation and cleanup.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use crate::world::{World, until};
 
 /// Holds: C-29, D108, Z-40.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_the_callee_said_is_what_the_caller_hears_wherever_that_is() {
+async fn local_and_remote_errors_reach_the_caller() {
     let world = World::start(2).await;
     let one = &world.providers[0];
     for server in [1, 2] {
@@ -18,14 +18,14 @@ async fn what_the_callee_said_is_what_the_caller_hears_wherever_that_is() {
         let error = one.calls.panic(&one.cx, server).await.unwrap_err();
         assert!(error.to_string().starts_with(code::EXCEPTION.name), "{error}");
     }
-    // Both live on.
+    // Both providers survive.
     one.calls.name(&one.cx, ServerId(2)).await.unwrap();
     world.stop().await;
 }
 
 /// Holds: BI-077, Q17.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn calls_within_calls_end_at_a_depth_and_never_wait_for_themselves() {
+async fn nested_calls_reject_excess_depth_and_reentry() {
     let world = World::start(2).await;
     let one = &world.providers[0];
     assert_eq!(one.calls.deeper(&one.cx, 0, 1, 7).await.unwrap(), 7);
@@ -33,7 +33,7 @@ async fn calls_within_calls_end_at_a_depth_and_never_wait_for_themselves() {
     assert!(error.to_string().starts_with(code::DEPTH.name), "{error}");
     let error = one.calls.deeper(&one.cx, 3, 0, 1).await.unwrap_err();
     assert!(error.to_string().starts_with(code::REENTRANT.name), "{error}");
-    // Also by way of another hash, which another provider may own.
+    // Reentry is also detected through another hash, which another provider may own.
     let error = one.calls.deeper(&one.cx, 3, u32::MAX / 2 + 1, 2).await.unwrap_err();
     assert!(error.to_string().starts_with(code::REENTRANT.name), "{error}");
     world.stop().await;
@@ -41,7 +41,7 @@ async fn calls_within_calls_end_at_a_depth_and_never_wait_for_themselves() {
 
 /// Holds: D106, Z-39.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_gives_up_has_it_stopped_wherever_it_runs() {
+async fn cancellation_stops_local_and_remote_calls() {
     let world = World::start(2).await;
     let one = &world.providers[0];
     for hash in 0..8 {
@@ -50,7 +50,7 @@ async fn who_gives_up_has_it_stopped_wherever_it_runs() {
         assert!(tokio::time::timeout(Duration::from_millis(100), call).await.is_err());
         until(|| world.log.contains(&format!("{name} is dropped"))).await;
     }
-    // Nothing is left behind, and the hash is free again.
+    // No call is left, and the hash is free again.
     for provider in &world.providers {
         until(|| provider.running.status()["calls_here"] == 0).await;
     }
@@ -60,22 +60,25 @@ async fn who_gives_up_has_it_stopped_wherever_it_runs() {
 
 /// Holds: D107.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_call_within_a_call_has_no_more_time_than_that() {
+async fn nested_call_inherits_the_deadline() {
     let world = World::start(2).await;
     let one = &world.providers[0];
     for hash in 0..4 {
         let begun = tokio::time::Instant::now();
-        // By itself what it calls may take 5 s; which of both ends first is a matter of a moment.
+        // The inner call's own timeout is 5 s. Either call may time out first.
         match one.calls.nested(&one.cx, hash).await {
             Ok(waited) => assert!((1_500..=2_100).contains(&waited), "it waited {waited} ms"),
             Err(error) => assert!(error.to_string().starts_with(code::TIMEOUT.name), "{error}"),
         }
         assert!(begun.elapsed() < Duration::from_millis(2_500));
-        // Nor one that outlives it: what it was made in says how long, not who still waits.
+        // A spawned call inherits the deadline too, even after the outer call has returned.
         one.calls.nested_beside(&one.cx, hash).await.unwrap();
         let said = |what: &str| world.log.contains(&format!("beside {hash} ended {what}"));
         until(|| said("in time") || said("too late")).await;
-        assert!(said("in time"), "it had more time than the call that it was made in");
+        assert!(
+            said("the spawned call exceeded the outer call's deadline"),
+            "it had more time than the call that it was made in"
+        );
     }
     for provider in &world.providers {
         until(|| provider.running.status()["calls_here"] == 0).await;
@@ -85,7 +88,7 @@ async fn a_call_within_a_call_has_no_more_time_than_that() {
 
 /// Holds: Z-41, D26.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn when_a_provider_goes_others_take_its_hashes_and_lose_nothing() {
+async fn hashes_move_without_loss_when_a_provider_leaves() {
     let mut world = World::start(3).await;
     for hash in 0..32 {
         let one = &world.providers[0];
@@ -99,8 +102,8 @@ async fn when_a_provider_goes_others_take_its_hashes_and_lose_nothing() {
             match one.calls.count(&one.cx, hash, 1).await {
                 Ok(counted) => break counted,
                 Err(error) => {
-                    assert!(begun.elapsed() < crate::world::PATIENCE, "{hash}: {error}");
-                    // Sleep: between two tries, until the directory has told.
+                    assert!(begun.elapsed() < crate::world::WAIT_MAX, "{hash}: {error}");
+                    // Sleep: between retries, until the service manager's update arrives.
                     tokio::time::sleep(Duration::from_millis(10)).await;
                 }
             }
@@ -123,11 +126,11 @@ async fn when_a_provider_goes_others_take_its_hashes_and_lose_nothing() {
 
 /// Holds: Z-39.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_provider_that_stops_ends_what_it_was_asked_and_is_asked_no_more() {
+async fn stopping_provider_drains_its_calls() {
     let mut world = World::start(2).await;
     let hash = world.hash_of(2).await;
     let (calls, cx) = (world.providers[0].calls.clone(), world.providers[0].cx.clone());
-    // One that runs, and one that waits for it.
+    // One running call, and one queued behind it.
     let linger = |name: &str, millis| {
         let (calls, cx, name) = (calls.clone(), cx.clone(), name.to_owned());
         tokio::spawn(async move { calls.linger(&cx, hash, name, millis).await })
@@ -137,7 +140,7 @@ async fn a_provider_that_stops_ends_what_it_was_asked_and_is_asked_no_more() {
     let second = linger("second", 1_000);
     until(|| world.providers[1].running.status()["calls_here"] == 2).await;
     let gone = tokio::spawn(world.providers.remove(1).stop());
-    // It is taken off the ring while it works: others have its hashes, and no call is lost between.
+    // The provider leaves the ring while it drains. Its hashes move, and no call is lost.
     while linger("third", 0).await.unwrap().unwrap() != 1 {}
     assert_eq!(first.await.unwrap().unwrap(), 2);
     assert_eq!(second.await.unwrap().unwrap(), 2);

@@ -1,4 +1,4 @@
-//! The game: counters that are counted where they belong, and methods that say what happened to them.
+//! The test game: counters that are updated on their owner, and methods that log their progress.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,7 +6,7 @@ use std::time::Duration;
 use linkstead::{Cx, Error, Record, Result, ServerId, Table, Tx, module};
 use parking_lot::Mutex;
 
-/// What has happened, at whichever provider.
+/// An event log shared by all providers.
 #[derive(Clone, Default)]
 pub struct Log(Arc<Mutex<Vec<String>>>);
 
@@ -24,7 +24,7 @@ impl Log {
     }
 }
 
-/// How often something was counted.
+/// A counter, and the provider that last updated it.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(table = "count", id = 501, key = u32, durability = "grouped")]
 pub struct Count {
@@ -56,7 +56,7 @@ impl Shop {
         Ok(())
     }
 
-    /// Counts; what it is then, and who counted.
+    /// Adds to a counter. Returns its new value and this provider's ID.
     #[redirect_hash(groups = 8)]
     async fn count(&self, tx: &mut Tx, hash: u32, more: u64) -> Result<(u64, u32)> {
         let count = self.counts.get_or_default(tx, &hash)?;
@@ -65,7 +65,7 @@ impl Shop {
         Ok((count.count, count.by))
     }
 
-    /// Counts, and has another hash counted after that.
+    /// Increments a counter, and calls `count` for another hash after the commit.
     #[redirect_hash(groups = 8)]
     async fn count_both(&self, tx: &mut Tx, hash: u32, other: u32, fail: bool) -> Result<()> {
         self.counts.get_or_default(tx, &hash)?.count += 1;
@@ -84,19 +84,19 @@ impl Shop {
         Ok(vec![0; bytes as usize])
     }
 
-    /// Takes its time, and says when it began and ended.
+    /// Sleeps, and logs its start and end.
     #[redirect_hash(groups = 8, timeout_ms = 5000)]
     async fn linger(&self, cx: &Cx, hash: u32, name: String, millis: u64) -> Result<u32> {
         self.log.note(format!("{name} begins"));
         let dropped = Dropped { log: self.log.clone(), name: Some(name) };
-        // Sleep: what the test is about.
+        // Sleep: simulates a slow method.
         tokio::time::sleep(Duration::from_millis(millis)).await;
         dropped.end();
         let _ = (cx, hash);
         Ok(self.server.0)
     }
 
-    /// As [`linger`](Self::linger), and nobody stops waiting before the test does.
+    /// Like [`linger`](Self::linger), but blocks until cancelled.
     #[redirect_hash(groups = 8, timeout_ms = 60000)]
     async fn stay(&self, _cx: &Cx, _hash: u32, name: String) -> Result<()> {
         self.log.note(format!("{name} begins"));
@@ -104,13 +104,13 @@ impl Shop {
         std::future::pending().await
     }
 
-    /// One of many groups, each of which is asked.
+    /// Returns its partition number. It is called on all of many partitions.
     #[redirect_all(timeout_ms = 60000)]
     async fn group(&self, _cx: &Cx, group: u32) -> Result<u32> {
         Ok(group)
     }
 
-    /// What each group has.
+    /// Returns the sum of a partition's counters.
     #[redirect_all(groups = 8)]
     async fn sum(&self, tx: &mut Tx, group: u32, broken: Option<u32>) -> Result<u64> {
         if broken == Some(group) {
@@ -144,7 +144,7 @@ impl Shop {
         panic!("as it was asked to");
     }
 
-    /// Calls itself for the next hash, so many times.
+    /// Recurses `left` times, adding `step` to the hash.
     #[redirect_hash(groups = 8)]
     async fn deeper(&self, cx: &Cx, hash: u32, step: u32, left: u32) -> Result<u32> {
         if left == 0 {
@@ -153,7 +153,7 @@ impl Shop {
         Ok(self.calls.deeper(cx, hash.wrapping_add(step), step, left - 1).await? + 1)
     }
 
-    /// How long what it calls has, in milliseconds.
+    /// Returns how many milliseconds a nested call ran before it timed out.
     #[redirect_hash(groups = 8, timeout_ms = 2000)]
     async fn nested(&self, cx: &Cx, hash: u32) -> Result<u64> {
         let begun = tokio::time::Instant::now();
@@ -162,7 +162,7 @@ impl Shop {
         Ok(u64::try_from(begun.elapsed().as_millis()).unwrap_or(u64::MAX))
     }
 
-    /// Ends at once, and what it has called goes on.
+    /// Spawns a nested call and returns at once.
     #[redirect_hash(groups = 8, timeout_ms = 1000)]
     async fn nested_beside(&self, cx: &Cx, hash: u32) -> Result<()> {
         let (calls, cx, log) = (self.calls.clone(), cx.clone(), self.log.clone());
@@ -176,7 +176,7 @@ impl Shop {
     }
 }
 
-/// Says how it ended.
+/// Logs whether a call finished or was dropped.
 struct Dropped {
     log: Log,
     name: Option<String>,

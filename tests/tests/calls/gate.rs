@@ -1,4 +1,4 @@
-//! A storage in which batches wait while it is closed.
+//! A storage wrapper that blocks batches while it is closed.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use tables::backend::{Answer, Applied, Backend, Batch, Over};
 use tokio::sync::watch;
 
-/// Over another storage.
+/// Wraps another storage.
 #[derive(Debug)]
 pub struct Gate {
     over: Arc<dyn Backend>,
@@ -23,7 +23,7 @@ impl Gate {
         self.open.send_replace(open);
     }
 
-    /// Batches that wait.
+    /// Returns the number of blocked batches.
     pub fn waiting(&self) -> usize {
         self.waiting.load(Ordering::SeqCst)
     }

@@ -1,4 +1,5 @@
-//! Calls between providers, as a game makes them: a directory, an arbiter and a few providers in one process, over loopback.
+//! Calls between providers through the game API. A service manager, a global cache and a few providers run in
+//! one process, over loopback.
 #![allow(clippy::unwrap_used, reason = "a test that can't go on fails")]
 
 mod broken;
@@ -6,9 +7,9 @@ mod churn;
 mod ends;
 mod game;
 mod gate;
-mod places;
+mod raw_client;
+mod routing;
 mod storm;
-mod stranger;
 mod transactions;
 mod versions;
 mod world;

@@ -1,17 +1,17 @@
-//! More calls at once than there is room for.
+//! More concurrent calls than a provider can queue.
 
 use linkstead::code;
 
 use crate::world::{World, until};
 
-/// Calls of every group that are made at once.
+/// Concurrent calls to all partitions.
 const STORM: usize = 1_000;
-/// Calls that one provider keeps.
+/// Maximum inbound calls per provider.
 const KEPT_MAX: u64 = 65_536;
 
 /// Holds: BI-076, Z-37, Z-39.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_storm_of_calls_to_all_groups_is_answered_or_told_busy_and_leaves_nothing() {
+async fn excess_calls_are_shed_as_busy_without_leaks() {
     let world = World::patient().await;
     let one = &world.providers[0];
     let storm: Vec<_> = (0..STORM)
@@ -45,7 +45,7 @@ async fn a_storm_of_calls_to_all_groups_is_answered_or_told_busy_and_leaves_noth
     for provider in &world.providers {
         until(|| provider.running.status()["calls_here"] == 0).await;
     }
-    // And all goes on.
+    // The providers still serve calls.
     let sums = one.calls.group(&one.cx).all().await.unwrap();
     assert_eq!(sums.len(), 128);
     world.stop().await;

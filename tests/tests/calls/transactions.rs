@@ -1,12 +1,12 @@
-//! Calls that leave at a commit, and transactions that are called.
+//! Calls that are sent on commit, and transactional methods.
 
 use linkstead::code;
 
-use crate::world::{PATIENCE, World, until};
+use crate::world::{WAIT_MAX, World, until};
 
 /// Holds: Q18, Q19.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_call_in_a_transaction_leaves_once_if_it_commits_and_never_if_not() {
+async fn call_in_a_transaction_is_sent_only_on_commit() {
     let world = World::start(2).await;
     let one = &world.providers[0];
     for hash in 0..8 {
@@ -18,7 +18,7 @@ async fn a_call_in_a_transaction_leaves_once_if_it_commits_and_never_if_not() {
         let counts = world.providers.iter().map(|provider| provider.running.status());
         counts.map(|status| status["counts"]["calls_served"].as_u64().unwrap()).sum()
     };
-    // Two calls each, and one after each commit; two at the start of the world by each provider.
+    // Per hash, two direct calls and one on commit; plus two per provider at startup.
     until(|| sent(&world) == 8 * 3 + 4).await;
     for hash in 0..8 {
         let (count, _) = one.calls.count(&one.cx, hash, 0).await.unwrap();
@@ -30,7 +30,7 @@ async fn a_call_in_a_transaction_leaves_once_if_it_commits_and_never_if_not() {
 
 /// Holds: Q18.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_call_leaves_for_another_node_when_its_commit_is_durable() {
+async fn remote_call_waits_until_its_commit_is_durable() {
     let world = World::start(2).await;
     let (ours, theirs) = (world.hash_of(1).await, world.hash_of(2).await);
     let (one, other) = (&world.providers[0], &world.providers[1]);
@@ -38,9 +38,9 @@ async fn a_call_leaves_for_another_node_when_its_commit_is_durable() {
     world.storage.set_open(false);
     let call = tokio::spawn(async move { calls.count_both(&cx, ours, theirs, false).await });
     until(|| world.storage.waiting() > 0).await;
-    // Sleep: for what must not happen meanwhile.
+    // Sleep: gives a premature call time to arrive.
     tokio::time::sleep(std::time::Duration::from_millis(300)).await;
-    assert_eq!(other.served(), served, "it speaks of what may still be lost");
+    assert_eq!(other.served(), served, "the call was sent before its commit was durable");
     world.storage.set_open(true);
     call.await.unwrap().unwrap();
     until(|| other.served() > served).await;
@@ -48,7 +48,7 @@ async fn a_call_leaves_for_another_node_when_its_commit_is_durable() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_result_that_can_not_be_kept_is_of_nothing_that_was_done() {
+async fn oversized_result_rolls_back_the_transaction() {
     let world = World::start(2).await;
     let (ours, theirs) = (world.hash_of(1).await, world.hash_of(2).await);
     let one = &world.providers[0];
@@ -60,16 +60,24 @@ async fn a_result_that_can_not_be_kept_is_of_nothing_that_was_done() {
     }
     for hash in [ours, theirs] {
         until_counted(&world, hash + 16, 1).await;
-        assert_eq!(one.calls.count(&one.cx, hash, 0).await.unwrap().0, 1, "it was done");
-        assert_eq!(one.calls.count(&one.cx, hash + 8, 0).await.unwrap().0, 0, "it was spoken of");
+        assert_eq!(
+            one.calls.count(&one.cx, hash, 0).await.unwrap().0,
+            1,
+            "the failed transaction was committed"
+        );
+        assert_eq!(
+            one.calls.count(&one.cx, hash + 8, 0).await.unwrap().0,
+            0,
+            "the failed transaction's call was sent"
+        );
     }
     world.stop().await;
 }
 
-/// Waits until a hash has been counted so often.
+/// Waits until a hash's counter equals `times`.
 async fn until_counted(world: &World, hash: u32, times: u64) {
     let (one, begun) = (&world.providers[0], tokio::time::Instant::now());
     while one.calls.count(&one.cx, hash, 0).await.unwrap().0 != times {
-        assert!(begun.elapsed() < PATIENCE, "{hash} is not counted");
+        assert!(begun.elapsed() < WAIT_MAX, "{hash} is not counted");
     }
 }

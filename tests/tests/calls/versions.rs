@@ -1,5 +1,5 @@
-//! Two versions of one module at two providers, as while a new one is deployed. `tests/tests/nets/versions.rs` has them as two
-//! programs.
+//! Two versions of one module on two providers, as in a rolling upgrade. `tests/tests/nets/versions.rs` runs
+//! them as two programs.
 
 use std::sync::Arc;
 
@@ -7,16 +7,16 @@ use linkstead::{Result, ServerId, code, provider};
 use parking_lot::Mutex;
 use tests::desk::{newer, older};
 
-use crate::world::{PATIENCE, World, mesh_config};
+use crate::world::{WAIT_MAX, World, mesh_config};
 
-/// Asks until the directory has told of the callee.
+/// Retries until the callee has been discovered.
 async fn asked<A>(mut ask: impl AsyncFnMut() -> Result<A>) -> Result<A> {
     let begun = tokio::time::Instant::now();
     loop {
         match ask().await {
             Err(error) if is_away(&error.to_string()) => {
-                assert!(begun.elapsed() < PATIENCE, "{error}");
-                // Sleep: between two looks at what the directory tells.
+                assert!(begun.elapsed() < WAIT_MAX, "{error}");
+                // Sleep: polls for the service manager's update.
                 tokio::time::sleep(std::time::Duration::from_millis(10)).await;
             }
             other => return other,
@@ -32,7 +32,7 @@ fn is_away(error: &str) -> bool {
 
 /// Holds: Q66.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn versions_that_overlap_understand_each_other_and_others_are_told() {
+async fn overlapping_versions_work_and_others_are_rejected() {
     let world = World::empty().await;
     let (old, new) = (Arc::new(Mutex::new(None)), Arc::new(Mutex::new(None)));
     let (give_old, give_new) = (old.clone(), new.clone());
@@ -50,7 +50,7 @@ async fn versions_that_overlap_understand_each_other_and_others_are_told() {
     let (new, new_cx) = new.lock().take().unwrap();
     let item = || "sword".to_owned();
 
-    // What the older one does not say has its default; what it does not know it does not see.
+    // Missing arguments take their default, and unknown ones are ignored.
     let said = asked(async || old.quote(&old_cx, ServerId(2), item()).await).await.unwrap();
     assert_eq!(said, "new sword x0");
     let said = asked(async || new.quote(&new_cx, ServerId(1), item(), 3).await).await.unwrap();

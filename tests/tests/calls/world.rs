@@ -1,4 +1,4 @@
-//! A directory, an arbiter, a storage that all share, and providers of the game.
+//! The test cluster: a service manager, a global cache, a shared storage and providers of the game.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,10 +23,10 @@ use crate::game::{Log, Shop, ShopCalls};
 use crate::gate::Gate;
 
 pub const CLUSTER: &str = "calls";
-/// Nothing here takes so long.
-pub const PATIENCE: Duration = Duration::from_secs(20);
+/// Timeout for every wait.
+pub const WAIT_MAX: Duration = Duration::from_secs(20);
 
-/// How long the stages of a stop may take.
+/// Timeouts of the shutdown stages.
 const STOP: Budgets = Budgets {
     propagation: Span::ZERO,
     close: Span::secs(1),
@@ -35,7 +35,7 @@ const STOP: Budgets = Budgets {
     grace: Span::secs(10),
 };
 
-/// Everything that runs.
+/// The running cluster.
 pub struct World {
     directory_addr: String,
     pub storage: Arc<Gate>,
@@ -54,11 +54,11 @@ pub struct Provider {
     cancel: CancellationToken,
 }
 
-/// A provider of some game, before it is known by its calls.
+/// A started provider of any game.
 pub type Started = (Running, Directory, CancellationToken);
 
 impl World {
-    /// With so many providers, each of which reaches every other.
+    /// Starts `providers` providers and waits until they reach each other.
     pub async fn start(providers: u32) -> Self {
         let mut world = Self::empty().await;
         for server in 1..=providers {
@@ -68,8 +68,7 @@ impl World {
         world
     }
 
-    /// With two providers that wait for each other as patiently as outside of tests: for so much work that it delays what says
-    /// that a node is there.
+    /// Starts two providers with a long heartbeat interval, for loads that delay heartbeats.
     pub async fn patient() -> Self {
         let mut world = Self::empty().await;
         for server in [1, 2] {
@@ -79,8 +78,8 @@ impl World {
         world
     }
 
-    /// With two providers, of which the second one reaches the first over a line that can be cut.
-    pub async fn by_line() -> (Self, Proxy) {
+    /// Starts two providers. The second reaches the first through a fault-injecting proxy.
+    pub async fn with_proxy() -> (Self, Proxy) {
         let mut world = Self::empty().await;
         world.add(1).await;
         let mesh = world.mesh_address(0).await;
@@ -93,7 +92,7 @@ impl World {
         (world, line)
     }
 
-    /// With nobody in it.
+    /// Starts a cluster without providers.
     pub async fn empty() -> Self {
         let cancel = CancellationToken::new();
         let directory_addr = directory(&cancel);
@@ -154,7 +153,7 @@ impl World {
         }
     }
 
-    /// A hash of `0..8` that is owned by a server, as the last provider sees it, who reaches all.
+    /// Returns a hash in `0..8` that `server` owns, according to the last provider, which reaches all others.
     pub async fn hash_of(&self, server: u32) -> u32 {
         let one = &self.providers[self.providers.len() - 1];
         for hash in 0..8 {
@@ -165,12 +164,12 @@ impl World {
         panic!("server {server} owns nothing");
     }
 
-    /// Nobody says any more who may hold what.
+    /// Stops the global cache.
     pub async fn stop_arbiter(&self) {
         self.arbiter.stop().await;
     }
 
-    /// Waits until everybody reaches everybody, and all agree who is there.
+    /// Waits until all providers reach each other and agree on the membership.
     pub async fn settled(&self) {
         let others = self.providers.len() - 1;
         until(|| {
@@ -189,7 +188,7 @@ impl World {
         }
     }
 
-    /// Ends one provider in order, and waits until the others know.
+    /// Shuts down one provider cleanly.
     pub async fn stop_one(&mut self, at: usize) {
         let gone = self.providers.remove(at);
         gone.stop().await;
@@ -221,8 +220,8 @@ impl Provider {
 async fn reaches(provider: &Provider, server: ServerId) {
     let begun = tokio::time::Instant::now();
     while let Err(error) = provider.calls.name(&provider.cx, server).await {
-        assert!(begun.elapsed() < PATIENCE, "{server}: {error}");
-        // Sleep: between two looks at what the directory tells.
+        assert!(begun.elapsed() < WAIT_MAX, "{server}: {error}");
+        // Sleep: polls for the service manager's update.
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }
@@ -236,8 +235,8 @@ pub fn mesh_config() -> MeshConfig {
 pub async fn until(mut holds: impl FnMut() -> bool) {
     let begun = tokio::time::Instant::now();
     while !holds() {
-        assert!(begun.elapsed() < PATIENCE, "it has not come to that");
-        // Sleep: between two looks at what others do in their own time.
+        assert!(begun.elapsed() < WAIT_MAX, "timed out waiting for a condition");
+        // Sleep: polls the condition.
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
 }

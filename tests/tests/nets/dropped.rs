@@ -1,12 +1,11 @@
-//! A provider that is cut off without a word: no connection closes, packets are lost and that is all.
+//! A silently partitioned provider: packets are dropped and no connection closes.
 
 use std::time::Instant;
 
 use crate::world::{A, AT_ONCE, B, C, NOTICED, NOTICED_BY_METHODS, World, seen, server};
 
-/// Calls that wait at another provider: of a named service, and of a module's method.
-///
-/// They have begun to run there when this returns.
+/// Starts two blocking calls on another provider, to a named service and to a module method, and waits until
+/// both are running.
 pub fn pending(world: &mut World, from: &crate::net::Host, at: &crate::net::Host, name: &str) -> [u32; 2] {
     let (node, server) = (crate::world::node(at), server(at));
     let calls = [
@@ -19,7 +18,7 @@ pub fn pending(world: &mut World, from: &crate::net::Host, at: &crate::net::Host
     calls
 }
 
-/// Such calls end in time after their provider was lost, and say that nobody knows what came of them.
+/// Checks that these calls fail in time, with an unknown outcome, after their provider is lost.
 pub fn all_end(world: &mut World, from: &crate::net::Host, calls: [u32; 2], since: Instant) {
     let expected = [("NODE_OFFLINE", NOTICED), ("UNAVAILABLE", NOTICED_BY_METHODS)];
     for (call, (code, most)) in calls.into_iter().zip(expected) {
@@ -43,7 +42,7 @@ pub fn new_ones_fail_at_once(world: &mut World, from: &crate::net::Host, at: &cr
 
 /// Holds: C-05, C-06, C-26, C-27, D24, D29.
 #[test]
-fn who_is_cut_off_is_given_up_in_three_beats_and_comes_back_by_itself_needs_netns() {
+fn partitioned_node_goes_offline_and_reconnects_needs_netns() {
     let mut world = World::start(3);
     let (there, alone) = (pending(&mut world, &A, &B, "there"), pending(&mut world, &B, &C, "alone"));
     let before = world.answered(&A, "start 2");
@@ -58,7 +57,7 @@ fn who_is_cut_off_is_given_up_in_three_beats_and_comes_back_by_itself_needs_netn
     new_ones_fail_at_once(&mut world, &B, &A);
     all_end(&mut world, &A, there, cut);
     all_end(&mut world, &B, alone, cut);
-    // The others are not touched by it.
+    // The other nodes are unaffected.
     assert_eq!(world.at(&A).ask("start 3").code, "ok");
     assert_eq!(world.view(&A, &C)["reconnects"], "0");
 
@@ -66,11 +65,11 @@ fn who_is_cut_off_is_given_up_in_three_beats_and_comes_back_by_itself_needs_netn
     let healed = Instant::now();
     for (host, of) in [(&A, &B), (&C, &B), (&B, &A), (&B, &C)] {
         let after = world.until_state(host, of, "online") - healed;
-        println!("{} sees {} online {after:?} after the line was healed", host.name, of.name);
+        println!("{} sees {} online {after:?} after the partition ended", host.name, of.name);
         let reconnects = world.until(host, |mesh| seen(mesh, of)["reconnects"] == "1");
         assert!(reconnects > healed);
     }
-    assert_eq!(world.answered(&A, "start 2"), before, "it is the same start");
+    assert_eq!(world.answered(&A, "the incarnation must not change"), before, "it is the same start");
     assert_eq!(world.at(&A).ask("room game-2 start").text, before);
     assert_eq!(world.at(&B).ask("room game-3 start").code, "ok");
 }

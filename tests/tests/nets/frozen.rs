@@ -1,4 +1,4 @@
-//! A provider that stands still for a while, as under a debugger or on a machine that swaps, and then goes on.
+//! A provider that pauses and resumes, as under a debugger or on a swapping machine.
 
 use std::collections::BTreeMap;
 use std::time::Instant;
@@ -6,7 +6,7 @@ use std::time::Instant;
 use crate::dropped::{all_end, new_ones_fail_at_once, pending};
 use crate::world::{A, B, C, NOTICED, World};
 
-/// Counted while their provider stands still, and sent to it again when it goes on.
+/// Calls sent while the provider is paused, and retried when it resumes.
 const NUMBERS: u64 = 40;
 
 /// How often each number was counted at B.
@@ -21,7 +21,7 @@ fn tally(world: &mut World) -> BTreeMap<u64, u64> {
 
 /// Holds: C-27, C-35, D104, D105, D108.
 #[test]
-fn who_stood_still_does_nothing_twice_when_he_goes_on_needs_netns() {
+fn resumed_provider_runs_no_call_twice_needs_netns() {
     let mut world = World::start(3);
     let start = world.answered(&A, "start 2");
     world.answered(&A, "tally 2 1");
@@ -33,10 +33,10 @@ fn who_stood_still_does_nothing_twice_when_he_goes_on_needs_netns() {
     for host in [&A, &C] {
         let after = world.until_state(host, &B, "offline") - stopped;
         println!("{} sees it offline after {after:?}", host.name);
-        assert!(after <= NOTICED, "{} took {after:?} to see that it stands still", host.name);
+        assert!(after <= NOTICED, "{} took {after:?} to detect the pause", host.name);
     }
     new_ones_fail_at_once(&mut world, &A, &B);
-    // Now the calls from before are with it, unread, and about to be sent again.
+    // The earlier calls are now unread in its socket, and about to be retried.
     world.at(&B).signal("CONT");
     let went_on = Instant::now();
     let mut answered = BTreeMap::new();
@@ -52,24 +52,24 @@ fn who_stood_still_does_nothing_twice_when_he_goes_on_needs_netns() {
         *answered.entry(ended.code).or_insert(0) += 1;
     }
     println!("{answered:?}, the last {:?} after it went on", went_on.elapsed());
-    // What stays there goes on, and may be answered after all by who has it; the caller of the service has been told.
+    // The blocking method call keeps running and may still complete. The service call has failed.
     let [service, _] = waiting;
     let ended = world.at(&A).ended(service);
     assert_eq!(ended.code, "NODE_OFFLINE", "{ended:?}");
     for (host, of) in [(&A, &B), (&C, &B), (&B, &A)] {
         world.until_state(host, of, "online");
     }
-    assert_eq!(world.answered(&A, "start 2"), start, "it is the same start");
+    assert_eq!(world.answered(&A, "the incarnation must not change"), start, "it is the same start");
     let tally = tally(&mut world);
     assert!(tally.values().all(|times| *times == 1), "done twice: {tally:?}");
     assert_eq!(answered.get("ok").copied().unwrap_or_default(), tally.len(), "{answered:?}, {tally:?}");
 }
 
-/// A provider that stands still for longer than its callers wait is not waited for.
+/// Calls to a provider that stays paused fail by their deadline.
 ///
 /// Holds: C-06, C-27.
 #[test]
-fn calls_of_who_stands_still_end_in_time_needs_netns() {
+fn calls_to_a_paused_provider_fail_in_time_needs_netns() {
     let mut world = World::start(2);
     let waiting = pending(&mut world, &A, &B, "waiting");
     world.at(&B).signal("STOP");

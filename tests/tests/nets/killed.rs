@@ -1,10 +1,10 @@
-//! A provider that is killed: its connections close, which everybody hears at once.
+//! A killed provider: its connections close, which its peers detect at once.
 
 use std::time::{Duration, Instant};
 
 use crate::world::{A, AT_ONCE, B, C, World};
 
-/// What was never sent says so at once; what may have happened says that nobody knows.
+/// Unsent calls fail at once, and calls in flight fail with an unknown outcome.
 ///
 /// Holds: C-26, C-27, Z-38, D31, D104, D108.
 #[test]
@@ -37,7 +37,7 @@ fn calls_of_a_killed_provider_fail_at_once_needs_netns() {
     for host in [&A, &C] {
         world.until_state(host, &B, "offline");
     }
-    // Once the directory misses it, somebody else has the hash, and a call of it goes there.
+    // Once the service manager unlists it, the hash moves to another provider.
     let owner = world.answered(&A, &format!("owner {hash}"));
     println!("the hash is at {owner} {:?} after the kill", killed.elapsed());
     assert!(owner.starts_with("game-1/") || owner.starts_with("game-3/"), "{owner}");

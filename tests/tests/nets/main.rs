@@ -1,14 +1,15 @@
-//! Processes at machines of their own: providers that call each other are killed, cut off, heard one way only, frozen, started
-//! anew, and of two versions; and so are those of several directories and arbiters. The machines are network namespaces, so these tests run as root.
+//! Fault tests with real processes. Providers are killed, partitioned in one or both directions, paused,
+//! restarted and run in mixed versions, as are the members of replicated service managers and global caches.
+//! Each machine is a network namespace, so these tests run as root.
 #![allow(clippy::unwrap_used, reason = "a test that can't go on fails")]
 
 mod dropped;
+mod failover;
 mod frozen;
 mod killed;
 mod net;
 mod one_way;
 mod process;
 mod restarted;
-mod several;
 mod versions;
 mod world;

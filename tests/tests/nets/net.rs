@@ -1,8 +1,8 @@
-//! A network of its own for each test: namespaces with an address each, joined by a bridge in one more, and lines between
-//! them that lose what they are told to lose. All of it is gone when the test ends, however that is.
+//! A private network for each test: one namespace per machine, joined by a bridge in another namespace, with
+//! rules that drop packets on demand. It is removed however the test ends.
 //!
-//! The namespaces are called after the process that makes them, so that tests run beside each other, and the links live in
-//! them alone: addresses are the same in each test.
+//! Namespaces are named after the test's process, so tests can run in parallel. The links exist only inside
+//! them, so every test uses the same addresses.
 
 use std::fs::File;
 use std::path::Path;
@@ -14,7 +14,7 @@ const NEEDED: [(&str, &str); 3] = [("ip", "iproute2"), ("nft", "nftables"), ("cu
 /// What the namespaces' names begin with.
 const PREFIX: &str = "linkstead";
 
-/// See the module.
+/// One test's network.
 pub struct Net {
     name: String,
     hosts: Vec<Host>,
@@ -28,14 +28,14 @@ pub struct Host {
 }
 
 impl Net {
-    /// With these machines in it, each of which reaches every other.
+    /// Creates a fully connected network of these machines.
     pub fn new(hosts: &[Host]) -> Self {
         demand_what_is_needed();
         let _alone = alone();
         sweep();
         static NEXT: AtomicU32 = AtomicU32::new(0);
         let number = NEXT.fetch_add(1, Ordering::Relaxed);
-        // What has been made is removed also when the rest can't be.
+        // Constructed first, so that `Drop` cleans up after a partial failure.
         let net = Self { name: format!("{PREFIX}-{}-{number}", std::process::id()), hosts: hosts.to_vec() };
         let switch = net.space("switch");
         run(&["ip", "netns", "add", &switch]);
@@ -47,7 +47,7 @@ impl Net {
 
     fn add(&self, Host { name, address }: &Host) {
         let (space, switch, port) = (self.space(name), self.space("switch"), format!("to-{name}"));
-        // The same whenever it is made, as a machine's is.
+        // A fixed MAC address, which survives a power cycle.
         let mac = format!("02:00:00:00:00:{}", address.rsplit('.').next().expect("four numbers"));
         run(&["ip", "netns", "add", &space]);
         run(&[
@@ -60,9 +60,9 @@ impl Net {
         run(&["ip", "-n", &space, "link", "set", "eth0", "up"]);
     }
 
-    /// A machine on which nothing runs any more has lost its power and has it again: nobody has heard its connections close.
+    /// Simulates a power cycle of a machine whose processes have ended. Its peers see no connection close.
     pub fn power_cycle(&self, host: &Host) {
-        // Its line by itself: a namespace that was deleted goes when the system has time.
+        // Delete the link explicitly: the kernel removes a namespace asynchronously.
         let (switch, port) = (self.space("switch"), format!("to-{}", host.name));
         run(&["ip", "-n", &switch, "link", "delete", &port]);
         run(&["ip", "netns", "delete", &self.space(host.name)]);
@@ -82,7 +82,7 @@ impl Net {
         command
     }
 
-    /// Everything to and from a machine is lost, without a word to anybody.
+    /// Silently drops all packets to and from a machine.
     pub fn cut_off(&self, host: &Host) {
         self.drop_at(host, &[("input", "iifname != \"lo\""), ("output", "oifname != \"lo\"")]);
     }
@@ -94,7 +94,7 @@ impl Net {
         self.drop_at(host, &[("input", &from), ("output", &to)]);
     }
 
-    /// What one machine sends to another is lost; what comes the other way arrives.
+    /// Drops packets from `from` to `to`, but not in the other direction.
     pub fn cut(&self, from: &Host, to: &Host) {
         self.drop_at(to, &[("input", &format!("ip saddr {}", from.address))]);
     }
@@ -111,14 +111,16 @@ impl Net {
         run(&["ip", "netns", "exec", &self.space(host.name), "nft", &commands]);
     }
 
-    /// What is sent to and from this machine arrives again.
+    /// Removes this machine's drop rules.
     pub fn heal(&self, host: &Host) {
         run(&["ip", "netns", "exec", &self.space(host.name), "nft", "delete table inet cut"]);
     }
 
-    /// What a machine's own ops port answers.
+    /// Fetches a path from a machine's ops port.
     ///
-    /// Errors: nobody answers.
+    /// # Errors
+    ///
+    /// Fails if the request fails.
     pub fn ask(&self, host: &str, port: u16, path: &str) -> Result<String, String> {
         let url = format!("http://127.0.0.1:{port}{path}");
         let space = self.space(host);
@@ -133,14 +135,14 @@ impl Net {
 
 impl Drop for Net {
     fn drop(&mut self) {
-        // The links go with the namespaces. One that was never made is none to complain of.
+        // Deleting a namespace deletes its links. A missing namespace is not an error.
         for name in self.hosts.iter().map(|host| host.name).chain(["switch"]) {
             output(&["ip", "netns", "delete", &self.space(name)]);
         }
     }
 }
 
-/// These tests are never left out: where they can't run they fail, and say what is missing.
+/// Fails with the missing prerequisite. These tests are never skipped.
 fn demand_what_is_needed() {
     let who = output(&["id", "-u"]);
     assert_eq!(who.stdout, b"0\n", "network namespaces are made by root: run the tests as root");
@@ -150,7 +152,7 @@ fn demand_what_is_needed() {
     }
 }
 
-/// Two that make the first namespace of a machine at once would be in each other's way.
+/// Takes a machine-wide lock: concurrent creation of the first namespace would race.
 fn alone() -> File {
     let lock = File::create(std::env::temp_dir().join(format!("{PREFIX}-nets.lock"))).unwrap();
     lock.lock().unwrap();

@@ -1,4 +1,4 @@
-//! A line that carries one way only: both ends find out, and nobody else does.
+//! A one-way partition: both ends detect it, and other nodes are unaffected.
 
 use std::time::{Duration, Instant};
 
@@ -6,11 +6,11 @@ use crate::dropped::{all_end, new_ones_fail_at_once, pending};
 use crate::net::Host;
 use crate::world::{A, B, C, NOTICED, World};
 
-/// For so long nobody may take the other for online again, while nothing can pass: some dials come and go.
+/// How long both sides must stay offline during the partition. Covers several redials.
 const WATCHED: Duration = Duration::from_secs(5);
 
-/// What `from` sends to `to` is lost. Each of them gives the other up, since neither is answered; a third one sees both, and
-/// nobody takes its view for his own.
+/// Drops packets from `from` to `to`. Each marks the other offline. A third node sees both online, and
+/// neither adopts its view.
 fn neither_side_stays_online(from: &Host, to: &Host) {
     let mut world = World::start(3);
     let there = pending(&mut world, from, to, "there");
@@ -43,7 +43,7 @@ fn neither_side_stays_online(from: &Host, to: &Host) {
     let healed = Instant::now();
     for (host, of) in [(from, to), (to, from)] {
         let after = world.until_state(host, of, "online") - healed;
-        println!("{} sees {} online {after:?} after the line was healed", host.name, of.name);
+        println!("{} sees {} online {after:?} after the partition ended", host.name, of.name);
         let called = world.at(host).ask(&format!("room {} start", crate::world::node(of)));
         assert_eq!(called.code, "ok", "{called:?}");
     }
@@ -51,12 +51,12 @@ fn neither_side_stays_online(from: &Host, to: &Host) {
 
 /// Holds: C-05, C-06, C-07, C-27, D24.
 #[test]
-fn what_is_lost_on_the_way_there_makes_both_sides_offline_needs_netns() {
+fn outbound_loss_makes_both_sides_offline_needs_netns() {
     neither_side_stays_online(&A, &B);
 }
 
 /// Holds: C-05, C-06, C-07, C-27, D24.
 #[test]
-fn what_is_lost_on_the_way_back_makes_both_sides_offline_needs_netns() {
+fn inbound_loss_makes_both_sides_offline_needs_netns() {
     neither_side_stays_online(&B, &A);
 }

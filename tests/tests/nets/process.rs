@@ -1,4 +1,4 @@
-//! A process of ours in a network of ours: what it says, when it said it, and what it is told.
+//! A child process in the test network, with its input and timestamped output.
 
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, ChildStdin, Command, Stdio};
@@ -6,8 +6,8 @@ use std::sync::mpsc::{Receiver, sync_channel};
 use std::time::{Duration, Instant};
 
 /// Longer than anything here takes on a busy machine.
-pub const PATIENCE: Duration = Duration::from_secs(60);
-/// Lines that nobody has looked at; more hold the process up.
+pub const WAIT_MAX: Duration = Duration::from_secs(60);
+/// Maximum unread lines. The process blocks beyond this.
 const LINES_MAX: usize = 10_000;
 
 /// Killed when it is dropped.
@@ -26,14 +26,14 @@ pub struct Ended {
     pub code: String,
     /// As its caller measured it.
     pub took: Duration,
-    /// When that was heard.
+    /// When the test received the result.
     pub at: Instant,
     /// The result, or why there is none.
     pub text: String,
 }
 
 impl Process {
-    /// Its log is among its lines.
+    /// Starts a process and captures its output and log.
     pub fn start(mut command: Command) -> Self {
         let (reader, writer) = std::io::pipe().unwrap();
         command.stdin(Stdio::piped()).stdout(writer.try_clone().unwrap()).stderr(writer);
@@ -52,7 +52,7 @@ impl Process {
         Self { child, input, lines, seen: Vec::new(), calls: 0 }
     }
 
-    /// Has it make a call; its number.
+    /// Makes the process start a call, and returns the call's number.
     pub fn call(&mut self, words: &str) -> u32 {
         self.calls += 1;
         writeln!(self.input, "{} {words}", self.calls).unwrap();
@@ -80,24 +80,24 @@ impl Process {
         self.find(|line| line.contains(text), text);
     }
 
-    /// Whether it has said a line so far.
-    pub fn has_said(&mut self, line: &str) -> bool {
+    /// Returns whether it has printed this line.
+    pub fn has_printed(&mut self, line: &str) -> bool {
         self.seen.extend(self.lines.try_iter());
         self.seen.iter().any(|(_, seen)| seen == line)
     }
 
-    /// So many lines that it has said last.
+    /// Returns its last `count` lines.
     pub fn last(&mut self, count: usize) -> Vec<String> {
         self.seen.extend(self.lines.try_iter());
         self.seen.iter().rev().take(count).rev().map(|(_, line)| line.clone()).collect()
     }
 
-    /// The first line that is wanted, which may have been seen while another one was looked for.
+    /// Returns the first matching line, including lines that were read earlier.
     fn find(&mut self, wanted: impl Fn(&str) -> bool, what: &str) -> (Instant, String) {
         if let Some(found) = self.seen.iter().find(|(_, line)| wanted(line)) {
             return found.clone();
         }
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + WAIT_MAX;
         loop {
             match self.lines.recv_timeout(deadline.saturating_duration_since(Instant::now())) {
                 Ok(line) => {

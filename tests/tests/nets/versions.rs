@@ -1,19 +1,20 @@
-//! Two builds of one game at two machines, as while a new version is deployed: the older one and the newer one call each
-//! other. `tests/tests/calls/versions.rs` has the same two in one process.
+//! Two builds of one game call each other from two machines, as in a rolling upgrade.
+//! `tests/tests/calls/versions.rs` runs them in one process.
 
 use std::path::Path;
 
 use crate::process::Ended;
 use crate::world::{A, B, World};
 
-/// What both understand is done, and what only one knows is refused by a code that says which of the two it is.
+/// Methods that both builds support work. The others fail with a code that distinguishes a version mismatch
+/// from a missing method.
 ///
 /// Holds: Q66.
 #[test]
 fn an_older_and_a_newer_build_call_each_other_needs_netns() {
     let [older, newer] = [env!("CARGO_BIN_EXE_game_older"), env!("CARGO_BIN_EXE_game_newer")].map(Path::new);
     let mut world = World::with(&[older, newer]);
-    // A field that the older one does not send has its default; one that it does not know it does not see.
+    // Missing fields take their default, and unknown ones are ignored.
     assert_eq!(world.answered(&A, "quote 2 sword"), "new sword x0");
     assert_eq!(world.answered(&B, "quote 1 sword 3"), "old sword");
     assert_eq!(world.answered(&A, "shop game-2 sword"), "new sword x0");
@@ -32,7 +33,7 @@ fn an_older_and_a_newer_build_call_each_other_needs_netns() {
     refused(world.at(&B).ask("order 1"), "VERSION_MISMATCH", "1 to 1 here and 2 to 2 there");
     refused(world.at(&A).ask("haggle 2"), "METHOD_NOT_FOUND", "does not exist on this provider");
     refused(world.at(&B).ask("refund 1"), "METHOD_NOT_FOUND", "does not exist on this provider");
-    // What was refused has broken nothing.
+    // The rejected calls broke no connection.
     assert_eq!(world.at(&A).ask("quote 2 shield").text, "new shield x0");
     assert_eq!(world.view(&A, &B)["reconnects"], "0");
     assert_eq!(world.view(&B, &A)["reconnects"], "0");

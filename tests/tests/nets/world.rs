@@ -1,5 +1,5 @@
-//! A directory, an arbiter and a database at one machine, and providers, each of which is a process at a machine of its own, with
-//! certificates.
+//! The test cluster, with certificates: a service manager, a global cache and a database on one machine, and
+//! each provider on its own.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -9,10 +9,10 @@ use serde_json::Value;
 use servers::Server;
 
 use crate::net::{Host, Net};
-use crate::process::{PATIENCE, Process};
+use crate::process::{Process, WAIT_MAX};
 
 const CLUSTER: &str = "nets";
-/// Directory, arbiter and database.
+/// The machine of the service manager, global cache and database.
 const CENTRE: Host = Host { name: "centre", address: "10.77.0.1" };
 pub const A: Host = Host { name: "a", address: "10.77.0.11" };
 pub const B: Host = Host { name: "b", address: "10.77.0.12" };
@@ -21,20 +21,20 @@ const PROVIDERS: [Host; 3] = [A, B, C];
 const DIRECTORY: &str = "10.77.0.1:7720";
 const OPS_PORT: u16 = 7703;
 
-/// A mesh beats each second and gives up who has missed three: so long a node may be silent unnoticed.
+/// Failure detection time: three missed heartbeats of one second each.
 const SILENT_MAX: Duration = Duration::from_secs(3);
-/// A method of a module is sent anew to a node that comes back within this, or to who takes its place.
+/// A module's method is retried if its node, or a successor, is available within this time.
 const BACK_MAX: Duration = Duration::from_secs(2);
-/// What two cores that others use too may add.
+/// Allowance for two shared cores.
 const BUSY: Duration = Duration::from_millis(750);
-/// Until a named service's caller hears that nobody answers.
+/// Maximum time until a call to a named service on a lost node fails.
 pub const NOTICED: Duration = SILENT_MAX.saturating_add(BUSY);
-/// Until a module's method's caller hears that.
+/// The same for a module's method.
 pub const NOTICED_BY_METHODS: Duration = NOTICED.saturating_add(BACK_MAX);
-/// What fails without being sent.
+/// Maximum time for a call that fails without being sent.
 pub const AT_ONCE: Duration = Duration::from_millis(250);
 
-/// Everything that runs. The processes end before their network does.
+/// The running cluster. The processes are dropped before their network.
 pub struct World {
     providers: Vec<Process>,
     _arbiter: Process,
@@ -93,7 +93,7 @@ impl World {
         &mut self.providers[index(host)]
     }
 
-    /// Starts the provider of a machine anew, where it was before.
+    /// Restarts a machine's provider at the same address.
     pub fn restart(&mut self, host: &Host) {
         self.providers[index(host)] = self.process(host);
     }
@@ -111,9 +111,11 @@ impl World {
         Process::start(command)
     }
 
-    /// What a provider says of its mesh, by its ops port.
+    /// Fetches a provider's mesh status from its ops port.
     ///
-    /// Errors: it does not answer, or has no mesh so far.
+    /// # Errors
+    ///
+    /// Fails if the provider does not respond or has no mesh yet.
     pub fn mesh(&self, host: &Host) -> Result<Value, String> {
         let status = self.net.ask(host.name, OPS_PORT, "/status")?;
         let status: Value = serde_json::from_str(&status).map_err(|error| error.to_string())?;
@@ -128,15 +130,15 @@ impl World {
         seen(&self.mesh(host).unwrap(), of).clone()
     }
 
-    /// Waits until `host` shows a mesh of which something holds; when that was.
+    /// Waits until the mesh status of `host` satisfies `holds`, and returns that time.
     pub fn until(&self, host: &Host, holds: impl Fn(&Value) -> bool) -> Instant {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + WAIT_MAX;
         loop {
             let mesh = self.mesh(host);
             if mesh.as_ref().is_ok_and(&holds) {
                 return Instant::now();
             }
-            assert!(Instant::now() < deadline, "{} never came to that: {mesh:#?}", host.name);
+            assert!(Instant::now() < deadline, "timed out waiting for the mesh of {}: {mesh:#?}", host.name);
             pause();
         }
     }
@@ -155,9 +157,9 @@ impl World {
         (0..8).find(|hash| owned(self, hash)).expect("each of a few providers owns one of eight groups")
     }
 
-    /// Makes a call until it is answered, since the directory tells of who is there in its own time.
+    /// Retries a call until it succeeds, since service discovery is asynchronous.
     pub fn answered(&mut self, asker: &Host, words: &str) -> String {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + WAIT_MAX;
         loop {
             let ended = self.at(asker).ask(words);
             if ended.code == "ok" {
@@ -175,7 +177,7 @@ pub fn seen<'a>(mesh: &'a Value, of: &Host) -> &'a Value {
     nodes.iter().find(|one| one["node"] == node(of).as_str()).unwrap_or(&Value::Null)
 }
 
-/// Providers that are online and have said which services they offer.
+/// Counts the providers that are online and have advertised their services.
 fn offering(mesh: &Value) -> usize {
     let nodes = mesh["nodes"].as_array().map(Vec::as_slice).unwrap_or_default();
     let offers = |node: &&Value| node["services"].as_array().is_some_and(|names| !names.is_empty());
@@ -198,11 +200,11 @@ pub fn node(host: &Host) -> String {
 
 #[allow(clippy::disallowed_methods)]
 pub fn pause() {
-    // Sleep: between two looks at a process that says nothing by itself.
+    // Sleep: polls a process that sends no notifications.
     std::thread::sleep(Duration::from_millis(20));
 }
 
-/// What all nodes are told.
+/// Returns the settings that all nodes share.
 pub fn common(certs: &Path, directories: &[&str]) -> [String; 4] {
     [
         format!("node.cluster={CLUSTER}"),
@@ -216,7 +218,8 @@ pub fn flags(sets: &[String]) -> impl Iterator<Item = &str> {
     sets.iter().flat_map(|set| ["--set", set])
 }
 
-/// Of so many directories and arbiters, and of these providers; made as an operator makes them.
+/// Creates certificates with the CLI for `centres` service managers and global caches, and for these
+/// providers.
 pub fn certificates(centres: usize, providers: &[Host]) -> tempfile::TempDir {
     let dir = tempfile::tempdir().unwrap();
     let make = |words: &[&str]| {
@@ -234,7 +237,7 @@ pub fn certificates(centres: usize, providers: &[Host]) -> tempfile::TempDir {
     dir
 }
 
-/// The program of operators.
+/// Returns the path of the `linkstead` CLI.
 pub fn linkstead() -> PathBuf {
     servers::ours::program("linkstead").unwrap()
 }

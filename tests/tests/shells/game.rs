@@ -1,4 +1,4 @@
-//! The game of the runs: it writes down what it runs, pushes, and answers.
+//! The test game. Its handler records the request, sends a push and responds.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use crate::ledger::Shared;
 
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct Ask {
-    /// Which of its player's requests.
+    /// The player's request number.
     #[prost(uint64, tag = "1")]
     pub number: u64,
     /// How long the handler waits.
@@ -32,7 +32,7 @@ pub struct Note {
     pub number: u64,
 }
 
-/// One start of a provider.
+/// The module, in one incarnation of a provider.
 pub struct Desk {
     pub ledger: Shared,
     pub node: String,
@@ -50,16 +50,16 @@ impl Desk {
             // Sleep: a handler that takes its time; time is virtual.
             tokio::time::sleep(Duration::from_millis(ask.wait_ms.into())).await;
         }
-        // A session that ended meanwhile hears neither this nor the answer.
+        // A session that has ended receives neither the push nor the response.
         let _ = cx.push(&Note { number: ask.number });
         Ok(Told { number: ask.number, account: account.to_owned() })
     }
 }
 
-/// Whoever says that it is itself, is.
-pub struct Doorman;
+/// Accepts a login whose token equals its account name.
+pub struct TokenAuthenticator;
 
-impl Authenticator for Doorman {
+impl Authenticator for TokenAuthenticator {
     async fn authenticate(&self, request: AuthRequest) -> Result<Account> {
         match request.account {
             Some(account) if account.as_str().as_bytes() == request.token.expose() => Ok(account),

@@ -1,4 +1,4 @@
-//! What was seen of a run, and what must hold of it.
+//! The observed history of a run, and its invariants.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,36 +11,36 @@ use parking_lot::Mutex;
 
 use crate::plan::{PLAYERS, Plan, Theme};
 
-/// How long a player waits for an answer, or for the news that none may come.
+/// How long a player waits for a response or a loss report.
 pub const ANSWER_MAX: Duration = Duration::from_secs(30);
 
-/// A cluster that has just started serves everybody from here on.
+/// A fresh cluster must serve all players after this time.
 const SETTLED: Duration = Duration::from_secs(3);
 
-/// One for the whole run. A clone is the same.
+/// The ledger that the whole run shares.
 pub type Shared = Arc<Mutex<Ledger>>;
 
-/// A request: whose, and which of theirs.
+/// A request: its account and number.
 type Key = (String, u64);
 
-/// Everything that hosts and players write down.
+/// The events that hosts and players record.
 #[derive(Debug, Default)]
 pub struct Ledger {
     /// Where each request ran.
     runs: BTreeMap<Key, Vec<String>>,
     /// How each request ended, with its beginning.
     ends: BTreeMap<Key, (Duration, Result<(), Error>)>,
-    /// Whose session each is.
+    /// The account of each session.
     accounts: BTreeMap<LinkRef, String>,
     epochs: BTreeMap<String, Epoch>,
-    /// When each player was told that what it asks may be lost, as when its provider is.
+    /// When each player received a report that its requests may be lost.
     told: BTreeMap<String, Vec<Duration>>,
-    /// What broke a promise, in the order it was seen.
+    /// Violations, in the order found.
     wrong: Vec<String>,
 }
 
 impl Ledger {
-    /// A handler runs this request, at this start of this node.
+    /// Records that a handler runs a request on the incarnation `at`.
     pub fn ran(&mut self, account: &str, number: u64, link: LinkRef, at: String) {
         let owner = self.accounts.entry(link.clone()).or_insert_with(|| account.to_owned());
         if owner != account {
@@ -58,12 +58,12 @@ impl Ledger {
         }
     }
 
-    /// A player hears a report.
+    /// Records that a player received a report.
     pub fn told(&mut self, account: &str, at: Duration) {
         self.told.entry(account.to_owned()).or_default().push(at);
     }
 
-    /// A player has its answer, or hears that there is none.
+    /// Records a request's response or error.
     pub fn ended(&mut self, account: &str, number: u64, began: Duration, end: Result<(), Error>) {
         if self.ends.insert((account.to_owned(), number), (began, end)).is_some() {
             self.wrong(format!("{account}'s request {number} ended twice"));
@@ -81,7 +81,7 @@ impl Ledger {
         self.ends.iter().filter(answered).map(|((_, number), _)| *number).collect()
     }
 
-    /// How many of a player's requests ended because it waited no longer.
+    /// Returns how many of a player's requests timed out.
     pub fn given_up(&self, account: &str) -> u64 {
         let given_up = |((of, _), (_, end)): (&Key, &(Duration, Result<(), Error>))| {
             of == account && matches!(end, Err(Error::Timeout(_)))
@@ -89,19 +89,19 @@ impl Ledger {
         self.ends.iter().filter(|end| given_up(*end)).count() as u64
     }
 
-    /// Requests that were answered, and all.
+    /// Returns the number of successful requests and of all requests.
     pub fn counts(&self) -> (usize, usize) {
         (self.ends.values().filter(|(_, end)| end.is_ok()).count(), self.ends.len())
     }
 
-    /// Everything that broke a promise.
-    pub fn judge(mut self, plan: &Plan) -> Vec<String> {
+    /// Returns all violations.
+    pub fn violations(mut self, plan: &Plan) -> Vec<String> {
         let mut wrong = std::mem::take(&mut self.wrong);
         for (key, runs) in self.runs.iter().filter(|(_, runs)| runs.len() > 1) {
             wrong.push(format!("request {key:?} ran more than once: {runs:?}"));
         }
         for (key, (began, end)) in &self.ends {
-            wrong.extend(self.judge_end(plan, key, *began, end).map(|why| format!("request {key:?}: {why}")));
+            wrong.extend(self.check_end(plan, key, *began, end).map(|why| format!("request {key:?}: {why}")));
         }
         for player in PLAYERS {
             let served = |((account, _), (began, end)): (&Key, &(Duration, Result<(), Error>))| {
@@ -114,7 +114,7 @@ impl Ledger {
         wrong
     }
 
-    fn judge_end(&self, plan: &Plan, key: &Key, began: Duration, end: &Result<(), Error>) -> Option<String> {
+    fn check_end(&self, plan: &Plan, key: &Key, began: Duration, end: &Result<(), Error>) -> Option<String> {
         let ran = self.runs.contains_key(key);
         let error = match end {
             Ok(()) if ran => return None,
@@ -132,10 +132,10 @@ impl Ledger {
         match error {
             Error::Timeout(_) if plan.cuts(&key.0) || self.was_told(&key.0, began) => None,
             Error::Timeout(_) => {
-                Some(format!("began at {began:?}, and nobody said that it is lost: {error}"))
+                Some(format!("began at {began:?} and timed out without a loss report: {error}"))
             }
             _ => match error.retry() {
-                // What is told to be safe to repeat must not have run.
+                // A request that is reported as safe to retry must not have run.
                 Retry::Now | Retry::After(_) if ran => Some(format!("ran although it was refused: {error}")),
                 Retry::Now | Retry::After(_) | Retry::Unknown => None,
                 Retry::Never => Some(error.to_string()),
@@ -143,14 +143,14 @@ impl Ledger {
         }
     }
 
-    /// Whether a player heard of a loss while it waited for what it asked then.
+    /// Returns whether a player received a loss report while this request was pending.
     fn was_told(&self, account: &str, began: Duration) -> bool {
         let waited = began..=began + ANSWER_MAX;
         self.told.get(account).is_some_and(|told| told.iter().any(|at| waited.contains(at)))
     }
 }
 
-/// Whether the way of a request was whole all the time: the directory is not on it.
+/// Returns whether the request path had no faults. The service manager is not on that path.
 fn undisturbed(plan: &Plan) -> bool {
     matches!(plan.theme, Theme::Calm | Theme::LostDirectory)
 }

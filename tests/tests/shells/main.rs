@@ -1,9 +1,9 @@
-//! The shells that production runs, on a simulated network: a directory, linkds, providers and players, each on a host
-//! of its own in turmoil, with its own clock. Nothing is a double: sockets and time are turmoil's, the rest is real, the
-//! directory's tonic included.
+//! Runs the production I/O shells on turmoil's simulated network: a service manager, linkds, providers and
+//! players, each on its own host with its own clock. Only sockets and time are simulated; the rest is real,
+//! including tonic.
 //!
-//! A seed is a plan of faults and the network's chance. Each is run twice and must write the same trace, byte for byte:
-//! packets, logs and what players see. What must hold is in `ledger`.
+//! A seed determines the fault plan and the network's randomness. Each seed runs twice and must produce the
+//! same trace of packets, logs and player events, byte for byte. The invariants are in `ledger`.
 //!
 //! `LINKSTEAD_TURMOIL_SEED=12 cargo turmoil` runs one seed and prints its trace.
 
@@ -35,8 +35,7 @@ fn a_calm_cluster_answers_everything() {
     hold(Theme::Calm, 1);
 }
 
-/// What is lost on the link between linkd and provider is told once its silence is noticed, and both find each other
-/// again.
+/// Requests lost between linkd and provider are reported after the idle timeout, and the two reconnect.
 #[test]
 fn a_cut_between_linkd_and_provider_heals() {
     hold(Theme::CutLink, 2);
@@ -54,10 +53,10 @@ fn a_lost_linkd_comes_back() {
     hold(Theme::LostLinkd, 2);
 }
 
-/// Requests go on as if nothing was, for longer than every lease.
+/// Requests keep succeeding for longer than every lease.
 /// Holds: Z-23, H-15.
 #[test]
-fn nobody_notices_that_the_directory_is_lost() {
+fn service_manager_outage_does_not_affect_players() {
     hold(Theme::LostDirectory, 2);
 }
 
@@ -90,5 +89,5 @@ fn one_seed() {
     let seed = std::env::var(VARIABLE).unwrap_or_else(|_| "0".to_owned());
     let outcome = run::run(seed.parse().expect("a seed is a number"));
     println!("{outcome}");
-    assert!(outcome.wrong.is_empty(), "a promise is broken");
+    assert!(outcome.wrong.is_empty(), "an invariant was violated");
 }

@@ -1,4 +1,4 @@
-//! The simulated network, as the shells see any network. Each call belongs to the host that runs it.
+//! Implements the shells' network trait on turmoil. Each operation belongs to the host that runs it.
 
 use std::io;
 use std::net::SocketAddr;
@@ -23,7 +23,8 @@ type Slot = Mutex<Option<TcpStream>>;
 #[derive(Debug)]
 pub struct Socket(Arc<Slot>);
 
-/// A process that dies closes its connections, as a system does for it, also those that something still holds.
+/// Closes all of a process's connections when dropped, as an operating system does, even if they are still
+/// referenced.
 #[derive(Debug, Default)]
 pub struct Process(pub Simulated);
 

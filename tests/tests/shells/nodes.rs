@@ -1,5 +1,5 @@
-//! The nodes of a run: the shells that production runs, each on a host of its own. One that ends is started again, as
-//! whoever looks after processes does.
+//! The nodes of a run: production shells, each on its own host. A node that exits is restarted, as by a
+//! supervisor.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
@@ -15,7 +15,7 @@ use service_manager::ServiceManagerConfig;
 use service_manager::server::Parts;
 use tokio_util::sync::CancellationToken;
 
-use crate::game::{Desk, Doorman};
+use crate::game::{Desk, TokenAuthenticator};
 use crate::ledger::Shared;
 use crate::net::{Process, Simulated};
 use crate::plan::{DIRECTORY, GAMES, LINKDS, Plan};
@@ -28,7 +28,7 @@ fn port(port: u16) -> SocketAddr {
     (Ipv4Addr::UNSPECIFIED, port).into()
 }
 
-/// The directory, until its host dies.
+/// Runs the service manager until its host dies.
 pub async fn directory() -> turmoil::Result {
     let config = ServiceManagerConfig { listen: port(7720), ..ServiceManagerConfig::default() };
     let process = Process::default();
@@ -39,7 +39,7 @@ pub async fn directory() -> turmoil::Result {
     parts.epoch_start = u64::try_from(now.as_micros())?;
     service_manager::server::run_over(process.0.clone(), &config, listener, parts, CancellationToken::new())
         .await?;
-    Err("the directory has ended".into())
+    Err("the service manager has exited".into())
 }
 
 /// A linkd, until its host dies.
@@ -94,7 +94,7 @@ pub async fn game(name: &'static str, server_id: u32, plan: Plan, ledger: Shared
         let epoch = directory.epoch().await?;
         ledger.lock().started(name, epoch);
         let desk = Desk { ledger: ledger.clone(), node: name.to_owned(), epoch };
-        let game = linkstead::provider("desk").authenticator(Doorman).module(move |_| Ok(desk));
+        let game = linkstead::provider("desk").authenticator(TokenAuthenticator).module(move |_| Ok(desk));
         let running = game.start_over(process.0.clone(), config.clone(), env, cancel.clone()).await?;
         let stopped = tokio::select! {
             biased;
@@ -129,11 +129,11 @@ async fn look(name: &str, directory: &Directory, ledger: &Shared) {
     let nodes = directory.nodes().await;
     for other in LINKDS.into_iter().chain(GAMES) {
         if !nodes.iter().any(|node| node.node.as_str() == other) {
-            ledger.lock().wrong(format!("{name} does not see {other} in the directory"));
+            ledger.lock().wrong(format!("{name} does not see {other} in the service manager's list"));
         }
     }
     if !directory.connected() {
-        ledger.lock().wrong(format!("{name} is not back at the directory"));
+        ledger.lock().wrong(format!("{name} has not reconnected to the service manager"));
     }
 }
 

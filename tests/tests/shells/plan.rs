@@ -1,52 +1,52 @@
-//! What a seed means: who is there, and what befalls them when.
+//! The hosts of a run, and the fault schedule that a seed determines.
 
 use std::fmt;
 use std::time::Duration;
 
 use tests::sim::Rng;
 
-/// When players come: linkds are there by then, and share them.
+/// When players connect. All linkds are up by then.
 pub const OPEN: Duration = Duration::from_secs(1);
-/// When faults begin: everybody has found everybody by then.
+/// When faults begin. Service discovery has finished by then.
 const CALM: u64 = 4_000;
-/// How long players go on after everything was healed and had its time to recover.
+/// How long players continue after the recovery period.
 const AFTER: u64 = 5_000;
-/// How long everything may take to work again after the last fault has ended: a connection between nodes that lost
-/// something is silent for 12 s at most before both ends know, and the dials after that wait 1 s at most.
+/// Maximum recovery time after the last fault: both ends detect a broken node connection within 12 s, and the
+/// reconnect backoff is at most 1 s.
 const RECOVERY: u64 = 14_000;
-/// The same where a player's connection was cut without a word: it only hears of that by silence, after 60 s.
+/// The same if a player's connection was cut silently, which the client detects only after 60 s.
 const RECOVERY_OF_PLAYERS: u64 = 66_000;
 
 pub const DIRECTORY: &str = "directory";
 pub const LINKDS: [&str; 2] = ["linkd-1", "linkd-2"];
 pub const GAMES: [&str; 2] = ["game-1", "game-2"];
-/// Their hashes put two on each way through a linkd to a game.
+/// Chosen so that two players hash to each pair of linkd and provider.
 pub const PLAYERS: [&str; 8] = ["ann", "bob", "dan", "eve", "gus", "ida", "jim", "kim"];
 
-/// What happens to whom.
+/// An injected fault.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Fault {
-    /// Nothing passes between the two, in either direction; what is on its way is lost.
+    /// Partitions two hosts in both directions, dropping packets in flight.
     Cut(&'static str, &'static str),
-    /// The same, but it arrives when the fault ends, as TCP sends again what was lost.
+    /// The same, but the packets arrive when the fault ends, as with TCP retransmission.
     Held(&'static str, &'static str),
-    /// What passes takes this long, in milliseconds.
+    /// Sets the latency, in milliseconds.
     Slow(&'static str, &'static str, u64),
     /// The process dies: its connections are closed. When the fault ends it starts again.
     Crash(&'static str),
-    /// The machine dies: nobody hears of it. When the fault ends it starts again.
+    /// The machine dies without closing its connections, and restarts when the fault ends.
     Vanish(&'static str),
 }
 
 /// A fault and its time, in milliseconds from the beginning.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Spell {
+pub struct FaultWindow {
     pub from: u64,
     pub to: u64,
     pub fault: Fault,
 }
 
-/// What a run tries.
+/// The kind of faults in a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Theme {
     Calm,
@@ -77,19 +77,19 @@ impl Theme {
     }
 }
 
-/// Everything that a seed decides beside the network's own chance.
+/// Everything that a seed determines except the network's randomness.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Plan {
     pub seed: u64,
     pub theme: Theme,
-    pub spells: Vec<Spell>,
+    pub faults: Vec<FaultWindow>,
 }
 
 impl Plan {
     pub fn draw(seed: u64) -> Self {
         let mut rng = Rng::new(seed);
         let theme = Theme::ALL[(seed % Theme::ALL.len() as u64) as usize];
-        let mut spells = Vec::new();
+        let mut faults = Vec::new();
         let count = match theme {
             Theme::Calm => 0,
             Theme::Storm => rng.between(3, 5),
@@ -99,16 +99,16 @@ impl Plan {
         for _ in 0..count {
             from += rng.below(500);
             let (fault, lasts) = draw(theme, &mut rng);
-            spells.push(Spell { from, to: from + lasts, fault });
+            faults.push(FaultWindow { from, to: from + lasts, fault });
             // In a storm the next one may come before this one has ended.
             from += if theme == Theme::Storm { rng.between(500, lasts) } else { lasts + 2 * RECOVERY };
         }
-        Self { seed, theme, spells }
+        Self { seed, theme, faults }
     }
 
     /// When the last fault has ended.
     pub fn healed(&self) -> Duration {
-        millis(self.spells.iter().map(|spell| spell.to).max().unwrap_or(CALM))
+        millis(self.faults.iter().map(|window| window.to).max().unwrap_or(CALM))
     }
 
     /// From here on everything must work.
@@ -117,16 +117,16 @@ impl Plan {
         self.healed() + millis(if unheard { RECOVERY_OF_PLAYERS } else { RECOVERY })
     }
 
-    /// Whether this player's connection may end without a word that reaches it.
+    /// Returns whether this player's connection may break without notice.
     pub fn cuts(&self, player: &str) -> bool {
-        self.spells.iter().any(|spell| match spell.fault {
+        self.faults.iter().any(|window| match window.fault {
             Fault::Cut(one, _) => one == player,
             Fault::Vanish(host) => LINKDS.contains(&host),
             _ => false,
         })
     }
 
-    /// When players ask nothing more.
+    /// When players stop sending requests.
     pub fn end(&self) -> Duration {
         self.recovered() + millis(AFTER)
     }
@@ -168,7 +168,7 @@ fn millis(millis: u64) -> Duration {
 impl fmt::Display for Plan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "seed {}, {:?}", self.seed, self.theme)?;
-        for Spell { from, to, fault } in &self.spells {
+        for FaultWindow { from, to, fault } in &self.faults {
             write!(f, "\n    {from} ms to {to} ms: {fault:?}")?;
         }
         Ok(())

@@ -1,4 +1,4 @@
-//! A player: asks again and again, several requests at once, and compares what comes back with what may come.
+//! A player that keeps sending concurrent requests and validates the responses.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use crate::net::Simulated;
 use crate::plan::{LINKDS, OPEN, Plan};
 use ::tests::sim::Rng;
 
-/// How a player who was turned away waits.
+/// Delay before a failed login is retried.
 const AGAIN: Duration = Duration::from_millis(200);
 
 /// Plays until the plan's end.
@@ -28,7 +28,7 @@ pub async fn play(account: &'static str, plan: Plan, ledger: Shared) -> turmoil:
     };
     let mut rng = Rng::new(plan.seed ^ base::hash::bytes(account.as_bytes()));
     let (mut asking, mut number) = (JoinSet::new(), 0);
-    let mut heard = Heard { account, began, last: 0, pushed: BTreeSet::new(), ledger: ledger.clone() };
+    let mut heard = Received { account, began, last: 0, pushed: BTreeSet::new(), ledger: ledger.clone() };
     while Instant::now() < over {
         for _ in 0..rng.between(1, 2) {
             number += 1;
@@ -51,7 +51,7 @@ async fn enter(account: &'static str, over: Instant) -> Option<Client> {
     let reconnect = Reconnect { wait_max: Duration::from_secs(1), ..Reconnect::default() };
     let options = Options {
         deadline: ANSWER_MAX,
-        // What is lost waits for its deadline; it must not keep others from being asked.
+        // Lost requests stay in flight until their deadline, and must not block new ones.
         in_flight_max: 4_096,
         reconnect: Some(reconnect),
         ..Options::new(&addrs, account).token(account)
@@ -61,7 +61,7 @@ async fn enter(account: &'static str, over: Instant) -> Option<Client> {
             Ok(client) => return Some(client),
             Err(error) => tracing::info!(account, %error, "not yet in"),
         }
-        // Sleep: who is turned away comes again, as clients do; time is virtual.
+        // Sleep: the delay between login attempts; time is virtual.
         sleep(AGAIN).await;
     }
     None
@@ -89,25 +89,25 @@ fn check_reply(account: &str, number: u64, reply: Told, ledger: &Shared) {
     }
 }
 
-/// What comes unasked.
-struct Heard {
+/// The pushes and reports that a player has received.
+struct Received {
     account: &'static str,
     began: Instant,
     /// The last push.
     last: u64,
-    /// Whose requests' pushes have come.
+    /// The requests whose push has arrived.
     pushed: BTreeSet<u64>,
     ledger: Shared,
 }
 
-impl Heard {
+impl Received {
     async fn until(&mut self, time: Instant, client: &Client) {
         let events = client.events();
         loop {
             tokio::select! {
                 biased;
                 event = events.next() => match event {
-                    Some(event) => self.hear(event),
+                    Some(event) => self.receive(event),
                     None => return sleep_until(time).await,
                 },
                 () = sleep_until(time) => return,
@@ -115,7 +115,7 @@ impl Heard {
         }
     }
 
-    fn hear(&mut self, event: Event) {
+    fn receive(&mut self, event: Event) {
         let account = self.account;
         tracing::info!(account, ?event, "heard");
         match event {
@@ -128,19 +128,20 @@ impl Heard {
                     self.ledger.lock().wrong(format!("{account} hears {other:?} after push {}", self.last))
                 }
             },
-            Event::Closed(cause) => self.ledger.lock().wrong(format!("{account} is sent away: {cause}")),
+            Event::Closed(cause) => self.ledger.lock().wrong(format!("{account} is disconnected: {cause}")),
             Event::Report(report) if report.code().is_none_or(|code| code.retry == Retry::Never) => {
-                self.ledger.lock().wrong(format!("{account} is told: {report}"));
+                self.ledger.lock().wrong(format!("{account} received a permanent error: {report}"));
             }
             Event::Report(_) => self.ledger.lock().told(account, self.began.elapsed()),
             _ => {}
         }
     }
 
-    /// Whatever was answered has pushed before. Nothing was answered twice: what nobody waited for was given up before.
+    /// Checks that every successful request was preceded by its push, and that every unmatched reply belongs
+    /// to a timed-out request.
     fn end(&mut self, client: &Client) {
         while let Some(event) = client.events().ready() {
-            self.hear(event);
+            self.receive(event);
         }
         self.check_totals(client.stats());
     }
@@ -172,11 +173,11 @@ mod tests {
 
     /// Like `check`, for a history of the events that one player receives.
     #[track_caller]
-    fn check_player<T>(message: &str, values: [T; 2], build: impl Fn(&mut Heard, T)) {
+    fn check_player<T>(message: &str, values: [T; 2], build: impl Fn(&mut Received, T)) {
         check(Theme::Calm, message, values, |ledger, value| {
             let (began, shared) = (Instant::now(), Shared::default());
             let mut player =
-                Heard { account: PLAYER, began, last: 0, pushed: BTreeSet::new(), ledger: shared };
+                Received { account: PLAYER, began, last: 0, pushed: BTreeSet::new(), ledger: shared };
             build(&mut player, value);
             *ledger = std::mem::take(&mut *player.ledger.lock());
         });
@@ -200,8 +201,8 @@ mod tests {
     fn repeated_or_reordered_push_is_rejected() {
         for bad in [2, 1] {
             check_player("after push 2", [3, bad], |player, number| {
-                player.hear(push(2));
-                player.hear(push(number));
+                player.receive(push(2));
+                player.receive(push(number));
             });
         }
     }
@@ -210,7 +211,7 @@ mod tests {
     fn missing_push_is_rejected() {
         check_player("its push never came", [1, 2], |player, number| {
             serve(&mut player.ledger.lock(), PLAYER, 1, Duration::ZERO);
-            player.hear(push(number));
+            player.receive(push(number));
             player.check_totals(Stats::default());
         });
     }
@@ -220,9 +221,9 @@ mod tests {
         let report =
             |number: i32| Event::Report(Report { from: 0, number: number.into(), text: String::new() });
         let events = [report(code::PROVIDER_BROKEN.number), report(i32::MAX)];
-        check_player("ann is told", events, Heard::hear);
+        check_player("ann received a permanent error", events, Received::receive);
         let events = [Event::Lost(Cause::ByServer), Event::Closed(Cause::ByServer)];
-        check_player("ann is sent away", events, Heard::hear);
+        check_player("ann is disconnected", events, Received::receive);
     }
 
     #[test]

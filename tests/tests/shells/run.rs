@@ -11,7 +11,7 @@ use crate::plan::{DIRECTORY, Fault, GAMES, LINKDS, PLAYERS, Plan};
 use crate::player;
 use crate::trace::Trace;
 
-/// The grain of the network: hosts run this long one after another, with a clock of their own that is exact.
+/// The simulation step. Hosts take turns running for this long, each with its own exact clock.
 const TICK: Duration = Duration::from_millis(10);
 /// Usual delays, in milliseconds.
 const LATENCY_MS: (u64, u64) = (1, 40);
@@ -19,10 +19,10 @@ const LATENCY_MS: (u64, u64) = (1, 40);
 const SEGMENTS_MAX: usize = 4_096;
 /// When the runs take place: some day of 2026, in seconds after 1970.
 const DAY: u64 = 1_780_000_000;
-/// A run in which less was answered shows nothing.
+/// A run with fewer successful requests tests nothing.
 const ANSWERED_MIN: usize = 100;
 
-/// What became of a run.
+/// The result of a run.
 pub struct Outcome {
     plan: Plan,
     pub lines: Vec<String>,
@@ -38,7 +38,7 @@ pub fn run(seed: u64) -> Outcome {
     let ran = tracing::subscriber::with_default(trace.clone(), || simulate(&plan, &trace, &ledger));
     let ledger = std::mem::take(&mut *ledger.lock());
     let (answered, asked) = ledger.counts();
-    let mut wrong = Ledger::judge(ledger, &plan);
+    let mut wrong = Ledger::violations(ledger, &plan);
     wrong.extend(check_completion(ran, answered));
     Outcome { lines: trace.lines(), plan, wrong, answered, asked }
 }
@@ -67,9 +67,9 @@ fn simulate(plan: &Plan, trace: &Trace, ledger: &Shared) -> turmoil::Result {
         .build();
     populate(&mut sim, plan, ledger);
     let mut turns: Vec<(u64, bool, &Fault)> = Vec::new();
-    for spell in &plan.spells {
-        turns.push((spell.from, true, &spell.fault));
-        turns.push((spell.to, false, &spell.fault));
+    for window in &plan.faults {
+        turns.push((window.from, true, &window.fault));
+        turns.push((window.to, false, &window.fault));
     }
     turns.sort_by_key(|turn| turn.0);
     let mut turns = turns.into_iter().peekable();

@@ -1,5 +1,5 @@
-//! The trace of a run: every packet that turmoil moves, what the nodes log, and what players see, in their order and
-//! with the virtual time. Two runs of one seed write the same, or something depends on more than the seed.
+//! The trace of a run: packets, node logs and player events, in order and with virtual timestamps. If two
+//! runs of a seed differ, something is nondeterministic.
 
 use std::fmt::{self, Write};
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use tracing::field::{Field, Visit};
 use tracing::span::{Attributes, Id, Record};
 use tracing::{Event, Level, Metadata, Subscriber};
 
-/// Whose events are kept, by the first part of their target.
+/// The crates whose events are traced.
 const OURS: &[&str] = &["base", "client", "linkd", "linkstead", "net", "node", "service_manager", "shells"];
 /// Packets.
 const PACKETS: &str = "turmoil";
@@ -79,7 +79,7 @@ impl Subscriber for Trace {
     fn event(&self, event: &Event<'_>) {
         let mut line = Line::default();
         event.record(&mut line);
-        // One for each tick says nothing.
+        // Skip the event of each tick.
         if !line.text.starts_with("step ") {
             let target = event.metadata().target();
             self.push(&format!("{target}: {}", line.text));

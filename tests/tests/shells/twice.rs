@@ -1,5 +1,5 @@
-//! Each seed runs twice, in two fresh processes, and both must write the same: whatever the runs of one seed can differ in
-//! differs between processes too.
+//! Runs each seed in two fresh processes and compares their output. Separate processes expose every source of
+//! nondeterminism.
 
 use std::process::{Command, Stdio};
 
@@ -7,16 +7,16 @@ use std::process::{Command, Stdio};
 pub const VARIABLE: &str = "LINKSTEAD_TURMOIL_SEED";
 /// The test that runs it.
 const TEST: &str = "one_seed";
-/// Lines that are shown of a run that broke a promise.
+/// Lines shown for a failed run.
 const TAIL: usize = 80;
 
-/// What a run has printed, and whether it kept every promise.
+/// A run's output, and whether it passed.
 struct Printed {
     lines: Vec<String>,
     kept: bool,
 }
 
-/// Runs a seed twice. Its trace and verdict, or what somebody needs to find out why.
+/// Runs a seed twice. Returns its trace, or a report for debugging.
 pub fn examine(seed: u64) -> Result<Vec<String>, String> {
     let (one, other) = std::thread::scope(|scope| {
         let other = scope.spawn(|| run(seed));

@@ -1,5 +1,5 @@
-//! Every published code can be met: its name occurs in a test. One that nothing provokes is either missing its test or
-//! promises what no code does.
+//! Every published error code is named in a test. A code that is not either lacks a test or is never
+//! returned.
 //! Holds: Q52.
 
 use std::collections::BTreeSet;
@@ -62,7 +62,7 @@ fn rule(files: &[Rust], unprovoked: &[(&str, &str)]) -> Vec<Complaint> {
 }
 
 #[test]
-fn every_code_is_met_in_a_test() {
+fn every_code_is_named_in_a_test() {
     let files = parsed();
     let registry = files.iter().find(|file| file.path == REGISTRY).expect("the registry is there");
     assert!(published(registry).len() > 50, "the table can't be read any more");

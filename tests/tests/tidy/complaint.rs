@@ -1,4 +1,4 @@
-//! What a rule says when it is broken: where, what is wrong, what to do.
+//! A rule violation: its location, the problem and the remedy.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! A program that leaves a feature out holds no code for it: neither the crate nor anything that brings it back.
+//! A build without a feature links none of that feature's crates.
 
 use std::process::Command;
 

@@ -1,6 +1,5 @@
-//! Who may import whom: the table of the house, held over `cargo metadata`,
-//! dev- and build-dependencies included. Also which crates stand behind a door
-//! that only one of ours opens.
+//! Checks the allowed dependencies between workspace crates against `cargo metadata`, including dev- and
+//! build-dependencies. Also restricts some third-party crates to the crates that wrap them.
 
 use std::collections::BTreeMap;
 
@@ -23,7 +22,7 @@ const TABLE: &[(&str, Option<&[&str]>)] = &[
     ("global-cache", Some(SERVICE)),
     ("linkd", Some(SERVICE)),
     ("control", Some(SERVICE)),
-    // It has the arbiter's core for providers that need no other process.
+    // It embeds the global cache core for standalone providers.
     ("tables", Some(&["base", "wire", "net", "node", "store", "global-cache", "redirect-macros", "servers"])),
     (
         "linkstead",
@@ -41,7 +40,7 @@ const TABLE: &[(&str, Option<&[&str]>)] = &[
     ("tavern", None),
     ("fuzz", None),
     ("tests", None),
-    // Other programs of the machine; whoever tests or measures against them has it.
+    // Starts external programs for tests and benchmarks.
     ("servers", Some(&["net"])),
     ("js-client", Some(&[])),
     ("bench", None),
@@ -52,9 +51,9 @@ const TABLE: &[(&str, Option<&[&str]>)] = &[
 
 const SERVICE: &[&str] = &["base", "wire", "net", "node", "store", "consensus", "mesh"];
 
-/// Packages from outside that may stand in few manifests only. `bench` has the
-/// benches' baselines, `linkd` plays a browser in its tests.
-const DOORS: &[(&str, &[&str])] = &[
+/// Third-party packages that only the listed crates may use. `bench` has the baselines, and `linkd` simulates
+/// a browser in its tests.
+const RESTRICTED: &[(&str, &[&str])] = &[
     ("openraft", &["consensus"]),
     ("sled", &["store", "tests", "bench"]),
     ("redb", &["store", "tests", "bench"]),
@@ -93,9 +92,9 @@ fn rule(members: &[Member]) -> Vec<Complaint> {
         };
         for dependency in &member.dependencies {
             let dependency = dependency.as_str();
-            let door = DOORS.iter().find(|(outside, _)| *outside == dependency);
-            if door.is_some_and(|(_, open)| !open.contains(&name.as_str())) {
-                let wrong = format!("`{name}` depends on `{dependency}`, which stands behind a door");
+            let restricted = RESTRICTED.iter().find(|(outside, _)| *outside == dependency);
+            if restricted.is_some_and(|(_, open)| !open.contains(&name.as_str())) {
+                let wrong = format!("`{name}` depends on `{dependency}`, which is restricted");
                 out.push(member.complain(dependency, wrong, "use the crate of ours that wraps it"));
             }
             let forbidden = allowed.is_some_and(|list| !list.contains(&dependency));
@@ -137,12 +136,12 @@ fn members() -> Vec<Member> {
 }
 
 #[test]
-fn the_tree_keeps_the_imports() {
+fn workspace_follows_the_import_table() {
     demand_none(rule(&members()));
 }
 
 #[test]
-fn fires_on_a_wrong_arrow_an_unknown_member_and_a_closed_door() {
+fn fires_on_forbidden_unknown_and_restricted_crates() {
     let member = |name: &str, dependencies: &[&str]| Member {
         name: name.to_owned(),
         manifest: format!("{name}/Cargo.toml"),
@@ -163,7 +162,7 @@ fn fires_on_a_wrong_arrow_an_unknown_member_and_a_closed_door() {
 }
 
 #[test]
-fn the_table_has_no_circle() {
+fn import_table_has_no_cycle() {
     // Every row may name only rows that can be built before it.
     let mut built: Vec<&str> = Vec::new();
     while built.len() < TABLE.len() {

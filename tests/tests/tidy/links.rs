@@ -1,5 +1,4 @@
-//! Pages that point somewhere point at something: relative links, their anchors
-//! and paths in backticks exist.
+//! Relative links, their anchors, and paths in backticks must exist.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,7 +6,7 @@ use crate::complaint::{Complaint, demand_none, lines};
 use crate::markdown::{self, Page};
 use crate::tree::{Text, texts, top_folders};
 
-/// What a page may point at.
+/// The valid link targets.
 struct Site {
     /// All files and all their folders.
     paths: BTreeSet<String>,
@@ -73,9 +72,8 @@ impl Site {
         out
     }
 
-    /// The span as a path of this repository, if it looks like one: it begins with
-    /// a folder of the root and ends like a file or a folder. `a/b` alone may be
-    /// anything, `*`, `<name>` and `…` stand for many.
+    /// Returns the span if it looks like a repository path: it starts with a top-level directory and ends
+    /// like a file or directory. A bare `a/b` and patterns with `*`, `<name>` or `…` do not count.
     fn as_path<'a>(&self, span: &'a str) -> Option<&'a str> {
         let plain = |c: char| c.is_alphanumeric() || matches!(c, '/' | '.' | '_' | '-' | ':');
         if !span.chars().all(plain) {
@@ -111,7 +109,7 @@ fn resolve(path: &str, target: &str) -> String {
 }
 
 #[test]
-fn the_pages_lead_somewhere() {
+fn page_links_exist() {
     // Pictures are no texts, yet a page may show them.
     let all = tests::repo::files(&tests::repo::root()).expect("the list of files can be read");
     demand_none(Site::new(&texts(), top_folders().clone(), all).complaints());

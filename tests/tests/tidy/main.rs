@@ -1,7 +1,6 @@
-//! Tidy: the rules of the house that a machine can hold. One file per idea; each
-//! rule is a function from a path and its text to complaints, each file ends
-//! with a test over the tree and one that shows the rule firing.
-//! Nothing here builds or runs the other crates, so tidy works while they don't.
+//! Automated repository rules, one topic per file. A rule maps a path and its text to complaints. Each file
+//! ends with a test over the repository and one that shows the rule firing. Tidy does not build or run the
+//! other crates, so it works while they are broken.
 
 mod codes;
 mod complaint;

@@ -96,7 +96,7 @@ impl Page {
             let Some(end) = after.find(&ticks) else { break };
             prose.push_str(&rest[..start]);
             self.spans.push((after[..end].trim().to_owned(), number));
-            // Something must stand there, or a link around the span would vanish.
+            // Keep a placeholder, or a link around the span would vanish.
             prose.push('_');
             rest = &after[end + ticks.len()..];
         }
@@ -119,7 +119,7 @@ pub fn slug(heading: &str) -> String {
     kept.flat_map(char::to_lowercase).map(|c| if c == ' ' { '-' } else { c }).collect()
 }
 
-/// Every text that stands between `start` and the next `end`.
+/// Returns every text between `start` and the next `end`.
 fn between(text: &str, start: &str, end: &str) -> Vec<String> {
     let pieces = text.split(start).skip(1);
     pieces.filter_map(|piece| piece.split_once(end)).map(|(inside, _)| inside.to_owned()).collect()

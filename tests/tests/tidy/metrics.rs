@@ -1,5 +1,5 @@
-//! Every metric of the code stands on the page of metrics, with its kind and its labels, and nothing else does. Pages
-//! speak of no other metric either.
+//! The metrics reference lists exactly the metrics in the code, with their kinds and labels. No page mentions
+//! any other metric.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +16,7 @@ const COLUMNS: usize = 5;
 /// A metric as the code registers it.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Metric {
-    /// `None` where no macro stands around the name.
+    /// `None` if the name is not inside a macro.
     kind: Option<String>,
     labels: BTreeSet<String>,
 }
@@ -31,7 +31,7 @@ fn literal(token: &Token) -> Option<&str> {
     token.text.strip_prefix('"')?.strip_suffix('"')
 }
 
-/// The keys of `"key" => value` up to the end of the macro that the name stands in.
+/// Returns the keys of `"key" => value` up to the end of the enclosing macro.
 fn labels(after: &[Token]) -> BTreeSet<String> {
     let mut depth = 0;
     let inside = after.iter().take_while(|token| {
@@ -88,7 +88,7 @@ fn rows(page: &str) -> Vec<(String, usize, Metric, bool)> {
     page.lines().enumerate().filter_map(row).collect()
 }
 
-/// What a database of records has, by names of the same kind.
+/// Database table names, which have the same prefix as metrics.
 const TABLES: [&str; 4] = ["linkstead_record", "linkstead_writer", "linkstead_schema", "linkstead_storage"];
 
 fn rule(files: &[Rust], pages: &[Text]) -> Vec<Complaint> {

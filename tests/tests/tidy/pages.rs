@@ -1,5 +1,4 @@
-//! A page in two languages is one page: the same headings in the same order and
-//! the same code, so that neither falls behind unseen.
+//! A translated page has the same headings, in the same order, and the same code as its English original.
 
 use tests::repo;
 
@@ -13,14 +12,14 @@ const PAIRS: &[(&str, &str)] = &[
     ("docs/concepts.md", "docs/concepts.zh-CN.md"),
 ];
 
-/// Above this line a page says where it stands in the other language.
+/// The link to the other language must be above this line.
 const TOP_LINES: usize = 5;
 
 fn name(path: &str) -> &str {
     path.rsplit_once('/').map_or(path, |(_, name)| name)
 }
 
-/// Whoever opens the wrong one finds the other at its top.
+/// Each page links to its counterpart at the top.
 fn crossing(path: &str, text: &str, other: &str) -> Option<Complaint> {
     let links = markdown::parse(text).links;
     let there = links.iter().any(|(target, line)| target == name(other) && *line <= TOP_LINES);
@@ -40,8 +39,7 @@ fn rule(second_path: &str, first: &str, second: &str) -> Vec<Complaint> {
     }
     for (english, other) in first.headings.iter().zip(&second.headings) {
         if english.level != other.level {
-            let wrong =
-                format!("`{}` stands where English has `{}`, another level", other.text, english.text);
+            let wrong = format!("`{}` has a different level than `{}` in English", other.text, english.text);
             complain(other.line, wrong);
             break;
         }

@@ -1,4 +1,4 @@
-//! A test may name only promises that exist.
+//! A test may name only requirements that exist.
 
 use tests::{promises, repo};
 
@@ -10,7 +10,7 @@ fn the_tree_names_only_known_promises() {
     let found = promises::scan(&repo::root(), &book).expect("the sources can be read");
     let todo = "correct it, or add the promise to tests/promises.txt";
     let complain = |unknown: &promises::Unknown| {
-        Complaint::new(&unknown.path, unknown.line, format!("no promise is called `{}`", unknown.word), todo)
+        Complaint::new(&unknown.path, unknown.line, format!("unknown requirement `{}`", unknown.word), todo)
     };
     demand_none(found.unknown.iter().map(complain).collect());
 }

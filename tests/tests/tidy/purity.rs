@@ -1,6 +1,5 @@
-//! Pure code decides and touches nothing: `base`, `wire` and every core do no
-//! I/O, read no clock, draw no random number and iterate no hash map, so that
-//! the same events always give the same actions.
+//! Sans-I/O code is deterministic: `base`, `wire` and every core do no I/O, read no clock, draw no random
+//! number and iterate no hash map.
 
 use crate::complaint::{Complaint, demand_none, lines};
 use crate::rust::Rust;
@@ -9,7 +8,7 @@ use crate::tree::{judge, parsed, sample};
 /// Crates that are pure as a whole (their `build.rs` is not).
 const PURE: &[&str] = &["crates/base/src/", "crates/wire/src/"];
 
-/// Files and folders that are cores; whoever writes them puts the mark on.
+/// Files and directories that are cores and must carry the mark.
 const CORES: &[&str] = &[
     "linkd/src/router",
     "service-manager/src/directory",
@@ -18,7 +17,7 @@ const CORES: &[&str] = &[
     "crates/tables/src/outbox/scheduler.rs",
 ];
 
-/// What a pure file may not say, and what to do instead.
+/// Tokens that are forbidden in a pure file, and the alternative.
 const FORBIDDEN: &[(&str, &str)] = &[
     ("tokio", "move it into the shell and hand the core an event"),
     ("Instant :: now", "take `now: Mono` as an argument"),

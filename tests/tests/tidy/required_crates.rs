@@ -1,11 +1,11 @@
-//! The frame the project was asked to stand on, in earnest: every package of it
-//! is used by production code once the step that needs it has landed.
+//! Production code uses every crate that the project is required to build on, once the step that needs it has
+//! landed.
 
 use crate::complaint::{Complaint, demand_none};
 use crate::rust::Rust;
 use crate::tree::{parsed, sample};
 
-/// The last step that has landed; whoever lands one raises it.
+/// The last step that has landed. Raise it with each step.
 const LANDED: u32 = 3;
 
 /// Package and the step that brings it.
@@ -39,7 +39,7 @@ fn rule(landed: u32, files: &[Rust]) -> Vec<Complaint> {
 }
 
 #[test]
-fn the_tree_uses_the_card() {
+fn production_code_uses_the_required_crates() {
     demand_none(rule(LANDED, &parsed()));
 }
 

@@ -86,8 +86,8 @@ impl Rust {
     }
 }
 
-/// Files of a `tests` or `benches` folder, and files that hold only tests. The
-/// `tests` package's own `src` is a tool, judged like production.
+/// Files in a `tests` or `benches` directory, and files that hold only tests. The `tests` package's own `src`
+/// is a tool and is checked like production code.
 pub fn is_test_path(path: &str) -> bool {
     let inner = path.strip_prefix("tests/").unwrap_or(path);
     let in_folder = inner.split('/').any(|part| part == "tests" || part == "benches");

@@ -1,5 +1,5 @@
-//! A `select!` looks at its branches in the order they stand in, which is a decision; without `biased` it draws lots, and
-//! a simulated run is another one each time.
+//! Every `select!` must be `biased`. Otherwise it polls its branches in random order, and simulated runs are
+//! not reproducible.
 
 use crate::complaint::{Complaint, lines};
 use crate::rust::Rust;
@@ -12,12 +12,12 @@ fn rule(file: &Rust) -> Vec<Complaint> {
     };
     let found = file.tokens.windows(4).filter(|window| lots(window)).map(|window| window[0].line);
     let todo = "write `biased;` first and put the branches in the order that is meant";
-    let complain = |line| Complaint::new(&file.path, line, "`select!` that draws lots", todo);
+    let complain = |line| Complaint::new(&file.path, line, "`select!` without `biased`", todo);
     found.filter(|line| !file.in_test(*line)).map(complain).collect()
 }
 
 #[test]
-fn the_tree_draws_no_lots() {
+fn every_select_is_biased() {
     judge(rule);
 }
 

@@ -1,6 +1,5 @@
-//! Rooms one can take in at a glance: files of at most 400 production lines
-//! (marked cores 600), functions of at most 70, and every file begins by saying
-//! what it is for.
+//! Size limits: 400 production lines per file (600 for a marked core) and 70 per function. Every file starts
+//! with a module comment.
 
 use syn::visit::{self, Visit};
 
@@ -42,8 +41,8 @@ fn heads(file: &Rust) -> Vec<Complaint> {
     if file.text.starts_with("//! ") {
         return Vec::new();
     }
-    let todo = "begin with `//!` and what this room is for";
-    vec![Complaint::new(&file.path, 1, "no sentence at the door", todo)]
+    let todo = "begin with `//!` and the purpose of the file";
+    vec![Complaint::new(&file.path, 1, "no module comment", todo)]
 }
 
 /// Functions with the lines from `fn` to the closing brace; attributes and docs
@@ -95,7 +94,7 @@ fn the_tree_keeps_functions_short() {
 }
 
 #[test]
-fn the_tree_says_what_each_file_is_for() {
+fn every_file_has_a_module_comment() {
     judge(heads);
 }
 

@@ -1,5 +1,4 @@
-//! Only `net` opens sockets. Whoever else needs one gets it from there, so that
-//! limits, TLS and the simulated network have one place to stand.
+//! Only `net` opens sockets, so that limits, TLS and the simulated network are implemented in one place.
 
 use crate::complaint::{Complaint, lines};
 use crate::rust::Rust;
@@ -62,11 +61,13 @@ fn fires_on_bind_connect_and_tonics_shortcuts() {
     assert!(rule(&sample("bench/src/echo.rs", text)).is_empty());
 }
 
-/// A listener that is made only to be asked for its address. Tests and benches are not exempt: they are who does it.
+/// Finds listeners that are bound only to get a free port. Tests and benchmarks are not exempt, since they
+/// are the usual offenders.
 fn port_let_go(file: &Rust) -> Vec<Complaint> {
     let asked = file.find(". local_addr (");
     let bound = ["TcpListener :: bind", "Tcp :: listen"].into_iter().flat_map(|opener| file.find(opener));
-    let (what, todo) = ("a port is let go of, and anybody may get it", "take it from `net::port::reserve`");
+    let (what, todo) =
+        ("the port is released, so another process may take it", "take it from `net::port::reserve`");
     bound
         .filter(|line| asked.contains(line))
         .map(|line| Complaint::new(&file.path, line, what, todo))

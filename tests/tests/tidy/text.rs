@@ -1,5 +1,5 @@
-//! Words that promise trouble: unfinished code, skipped tests, tests that wait
-//! by the clock, queues without a bound, panics in production.
+//! Forbidden constructs: unfinished code, skipped tests, tests that sleep, unbounded queues and panics in
+//! production code.
 
 use syn::visit::{self, Visit};
 
@@ -15,7 +15,7 @@ const NEVER: &[(&str, &str)] = &[
     ("# [ ignore", "make the test fast and sure, or delete it"),
 ];
 
-/// Not where it runs for real.
+/// Forbidden in production code.
 const PRODUCTION: &[(&str, &str)] = &[
     (". unwrap ( )", "return the error, or `expect` with the reason it holds"),
     ("unbounded_channel", "give the queue a bound and a named behaviour at the bound"),

@@ -18,7 +18,7 @@ pub fn texts() -> Vec<Text> {
     let root = repo::root();
     let paths = repo::files(&root).expect("the list of files can be read");
     let read = |path: String| {
-        // A file may vanish between the list and the read while somebody works on it.
+        // A file may be deleted between the listing and the read.
         let text = repo::text(&root, &path).ok().flatten()?;
         Some(Text { path, text })
     };

@@ -1,5 +1,4 @@
-//! What no committed file may name: hosts of package registries (the lock file
-//! has its own way) and places of one machine.
+//! No committed file may name a package registry host (except in the lock file) or a machine-specific path.
 
 use crate::complaint::{Complaint, demand_none, lines};
 use crate::tree::{Text, texts};
@@ -26,12 +25,12 @@ fn rule(text: &Text) -> Vec<Complaint> {
         for (first, second) in HOSTS {
             if !origin && line.contains(&format!("{first}{second}")) {
                 let wrong = "names a host of a package registry";
-                out.push(Complaint::new(&text.path, index + 1, wrong, "say the package's name only"));
+                out.push(Complaint::new(&text.path, index + 1, wrong, "give only the package's name"));
             }
         }
         if names_a_machine(line) {
             let wrong = "names a folder outside the repository";
-            out.push(Complaint::new(&text.path, index + 1, wrong, "say it without that path"));
+            out.push(Complaint::new(&text.path, index + 1, wrong, "remove that path"));
         }
     }
     out

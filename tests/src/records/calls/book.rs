@@ -1,22 +1,22 @@
-//! What is known of calls from outside: who called what, who has done it, and what callers were told.
+//! The observed history of calls: callers, executions and results.
 
 use std::collections::BTreeMap;
 
 use base::Mono;
 use mesh::State;
 
-use super::super::talk::Place;
-use super::talk::Reply;
+use super::super::messages::Place;
+use super::messages::Reply;
 
-/// What a caller was told.
+/// The result that a caller received.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Told {
     Done(Reply),
-    /// It was not done and will not be: the number of why.
+    /// The call was not and will not be executed. Holds the error code.
     NotDone(i32),
-    /// It may have been done, or may still be.
+    /// The call may have been executed, or may still be.
     Unknown(i32),
-    /// Its caller has given it up.
+    /// The caller cancelled the call.
     GaveUp,
 }
 
@@ -24,63 +24,63 @@ pub enum Told {
 #[derive(Debug)]
 pub struct Call {
     pub caller: Place,
-    /// It is a transaction, and is done once.
+    /// The call is a transaction and executes exactly once.
     pub kept: bool,
     pub until: Mono,
-    /// Transactions that did it, committed or not durable yet.
+    /// Transactions that executed it, whether durable yet or not.
     pub runs: Vec<u64>,
-    /// How often it was begun, of a method that is no transaction.
+    /// Number of executions of a non-transactional method.
     pub begun: u32,
     pub told: Vec<(Mono, Told)>,
-    /// Its caller is no more.
+    /// The caller has crashed or exited.
     pub orphan: bool,
 }
 
-/// A call that runs, under a hold that stands as far as its provider knows.
+/// A running call whose provider considers its partition hold valid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Executing {
     pub call: u64,
     pub hash: u32,
 }
 
-/// What one provider sees of another.
+/// One provider's view of one peer.
 #[derive(Debug, Clone)]
 pub struct Sight {
     pub place: Place,
     pub state: State,
-    /// What it is said to offer.
+    /// The peer's advertised services.
     pub offers: Option<String>,
 }
 
-/// What one provider sees of all others.
+/// One provider's view of all peers.
 #[derive(Debug, Clone)]
 pub struct View {
     pub place: Place,
     pub sights: Vec<Sight>,
-    /// What it offers itself.
+    /// The provider's own services.
     pub offers: String,
-    /// It has no calls, its own or others'.
+    /// The provider has no inbound or outbound calls.
     pub is_quiet: bool,
 }
 
-/// All of them.
+/// All calls and views of a run.
 #[derive(Debug, Default)]
-pub struct Book {
+pub struct CallHistory {
     pub calls: BTreeMap<u64, Call>,
-    /// Which call each transaction has done.
+    /// The call that each transaction executed.
     runs: BTreeMap<u64, u64>,
-    /// What runs at each provider.
+    /// The running calls of each provider.
     pub executing: BTreeMap<usize, Vec<Executing>>,
     pub views: BTreeMap<usize, View>,
-    /// Who has looked around last, and since when he does without standing still.
+    /// The provider whose view was updated last, and when it last resumed from a pause.
     pub looked: Option<(usize, Mono)>,
-    /// Who stands still or is no more, since when.
+    /// Paused or dead providers, and since when.
     gone: BTreeMap<Place, Mono>,
-    /// When each went on last.
+    /// When each provider last resumed.
     resumed: BTreeMap<usize, Mono>,
 }
 
-impl Book {
+impl CallHistory {
     pub fn begun(&mut self, id: u64, caller: Place, kept: bool, until: Mono) {
         let call = Call { caller, kept, until, runs: Vec::new(), begun: 0, told: Vec::new(), orphan: false };
         self.calls.insert(id, call);
@@ -105,14 +105,14 @@ impl Book {
         }
     }
 
-    /// A provider sees this of the others.
+    /// Records a provider's current view.
     pub fn looks(&mut self, view: View) {
         let who = view.place.who;
         self.looked = Some((who, self.resumed.get(&who).copied().unwrap_or_default()));
         self.views.insert(who, view);
     }
 
-    /// A provider stands still.
+    /// Records that a provider is paused.
     pub fn stands_still(&mut self, place: Place, now: Mono) {
         self.gone.insert(place, now);
     }
@@ -126,12 +126,12 @@ impl Book {
         self.gone.get(&place).copied()
     }
 
-    /// Whether a provider stood still until after that time.
+    /// Returns whether a provider resumed from a pause at or after `then`.
     pub fn stood_still_after(&self, place: Place, then: Mono) -> bool {
         self.resumed.get(&place.who).is_some_and(|resumed| *resumed >= then)
     }
 
-    /// A provider is no more.
+    /// Records that a provider has crashed or exited.
     pub fn gone(&mut self, place: Place, now: Mono) {
         self.gone.insert(place, now);
         self.views.remove(&place.who);
@@ -142,7 +142,7 @@ impl Book {
         }
     }
 
-    /// The call that a transaction has done.
+    /// Returns the call that a transaction executed.
     pub fn of_run(&self, run: u64) -> Option<u64> {
         self.runs.get(&run).copied()
     }

@@ -1,4 +1,4 @@
-//! The called side: calls arrive at the desk, wait for their groups, run, and are answered.
+//! The callee side: calls arrive at the scheduler, wait for their partition, run and reply.
 
 use std::collections::VecDeque;
 
@@ -8,19 +8,19 @@ use tables::{Error, sim};
 use wire::code::{self, Code};
 use wire::hello::Refusal;
 
-use super::super::court::node;
+use super::super::cache_server::node;
 use super::super::keys::Once;
-use super::super::provider::Body;
+use super::super::provider::Process;
 use super::super::work::{Ended, Op, Worker};
 use super::super::world::World;
-use super::office::{Job, Run, Stage};
-use super::talk::{Event, Frame, Outcome, Reply, Sent};
+use super::messages::{Event, Frame, Outcome, Reply, Sent};
+use super::runtime::{Job, Run, Stage};
 use super::wires::WireId;
 use super::{MODULE, group};
 
 /// The connection of calls that a provider makes to itself.
 pub const HERE: Generation = Generation(0);
-/// The shortest wait after a refusal.
+/// Minimum retry delay after a denied acquire.
 const AGAIN: Span = Span::millis(20);
 
 pub fn refusal(code: &'static Code) -> Refusal {
@@ -28,135 +28,135 @@ pub fn refusal(code: &'static Code) -> Refusal {
 }
 
 impl World {
-    /// A call of another provider, over a connection that it has dialled.
-    pub fn call_arrived(&mut self, body: &mut Body, wire: WireId, number: u64, sent: Sent) {
-        let Some(conn) = body.office.conns.get(&wire) else { return };
+    /// Handles a call from another provider, on a connection that it dialled.
+    pub fn call_arrived(&mut self, process: &mut Process, wire: WireId, number: u64, sent: Sent) {
+        let Some(conn) = process.rpc.conns.get(&wire) else { return };
         let origin = Origin { connection: conn.generation, call: number };
         let (from, caller) = (conn.peer, conn.caller);
         let Some(caller) = caller else {
-            return self.reply(body, origin, Err(refusal(&code::STALE_EPOCH)));
+            return self.reply(process, origin, Err(refusal(&code::STALE_EPOCH)));
         };
         let Sent { id, hash, once, left, .. } = sent;
         let job = Job { id, hash, once, from, until: self.now + left, elsewhere: true };
-        self.arrive(body, caller, origin, RequestId(sent.request), job);
+        self.arrive(process, caller, origin, RequestId(sent.request), job);
     }
 
-    /// A call of this provider's own.
-    pub fn call_here(&mut self, body: &mut Body, number: u64, sent: Sent) {
-        let place = body.place;
+    /// Handles a local call.
+    pub fn call_here(&mut self, process: &mut Process, number: u64, sent: Sent) {
+        let place = process.place;
         let origin = Origin { connection: HERE, call: number };
-        let Some(caller) = body.office.desk.caller(&node(place.who), Epoch(place.life)) else {
-            return self.reply(body, origin, Err(refusal(&code::STALE_EPOCH)));
+        let Some(caller) = process.rpc.desk.caller(&node(place.who), Epoch(place.life)) else {
+            return self.reply(process, origin, Err(refusal(&code::STALE_EPOCH)));
         };
         let Sent { id, hash, once, left, .. } = sent;
         let job = Job { id, hash, once, from: place, until: self.now + left, elsewhere: false };
-        self.arrive(body, caller, origin, RequestId(0), job);
+        self.arrive(process, caller, origin, RequestId(0), job);
     }
 
-    fn arrive(&mut self, body: &mut Body, caller: u64, origin: Origin, request: RequestId, job: Job) {
-        let owner = body.office.members.owner(group(job.hash));
-        if owner != Some(&node(body.place.who)) {
-            return self.reply(body, origin, Err(refusal(&code::NOT_OWNER)));
+    fn arrive(&mut self, process: &mut Process, caller: u64, origin: Origin, request: RequestId, job: Job) {
+        let owner = process.rpc.members.owner(group(job.hash));
+        if owner != Some(&node(process.place.who)) {
+            return self.reply(process, origin, Err(refusal(&code::NOT_OWNER)));
         }
-        // A transaction and a method that is none are two methods.
+        // The digest differs between calls, so transactional and plain methods never match.
         let digest = base::hash::mix(job.id);
         let lane = Some((MODULE, job.hash));
         let arrival = Arrival { origin, caller, request, digest, lane, job };
-        self.desk(body, Desk::Arrived(arrival));
+        self.desk(process, Desk::Arrived(arrival));
     }
 
-    /// Lets something happen at the desk, and does what comes of it.
-    pub fn desk(&mut self, body: &mut Body, event: Desk<Job, Outcome>) {
+    /// Feeds an event to the call scheduler and performs the resulting actions.
+    pub fn desk(&mut self, process: &mut Process, event: Desk<Job, Outcome>) {
         let (mut todo, mut actions) = (VecDeque::new(), Vec::new());
-        let now = self.here(body.place);
-        body.office.desk.step(now, event, &mut actions);
+        let now = self.here(process.place);
+        process.rpc.desk.step(now, event, &mut actions);
         todo.extend(actions.drain(..));
         while let Some(action) = todo.pop_front() {
             let over = match action {
                 Action::Run { ticket, job } => {
-                    self.begin_run(body, ticket, job).err().map(|why| (ticket, why))
+                    self.begin_run(process, ticket, job).err().map(|why| (ticket, why))
                 }
                 Action::Answer { origin, result } => {
-                    self.reply(body, origin, result);
+                    self.reply(process, origin, result);
                     None
                 }
                 Action::Refuse { origin, code } => {
-                    self.reply(body, origin, Err(refusal(code)));
+                    self.reply(process, origin, Err(refusal(code)));
                     None
                 }
                 Action::Stop { ticket } => {
-                    let ran = body.office.runs.remove(&ticket);
+                    let ran = process.rpc.runs.remove(&ticket);
                     ran.map(|run| {
-                        self.let_go(body, run);
+                        self.let_go(process, run);
                         (ticket, refusal(&code::TIMEOUT))
                     })
                 }
             };
             if let Some((ticket, why)) = over {
-                body.office.desk.step(now, Desk::Ended { ticket, result: Err(why) }, &mut actions);
+                process.rpc.desk.step(now, Desk::Ended { ticket, result: Err(why) }, &mut actions);
                 todo.extend(actions.drain(..));
             }
         }
-        body.office.desk.check();
+        process.rpc.desk.check();
     }
 
-    fn begin_run(&mut self, body: &mut Body, ticket: Ticket, job: Job) -> Result<(), Refusal> {
-        let place = body.place;
-        self.say(|| format!("{place}: call {} of hash {} is its turn", job.id, job.hash));
+    fn begin_run(&mut self, process: &mut Process, ticket: Ticket, job: Job) -> Result<(), Refusal> {
+        let place = process.place;
+        self.say(|| format!("{place}: call {} of hash {} starts", job.id, job.hash));
         let late = job.until.max(self.now + Span::micros(1));
         self.at(late, place, Event::Late { ticket });
-        let held = body.shelves.try_hold(job.hash);
+        let held = process.tables.try_hold(job.hash);
         let run = Run { job, stage: Stage::Denied, called: true };
-        body.office.runs.insert(ticket, run);
+        process.rpc.runs.insert(ticket, run);
         match held {
-            Some(hold) => self.go_to_work(body, ticket, hold),
-            None => self.ask_to_hold(body, ticket),
+            Some(hold) => self.go_to_work(process, ticket, hold),
+            None => self.ask_to_hold(process, ticket),
         }
         Ok(())
     }
 
-    fn ask_to_hold(&mut self, body: &mut Body, ticket: Ticket) {
-        let Some(run) = body.office.runs.get_mut(&ticket) else { return };
+    fn ask_to_hold(&mut self, process: &mut Process, ticket: Ticket) {
+        let Some(run) = process.rpc.runs.get_mut(&ticket) else { return };
         run.called = false;
-        if body.stopping {
-            return self.end_run(body, ticket, Err(refusal(&code::UNAVAILABLE)));
+        if process.stopping {
+            return self.end_run(process, ticket, Err(refusal(&code::UNAVAILABLE)));
         }
-        let mut wants = body.shelves.want_hold(run.job.hash);
-        let waiter = sim::want(&body.cache, &mut wants);
+        let mut wants = process.tables.want_hold(run.job.hash);
+        let waiter = sim::want(&process.cache, &mut wants);
         run.stage = Stage::Holding { wants, waiter };
     }
 
-    /// What it waits for has come, or never will.
-    pub fn look_at_run(&mut self, body: &mut Body, ticket: Ticket) {
-        let Some(run) = body.office.runs.get_mut(&ticket) else { return };
+    /// Continues a call whose wait has succeeded or failed.
+    pub fn look_at_run(&mut self, process: &mut Process, ticket: Ticket) {
+        let Some(run) = process.rpc.runs.get_mut(&ticket) else { return };
         let hash = run.job.hash;
         match std::mem::replace(&mut run.stage, Stage::Denied) {
             Stage::Holding { wants, waiter } => {
                 let outcome = waiter.outcome();
-                // Before its turn is over, so that nobody gets it in between.
-                let hold = outcome.as_ref().is_some_and(Result::is_ok).then(|| body.shelves.try_hold(hash));
-                sim::done(&body.cache, &wants, &waiter);
+                // Take the hold before the record is unpinned, so that no other provider gets it in between.
+                let hold = outcome.as_ref().is_some_and(Result::is_ok).then(|| process.tables.try_hold(hash));
+                sim::done(&process.cache, &wants, &waiter);
                 match (outcome, hold.flatten()) {
-                    (_, Some(hold)) => self.go_to_work(body, ticket, hold),
+                    (_, Some(hold)) => self.go_to_work(process, ticket, hold),
                     (Some(Err(Error::Denied { retry_after, .. })), _) => {
-                        let place = body.place;
+                        let place = process.place;
                         self.later(place, retry_after.max(AGAIN), Event::Look { ticket }.into());
                     }
-                    (Some(Err(_)), None) => self.end_run(body, ticket, Err(refusal(&code::EXCEPTION))),
-                    // Overtaken by a question of the arbiter's, or without a lease.
+                    (Some(Err(_)), None) => self.end_run(process, ticket, Err(refusal(&code::EXCEPTION))),
+                    // The global cache requested the record back, or the lease has expired.
                     (_, None) => {
-                        run_of(body, ticket).stage = Stage::Lease;
-                        run_of(body, ticket).called = false;
+                        run_of(process, ticket).stage = Stage::Lease;
+                        run_of(process, ticket).called = false;
                     }
                 }
             }
-            Stage::Lease | Stage::Denied => self.ask_to_hold(body, ticket),
+            Stage::Lease | Stage::Denied => self.ask_to_hold(process, ticket),
             working => run.stage = working,
         }
     }
 
-    fn go_to_work(&mut self, body: &mut Body, ticket: Ticket, hold: tables::Hold) {
-        let (place, run) = (body.place, run_of(body, ticket));
+    fn go_to_work(&mut self, process: &mut Process, ticket: Ticket, hold: tables::Hold) {
+        let (place, run) = (process.place, run_of(process, ticket));
         run.called = true;
         let Job { id, hash, once, from, elsewhere, .. } = run.job;
         if once == 0 {
@@ -165,13 +165,13 @@ impl World {
             let wait = self.rng.millis(1, 400);
             return self.later(place, wait, Event::Worked { ticket }.into());
         }
-        let worker = body.free_worker();
-        run_of(body, ticket).stage = Stage::Working { hold, worker: Some(worker) };
+        let worker = process.free_worker();
+        run_of(process, ticket).stage = Stage::Working { hold, worker: Some(worker) };
         let once = Once { call: id, request: once, from, group: group(hash).group };
         let op = Op::Called { once, key: self.keys.called(hash) };
-        body.workers[worker].begin(op, elsewhere, self.now);
-        body.workers[worker].call = Some(ticket);
-        let step = body.workers[worker].ticket;
+        process.workers[worker].begin(op, elsewhere, self.now);
+        process.workers[worker].call = Some(ticket);
+        let step = process.workers[worker].ticket;
         self.after(
             Span::ZERO,
             super::super::item::Item::In {
@@ -181,78 +181,78 @@ impl World {
         );
     }
 
-    /// Whether a call may go on: its group is still this provider's.
-    pub fn may_go_on(&self, body: &Body, ticket: Ticket) -> bool {
-        match body.office.runs.get(&ticket).map(|run| &run.stage) {
+    /// Returns whether this provider still holds the call's partition.
+    pub fn may_go_on(&self, process: &Process, ticket: Ticket) -> bool {
+        match process.rpc.runs.get(&ticket).map(|run| &run.stage) {
             Some(Stage::Working { hold, .. }) => hold.stands(),
             _ => false,
         }
     }
 
-    /// A call that is no transaction has done its work.
-    pub fn worked(&mut self, body: &mut Body, ticket: Ticket) {
-        let Some(run) = body.office.runs.get(&ticket) else { return };
+    /// Finishes a non-transactional call.
+    pub fn worked(&mut self, process: &mut Process, ticket: Ticket) {
+        let Some(run) = process.rpc.runs.get(&ticket) else { return };
         let call = run.job.id;
-        let ended = if self.may_go_on(body, ticket) {
+        let ended = if self.may_go_on(process, ticket) {
             Ok(Reply { call, run: 0 })
         } else {
-            // Its lease ran out while it ran.
+            // The lease expired during the call.
             Err(refusal(&code::TIMEOUT))
         };
-        self.end_run(body, ticket, ended);
+        self.end_run(process, ticket, ended);
     }
 
-    /// A transaction of a call has ended. `before`: the one that had done it.
-    pub fn transacted(&mut self, body: &mut Body, ticket: Ticket, ended: &Ended, before: Option<u64>) {
-        let Some(run) = body.office.runs.get(&ticket) else { return };
+    /// Finishes a transactional call. `before` is the transaction that already executed it, if any.
+    pub fn transacted(&mut self, process: &mut Process, ticket: Ticket, ended: &Ended, before: Option<u64>) {
+        let Some(run) = process.rpc.runs.get(&ticket) else { return };
         let call = run.job.id;
         let outcome = match ended {
             Ended::Acked(run) => Ok(Reply { call, run: before.unwrap_or(*run) }),
             Ended::Failed(_) => Err(refusal(&code::EXCEPTION)),
             Ended::Late => Err(refusal(&code::TIMEOUT)),
         };
-        self.end_run(body, ticket, outcome);
+        self.end_run(process, ticket, outcome);
     }
 
-    /// Nobody waits for it any more, as far as is known here.
-    pub fn run_late(&mut self, body: &mut Body, ticket: Ticket) {
-        self.end_run(body, ticket, Err(refusal(&code::TIMEOUT)));
+    /// Ends a call whose deadline has passed.
+    pub fn run_late(&mut self, process: &mut Process, ticket: Ticket) {
+        self.end_run(process, ticket, Err(refusal(&code::TIMEOUT)));
     }
 
-    pub fn end_run(&mut self, body: &mut Body, ticket: Ticket, result: Outcome) {
-        let Some(run) = body.office.runs.remove(&ticket) else { return };
-        let place = body.place;
+    pub fn end_run(&mut self, process: &mut Process, ticket: Ticket, result: Outcome) {
+        let Some(run) = process.rpc.runs.remove(&ticket) else { return };
+        let place = process.place;
         self.say(|| format!("{place}: call {} ends with {result:?}", run.job.id));
-        self.let_go(body, run);
-        self.desk(body, Desk::Ended { ticket, result });
+        self.let_go(process, run);
+        self.desk(process, Desk::Ended { ticket, result });
     }
 
-    /// What it had or waited for is another's.
-    fn let_go(&mut self, body: &mut Body, run: Run) {
+    /// Releases the worker or pending acquire of a call.
+    fn let_go(&mut self, process: &mut Process, run: Run) {
         match run.stage {
-            Stage::Holding { wants, waiter } => sim::done(&body.cache, &wants, &waiter),
+            Stage::Holding { wants, waiter } => sim::done(&process.cache, &wants, &waiter),
             Stage::Working { worker: Some(at), .. } => {
-                let mut worker = std::mem::replace(&mut body.workers[at], Worker::new());
-                worker.end(body);
+                let mut worker = std::mem::replace(&mut process.workers[at], Worker::new());
+                worker.end(process);
                 worker.call = None;
-                body.workers[at] = worker;
+                process.workers[at] = worker;
             }
             _ => {}
         }
     }
 
-    fn reply(&mut self, body: &mut Body, origin: Origin, outcome: Outcome) {
+    fn reply(&mut self, process: &mut Process, origin: Origin, outcome: Outcome) {
         let number = origin.call;
         if origin.connection == HERE {
-            return self.answered(body, None, number, outcome);
+            return self.answered(process, None, number, outcome);
         }
-        // Whoever waited for it over a connection that is no more comes again, or has been told.
-        if let Some(wire) = body.office.wire(origin.connection) {
-            self.frame(body, wire, Frame::Answer { number, outcome });
+        // If the connection has closed, the caller retries or has already failed.
+        if let Some(wire) = process.rpc.wire(origin.connection) {
+            self.frame(process, wire, Frame::Answer { number, outcome });
         }
     }
 }
 
-fn run_of(body: &mut Body, ticket: Ticket) -> &mut Run {
-    body.office.runs.get_mut(&ticket).unwrap_or_else(|| panic!("call {ticket} is not here"))
+fn run_of(process: &mut Process, ticket: Ticket) -> &mut Run {
+    process.rpc.runs.get_mut(&ticket).unwrap_or_else(|| panic!("call {ticket} is not here"))
 }

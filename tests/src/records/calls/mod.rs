@@ -1,41 +1,41 @@
-//! Calls between the providers of a run: the production views of each other (`Peers`), of who owns what (`Members`), the
-//! production desk of calls that are here, and what becomes of those without an answer (`Tries`), over connections that break,
-//! fall silent one way, and say things twice. A call holds its group by a record of the production cache, and what it does
-//! once it keeps in the transaction that does it.
+//! Simulated calls between providers. They use the production code for peer state (`Peers`), ownership
+//! (`Members`), inbound scheduling (`CallScheduler`) and retries (`RetryState`). Connections break, stall in
+//! one direction and duplicate frames. A call holds its partition through a record in the production cache,
+//! and an exactly-once call stores its result in its own transaction.
 //!
-//! Reading order: `office` (what one provider has for it), `caller`, `callee`, `peers`, then `wires` and `book`.
+//! Reading order: `runtime` (one provider's state), `caller`, `callee`, `peers`, then `wires` and `book`.
 
 mod book;
 mod callee;
 mod caller;
-mod office;
+mod messages;
 mod peers;
-mod talk;
+mod runtime;
 mod wires;
 
 use base::Span;
 
-pub use book::{Book, Told};
+pub use book::{CallHistory, Told};
 #[cfg(test)]
 pub use book::{Executing, Sight, View};
-pub use office::Office;
-pub use talk::Event;
+pub use messages::Event;
 #[cfg(test)]
-pub use talk::Reply;
+pub use messages::Reply;
+pub use runtime::RpcRuntime;
 pub use wires::Wires;
 
-/// Hashes that are called.
+/// Number of distinct hashes that are called.
 pub const HASHES: u32 = 4;
-/// Groups that they are in.
+/// Number of redirect partitions.
 pub const GROUPS: u32 = 3;
 /// The module whose methods are called.
 pub const MODULE: i32 = 7;
-/// How long a call may take.
+/// Maximum timeout of a call.
 pub const TIMEOUT: Span = Span::secs(6);
-/// Of the mesh.
+/// The mesh heartbeat interval.
 pub const HEARTBEAT: Span = Span::secs(1);
 
-/// The group of a hash.
-pub fn group(hash: u32) -> linkstead::sim::Place {
-    linkstead::sim::Place { module: MODULE, groups: GROUPS, group: hash % GROUPS }
+/// Returns the partition of a hash.
+pub fn group(hash: u32) -> linkstead::sim::GroupId {
+    linkstead::sim::GroupId { module: MODULE, groups: GROUPS, group: hash % GROUPS }
 }

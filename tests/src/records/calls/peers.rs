@@ -1,4 +1,5 @@
-//! The mesh of a provider: connections are dialled, accepted and lost, and what the directory lists becomes who owns what.
+//! A provider's mesh: dials, accepts and loses connections, and derives ownership from the service manager's
+//! list.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -8,21 +9,21 @@ use linkstead::sim::{Members, Offer, Origin};
 use mesh::peers::{Action, Event as Peers, Listed, Slot};
 use wire::mesh::Table;
 
-use super::super::court::node;
+use super::super::cache_server::node;
 use super::super::item::Item;
+use super::super::messages::Place;
 use super::super::phase::Phase;
-use super::super::provider::Body;
-use super::super::talk::Place;
+use super::super::provider::Process;
 use super::super::world::World;
-use super::office::Conn;
-use super::talk::{Event, Frame};
+use super::messages::{Event, Frame};
+use super::runtime::Conn;
 use super::wires::WireId;
 
-/// How long a dial may take.
+/// Dial timeout.
 const DIAL_MAX: Span = Span::secs(2);
 
 impl Event {
-    /// It happens to this provider.
+    /// Addresses the event to a provider.
     pub fn at(self, place: Place) -> Item {
         Item::In { place, event: self.into() }
     }
@@ -35,126 +36,126 @@ impl From<Event> for super::super::item::Event {
 }
 
 impl World {
-    /// It happens to this provider at that time.
+    /// Schedules an event for a provider.
     pub fn at(&mut self, at: Mono, place: Place, event: Event) {
         self.queue.push(at, event.at(place));
     }
 
-    pub fn calls(&mut self, body: &mut Body, event: Event) {
-        let place = body.place;
+    pub fn calls(&mut self, process: &mut Process, event: Event) {
+        let place = process.place;
         match event {
-            Event::Listed { version, all } => self.listed(body, version, &all),
+            Event::Listed { version, all } => self.listed(process, version, &all),
             Event::Accepted { wire, from } => {
-                let (generation, epoch) = (body.office.generation(), Epoch(from.life));
-                let caller = body.office.desk.caller(&node(from.who), epoch);
+                let (generation, epoch) = (process.rpc.generation(), Epoch(from.life));
+                let caller = process.rpc.desk.caller(&node(from.who), epoch);
                 let conn = Conn { generation, side: 1, peer: from, dialling: None, caller };
-                body.office.conns.insert(wire, conn);
-                self.frame(body, wire, Frame::Hello);
-                self.peers(body, Peers::Accepted { generation, node: node(from.who), epoch });
+                process.rpc.conns.insert(wire, conn);
+                self.frame(process, wire, Frame::Hello);
+                self.peers(process, Peers::Accepted { generation, node: node(from.who), epoch });
             }
             Event::DialLate { wire, slot } => {
-                if body.office.conns.get(&wire).is_some_and(|conn| conn.dialling == Some(slot)) {
-                    self.hang_up_wire(body, wire);
-                    self.peers(body, Peers::DialFailed { slot });
+                if process.rpc.conns.get(&wire).is_some_and(|conn| conn.dialling == Some(slot)) {
+                    self.hang_up_wire(process, wire);
+                    self.peers(process, Peers::DialFailed { slot });
                 }
             }
-            Event::DialFailed { slot } => self.peers(body, Peers::DialFailed { slot }),
-            Event::Heard { wire, frame } => self.heard(body, wire, frame),
-            Event::Closed { wire } => self.closed(body, wire),
+            Event::DialFailed { slot } => self.peers(process, Peers::DialFailed { slot }),
+            Event::Heard { wire, frame } => self.heard(process, wire, frame),
+            Event::Closed { wire } => self.closed(process, wire),
             Event::Tick => {
                 let now = self.here(place);
-                if body.office.tick.is_some_and(|tick| tick <= now) {
-                    body.office.tick = None;
-                    self.peers(body, Peers::Tick);
+                if process.rpc.tick.is_some_and(|tick| tick <= now) {
+                    process.rpc.tick = None;
+                    self.peers(process, Peers::Tick);
                 }
             }
             Event::Publish if matches!(self.phase, Phase::Rest(_) | Phase::Leaving(_)) => {}
             Event::Publish => {
-                body.office.version += 1;
-                let version = body.office.version;
-                self.peers(body, Peers::Published { version });
+                process.rpc.version += 1;
+                let version = process.rpc.version;
+                self.peers(process, Peers::Published { version });
                 let wait = self.rng.millis(200, 6_000);
                 self.after(wait, Event::Publish.at(place));
             }
-            Event::Begin => self.begin_call(body),
-            Event::Again { id } => self.send_call(body, id),
-            Event::GaveUp { id, late } => self.gave_up(body, id, late),
-            Event::Look { ticket } => self.look_at_run(body, ticket),
-            Event::Worked { ticket } => self.worked(body, ticket),
-            Event::Late { ticket } => self.run_late(body, ticket),
+            Event::Begin => self.begin_call(process),
+            Event::Again { id } => self.send_call(process, id),
+            Event::GaveUp { id, late } => self.gave_up(process, id, late),
+            Event::Look { ticket } => self.look_at_run(process, ticket),
+            Event::Worked { ticket } => self.worked(process, ticket),
+            Event::Late { ticket } => self.run_late(process, ticket),
         }
     }
 
-    fn listed(&mut self, body: &mut Body, version: u64, all: &[Place]) {
-        if version <= body.office.listed {
+    fn listed(&mut self, process: &mut Process, version: u64, all: &[Place]) {
+        if version <= process.rpc.listed {
             return;
         }
-        body.office.listed = version;
+        process.rpc.listed = version;
         let offer = |place: &Place| Offer { node: node(place.who), server: ServerId(place.who as u32) };
-        body.office.members = Members::new(all.iter().map(offer).collect());
+        process.rpc.members = Members::new(all.iter().map(offer).collect());
         let listed = |place: &Place| Listed {
             node: Some((node(place.who), Epoch(place.life))),
             address: place.who.to_string(),
         };
-        self.peers(body, Peers::Listed(all.iter().map(listed).collect()));
+        self.peers(process, Peers::Listed(all.iter().map(listed).collect()));
     }
 
-    fn heard(&mut self, body: &mut Body, wire: WireId, frame: Frame) {
-        let Some(conn) = body.office.conns.get_mut(&wire) else { return };
+    fn heard(&mut self, process: &mut Process, wire: WireId, frame: Frame) {
+        let Some(conn) = process.rpc.conns.get_mut(&wire) else { return };
         let (generation, peer) = (conn.generation, conn.peer);
         match frame {
             Frame::Hello => {
                 if let Some(slot) = conn.dialling.take() {
                     let (node, epoch) = (node(peer.who), Epoch(peer.life));
-                    self.peers(body, Peers::Dialled { slot, generation, node, epoch });
+                    self.peers(process, Peers::Dialled { slot, generation, node, epoch });
                 }
             }
-            Frame::Beat(beat) => self.peers(body, Peers::Beat { generation, beat }),
-            Frame::Echo(echo) => self.peers(body, Peers::Echo { generation, echo }),
-            Frame::Table { table, names } => self.peers(body, Peers::Table { generation, table, names }),
-            Frame::Call { number, sent } => self.call_arrived(body, wire, number, sent),
+            Frame::Beat(beat) => self.peers(process, Peers::Beat { generation, beat }),
+            Frame::Echo(echo) => self.peers(process, Peers::Echo { generation, echo }),
+            Frame::Table { table, names } => self.peers(process, Peers::Table { generation, table, names }),
+            Frame::Call { number, sent } => self.call_arrived(process, wire, number, sent),
             Frame::Cancel { number } => {
                 let origin = Origin { connection: generation, call: number };
-                self.desk(body, linkstead::sim::Event::Cancelled(origin));
+                self.desk(process, linkstead::sim::Event::Cancelled(origin));
             }
-            Frame::Answer { number, outcome } => self.answered(body, Some(wire), number, outcome),
+            Frame::Answer { number, outcome } => self.answered(process, Some(wire), number, outcome),
         }
     }
 
-    fn closed(&mut self, body: &mut Body, wire: WireId) {
-        let Some(conn) = body.office.conns.remove(&wire) else { return };
+    fn closed(&mut self, process: &mut Process, wire: WireId) {
+        let Some(conn) = process.rpc.conns.remove(&wire) else { return };
         self.wires.close(wire, conn.side);
         match conn.dialling {
-            Some(slot) => self.peers(body, Peers::DialFailed { slot }),
-            None => self.peers(body, Peers::Closed { generation: conn.generation }),
+            Some(slot) => self.peers(process, Peers::DialFailed { slot }),
+            None => self.peers(process, Peers::Closed { generation: conn.generation }),
         }
-        self.broken(body, wire);
+        self.broken(process, wire);
     }
 
-    /// Ends a connection; the other end learns of it behind what was said before.
-    fn hang_up_wire(&mut self, body: &mut Body, wire: WireId) {
-        let Some(conn) = body.office.conns.remove(&wire) else { return };
+    /// Closes a connection. The peer sees the close after the frames already sent.
+    fn hang_up_wire(&mut self, process: &mut Process, wire: WireId) {
+        let Some(conn) = process.rpc.conns.remove(&wire) else { return };
         self.tell_closed(wire, conn.side);
         self.wires.close(wire, conn.side);
-        self.broken(body, wire);
+        self.broken(process, wire);
     }
 
-    /// The other end of a connection learns that this one is over.
+    /// Notifies the other end that this end has closed.
     pub fn tell_closed(&mut self, wire: WireId, side: usize) {
         if let Some((place, at, _)) = self.wires.arrives(wire, side, self.now, &mut self.rng) {
             self.at(at, place, Event::Closed { wire });
         }
     }
 
-    /// Says something on a connection.
-    pub fn frame(&mut self, body: &Body, wire: WireId, frame: Frame) {
-        let Some(conn) = body.office.conns.get(&wire) else { return };
+    /// Sends a frame.
+    pub fn frame(&mut self, process: &Process, wire: WireId, frame: Frame) {
+        let Some(conn) = process.rpc.conns.get(&wire) else { return };
         let Some((place, at, twice)) = self.wires.arrives(wire, conn.side, self.now, &mut self.rng) else {
             return;
         };
         if self.providers[place.who].place() != place {
-            // Another start has its port now, and does not know the connection.
-            return self.at(at, body.place, Event::Closed { wire });
+            // A new incarnation has the port and resets the connection.
+            return self.at(at, process.place, Event::Closed { wire });
         }
         if twice {
             let again = frame.clone();
@@ -163,38 +164,38 @@ impl World {
         self.at(at, place, Event::Heard { wire, frame });
     }
 
-    fn peers(&mut self, body: &mut Body, event: Peers) {
+    fn peers(&mut self, process: &mut Process, event: Peers) {
         let mut actions = Vec::new();
-        let here = self.here(body.place);
-        body.office.peers.step(here, event, &mut actions);
-        body.office.peers.check();
-        body.office.looks = true;
+        let here = self.here(process.place);
+        process.rpc.peers.step(here, event, &mut actions);
+        process.rpc.peers.check();
+        process.rpc.looks = true;
         for action in actions {
-            self.obey_peers(body, action);
+            self.obey_peers(process, action);
         }
-        let due = body.office.peers.due();
-        if let Some(due) = due.filter(|due| body.office.tick.is_none_or(|tick| *due < tick)) {
-            body.office.tick = Some(due);
-            let at = self.providers[body.place.who].clock.there(due).max(self.now);
-            self.at(at, body.place, Event::Tick);
+        let due = process.rpc.peers.due();
+        if let Some(due) = due.filter(|due| process.rpc.tick.is_none_or(|tick| *due < tick)) {
+            process.rpc.tick = Some(due);
+            let at = self.providers[process.place.who].clock.there(due).max(self.now);
+            self.at(at, process.place, Event::Tick);
         }
     }
 
-    fn obey_peers(&mut self, body: &mut Body, action: Action) {
-        let place = body.place;
+    fn obey_peers(&mut self, process: &mut Process, action: Action) {
+        let place = process.place;
         match action {
-            Action::Dial { slot, address } => self.dial_peer(body, slot, &address),
+            Action::Dial { slot, address } => self.dial_peer(process, slot, &address),
             Action::Close { generation, .. } => {
-                let Some(wire) = body.office.wire(generation) else { return };
-                self.hang_up_wire(body, wire);
-                self.peers(body, Peers::Closed { generation });
+                let Some(wire) = process.rpc.wire(generation) else { return };
+                self.hang_up_wire(process, wire);
+                self.peers(process, Peers::Closed { generation });
             }
-            Action::Beat { generation, beat } => self.frame_on(body, generation, Frame::Beat(beat)),
-            Action::Echo { generation, echo } => self.frame_on(body, generation, Frame::Echo(echo)),
+            Action::Beat { generation, beat } => self.frame_on(process, generation, Frame::Beat(beat)),
+            Action::Echo { generation, echo } => self.frame_on(process, generation, Frame::Echo(echo)),
             Action::SendTable { generation } => {
-                let table = Table { epoch: place.life, version: body.office.version };
-                let names = Arc::new(BTreeSet::from([body.office.offers(place)]));
-                self.frame_on(body, generation, Frame::Table { table, names });
+                let table = Table { epoch: place.life, version: process.rpc.version };
+                let names = Arc::new(BTreeSet::from([process.rpc.offers(place)]));
+                self.frame_on(process, generation, Frame::Table { table, names });
             }
             Action::Changed { node, from, to } => {
                 self.say(|| format!("{place}: {node} was {} and is {}", from.as_str(), to.as_str()));
@@ -202,52 +203,52 @@ impl World {
             Action::Ignored(_) => self.watch.tally.ignored += 1,
             Action::NotReached { .. } | Action::Offers { .. } => {}
             Action::SameNode { .. } | Action::Ourselves { .. } | Action::OtherNode { .. } => {
-                panic!("the directory lists each provider once, where it is: {action:?}")
+                panic!("the service manager lists each provider once, at its real address: {action:?}")
             }
         }
     }
 
-    fn frame_on(&mut self, body: &Body, generation: base::Generation, frame: Frame) {
-        if let Some(wire) = body.office.wire(generation) {
-            self.frame(body, wire, frame);
+    fn frame_on(&mut self, process: &Process, generation: base::Generation, frame: Frame) {
+        if let Some(wire) = process.rpc.wire(generation) {
+            self.frame(process, wire, frame);
         }
     }
 
-    fn dial_peer(&mut self, body: &mut Body, slot: Slot, address: &str) {
-        let (place, who) = (body.place, address.parse::<usize>().unwrap_or_default());
+    fn dial_peer(&mut self, process: &mut Process, slot: Slot, address: &str) {
+        let (place, who) = (process.place, address.parse::<usize>().unwrap_or_default());
         let there = &self.providers[who];
         let peer = there.place();
-        if there.body.is_none() {
+        if there.process.is_none() {
             let wait = self.rng.millis(1, 20);
             return self.after(wait, Event::DialFailed { slot }.at(place));
         }
         let wire = self.wires.open(place, peer);
-        let generation = body.office.generation();
+        let generation = process.rpc.generation();
         let conn = Conn { generation, side: 0, peer, dialling: Some(slot), caller: None };
-        body.office.conns.insert(wire, conn);
+        process.rpc.conns.insert(wire, conn);
         if let Some((peer, at, _)) = self.wires.arrives(wire, 0, self.now, &mut self.rng) {
             self.at(at, peer, Event::Accepted { wire, from: place });
         }
         self.after(DIAL_MAX, Event::DialLate { wire, slot }.at(place));
     }
 
-    /// Everybody who calls sees how the others are.
+    /// Records every provider's view of its peers.
     pub fn look_around(&mut self) {
         for who in 0..self.providers.len() {
             let (place, here) = (self.providers[who].place(), self.here(self.providers[who].place()));
-            if let Some(body) = self.providers[who].body.as_ref().filter(|_| self.plan.calls) {
-                self.watch.ledger.book.looks(body.office.view(place, here));
+            if let Some(process) = self.providers[who].process.as_ref().filter(|_| self.plan.calls) {
+                self.watch.ledger.book.looks(process.rpc.view(place, here));
             }
         }
     }
 
-    /// Who is there has changed: everybody hears of it, each in its time.
+    /// Publishes a new service list, which each provider receives after a random delay.
     pub fn relist(&mut self) {
         self.directory_version += 1;
         let version = self.directory_version;
         let all: Vec<Place> =
             self.directory.iter().map(|(who, life)| Place { who: *who, life: *life }).collect();
-        self.say(|| format!("the directory lists {all:?}"));
+        self.say(|| format!("the service manager lists {all:?}"));
         for who in 0..self.providers.len() {
             let place = self.providers[who].place();
             let wait = if self.rng.one_in(3) { self.rng.millis(1, 1_500) } else { self.rng.millis(1, 30) };

@@ -1,5 +1,5 @@
-//! Connections between providers: in order, each way by itself. What is lost on its way is sent again by whoever keeps the
-//! connection, so a way that is shut holds back what is said, and opens with all of it.
+//! Connections between providers, ordered in each direction. As in TCP, lost frames are retransmitted: a
+//! blocked direction delays its frames and delivers them all when it reopens.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use base::{Mono, Span};
 
 use crate::sim::Rng;
 
-use super::super::talk::Place;
+use super::super::messages::Place;
 
 /// A connection; a later one has a larger number.
 pub type WireId = u64;
@@ -18,18 +18,18 @@ pub type Side = usize;
 struct Wire {
     ends: [Place; 2],
     open: [bool; 2],
-    /// When the last word of each side arrives.
+    /// Arrival time of each side's last frame.
     last: [Mono; 2],
 }
 
-/// All of them.
+/// All mesh connections.
 #[derive(Debug, Default)]
 pub struct Wires {
     wires: BTreeMap<WireId, Wire>,
     made: WireId,
-    /// From whom to whom nothing gets through until then.
+    /// Blocked directions (from, to), and until when.
     shut: BTreeMap<(usize, usize), Mono>,
-    /// Between whom what is said comes twice until then.
+    /// Pairs of providers whose frames are duplicated, and until when.
     double: BTreeMap<(usize, usize), Mono>,
 }
 
@@ -40,7 +40,8 @@ impl Wires {
         self.made
     }
 
-    /// When something that is said now at this end arrives, where, and whether it comes twice. `None`: at nobody.
+    /// Returns the receiver and arrival time of a frame sent now, and whether it is duplicated. Returns
+    /// `None` if the other end is closed.
     pub fn arrives(
         &mut self,
         wire: WireId,
@@ -62,7 +63,7 @@ impl Wires {
         Some((to, there.last[side], twice))
     }
 
-    /// This end hears and says nothing more.
+    /// Closes one end.
     pub fn close(&mut self, wire: WireId, side: Side) {
         if let Some(there) = self.wires.get_mut(&wire) {
             there.open[side] = false;
@@ -72,7 +73,7 @@ impl Wires {
         }
     }
 
-    /// The ends that somebody has open.
+    /// Returns a provider's open ends.
     pub fn of(&self, place: Place) -> Vec<(WireId, Side)> {
         let ends = self.wires.iter().flat_map(|(wire, there)| {
             (0..2).filter(|side| there.ends[*side] == place && there.open[*side]).map(|side| (*wire, side))
@@ -80,7 +81,7 @@ impl Wires {
         ends.collect()
     }
 
-    /// Connections between two providers, with whom each end is at.
+    /// Returns the connections between two providers, with the incarnation at each end.
     pub fn between(&self, one: usize, other: usize) -> Vec<(WireId, [Place; 2])> {
         let joins = |there: &Wire| {
             let ends = there.ends.map(|end| end.who);
@@ -98,7 +99,7 @@ impl Wires {
         self.double.insert((one.min(other), one.max(other)), until);
     }
 
-    /// Nothing new is held back or said twice.
+    /// Stops blocking and duplicating new frames.
     pub fn heal(&mut self) {
         self.shut.clear();
         self.double.clear();

@@ -1,5 +1,5 @@
-//! What is done once is done once, whatever was sent again, by whomever; what was answered was done; and what was refused
-//! before it began was not.
+//! A call executes at most once despite retries. A successful call was executed, and a cleanly rejected one
+//! was not.
 //! Holds: Z-39, C-32, D105.
 
 use super::super::calls::Told;
@@ -36,15 +36,17 @@ impl Invariant for DoneOnce {
 fn told(ledger: &Ledger, id: u64) -> Verdict {
     let call = &ledger.book.calls[&id];
     let Some((_, Told::Done(reply))) = call.told.last() else { return Ok(()) };
-    hold(reply.call == id, || format!("call {id} is answered with what is for call {}", reply.call))?;
+    hold(reply.call == id, || format!("call {id} received the reply to call {}", reply.call))?;
     if call.kept {
         let known = call.runs.contains(&reply.run);
-        hold(known, || format!("call {id} is answered with {}, which did not do it: {call:?}", reply.run))?;
+        hold(known, || {
+            format!("call {id} received the result of {}, which did not execute it: {call:?}", reply.run)
+        })?;
         hold(ledger.durable.contains(&reply.run), || {
-            format!("call {id} is answered and not durable: {call:?}")
+            format!("call {id} is acknowledged but not durable: {call:?}")
         })
     } else {
-        hold(call.begun == 1, || format!("call {id} is answered and was begun {} times", call.begun))
+        hold(call.begun == 1, || format!("call {id} succeeded but started {} times", call.begun))
     }
 }
 
@@ -55,7 +57,7 @@ fn at_the_end(ledger: &Ledger, id: u64) -> Verdict {
     hold(times <= 1, || format!("call {id} was done {times} times: {call:?}"))?;
     match call.told.last() {
         Some((_, Told::NotDone(code))) => {
-            hold(times == 0, || format!("call {id} was refused with {code} and done all the same: {call:?}"))
+            hold(times == 0, || format!("call {id} was rejected with {code} but executed: {call:?}"))
         }
         _ => Ok(()),
     }

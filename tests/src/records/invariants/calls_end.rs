@@ -1,11 +1,11 @@
-//! Every call ends, once, and no later than its caller has said: what waits for a provider that is no more ends too.
+//! Every call ends exactly once and by its deadline, even if the callee is dead.
 //! Holds: Z-39, C-35.
 
 use base::Span;
 
 use super::{Invariant, Ledger, Seen, Verdict, hold};
 
-/// So much later a caller that was not stopped may hear that its time is over.
+/// Allowed lateness of a timeout, for a caller that was not paused.
 const LATE: Span = Span::millis(5);
 
 #[derive(Debug, Default)]

@@ -1,4 +1,5 @@
-//! At most one provider whose lease runs executes calls of a group, and no provider executes two calls of one hash at once.
+//! At most one provider with a valid lease executes the calls of a partition, and no provider executes two
+//! calls of one hash concurrently.
 //! Holds: Z-36, Z-41.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,7 +16,7 @@ impl Invariant for OneOwner {
     }
 
     fn see(&mut self, ledger: &Ledger, seen: &Seen<'_>) -> Verdict {
-        if !matches!(seen, Seen::Minds) {
+        if !matches!(seen, Seen::LocalStates) {
             return Ok(());
         }
         let mut owners = BTreeMap::new();
@@ -26,7 +27,7 @@ impl Invariant for OneOwner {
                     format!("p{who} executes two calls of hash {} at once, {executing:?}", one.hash)
                 })?;
             }
-            if ledger.minds.get(who).is_none_or(|mind| mind.until <= ledger.now) {
+            if ledger.local_states.get(who).is_none_or(|local_state| local_state.until <= ledger.now) {
                 continue;
             }
             for one in executing {

@@ -1,5 +1,5 @@
-//! Nobody is shown online for longer than two beats after he was there last, and in the end everybody sees everybody as he is:
-//! online, under his epoch, with what he offers now. And no call is left anywhere.
+//! A dead peer is shown online for at most two heartbeats. Eventually every provider sees every peer as
+//! online, with its current epoch and services, and no call is left.
 //! Holds: C-05, C-06, C-14, C-16, C-17, C-38.
 
 use base::Span;
@@ -8,7 +8,7 @@ use mesh::State;
 use super::super::calls;
 use super::{Invariant, Ledger, Seen, Verdict, hold};
 
-/// Beats that make a node suspect, and a look at the clock.
+/// The missed heartbeats that make a node suspect, plus one tick.
 const SHOWN_MAX: Span = Span(calls::HEARTBEAT.0 * 2 + 1_000);
 
 #[derive(Debug, Default)]
@@ -16,12 +16,12 @@ pub struct Views;
 
 impl Invariant for Views {
     fn name(&self) -> &'static str {
-        "views tell the truth"
+        "views are accurate"
     }
 
     fn see(&mut self, ledger: &Ledger, seen: &Seen<'_>) -> Verdict {
         match seen {
-            Seen::Minds => nobody_false(ledger),
+            Seen::LocalStates => nobody_false(ledger),
             Seen::Rests => all_right(ledger),
             _ => Ok(()),
         }
@@ -35,7 +35,7 @@ fn nobody_false(ledger: &Ledger) -> Verdict {
         let Some(gone) = gone else { continue };
         let since = gone.max(view);
         hold(ledger.now.since(since) <= SHOWN_MAX, || {
-            format!("p{viewer} shows {} online, who is gone since {gone}", sight.place)
+            format!("p{viewer} shows {} online, but it has been down since {gone}", sight.place)
         })?;
     }
     Ok(())
@@ -52,7 +52,7 @@ fn all_right(ledger: &Ledger) -> Verdict {
                     && sight.offers.as_deref() == Some(other.offers.as_str())
             });
             hold(right, || {
-                format!("p{viewer} sees {sight:?} of {}, who offers {}", other.place, other.offers)
+                format!("p{viewer} sees {sight:?} of {}, which offers {}", other.place, other.offers)
             })?;
         }
     }

@@ -1,4 +1,5 @@
-//! Coins only move: the storage has the same number of them after each batch, and so does whoever sees all at one moment.
+//! Coins are conserved: the total is the same in the storage after each batch, and in every transaction that
+//! reads all balances.
 //! Holds: I11.
 
 use super::{Invariant, Ledger, Seen, Verdict, hold};
@@ -8,7 +9,7 @@ pub struct Coins;
 
 impl Invariant for Coins {
     fn name(&self) -> &'static str {
-        "coins only move"
+        "coins are conserved"
     }
 
     fn see(&mut self, ledger: &Ledger, seen: &Seen<'_>) -> Verdict {

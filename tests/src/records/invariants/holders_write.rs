@@ -1,4 +1,5 @@
-//! The storage refuses nothing of a session whose lease runs. To be refused is safe, and costs all that was not written.
+//! The storage never rejects a write from a session with a valid lease. A rejection is safe, but loses all
+//! unflushed commits.
 //! Holds: Z-62, I5.
 
 use super::{Invariant, Ledger, Seen, Verdict, hold};
@@ -8,12 +9,13 @@ pub struct HoldersWrite;
 
 impl Invariant for HoldersWrite {
     fn name(&self) -> &'static str {
-        "who holds a record may write it"
+        "a lease holder may write"
     }
 
     fn see(&mut self, ledger: &Ledger, seen: &Seen<'_>) -> Verdict {
         let Seen::Refused { place, fence, why } = seen else { return Ok(()) };
-        let leased = ledger.minds.get(&place.who).is_some_and(|mind| mind.until > ledger.now);
+        let leased =
+            ledger.local_states.get(&place.who).is_some_and(|local_state| local_state.until > ledger.now);
         hold(!leased || ledger.fence(*place) != Some(*fence), || {
             format!("{place} is refused under {fence}: {why}")
         })

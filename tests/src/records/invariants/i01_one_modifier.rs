@@ -1,4 +1,4 @@
-//! At most one provider whose lease runs, by its own clock, believes that it may change a record.
+//! Among the providers whose lease is valid on their own clock, at most one holds a record in Modify mode.
 //! Holds: I1, Z-48.
 
 use std::collections::BTreeMap;
@@ -16,16 +16,18 @@ impl Invariant for OneModifier {
     }
 
     fn see(&mut self, ledger: &Ledger, seen: &Seen<'_>) -> Verdict {
-        if !matches!(seen, Seen::Minds) {
+        if !matches!(seen, Seen::LocalStates) {
             return Ok(());
         }
         let mut modifiers = BTreeMap::new();
-        for (who, mind) in ledger.minds.iter().filter(|(_, mind)| mind.until > ledger.now) {
-            for belief in mind.beliefs.iter().filter(|belief| belief.held == Mode::Modify) {
+        for (who, local_state) in
+            ledger.local_states.iter().filter(|(_, local_state)| local_state.until > ledger.now)
+        {
+            for belief in local_state.beliefs.iter().filter(|belief| belief.held == Mode::Modify) {
                 let other = modifiers.insert(belief.key, *who);
                 hold(other.is_none(), || {
                     format!(
-                        "both p{} and p{who} believe they may change record {}",
+                        "both p{} and p{who} hold record {} in Modify mode",
                         other.unwrap_or(0),
                         belief.key
                     )

@@ -1,4 +1,5 @@
-//! While somebody may change a record, nobody else whose lease runs believes that he may read it.
+//! While one provider holds a record in Modify mode, no other provider with a valid lease holds it in Share
+//! mode.
 //! Holds: I2, Z-48.
 
 use tables::Mode;
@@ -10,21 +11,22 @@ pub struct ModifyExcludes;
 
 impl Invariant for ModifyExcludes {
     fn name(&self) -> &'static str {
-        "I2: who may change is alone"
+        "I2: Modify is exclusive"
     }
 
     fn see(&mut self, ledger: &Ledger, seen: &Seen<'_>) -> Verdict {
-        if !matches!(seen, Seen::Minds) {
+        if !matches!(seen, Seen::LocalStates) {
             return Ok(());
         }
-        let leased = || ledger.minds.iter().filter(|(_, mind)| mind.until > ledger.now);
-        for (writer, mind) in leased() {
-            for changed in mind.beliefs.iter().filter(|belief| belief.held == Mode::Modify) {
+        let leased = || ledger.local_states.iter().filter(|(_, local_state)| local_state.until > ledger.now);
+        for (writer, local_state) in leased() {
+            for changed in local_state.beliefs.iter().filter(|belief| belief.held == Mode::Modify) {
                 let reads = |belief: &&super::super::ledger::Belief| {
                     belief.key == changed.key && belief.held == Mode::Share
                 };
-                let reader =
-                    leased().find(|(who, mind)| *who != writer && mind.beliefs.iter().any(|one| reads(&one)));
+                let reader = leased().find(|(who, local_state)| {
+                    *who != writer && local_state.beliefs.iter().any(|one| reads(&one))
+                });
                 hold(reader.is_none(), || {
                     let reader = reader.map_or(0, |(who, _)| *who);
                     format!("p{writer} may change record {} while p{reader} may read it", changed.key)

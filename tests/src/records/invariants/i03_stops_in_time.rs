@@ -1,5 +1,5 @@
-//! Who is not heard of has stopped using its records before the arbiter hands them out, whatever the clocks do. And nobody
-//! commits anything by then: neither without a lease nor after others may have what it held.
+//! An unresponsive provider stops using its records before the global cache grants them to others, despite
+//! clock drift. No provider commits without a lease or after its eviction.
 //! Holds: I3, Z-57, Z-59, Z-60.
 
 use std::collections::BTreeMap;
@@ -7,13 +7,13 @@ use std::collections::BTreeMap;
 use global_cache::arbiter::{self, Action};
 use tables::Mode;
 
-use super::super::court::node;
+use super::super::cache_server::node;
 use super::{Invariant, Ledger, Seen, Verdict, hold};
 
 #[derive(Debug)]
 pub struct StopsInTime {
     records: BTreeMap<u128, usize>,
-    /// Which node has which session.
+    /// The node of each session.
     nodes: BTreeMap<arbiter::SessionId, base::NodeId>,
     joining: BTreeMap<base::Generation, base::NodeId>,
 }
@@ -26,7 +26,9 @@ impl StopsInTime {
     fn granted(&self, ledger: &Ledger, session: arbiter::SessionId, grant: &arbiter::Grant) -> Verdict {
         let Some(key) = self.records.get(&grant.key.0) else { return Ok(()) };
         let to = self.nodes.get(&session);
-        for (who, mind) in ledger.minds.iter().filter(|(_, mind)| mind.until > ledger.now) {
+        for (who, local_state) in
+            ledger.local_states.iter().filter(|(_, local_state)| local_state.until > ledger.now)
+        {
             if to == Some(&node(*who)) {
                 continue;
             }
@@ -35,7 +37,7 @@ impl StopsInTime {
                     && (belief.held == Mode::Modify
                         || (belief.held == Mode::Share && grant.mode == arbiter::Mode::Modify))
             };
-            hold(!mind.beliefs.iter().any(believes), || {
+            hold(!local_state.beliefs.iter().any(believes), || {
                 format!("record {key} is granted as {:?} to {to:?} while p{who} uses it", grant.mode)
             })?;
         }
@@ -45,7 +47,7 @@ impl StopsInTime {
 
 impl Invariant for StopsInTime {
     fn name(&self) -> &'static str {
-        "I3: who is silent stops in time"
+        "I3: an evicted provider stops in time"
     }
 
     fn see(&mut self, ledger: &Ledger, seen: &Seen<'_>) -> Verdict {

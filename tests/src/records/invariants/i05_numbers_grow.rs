@@ -1,4 +1,5 @@
-//! The number of a record's grant grows with each change of its holders, and a word about an earlier one changes nothing.
+//! A record's grant number increases with each change of holders, and a message about an earlier grant has no
+//! effect.
 //! Holds: I5, Z-52, Z-54.
 
 use std::collections::BTreeMap;
@@ -11,7 +12,7 @@ use super::{Invariant, Ledger, Seen, Verdict, hold};
 #[derive(Debug, Default)]
 pub struct NumbersGrow {
     epoch: Epoch,
-    /// The last grant of each record, and whose it is.
+    /// The last grant of each record, and its holder.
     last: BTreeMap<Key, (Seq, SessionId, Mode)>,
 }
 
@@ -20,7 +21,7 @@ impl NumbersGrow {
         let last = self.last.get(&key).copied();
         if let Some((number, holder, before)) = last {
             let same = number == seq && holder == session && mode <= before;
-            // A reader that is one of several is told its own number again.
+            // One of several readers may be sent its own earlier number again.
             let earlier = seq < number && mode == Mode::Share && before == Mode::Share;
             hold(seq > number || same || earlier, || {
                 format!("record {key} is granted as {seq} to {session:?} after {number} to {holder:?}")
@@ -47,9 +48,11 @@ impl Invariant for NumbersGrow {
             && !judged.before.iter().any(|(_, _, known)| known == seq)
         {
             let lost = judged.actions.iter().all(|action| matches!(action, Action::Lost { .. }));
-            hold(lost, || format!("a word about {seq} of {key}, which nobody holds: {:?}", judged.actions))?;
+            hold(lost, || {
+                format!("a release of grant {seq} of {key}, which has no holder: {:?}", judged.actions)
+            })?;
             hold(judged.before == judged.after, || {
-                format!("a word about {seq} of {key} changes its holders")
+                format!("a stale release of grant {seq} of {key} changes its holders")
             })?;
         }
         for action in &judged.actions {

@@ -1,9 +1,9 @@
-//! Who says that it uses a record less has written what it committed in it, and names the version that the storage has.
+//! A provider flushes its commits to a record before it reduces the record, and reports the stored version.
 //! Holds: I7, Z-50, Z-51.
 
 use std::collections::BTreeMap;
 
-use tables::Word;
+use tables::ToArbiter;
 
 use super::{Invariant, Ledger, Seen, Verdict, hold};
 
@@ -20,11 +20,13 @@ impl ReducedIsDurable {
 
 impl Invariant for ReducedIsDurable {
     fn name(&self) -> &'static str {
-        "I7: what is reduced is durable"
+        "I7: a reduced record is durable"
     }
 
     fn see(&mut self, ledger: &Ledger, seen: &Seen<'_>) -> Verdict {
-        let Seen::Said { place, word: Word::Reduced { record, seq, to, .. } } = seen else { return Ok(()) };
+        let Seen::Said { place, word: ToArbiter::Reduced { record, seq, to, .. } } = seen else {
+            return Ok(());
+        };
         let Some(key) = self.records.get(record) else { return Ok(()) };
         let unwritten = ledger.unwritten(*key, *place).filter(|_| ledger.is_alive(*place));
         hold(unwritten.is_none(), || {

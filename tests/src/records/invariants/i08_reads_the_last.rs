@@ -1,4 +1,4 @@
-//! What the next holder of a record reads is at least what the one before has said that it wrote.
+//! The next holder of a record loads at least the version that the previous holder reported.
 //! Holds: I8.
 
 use super::{Invariant, Ledger, Seen, Verdict, hold};

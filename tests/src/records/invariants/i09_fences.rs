@@ -1,4 +1,4 @@
-//! The storage makes no batch under a fence below the one that it was told of.
+//! The storage applies no batch whose fencing token is below the raised minimum.
 //! Holds: I9, Z-52.
 
 use std::collections::BTreeMap;

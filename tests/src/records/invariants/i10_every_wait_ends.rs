@@ -1,4 +1,5 @@
-//! The arbiter answers every question within its time, granted or not, unless the session that asked is over.
+//! The global cache grants or denies every acquire within the timeout, unless the requesting session has
+//! ended.
 //! Holds: I10, Z-55.
 
 use std::collections::BTreeMap;
@@ -8,7 +9,7 @@ use global_cache::arbiter::{ACQUIRE, Action, Event, SessionId};
 
 use super::{Invariant, Ledger, Seen, Verdict, hold};
 
-/// The arbiter looks at its clock every so often; a process that stood still looks when it goes on.
+/// Allowance for the tick interval. A paused process ticks when it resumes.
 const SLACK: Span = Span::millis(200);
 
 #[derive(Debug, Default)]

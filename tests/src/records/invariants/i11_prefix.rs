@@ -1,6 +1,6 @@
-//! The storage is always what the transactions up to one of each provider have made of it, and no transaction is there
-//! without those that it has read from: each batch is exactly some next transactions of its provider, and each of them
-//! follows on what the storage has.
+//! The storage always holds a prefix of each provider's commits, and no transaction without those it read
+//! from. Each batch contains exactly the next transactions of its provider, and each of them builds on the
+//! stored state.
 //! Holds: I11.
 
 use std::collections::BTreeMap;
@@ -51,7 +51,7 @@ impl Invariant for Prefix {
                     format!("{place} writes {contents:?}, and its transactions make {expected:?}")
                 })
             }
-            Seen::Rests => hold(!ledger.any_unwritten(), || "something is still not written".to_owned()),
+            Seen::Rests => hold(!ledger.any_unwritten(), || "some commits are still not written".to_owned()),
             _ => Ok(()),
         }
     }

@@ -1,4 +1,4 @@
-//! Of a record that nobody holds or waits for, the arbiter knows nothing.
+//! The global cache keeps no state for a record without holders or waiters.
 //! Holds: I12.
 
 use super::{Invariant, Ledger, Seen, Verdict, hold};
@@ -14,7 +14,7 @@ impl Invariant for NothingLeft {
     fn see(&mut self, _ledger: &Ledger, seen: &Seen<'_>) -> Verdict {
         let Seen::Left { status } = seen else { return Ok(()) };
         hold((status.keys, status.waited_for, status.sessions) == (0, 0, 0), || {
-            format!("everybody has left, and the arbiter has {status:?}")
+            format!("all providers have exited, but the global cache has {status:?}")
         })
     }
 }

@@ -1,5 +1,5 @@
-//! What must hold of a run: one file per promise. Each looks at what providers believe, at what was said, and at what the
-//! storage holds, and never inside a core.
+//! The invariants of a run, one per file. Each checks the providers' local state, the messages and the
+//! storage, and never the internals of a core.
 
 mod acked;
 mod calls_done_once;
@@ -28,59 +28,59 @@ use std::fmt;
 
 use base::{Epoch, Fence, Mono, NodeId};
 use global_cache::arbiter::Status;
-use tables::Word;
+use tables::ToArbiter;
 use tables::backend::{BackendError, Batch};
 
+use super::cache_server::Judged;
 use super::calls::Told;
-use super::court::Judged;
 use super::keys::{Keys, Seen as Record};
 use super::ledger::{Ledger, Run};
-use super::talk::Place;
+use super::messages::Place;
 use super::work::Ended;
 
-/// Something that can be seen from outside. The ledger that comes with it says what was so before.
+/// An observable event. The ledger passed with it holds the state before the event.
 #[derive(Debug)]
 pub enum Seen<'a> {
-    /// The arbiter was told something, at this time of its clock, and said what must be done.
+    /// The global cache processed an event, at this time on its clock.
     Judged { judged: &'a Judged, group: usize, epoch: Epoch, here: Mono },
-    /// Something happened to a provider: what it believes may be something else.
-    Minds,
-    /// A provider says something.
-    Said { place: Place, word: &'a Word },
+    /// A provider's local state may have changed.
+    LocalStates,
+    /// A provider sends a message.
+    Said { place: Place, word: &'a ToArbiter },
     /// A provider has read a record.
     Loaded { place: Place, key: Option<usize>, version: u64, version_min: u64 },
     /// A transaction is committed.
     Committed { run: &'a Run },
-    /// Its answer leaves.
+    /// Its response is sent.
     Acked { id: u64 },
-    /// A provider has counted in what only it knows, as if it was there so often.
+    /// A provider incremented its in-memory counter to `count`; `known` is the expected value.
     Scratch { place: Place, count: i64, known: i64 },
-    /// The storage is told that nobody of this node writes under less.
+    /// The storage's minimum fencing token for a node is raised.
     Raised { node: Option<&'a NodeId>, below: Fence },
-    /// It makes a batch.
+    /// The storage is about to apply a batch.
     Applied { place: Place, batch: &'a Batch, contents: &'a BTreeMap<usize, Record> },
-    /// And has made it: the ledger knows.
+    /// The storage has applied the batch, and the ledger includes it.
     Stored,
-    /// It will never make a batch.
+    /// The storage rejects a batch permanently.
     Refused { place: Place, fence: Fence, why: &'a BackendError },
-    /// A caller was told what became of its call.
+    /// A caller received the result of its call.
     Told { call: u64 },
-    /// Everything has come to rest.
+    /// The system is quiescent.
     Rests,
-    /// Everybody has left, and this is what the arbiter has.
+    /// All providers have exited. Holds the global cache's final status.
     Left { status: Status },
 }
 
 pub type Verdict = Result<(), String>;
 
-/// One promise.
+/// A checker for one invariant.
 pub trait Invariant: fmt::Debug {
     fn name(&self) -> &'static str;
 
     fn see(&mut self, ledger: &Ledger, seen: &Seen<'_>) -> Verdict;
 }
 
-/// A promise that each group of arbiters keeps by itself.
+/// Checks an invariant separately for each global cache shard.
 #[derive(Debug, Default)]
 struct EachGroup<I>([I; 2]);
 
@@ -95,7 +95,7 @@ impl<I: Invariant> Invariant for EachGroup<I> {
     }
 }
 
-/// A promise that was broken.
+/// A violated invariant.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Violation {
     pub invariant: &'static str,
@@ -103,7 +103,7 @@ pub struct Violation {
     pub why: String,
 }
 
-/// What a run did, so that one that did nothing is noticed.
+/// Activity counters, which reveal a run that did nothing.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Tally {
     pub commits: u64,
@@ -119,21 +119,21 @@ pub struct Tally {
     pub evicted: u64,
     pub reasserted: u64,
     pub faults: u64,
-    /// Calls that were done, and those of which nobody knows.
+    /// Successful calls; `in_doubt` counts those with an unknown outcome.
     pub called: u64,
     pub in_doubt: u64,
-    /// What came to a mesh that changed nothing.
+    /// Mesh events that had no effect.
     pub ignored: u64,
-    /// What providers were told by one who led no more.
-    pub exile: u64,
-    /// Slots that came to another group.
+    /// Messages that a stale leader sent to providers.
+    pub stale_leader: u64,
+    /// Slots that migrated to another shard.
     pub moved: u64,
 }
 
 impl Tally {
     pub fn add(&mut self, other: &Self) {
         self.commits += other.commits;
-        self.exile += other.exile;
+        self.stale_leader += other.stale_leader;
         self.moved += other.moved;
         self.answered += other.answered;
         self.unknown += other.unknown;
@@ -244,7 +244,7 @@ impl Watch {
     }
 }
 
-/// `Err` with a text, unless the promise holds.
+/// Returns `Err` with the description unless the condition holds.
 fn hold(holds: bool, why: impl FnOnce() -> String) -> Verdict {
     if holds { Ok(()) } else { Err(why()) }
 }

@@ -1,5 +1,5 @@
-//! Transactions are as if they ran one after another, at the moments of their commits: each sees exactly what the ones
-//! before it have left, whoever made them.
+//! Transactions are serializable in commit order: each reads exactly what the earlier ones wrote, on any
+//! provider.
 //! Holds: Z-52.
 
 use tables::Level;

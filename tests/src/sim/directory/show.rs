@@ -1,4 +1,4 @@
-//! What those who watch are told of a directory: who was let in, given up or given something, once it is said.
+//! Reports the service manager's admissions, evictions and grants to the checkers when they are sent.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +12,7 @@ use super::super::invariants::{Claimed, Seen};
 use super::{DirectoryNode, Said};
 
 impl DirectoryNode {
-    /// What a session that is not closed asks, as far as anybody watches that.
+    /// Returns an open session's request, if a checker observes that kind.
     pub(super) fn asks(&self, session: Generation, event: &Event) -> Option<(Generation, To)> {
         let Event::Said { message, .. } = event else { return None };
         let open = self.sessions.get(&session).is_some_and(|known| !known.closed);
@@ -20,7 +20,7 @@ impl DirectoryNode {
         (open && watched).then(|| (session, message.clone()))
     }
 
-    /// The nodes that are listed no more. Time alone removes only whom it has heard nothing from.
+    /// Returns the nodes that are no longer listed. A tick removes only unresponsive nodes.
     pub(super) fn look_for_lost(&mut self, env: &mut Env, by_time: bool) -> Vec<NodeId> {
         let listed: BTreeSet<NodeId> = self.core.nodes().into_iter().map(|info| info.node).collect();
         let gone: Vec<_> = self.starts.extract_if(.., |node, _| !listed.contains(node)).collect();
@@ -45,7 +45,7 @@ impl DirectoryNode {
         }
     }
 
-    /// Which start was let in and which one lost its place to it.
+    /// Reports the admitted incarnation and the one that it superseded.
     fn show_admission(&mut self, env: &mut Env, said: &Said) {
         let mut loser = None;
         for (session, message) in said.actions.iter().flat_map(Action::said) {
@@ -78,7 +78,7 @@ impl DirectoryNode {
         }
     }
 
-    /// Who is asked to go on with what somebody left behind.
+    /// Reports takeover requests for orphaned work.
     fn show_questions(&self, env: &mut Env, said: &Said) {
         for action in &said.actions {
             if let Action::Send { message: From::Offline(question), .. } = action {
@@ -100,7 +100,7 @@ impl DirectoryNode {
                     Action::Send { message: From::Claimed(answer), .. } => Some(answer.code),
                     _ => None,
                 });
-                // A claim that is said again is answered only when it is refused.
+                // A replayed claim gets a response only if it is rejected.
                 if answer.unwrap_or(if claim.replay { 0 } else { -1 }) == 0 {
                     let until = said.at + Span::millis(claim.ttl_ms.into());
                     let (directory, remembers) = (self.me, self.remembers);

@@ -1,4 +1,4 @@
-//! One account, and one key, has the same provider on every linkd, as long as they know the same eligible providers.
+//! An account or key maps to the same provider on every linkd that has the same set of eligible providers.
 //!
 //! Holds: Z-12, Z-18.
 
@@ -7,11 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use base::{ModuleId, NodeId};
 use linkd::router::Action;
 
-use super::super::frames::{Said, Way};
+use super::super::frames::{Route, Said};
 use super::super::input::Input;
 use super::{Invariant, Seen, Told, Verdict, hold};
 
-/// Module, account or key, and who was eligible.
+/// The module, the account or key, and the eligible providers.
 type Question = (ModuleId, String, BTreeSet<NodeId>);
 
 #[derive(Debug, Default)]
@@ -33,9 +33,9 @@ impl Invariant for Affinity {
             let (Some(router), Some(session)) = (told.router(*at), told.session(*at, *sid)) else { continue };
             let module = asked.way.module();
             let by = match asked.way {
-                Way::Key => asked.key.clone(),
-                // The shop is chosen by load, and a bind is no choice.
-                Way::Hall | Way::Room if !session.binds.contains_key(&module) => session.account.clone(),
+                Route::Key => asked.key.clone(),
+                // The shop is routed by load, and a bound module is not routed by hash.
+                Route::Hall | Route::Room if !session.binds.contains_key(&module) => session.account.clone(),
                 _ => None,
             };
             let (Some(by), Some(chosen)) = (by, router.providers.get(&to.conn)) else { continue };

@@ -1,7 +1,7 @@
-//! Each start of a node has a larger epoch than every earlier start, and a start that comes back keeps its own or gets
-//! a larger one: no two starts are ever told apart wrongly. A directory that forgot and whose clock was set back may give
-//! less while it is warming; it takes that back when it hears of more, and in the end nobody lives under it. Only what
-//! nobody who runs has ever seen can't be known by it, and is told apart from nothing.
+//! Each incarnation of a node has a larger epoch than all earlier ones, and one that reconnects keeps its
+//! epoch or gets a larger one. A service manager that lost its state and whose clock was set back may assign
+//! a smaller epoch during warm-up. It must correct that when it learns of a larger one, before the run ends.
+//! Epochs that no running process has seen are exempt.
 //!
 //! Holds: H-09, H-16.
 
@@ -16,11 +16,11 @@ pub struct EpochsGrow {
     /// The largest epoch given to each node id.
     largest: BTreeMap<String, u64>,
     starts: BTreeMap<(String, u64), Place>,
-    /// Who was given less than an earlier start had.
+    /// Nodes whose epoch is not above that of an earlier incarnation.
     doubtful: BTreeMap<String, (Place, u64)>,
-    /// The largest epoch that each process that runs has seen, of whoever.
+    /// The largest epoch of any node that each running process has seen.
     seen: BTreeMap<Place, u64>,
-    /// The directory has a store.
+    /// The service manager is persistent.
     remembers: bool,
 }
 
@@ -31,7 +31,7 @@ impl Invariant for EpochsGrow {
 
     fn see(&mut self, _told: &Told, seen: &Seen<'_>) -> Verdict {
         let (node, start, claimed, epoch, warming) = match *seen {
-            // One with a store has forgotten nothing, and may never give less.
+            // A persistent service manager may never assign a smaller epoch.
             Seen::Welcome { node, start, claimed, epoch, warming, remembers, .. } => {
                 self.remembers = remembers;
                 (node.to_owned(), start, claimed, epoch, warming && !remembers)
@@ -69,12 +69,12 @@ impl Invariant for EpochsGrow {
 
     fn end(&mut self, _cluster: &Cluster) -> Verdict {
         let left = self.doubtful.iter().find(|(node, _)| !self.is_forgotten(node));
-        hold(left.is_none(), || format!("somebody still lives under an epoch too small: {left:?}"))
+        hold(left.is_none(), || format!("a node still runs under an epoch too small: {left:?}"))
     }
 }
 
 impl EpochsGrow {
-    /// Nobody who runs has seen the largest epoch of this node, nor one above it.
+    /// Returns whether no running process has seen this node's largest epoch or a larger one.
     fn is_forgotten(&self, node: &str) -> bool {
         let largest = self.largest.get(node).copied().unwrap_or_default();
         !self.remembers && self.seen.values().all(|&seen| seen < largest)

@@ -1,4 +1,5 @@
-//! Ids are given once, whatever becomes of the directory; by one without a store never.
+//! An ID is allocated at most once, across service manager failures. A service manager without a store
+//! allocates none.
 
 use std::ops::Range;
 
@@ -26,7 +27,7 @@ impl Invariant for IdsOnce {
     fn end(&mut self, cluster: &Cluster) -> Verdict {
         let (remembers, blocks) = (cluster.plan.store, self.given.len());
         hold(remembers != self.given.is_empty(), || {
-            format!("{blocks} blocks of ids were given; the directory has a store: {remembers}")
+            format!("{blocks} blocks of IDs were allocated; the service manager has a store: {remembers}")
         })
     }
 }

@@ -1,5 +1,5 @@
-//! A session that a provider has kicked begins nothing there any more, over whatever connection it comes; and in the end
-//! its linkd has ended it.
+//! A kicked session starts no further request on the kicking provider, on any connection, and its linkd
+//! eventually closes it.
 //!
 //! Holds: Q63, Z-67.
 
@@ -13,7 +13,7 @@ use super::{Invariant, Seen, Told, Verdict, hold};
 
 #[derive(Debug, Default)]
 pub struct KickedIsEnded {
-    /// By whom, as long as that provider runs: its successor knows nothing of it.
+    /// Kicked sessions by provider incarnation. Kicks do not survive a restart.
     kicked: BTreeSet<(Place, LinkRef)>,
 }
 

@@ -1,5 +1,5 @@
-//! What a node leaves behind is handed over once it is gone for good, to others that name the same until one takes it, and
-//! then to nobody any more. A node that is back within the linger has left nothing.
+//! A dead node's work is offered to nodes that registered the same ID until one takes it over, and is not
+//! offered afterwards. A node that returns within the linger time keeps its work.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,21 +14,21 @@ type Key = (String, String);
 
 #[derive(Debug, Default)]
 pub struct LeftBehind {
-    /// Under which epoch each node is here.
+    /// The epoch of each registered node.
     here: BTreeMap<String, u64>,
-    /// When each start was last here.
+    /// When each incarnation was last registered.
     last: BTreeMap<(String, u64), Mono>,
     named: BTreeMap<Key, Named>,
-    /// Every question, by the life of the directory that asks.
+    /// Every takeover request, by the service manager incarnation that sent it.
     asked: BTreeMap<(Place, u64), (Key, u64)>,
-    /// What was taken over of which start.
+    /// The work taken over, and the epoch of its former owner.
     taken: BTreeSet<(Key, u64)>,
 }
 
 #[derive(Debug)]
 struct Named {
     epoch: u64,
-    /// The life of the directory that heard it.
+    /// The service manager incarnation that received it.
     directory: Place,
 }
 
@@ -49,7 +49,7 @@ impl Invariant for LeftBehind {
                     self.last.insert((node.to_owned(), epoch), at);
                 }
             }
-            // The directory is gone, and its next life has let nobody in yet.
+            // The service manager has restarted and has admitted no node yet.
             Seen::Restarts { at } => {
                 for (node, epoch) in std::mem::take(&mut self.here) {
                     self.last.insert((node, epoch), at);
@@ -71,7 +71,7 @@ impl Invariant for LeftBehind {
             }
             Seen::TakenOver { directory, seq } => {
                 let asked = self.asked.get(&(directory, seq));
-                hold(asked.is_some(), || format!("{directory} has not asked {seq}"))?;
+                hold(asked.is_some(), || format!("{directory} has not requested takeover {seq}"))?;
                 self.taken.extend(asked.cloned());
             }
             _ => {}
@@ -82,11 +82,11 @@ impl Invariant for LeftBehind {
     fn end(&mut self, cluster: &Cluster) -> Verdict {
         let (alive, directory) = (cluster.members(), cluster.directory().map(|directory| directory.me));
         for (key, named) in self.named.iter().filter(|((node, _), _)| !alive.contains(node)) {
-            // Without a store it is known to the life that heard it, and that may be over.
+            // Without a store, only the incarnation that received it knows it.
             let known = cluster.plan.store || Some(named.directory) == directory;
-            // After a restart it counts as what its last start left.
+            // After a restart, the work belongs to the node's last incarnation.
             let taken = self.taken.range((key.clone(), named.epoch)..).any(|(taken, _)| taken == key);
-            hold(!known || taken, || format!("{key:?} was left behind and nobody has taken it over"))?;
+            hold(!known || taken, || format!("{key:?} was orphaned and never taken over"))?;
         }
         Ok(())
     }

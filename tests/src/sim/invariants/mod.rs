@@ -1,5 +1,5 @@
-//! What must hold of a run, seen from outside: one file per promise. Each looks at what cores were told and what they
-//! said, and never inside them.
+//! The invariants of a run, one per file. Each checks the inputs and outputs of the cores, and never their
+//! internals.
 
 mod affinity;
 mod epochs_grow;
@@ -53,20 +53,20 @@ pub struct LinkId {
     pub conn: ConnId,
 }
 
-/// Something that can be seen from outside a core.
+/// An event that is observable outside a core.
 #[derive(Debug)]
 pub enum Seen<'a> {
-    /// A router was told something and said what must be done.
+    /// A router's input and the resulting actions.
     Router { at: RouterId, input: &'a Input, actions: &'a [Action] },
-    /// The sessions of a provider's connection likewise.
+    /// The same for the sessions of a provider's connection.
     Sessions { at: LinkId, key: &'a Key, fed: Fed, actions: &'a [sessions::Action<Info, Job>] },
     /// A provider ends a session.
     Kicked { at: Place, link: &'a LinkRef },
-    /// A node's view of the directory likewise.
+    /// The same for a node's view of the service manager.
     View { at: Place, listing: Listing, actions: &'a [view::Action] },
-    /// Something came from a connection that no longer counts.
+    /// Input from a superseded connection.
     Stale { at: Place, changed: bool },
-    /// The directory let a start in.
+    /// The service manager admitted an incarnation.
     Welcome {
         directory: Place,
         at: Mono,
@@ -77,29 +77,29 @@ pub enum Seen<'a> {
         warming: bool,
         remembers: bool,
     },
-    /// The directory lists this node no more.
+    /// The service manager unlisted a node.
     Lost { node: &'a str, at: Mono },
-    /// Whoever has not come back to this life of the directory is gone.
+    /// The service manager's warm-up has ended. Nodes that have not reconnected are considered dead.
     Warm { directory: Place },
-    /// A life of the directory begins.
+    /// The service manager starts.
     Restarts { at: Mono },
-    /// It gave somebody a key, or prolonged that.
+    /// It granted or renewed a claim.
     Claimed(Claimed<'a>),
-    /// A node has said what it would leave behind.
+    /// A node registered the work to take over if it fails.
     Named { directory: Place, node: &'a str, ids: &'a [String] },
-    /// The directory asks somebody to go on with that.
+    /// The service manager requests a takeover.
     HandedOver { directory: Place, at: Mono, question: &'a msg::Offline },
-    /// Somebody does.
+    /// A node accepted a takeover.
     TakenOver { directory: Place, seq: u64 },
-    /// A node was given ids, or not.
+    /// The response to an ID allocation.
     Ids { at: Place, code: i32, ids: Range<u64> },
-    /// Somebody was told this epoch, of whoever.
+    /// A process learned of this epoch, of any node.
     Met { at: Place, epoch: u64 },
-    /// The start that held the node id lost it to another.
+    /// Another incarnation took over a node ID.
     Superseded { node: &'a str, claimed: u64, healthy: bool },
-    /// The directory gave a node up because nothing was heard from it.
+    /// The service manager evicted a node for missed heartbeats.
     Evicted { node: &'a str, healthy: bool },
-    /// A client did or heard something.
+    /// A client sent or received something.
     Client { conn: ConnId, saw: Saw<'a> },
     /// A process is gone.
     Ended { place: Place },
@@ -117,7 +117,7 @@ pub struct Claimed<'a> {
     pub until: Mono,
 }
 
-/// What a provider's sessions were told.
+/// An input of a provider's sessions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fed {
     Opened(LinkSid),
@@ -128,7 +128,7 @@ pub enum Fed {
     Closed,
 }
 
-/// What a view was told.
+/// An input of a view.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Listing {
     Session,
@@ -153,22 +153,22 @@ pub enum Saw<'a> {
 
 pub type Verdict = Result<(), String>;
 
-/// One promise.
+/// A checker for one invariant.
 pub trait Invariant: fmt::Debug {
     fn name(&self) -> &'static str;
 
-    /// `told` is what was so before.
+    /// Checks an event. `told` is the state before it.
     fn see(&mut self, _told: &Told, _seen: &Seen<'_>) -> Verdict {
         Ok(())
     }
 
-    /// After healing, when everything has come to rest.
+    /// Checks the final state, after healing and quiescence.
     fn end(&mut self, _cluster: &Cluster) -> Verdict {
         Ok(())
     }
 }
 
-/// A promise that was broken.
+/// A violated invariant.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Violation {
     pub invariant: &'static str,
@@ -176,7 +176,7 @@ pub struct Violation {
     pub why: String,
 }
 
-/// What a run did, so that one that did nothing is noticed.
+/// Activity counters, which reveal a run that did nothing.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Tally {
     pub asked: u64,
@@ -185,7 +185,7 @@ pub struct Tally {
     pub closed: u64,
     pub stale: u64,
     pub gaps: u64,
-    /// What routers counted as lost, by cause.
+    /// Frames that routers dropped, by cause.
     pub lost: BTreeMap<&'static str, u64>,
 }
 
@@ -247,7 +247,7 @@ impl Watch {
         self.told.hear(seen);
     }
 
-    /// The invariants' last look.
+    /// Runs the end-of-run checks.
     pub fn end(mut self, now: Mono, cluster: &Cluster) -> Option<Violation> {
         for invariant in &mut self.invariants {
             if let Err(why) = invariant.end(cluster) {
@@ -273,7 +273,7 @@ impl Watch {
     }
 }
 
-/// `Err` with a text, unless the promise holds.
+/// Returns `Err` with the description unless the condition holds.
 fn hold(holds: bool, why: impl FnOnce() -> String) -> Verdict {
     if holds { Ok(()) } else { Err(why()) }
 }

@@ -6,7 +6,7 @@
 use base::{AppVersion, ModuleId};
 use linkd::router::Action;
 
-use super::super::frames::{Said, Way};
+use super::super::frames::{Route, Said};
 use super::super::input::Input;
 use super::{Invariant, Provider, Seen, Told, Verdict, hold};
 
@@ -23,16 +23,17 @@ impl Invariant for NoMisroutedFrame {
         for action in *actions {
             let Action::Dispatch { to, sid, type_id, .. } = action else { continue };
             let Said::Asked(asked) = said else {
-                return Err(format!("{sid} said nothing for a module and {type_id} was dispatched"));
+                return Err(format!("{type_id} was dispatched, but {sid} sent no request"));
             };
-            let provider =
-                told.provider(*at, to.conn).ok_or_else(|| format!("{type_id} of {sid} goes to nobody"))?;
+            let provider = told
+                .provider(*at, to.conn)
+                .ok_or_else(|| format!("{type_id} of {sid} goes to an unknown provider"))?;
             let session =
                 told.session(*at, *sid).ok_or_else(|| format!("{sid} has ended and sends {type_id}"))?;
             hold(session.account.is_some(), || format!("{sid} has not logged in and sends {type_id}"))?;
             let module = asked.way.module();
-            let bound = (asked.way != Way::Key).then(|| session.binds.get(&module)).flatten();
-            // That a bind is kept is one_home's to say.
+            let bound = (asked.way != Route::Key).then(|| session.binds.get(&module)).flatten();
+            // `one_home` checks that binds are honoured.
             let verdict = match bound.filter(|home| **home == to.conn) {
                 Some(_) if provider.overload >= 2 && !asked.critical => {
                     Err("is bound to it while it is overloaded".into())

@@ -16,10 +16,10 @@ use super::{Invariant, Saw, Seen, Told, Verdict, hold};
 
 #[derive(Debug, Default)]
 pub struct NoSilentLoss {
-    /// Requests under way.
+    /// Requests in flight.
     open: BTreeMap<u64, Open>,
     ran: BTreeSet<u64>,
-    /// Requests that have had an end.
+    /// Requests that have had a response.
     ended: BTreeSet<u64>,
 }
 
@@ -38,7 +38,7 @@ impl Invariant for NoSilentLoss {
         match seen {
             Seen::Client { conn, saw } => self.client(*conn, saw),
             Seen::Router { input: Input::Frame { said: Said::Asked(asked), .. }, actions, .. } => {
-                // The router's own books: a frame that is not closed upon has one end there.
+                // The router takes exactly one final action for each frame.
                 let ends = |action: &&Action| {
                     matches!(
                         action,

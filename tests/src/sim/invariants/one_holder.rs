@@ -1,6 +1,6 @@
-//! A key that somebody claimed is nobody else's until its time is over or, where it ends with its node, that node is gone
-//! or lives under another epoch. A directory without a store knows a claim again once it is said again, and gives nothing
-//! away before it has waited for that. In the end exactly one node has what one of all may have.
+//! A claimed key has one holder until it expires or, if it is tied to a node, until that node dies or changes
+//! its epoch. A service manager without a store relearns claims from replays, and grants no new ones during
+//! warm-up. At the end, exactly one node holds the singleton claim.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ use super::{Claimed, Invariant, Seen, Told, Verdict, hold};
 #[derive(Debug, Default)]
 pub struct OneHolder {
     held: BTreeMap<String, Held>,
-    /// The life of the directory that let a node in last, and under which epoch.
+    /// For each node, the service manager incarnation that last admitted it, and its epoch.
     here: BTreeMap<String, (Place, u64)>,
 }
 
@@ -22,9 +22,9 @@ pub struct OneHolder {
 struct Held {
     value: Vec<u8>,
     until: Mono,
-    /// Whose end ends it.
+    /// The node that the claim is tied to.
     node: Option<String>,
-    /// The life of the directory that heard it last.
+    /// The service manager incarnation that last received it.
     directory: Place,
 }
 
@@ -46,7 +46,7 @@ impl Invariant for OneHolder {
                 }
                 self.here.insert(node.to_owned(), (directory, epoch));
             }
-            // Who has not come back by then is gone.
+            // Nodes that have not reconnected by now are dead.
             Seen::Warm { directory } => {
                 let here = &self.here;
                 let back = |node: &String| here.get(node).is_some_and(|(life, _)| *life == directory);
@@ -60,7 +60,7 @@ impl Invariant for OneHolder {
     fn end(&mut self, cluster: &Cluster) -> Verdict {
         let holds = |member: &&super::super::member::Member| member.wants.holds(OWNED);
         let holders: Vec<_> = cluster.joined().filter(holds).map(|member| member.node.to_string()).collect();
-        hold(holders.len() == 1, || format!("what one of all may have belongs to {holders:?}"))
+        hold(holders.len() == 1, || format!("the singleton claim belongs to {holders:?}"))
     }
 }
 

@@ -1,5 +1,5 @@
-//! A session's requests of a static module go to one provider, and to another only after the client was told that the
-//! first is broken. A dynamic bind holds until its owner unbinds it.
+//! A session's requests to a static module go to one provider, and to another only after the client was
+//! notified that the first has failed. A dynamic bind holds until its owner unbinds it.
 //!
 //! Holds: Z-05, Z-06, Z-07, Z-09, Q58.
 
@@ -9,7 +9,7 @@ use base::{Generation, LinkSid, ModuleId};
 use linkd::router::Action;
 use wire::code;
 
-use super::super::frames::{ROOM, Said, Way};
+use super::super::frames::{ROOM, Route, Said};
 use super::super::input::Input;
 use super::{Invariant, RouterId, Seen, Told, Verdict, hold};
 
@@ -55,8 +55,8 @@ impl Invariant for OneHome {
 }
 
 impl OneHome {
-    fn dispatched(&mut self, told: &Told, at: RouterId, sid: LinkSid, way: Way, to: Generation) -> Verdict {
-        if way == Way::Key {
+    fn dispatched(&mut self, told: &Told, at: RouterId, sid: LinkSid, way: Route, to: Generation) -> Verdict {
+        if way == Route::Key {
             return Ok(());
         }
         if way.module() == ROOM {
@@ -66,7 +66,7 @@ impl OneHome {
             });
         }
         let home = *self.homes.entry((at, sid, way.module())).or_insert(to);
-        hold(home == to, || format!("{sid} moves with {way:?} from {home} to {to} and was not told"))
+        hold(home == to, || format!("{sid} moves with {way:?} from {home} to {to} and was not notified"))
     }
 
     fn forget(&mut self, at: RouterId, sid: LinkSid) {

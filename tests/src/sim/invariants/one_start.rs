@@ -1,4 +1,4 @@
-//! A second start of a node id is not let in while the first one answers.
+//! A second process with the same node ID is not admitted while the first one responds.
 //!
 //! Holds: H-10, Z-24.
 
@@ -14,9 +14,10 @@ impl Invariant for OneStart {
 
     fn see(&mut self, _told: &Told, seen: &Seen<'_>) -> Verdict {
         match *seen {
-            // One that claims an epoch is the newer start, which a directory without memory let in second.
+            // A process that claims an epoch is the newer incarnation, which a restarted service manager
+            // admitted second.
             Seen::Superseded { node, claimed: 0, healthy } => {
-                hold(!healthy, || format!("{node} is alive and answers, and another start took its place"))
+                hold(!healthy, || format!("{node} is healthy but was superseded"))
             }
             _ => Ok(()),
         }

@@ -1,5 +1,5 @@
-//! The directory gives up nobody who could speak: not a node on a whole connection, also when it was the directory
-//! itself that slept.
+//! The service manager never evicts a node with a healthy connection, even if the service manager itself was
+//! paused.
 //!
 //! Holds: H-11.
 
@@ -16,7 +16,7 @@ impl Invariant for OnlySilenceKills {
     fn see(&mut self, _told: &Told, seen: &Seen<'_>) -> Verdict {
         match *seen {
             Seen::Evicted { node, healthy } => {
-                hold(!healthy, || format!("{node} was there all the time and is given up"))
+                hold(!healthy, || format!("{node} was healthy but is evicted"))
             }
             _ => Ok(()),
         }

@@ -1,5 +1,5 @@
-//! After healing every client logs in and gets an answer from every module, and when all is quiet nothing is left over:
-//! each session is a client's, at its linkd and at every provider.
+//! After healing, every client logs in and gets a response from every module. At quiescence no session has
+//! leaked on any linkd or provider.
 //!
 //! Holds: Z-20.
 

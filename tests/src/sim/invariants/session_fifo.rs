@@ -1,6 +1,6 @@
-//! The requests of one session run at a provider one after another in the order they were sent, and their answers come
-//! back in that order. Each provider that knows a session is introduced to it first and hears of its end once, last;
-//! nothing of a session runs after its end or after it was kicked.
+//! A session's requests run on a provider one at a time in the order sent, and their responses keep that
+//! order. A provider receives the session's open first and its close last, each once. No request runs after a
+//! close or a kick.
 //!
 //! Holds: Z-11, Q13, Z-67.
 
@@ -85,7 +85,9 @@ impl SessionFifo {
                 }
                 Action::LinkBroken { to, sid, .. } => {
                     let known = self.introduced.remove(&(at, *sid, to.conn));
-                    hold(known, || format!("{} hears of the end of {sid}, which it does not know", to.conn))?;
+                    hold(known, || {
+                        format!("{} receives the close of {sid}, which it does not know", to.conn)
+                    })?;
                 }
                 Action::CloseProvider { conn, .. } => {
                     self.introduced.retain(|(router, _, to)| (*router, *to) != (at, *conn));
@@ -95,7 +97,7 @@ impl SessionFifo {
             }
         }
         let untold = self.introduced.iter().find(|(router, sid, _)| *router == at && over.contains(sid));
-        hold(untold.is_none(), || format!("nobody is told of this end: {untold:?}"))
+        hold(untold.is_none(), || format!("a provider was not notified of this close: {untold:?}"))
     }
 
     fn sessions(&mut self, at: LinkId, fed: Fed, actions: &[sessions::Action<Info, Job>]) -> Verdict {

@@ -1,5 +1,4 @@
-//! What comes from a connection after another has taken its place, its late close included, changes nothing. A session
-//! number is never given twice.
+//! Input from a superseded connection, including its late close, has no effect. Session IDs are never reused.
 //!
 //! Holds: H-33, Q7, Q20, Q22, Z-10.
 

@@ -1,5 +1,5 @@
-//! What each router was told, kept beside it: which provider announced what, who logged in, which binds were granted.
-//! A promise about a choice is judged by this and not by what the router remembers.
+//! An independent model of each router's state, built from its inputs: provider announcements, logins and
+//! granted binds. Routing decisions are checked against this model, not against the router's own state.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,7 +23,7 @@ pub struct Router {
     pub sessions: BTreeMap<LinkSid, Session>,
 }
 
-/// A provider by what it said and was not refused.
+/// A provider's state according to its accepted calls.
 #[derive(Debug)]
 pub struct Provider {
     pub node: NodeId,
@@ -44,7 +44,7 @@ pub struct Session {
 }
 
 impl Provider {
-    /// Whether it may be chosen for something new.
+    /// Returns whether it may be chosen for a new session or key.
     pub fn is_eligible(&self, module: ModuleId, player: AppVersion) -> bool {
         self.announced
             && !self.disabled

@@ -1,5 +1,5 @@
-//! After healing the directory lists exactly who is alive, and every node sees exactly that, removals included. Until then a directory that has
-//! just restarted and knows nothing makes nobody forget anything.
+//! After healing, the service manager lists exactly the live nodes, and every node's view matches, including
+//! removals. A service manager that has just restarted without state causes no removals from any view.
 //!
 //! Holds: H-11, H-13, Z-22, Z-23.
 
@@ -33,10 +33,10 @@ impl Invariant for ViewsConverge {
     }
 
     fn end(&mut self, cluster: &Cluster) -> Verdict {
-        let Some(directory) = cluster.directory() else { return Err("there is no directory".into()) };
+        let Some(directory) = cluster.directory() else { return Err("there is no service manager".into()) };
         let names: Vec<_> = directory.core.nodes().into_iter().map(|info| info.node.to_string()).collect();
         let alive = cluster.members();
-        hold(names == alive, || format!("the directory lists {names:?}, alive are {alive:?}"))?;
+        hold(names == alive, || format!("the service manager lists {names:?}, alive are {alive:?}"))?;
         let mut listed: BTreeMap<(String, String), (Epoch, String)> = BTreeMap::new();
         for info in directory.core.nodes() {
             for service in info.services {
@@ -56,10 +56,10 @@ impl Invariant for ViewsConverge {
                 })
             };
             let equal = seen.len() == expected.len() && seen.iter().all(equal);
-            hold(equal, || format!("the directory lists {expected:?}, seen are {:?}", seen.keys()))
+            hold(equal, || format!("the service manager lists {expected:?}, seen are {:?}", seen.keys()))
         };
         for linkd in cluster.linkds() {
-            hold(linkd.member.is_admitted(), || "a linkd has no session with the directory".into())?;
+            hold(linkd.member.is_admitted(), || "a linkd has no session with the service manager".into())?;
             same(&linkd.member)?;
         }
         cluster.providers().try_for_each(|provider| same(&provider.member))

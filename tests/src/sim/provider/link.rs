@@ -12,8 +12,8 @@ use wire::code;
 
 use super::super::env::Env;
 use super::super::network::ConnId;
-use super::super::plan::Mood;
-use super::super::talk::{Ask, Talk};
+use super::super::plan::Condition;
+use super::super::talk::{Ask, Packet};
 use super::ProviderNode;
 use super::work::Job;
 
@@ -35,13 +35,13 @@ pub enum Stage {
 }
 
 impl Stage {
-    /// The linkd knows who we are and takes calls.
+    /// Returns whether the linkd has accepted the announcement and takes calls.
     pub fn is_announced(self) -> bool {
         matches!(self, Stage::Bind | Stage::Subscribe | Stage::Introduced)
     }
 }
 
-/// What is kept of a session.
+/// The state of a session.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Info {
     pub account: String,
@@ -81,21 +81,23 @@ impl Link {
 }
 
 impl ProviderNode {
-    pub(super) fn heard(&mut self, env: &mut Env, conn: ConnId, talk: Talk) {
+    pub(super) fn heard(&mut self, env: &mut Env, conn: ConnId, talk: Packet) {
         let Some(link) = self.links.get(&conn).filter(|link| link.stage != Stage::Over) else { return };
         match talk {
-            Talk::Hello { node, epoch } if link.stage == Stage::Hello => self.hello(env, conn, &node, epoch),
-            Talk::Reply { call, answer } => self.replied(env, conn, call, &answer),
-            Talk::Goodbye => {
+            Packet::Hello { node, epoch } if link.stage == Stage::Hello => {
+                self.hello(env, conn, &node, epoch)
+            }
+            Packet::Reply { call, answer } => self.replied(env, conn, call, &answer),
+            Packet::Goodbye => {
                 let unwanted = matches!(link.stage, Stage::Hello | Stage::Announce);
                 env.close(self.me, conn);
                 self.over(env, conn);
-                // As `linkstead` does: another start of this node has been here.
+                // As in `linkstead`, exit: another incarnation of this node has connected.
                 if unwanted {
                     env.ended.push(self.me);
                 }
             }
-            Talk::Opened(opened) => {
+            Packet::Opened(opened) => {
                 let (sid, state) = (LinkSid(opened.link_sid), Info { account: opened.account });
                 self.logins += 1;
                 let link = LinkRef { linkd: link.key.node.clone(), epoch: link.key.epoch, sid };
@@ -104,8 +106,8 @@ impl ProviderNode {
                     self.step(env, conn, Event::Kicked { sid });
                 }
             }
-            Talk::Dispatch { sid, type_id, payload } => self.dispatch(env, conn, sid, type_id, &payload),
-            Talk::LinkBroken(broken) => {
+            Packet::Dispatch { sid, type_id, payload } => self.dispatch(env, conn, sid, type_id, &payload),
+            Packet::LinkBroken(broken) => {
                 self.step(env, conn, Event::Broken { sid: broken.link_sid, cause: broken.cause });
             }
             _ => {}
@@ -150,7 +152,7 @@ impl ProviderNode {
         if let Some(link) = self.links.get_mut(&conn) {
             link.stage = Stage::Introduced;
         }
-        if self.has(Mood::Withdrawn) {
+        if self.has(Condition::Withdrawn) {
             self.serve(env, conn, false);
         }
         self.report(env);
@@ -159,7 +161,7 @@ impl ProviderNode {
     pub(super) fn call(&mut self, env: &mut Env, conn: ConnId, ask: Ask) {
         if let Some(link) = self.links.get_mut(&conn) {
             link.calls += 1;
-            env.send(self.me, conn, Talk::Call { call: link.calls, ask });
+            env.send(self.me, conn, Packet::Call { call: link.calls, ask });
         }
     }
 

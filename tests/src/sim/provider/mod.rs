@@ -1,5 +1,6 @@
-//! A provider's process: finds linkds through the directory, keeps one connection to each worker of each, introduces
-//! itself, reports its load. Sessions and requests are in `work`, one connection in `link`.
+//! A provider process. It discovers linkds through the service manager, keeps one connection to each of their
+//! workers, registers its modules and reports its load. `work` handles sessions and requests, and `link` one
+//! connection.
 
 mod link;
 mod work;
@@ -19,13 +20,13 @@ use super::frames::spec;
 use super::linkd::{LINKD, MODULES};
 use super::member::{Member, News};
 use super::network::{ConnId, Place};
-use super::plan::{Mood, Offer};
-use super::talk::{Ask, Syn, Talk};
+use super::plan::{Condition, Offer};
+use super::talk::{Ask, Packet, Syn};
 
 pub use link::{Info, Link, Stage};
 pub use work::Job;
 
-/// The waits between dials.
+/// Minimum and maximum reconnect backoff.
 const WAIT_MS: (u64, u64) = (100, 2_000);
 
 #[derive(Debug)]
@@ -76,12 +77,12 @@ impl ProviderNode {
         }
     }
 
-    fn has(&self, mood: Mood) -> bool {
+    fn has(&self, mood: Condition) -> bool {
         self.moods.contains(&(mood as u8))
     }
 
     /// A mood begins or ends.
-    pub fn set(&mut self, env: &mut Env, mood: Mood, on: bool) {
+    pub fn set(&mut self, env: &mut Env, mood: Condition, on: bool) {
         let changed = if on { self.moods.insert(mood as u8) } else { self.moods.remove(&(mood as u8)) };
         if !changed {
             return;
@@ -90,15 +91,15 @@ impl ProviderNode {
         let conns: Vec<_> = self.links.iter().filter_map(introduced).collect();
         for conn in conns {
             match mood {
-                Mood::Overloaded => {}
-                Mood::Disabled => self.call(env, conn, Ask::Disable(message::Disable { disabled: on })),
-                Mood::Withdrawn => self.serve(env, conn, !on),
+                Condition::Overloaded => {}
+                Condition::Disabled => self.call(env, conn, Ask::Disable(message::Disable { disabled: on })),
+                Condition::Withdrawn => self.serve(env, conn, !on),
             }
         }
         self.report(env);
     }
 
-    /// Says on one connection that its modules are served, or no longer.
+    /// Binds or unbinds the provider's modules on one connection.
     fn serve(&mut self, env: &mut Env, conn: ConnId, on: bool) {
         if on {
             self.call(env, conn, self.bind());
@@ -113,7 +114,7 @@ impl ProviderNode {
         Ask::Announce(message::Announce {
             server_id: self.server.0,
             app_version: self.offer.version.0,
-            disabled: self.has(Mood::Disabled),
+            disabled: self.has(Condition::Disabled),
             region: String::new(),
             prefix: MODULES.into(),
             authenticator: false,
@@ -133,8 +134,8 @@ impl ProviderNode {
         Ask::Subscribe(message::Subscribe { modules: self.specs(true) })
     }
 
-    pub fn message(&mut self, env: &mut Env, conn: ConnId, talk: Talk) -> Option<News> {
-        if let Talk::From(message) = talk {
+    pub fn message(&mut self, env: &mut Env, conn: ConnId, talk: Packet) -> Option<News> {
+        if let Packet::From(message) = talk {
             let news = self.member.message(env, conn, message);
             match news {
                 Some(News::Epoch) => {
@@ -226,7 +227,7 @@ impl ProviderNode {
         self.links.insert(conn, Link::new(key, env.now));
     }
 
-    /// The dialler waits before it tries again, longer each time until a connection has held.
+    /// Schedules a redial with exponential backoff, which a stable connection resets.
     fn lost(&mut self, env: &mut Env, conn: ConnId, held: bool) {
         for dialler in self.diallers.values_mut().filter(|dialler| dialler.conn == Some(conn)) {
             dialler.conn = None;
@@ -238,7 +239,7 @@ impl ProviderNode {
 
     fn look(&mut self, env: &mut Env) {
         let online: usize = self.links.values().map(|link| link.sids.len()).sum();
-        let overload = if self.has(Mood::Overloaded) { 2 } else { 0 };
+        let overload = if self.has(Condition::Overloaded) { 2 } else { 0 };
         let sample = load::Sample { online: online as u32, logins: self.logins, overload };
         let mut actions = Vec::new();
         self.load.step(env.now, load::Event::Look(sample), &mut actions);
@@ -248,10 +249,10 @@ impl ProviderNode {
         }
     }
 
-    /// Tells every linkd how loaded this provider is.
+    /// Reports this provider's load to every linkd.
     fn report(&mut self, env: &mut Env) {
         let mut report = self.load.last();
-        report.overload = if self.has(Mood::Overloaded) { 2 } else { 0 };
+        report.overload = if self.has(Condition::Overloaded) { 2 } else { 0 };
         for (&conn, link) in self.links.iter_mut().filter(|(_, link)| link.stage == Stage::Introduced) {
             link.load_seq += 1;
             let load = message::Load {
@@ -262,7 +263,7 @@ impl ProviderNode {
                 max_online_new: 0,
                 overload: report.overload,
             };
-            env.send(self.me, conn, Talk::Load(load));
+            env.send(self.me, conn, Packet::Load(load));
         }
     }
 }

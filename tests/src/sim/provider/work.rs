@@ -1,5 +1,5 @@
-//! A provider's requests: what the `Sessions` core says is run takes its time, then its effects leave, the answer
-//! last.
+//! A provider's requests. Each one that the `Sessions` core starts takes a random time, then sends its
+//! effects and finally its response.
 
 use base::{LinkSid, Role, Span, TypeId};
 use bytes::Bytes;
@@ -10,11 +10,11 @@ use wire::link::{UserState, message};
 use wire::payload::Head;
 
 use super::super::env::Env;
-use super::super::frames::{self, Asked, ROOM, Way, spec};
+use super::super::frames::{self, Asked, ROOM, Route, spec};
 use super::super::invariants::{Fed, LinkId, Seen};
 use super::super::network::ConnId;
 use super::super::queue::Item;
-use super::super::talk::{Ask, Talk};
+use super::super::talk::{Ask, Packet};
 use super::{Info, ProviderNode, Stage};
 
 /// One request.
@@ -96,7 +96,7 @@ impl ProviderNode {
     fn to_client(&self, env: &mut Env, conn: ConnId, sid: LinkSid, frame: Bytes) {
         let open = self.links.get(&conn).is_some_and(|link| link.stage != Stage::Over);
         if open {
-            env.send(self.me, conn, Talk::Send { sids: sid.0.to_le_bytes().to_vec(), frame });
+            env.send(self.me, conn, Packet::Send { sids: sid.0.to_le_bytes().to_vec(), frame });
         }
     }
 
@@ -116,27 +116,28 @@ impl ProviderNode {
         match env.rng.below(40) {
             0..3 => {
                 let role = Some(Role(asked.uid)).filter(|_| !asked.uid.is_multiple_of(3));
-                env.send(self.me, conn, Talk::UserState(UserState { link_sid: sid, role }));
+                env.send(self.me, conn, Packet::UserState(UserState { link_sid: sid, role }));
             }
             3 if !env.healed => self.kick(env, conn, sid),
-            4..7 if asked.way == Way::Room => {
+            4..7 if asked.way == Route::Room => {
                 let bind = message::Bind { modules: vec![spec(ROOM)], link_sids: vec![sid.0] };
                 self.call(env, conn, Ask::Bind(bind));
             }
-            7..9 if asked.way == Way::Room => {
+            7..9 if asked.way == Route::Room => {
                 let unbind = message::UnBind { modules: vec![ROOM.0], link_sids: vec![sid.0] };
                 self.call(env, conn, Ask::UnBind(unbind));
             }
             9 => {
                 let version = self.offer.version;
-                env.send(self.me, conn, Talk::Broadcast { version, frame: push() });
+                env.send(self.me, conn, Packet::Broadcast { version, frame: push() });
             }
             10..12 => self.to_client(env, conn, sid, push()),
             _ => {}
         }
     }
 
-    /// Ends a session: nothing more of it runs here, and its linkd is told until it confirms.
+    /// Kicks a session: none of its requests runs here any more, and the kick is retried until its linkd
+    /// confirms.
     fn kick(&mut self, env: &mut Env, conn: ConnId, sid: LinkSid) {
         let Some(key) = self.links.get(&conn).map(|link| &link.key) else { return };
         let link = LinkRef { linkd: key.node.clone(), epoch: key.epoch, sid };
@@ -172,14 +173,14 @@ impl ProviderNode {
         self.asked.insert((conn, self.last_call(conn)), link);
     }
 
-    /// Done, or nobody to end: both are what was asked for.
+    /// Confirms a kick. A session that no longer exists also counts as kicked.
     pub(super) fn kick_answered(&mut self, env: &mut Env, conn: ConnId, call: u64) {
         if let Some(link) = self.asked.remove(&(conn, call)) {
             self.kicking(env, kicks::Event::Confirmed(link));
         }
     }
 
-    /// Whoever was asked on this connection answers no more.
+    /// Fails the kicks in flight on a closed connection.
     pub(super) fn kicks_unanswered(&mut self, env: &mut Env, conn: ConnId) {
         let unanswered: Vec<_> =
             self.asked.extract_if(.., |(on, _), _| *on == conn).map(|(_, link)| link).collect();

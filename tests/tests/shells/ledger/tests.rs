@@ -15,7 +15,7 @@ const TICK: Duration = Duration::from_millis(1);
 
 /// Returns a plan without faults, so that no player's connection is cut.
 fn plan(theme: Theme) -> Plan {
-    Plan { seed: 0, theme, spells: Vec::new() }
+    Plan { seed: 0, theme, faults: Vec::new() }
 }
 
 /// Checks that the history built from `good` passes, and that the one built from `bad` has one violation,
@@ -26,7 +26,7 @@ pub fn check<T>(theme: Theme, message: &str, [good, bad]: [T; 2], build: impl Fn
         let (plan, mut ledger) = (plan(theme), Ledger::default());
         build(&mut ledger, value);
         PLAYERS.iter().for_each(|player| serve(&mut ledger, player, 100, plan.recovered()));
-        ledger.judge(&plan)
+        ledger.violations(&plan)
     };
     assert_eq!(violations(good), Vec::<String>::new());
     let found = violations(bad);
@@ -105,15 +105,10 @@ fn failure_in_a_healthy_cluster_is_rejected() {
 
 #[test]
 fn timeout_without_a_loss_report_is_rejected() {
-    check(
-        Theme::Storm,
-        "nobody said that it is lost",
-        [ANSWER_MAX, ANSWER_MAX + TICK],
-        |ledger, reported| {
-            ledger.told(PLAYER, reported);
-            ledger.ended(PLAYER, 1, Duration::ZERO, Err(Error::Timeout(ANSWER_MAX)));
-        },
-    );
+    check(Theme::Storm, "without a loss report", [ANSWER_MAX, ANSWER_MAX + TICK], |ledger, reported| {
+        ledger.told(PLAYER, reported);
+        ledger.ended(PLAYER, 1, Duration::ZERO, Err(Error::Timeout(ANSWER_MAX)));
+    });
 }
 
 #[test]
@@ -135,7 +130,7 @@ fn player_unserved_after_recovery_is_rejected() {
         let mut ledger = Ledger::default();
         serve(&mut ledger, PLAYER, 1, began);
         PLAYERS[1..].iter().for_each(|player| serve(&mut ledger, player, 1, plan.recovered()));
-        ledger.judge(&plan)
+        ledger.violations(&plan)
     };
     assert!(violations(plan.recovered()).is_empty());
     assert_eq!(violations(plan.recovered() - TICK), ["ann is not served again"]);

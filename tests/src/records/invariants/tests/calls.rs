@@ -69,9 +69,9 @@ fn call_that_is_stored_twice_is_rejected() {
 #[test]
 fn wrong_or_premature_reply_is_rejected() {
     for (message, bad) in [
-        ("what is for call 2", (true, Told::Done(Reply { call: 2, run: 1 }))),
-        ("which did not do it", (true, Told::Done(Reply { call: CALL, run: 2 }))),
-        ("is answered and not durable", (false, DONE)),
+        ("the reply to call 2", (true, Told::Done(Reply { call: 2, run: 1 }))),
+        ("which did not execute it", (true, Told::Done(Reply { call: CALL, run: 2 }))),
+        ("is acknowledged but not durable", (false, DONE)),
     ] {
         check("a call is done once", message, [(true, DONE), bad], |history, (flushed, outcome)| {
             history.begin_call(true);
@@ -84,9 +84,9 @@ fn wrong_or_premature_reply_is_rejected() {
 #[test]
 fn wrong_number_of_executions_is_rejected() {
     for (message, outcome, counts) in [
-        ("was begun 0 times", DONE, [1, 0]),
+        ("started 0 times", DONE, [1, 0]),
         ("was done 2 times", Told::Unknown(1), [1, 2]),
-        ("done all the same", Told::NotDone(1), [0, 1]),
+        ("but executed", Told::NotDone(1), [0, 1]),
     ] {
         check("a call is done once", message, counts, |history, count| {
             history.begin_call(false);
@@ -117,7 +117,7 @@ fn dead_peer_shown_online_is_rejected() {
         history.watch.ledger.book.gone(P1, Mono::ZERO);
         history.watch.ledger.now = Mono::ZERO + HEARTBEAT + HEARTBEAT + extra;
         history.watch.ledger.book.looks(view(P0, P1));
-        history.event(Seen::Minds);
+        history.event(Seen::LocalStates);
     });
 }
 
@@ -130,7 +130,7 @@ fn wrong_final_view_is_rejected() {
         ("p0 sees None", View { sights: Vec::new(), ..view(P0, P1) }),
         ("state: Suspect", suspects),
         ("life: 0", view(P0, Place { life: 0, ..P1 })),
-        ("who offers chat", View { offers: "chat".into(), ..view(P0, P1) }),
+        ("which offers chat", View { offers: "chat".into(), ..view(P0, P1) }),
     ] {
         check("views", message, [view(P0, P1), bad], |history, first| {
             history.watch.ledger.book.looks(first);

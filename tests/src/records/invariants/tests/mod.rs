@@ -12,12 +12,12 @@ use tables::backend::{Batch, Csn};
 use tables::{Level, Mode};
 
 use super::{Seen, Watch};
-use crate::records::court::node;
+use crate::records::cache_server::node;
 use crate::records::keys::{Keys, Seen as Record};
-use crate::records::ledger::{Belief, Ledger, Mind, Run};
+use crate::records::ledger::{Belief, Ledger, LocalState, Run};
+use crate::records::messages::Place;
 use crate::records::phase::{PROGRESS, Phase};
 use crate::records::plan::HEAL;
-use crate::records::talk::Place;
 use crate::records::world::World;
 use crate::records::{Plan, Setting};
 use crate::sim::Keep;
@@ -63,8 +63,11 @@ impl History {
 
     /// Gives a provider a permission for record 0 and a lease that ends at `until`.
     fn holds(&mut self, provider: Place, held: Mode, until: Mono) {
-        self.watch.ledger.minds.insert(provider.who, Mind { beliefs: vec![Belief { key: 0, held }], until });
-        self.event(Seen::Minds);
+        self.watch
+            .ledger
+            .local_states
+            .insert(provider.who, LocalState { beliefs: vec![Belief { key: 0, held }], until });
+        self.event(Seen::LocalStates);
     }
 
     fn commit(&mut self, run: Run) {

@@ -6,7 +6,7 @@ use tables::Mode::{Modify, Share};
 use tables::backend::BackendError;
 
 use super::{EXPIRED, FENCE, History, P0, P1, Seen, VALID, check, node};
-use crate::records::court::Judged;
+use crate::records::cache_server::Judged;
 
 const SESSION: SessionId = SessionId { slot: 0, number: 1 };
 const REQUEST: RequestId = RequestId(1);
@@ -97,7 +97,7 @@ fn stale_release_that_takes_effect_is_rejected() {
 
 #[test]
 fn stale_release_that_causes_a_grant_is_rejected() {
-    check("I5:", "which nobody holds", [Seq(1), Seq(0)], |history, seq| {
+    check("I5:", "which has no holder", [Seq(1), Seq(0)], |history, seq| {
         let event =
             Event::Reduced { session: SESSION, key: history.key(), seq, to: Mode::Invalid, flushed: 0 };
         history.step(event, vec![history.grant(SESSION, 2)]);
@@ -146,7 +146,7 @@ fn state_left_after_shutdown_is_rejected() {
 
 #[test]
 fn fencing_a_lease_holder_is_rejected() {
-    check("who holds a record", "p0.1 is refused under", [EXPIRED, VALID], |history, until| {
+    check("a lease holder", "p0.1 is refused under", [EXPIRED, VALID], |history, until| {
         history.holds(P0, Modify, until);
         let why = BackendError::Fenced { node: node(0), fence: FENCE, below: Fence { session: 2, ..FENCE } };
         history.event(Seen::Refused { place: P0, fence: FENCE, why: &why });

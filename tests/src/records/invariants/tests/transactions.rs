@@ -1,6 +1,6 @@
 //! Bad histories of transactions: isolation, durability and the contents of the storage.
 
-use tables::{Mode, Word};
+use tables::{Mode, ToArbiter};
 
 use super::{FENCE, P0, Record, Run, Seen, check, transaction};
 use crate::records::storage::{COINS, FOUNDER};
@@ -29,7 +29,8 @@ fn commit_after_eviction_is_rejected() {
 fn release_before_the_flush_is_rejected() {
     check("I7:", "with transaction Some(1) not written", [true, false], |history, flushed| {
         history.write(0, flushed);
-        let word = Word::Reduced { record: history.keys.all[0].record, seq: 1, to: Mode::Share, flushed: 1 };
+        let word =
+            ToArbiter::Reduced { record: history.keys.all[0].record, seq: 1, to: Mode::Share, flushed: 1 };
         history.event(Seen::Said { place: P0, word: &word });
     });
 }
@@ -93,8 +94,9 @@ fn stale_read_is_rejected() {
 /// Transaction 1 is a synchronous write, and transaction 2 reads its result from a synchronous table.
 #[test]
 fn response_before_the_flush_is_rejected() {
-    for (message, id) in [("1 is answered and not durable", 1), ("in record 1, which is not durable", 2)] {
-        check("what is answered", message, [true, false], |history, flushed| {
+    for (message, id) in [("1 is acknowledged but not durable", 1), ("in record 1, which is not durable", 2)]
+    {
+        check("acknowledged commits", message, [true, false], |history, flushed| {
             history.write(1, flushed);
             history.commit(transaction(2, &[(1, WRITTEN)], &[]));
             history.event(Seen::Acked { id });
@@ -104,7 +106,7 @@ fn response_before_the_flush_is_rejected() {
 
 #[test]
 fn lost_in_memory_update_is_rejected() {
-    check("what is answered", "has counted to 2 and finds 1", [2, 1], |history, count| {
+    check("acknowledged commits", "has counted to 2 and finds 1", [2, 1], |history, count| {
         history.event(Seen::Scratch { place: P0, count, known: 2 });
     });
 }

@@ -5,7 +5,7 @@ use linkstead::LinkRef;
 
 use super::{PROCESS, Seen, check, new_cluster};
 use crate::sim::cluster::Cluster;
-use crate::sim::frames::Way;
+use crate::sim::frames::Route;
 use crate::sim::process::Node;
 use crate::sim::provider::Stage;
 use crate::sim::wants::Wants;
@@ -28,7 +28,7 @@ fn check_corrupted(checker: &str, message: &str, corrupt: impl Fn(&mut Option<No
 fn unserved_client_is_rejected() {
     check_corrupted("progress", "no answer from {Shop}", |node| {
         if let Some(Node::Client(client)) = node {
-            client.owed.insert(Way::Shop);
+            client.owed.insert(Route::Shop);
         }
     });
 }

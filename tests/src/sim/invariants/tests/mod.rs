@@ -13,7 +13,7 @@ use linkstead::LinkRef;
 
 use super::{RouterId, Saw, Seen, Watch};
 use crate::sim::cluster::Cluster;
-use crate::sim::frames::{Asked, Said, Way};
+use crate::sim::frames::{Asked, Route, Said};
 use crate::sim::input::Input;
 use crate::sim::network::{ConnId, Place};
 use crate::sim::{Keep, Plan};
@@ -77,15 +77,15 @@ fn provider(conn: u64) -> ProviderRef {
     ProviderRef { slot: 0, conn: Generation(conn) }
 }
 
-fn request(uid: u64, way: Way) -> Asked {
-    Asked { uid, way, critical: false, key: (way == Way::Key).then(|| "key".into()), wants_answer: true }
+fn request(uid: u64, way: Route) -> Asked {
+    Asked { uid, way, critical: false, key: (way == Route::Key).then(|| "key".into()), wants_answer: true }
 }
 
 fn frame(said: Said) -> Input {
     Input::Frame { sid: SID, said, bytes: Bytes::new() }
 }
 
-fn dispatch(way: Way, conn: u64) -> Action {
+fn dispatch(way: Route, conn: u64) -> Action {
     let type_id = request(1, way).type_id();
     Action::Dispatch { to: provider(conn), sid: SID, type_id, level: wire::Level::Normal, bound: false }
 }

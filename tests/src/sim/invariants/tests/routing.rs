@@ -5,7 +5,7 @@ use linkd::router::{Action, Answer};
 use wire::link::message;
 
 use super::{History, PROCESS, SID, Seen, check, dispatch, frame, node, request};
-use crate::sim::frames::{HALL, ROOM, Said, Way, spec};
+use crate::sim::frames::{HALL, ROOM, Route, Said, spec};
 use crate::sim::input::Input;
 use crate::sim::talk::Ask;
 
@@ -44,7 +44,7 @@ impl History {
         self.router(frame(auth), &[Action::Authed { sid: SID, session: 1 }]);
     }
 
-    fn route(&mut self, way: Way, conn: u64) {
+    fn route(&mut self, way: Route, conn: u64) {
         self.router(frame(Said::Asked(request(1, way))), &[dispatch(way, conn)]);
     }
 
@@ -64,20 +64,22 @@ fn dispatch_to_an_ineligible_provider_is_rejected() {
         ("disabled", |history| {
             history.provider_call(2, Ask::Disable(message::Disable { disabled: true }), Answer::Done);
         }),
-        ("goes to nobody", |history| history.router(Input::ProviderClosed { conn: Generation(2) }, &[])),
+        ("goes to an unknown provider", |history| {
+            history.router(Input::ProviderClosed { conn: Generation(2) }, &[])
+        }),
     ];
     for (message, make_ineligible) in cases {
         check("no_misrouted_frame", message, [1, 2], |history, conn| {
             history.set_up();
             make_ineligible(history);
-            history.route(Way::Hall, conn);
+            history.route(Route::Hall, conn);
         });
     }
 }
 
 #[test]
 fn dispatch_of_an_unserved_module_is_rejected() {
-    check("no_misrouted_frame", "doesn't serve it", [Way::Hall, Way::Shop], |history, way| {
+    check("no_misrouted_frame", "doesn't serve it", [Route::Hall, Route::Shop], |history, way| {
         history.set_up();
         history.route(way, 1);
     });
@@ -87,9 +89,9 @@ fn dispatch_of_an_unserved_module_is_rejected() {
 fn dispatch_to_an_overloaded_binding_is_rejected() {
     check("no_misrouted_frame", "bound to it while it is overloaded", [1, 2], |history, overload| {
         history.set_up();
-        history.route(Way::Hall, 1);
+        history.route(Route::Hall, 1);
         history.report_overload(1, overload);
-        history.route(Way::Hall, 1);
+        history.route(Route::Hall, 1);
     });
 }
 
@@ -98,7 +100,7 @@ fn dispatch_without_a_login_is_rejected() {
     check("no_misrouted_frame", "has not logged in", [LinkSid(2), SID], |history, fresh| {
         history.set_up();
         history.accept(fresh);
-        history.route(Way::Hall, 1);
+        history.route(Route::Hall, 1);
     });
 }
 
@@ -107,7 +109,7 @@ fn dispatch_after_the_session_closed_is_rejected() {
     check("no_misrouted_frame", "has ended", [LinkSid(2), SID], |history, sid| {
         history.set_up();
         history.router(Input::ClientClosed { sid }, &[]);
-        history.route(Way::Hall, 1);
+        history.route(Route::Hall, 1);
     });
 }
 
@@ -115,8 +117,8 @@ fn dispatch_after_the_session_closed_is_rejected() {
 fn one_key_on_two_providers_is_rejected() {
     check("affinity", "was game-1's and goes to game-2", [1, 2], |history, conn| {
         history.set_up();
-        history.route(Way::Key, 1);
-        history.route(Way::Key, conn);
+        history.route(Route::Key, 1);
+        history.route(Route::Key, conn);
     });
 }
 
@@ -124,10 +126,10 @@ fn one_key_on_two_providers_is_rejected() {
 fn unreported_static_rebind_is_rejected() {
     let code = wire::code::PROVIDER_BROKEN.number;
     let report = [Action::Report { sid: SID, from: wire::report::From::Link, code, text: String::new() }];
-    check("one_home", "and was not told", [&report[..], &[]], |history, actions| {
-        history.route(Way::Hall, 1);
+    check("one_home", "and was not notified", [&report[..], &[]], |history, actions| {
+        history.route(Route::Hall, 1);
         history.router(Input::ProviderClosed { conn: Generation(1) }, actions);
-        history.route(Way::Hall, 2);
+        history.route(Route::Hall, 2);
     });
 }
 
@@ -137,7 +139,7 @@ fn ignored_dynamic_binding_is_rejected() {
         history.set_up();
         let bind = message::Bind { modules: vec![spec(ROOM)], link_sids: vec![SID.0] };
         history.provider_call(1, Ask::Bind(bind), Answer::Bound(message::BindResult::default()));
-        history.route(Way::Room, conn);
+        history.route(Route::Room, conn);
     });
 }
 

@@ -72,14 +72,14 @@ fn uncorrected_low_epoch_is_rejected() {
 
 #[test]
 fn replacing_a_healthy_node_is_rejected() {
-    check("one_start", "another start took its place", [false, true], |history, healthy| {
+    check("one_start", "was superseded", [false, true], |history, healthy| {
         history.event(Seen::Superseded { node: NODE, claimed: 0, healthy });
     });
 }
 
 #[test]
 fn evicting_a_healthy_node_is_rejected() {
-    check("only_silence_kills", "is given up", [false, true], |history, healthy| {
+    check("only_silence_kills", "is evicted", [false, true], |history, healthy| {
         history.event(Seen::Evicted { node: NODE, healthy });
     });
 }
@@ -143,7 +143,7 @@ fn second_takeover_is_rejected() {
 
 #[test]
 fn missing_or_unsolicited_takeover_is_rejected() {
-    for (message, bad) in [("nobody has taken it over", None), ("has not asked 2", Some(2))] {
+    for (message, bad) in [("never taken over", None), ("has not requested takeover 2", Some(2))] {
         check("left_behind", message, [Some(1), bad], |history, taken| {
             history.register_work();
             history.lose(NODE);

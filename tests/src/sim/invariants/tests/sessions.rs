@@ -8,7 +8,7 @@ use wire::link::message;
 
 use super::super::{Fed, LinkId, Saw, Seen};
 use super::{History, PROCESS, SID, check, dispatch, frame, link, new_cluster, node, provider, request};
-use crate::sim::frames::{Said, Way};
+use crate::sim::frames::{Route, Said};
 use crate::sim::input::Input;
 use crate::sim::network::ConnId;
 use crate::sim::provider::{Info, Job};
@@ -27,7 +27,7 @@ impl History {
     }
 
     fn run(&mut self, uid: u64) {
-        let job = Job(request(uid, Way::Hall));
+        let job = Job(request(uid, Route::Hall));
         let run = sessions::Action::Run { sid: SID, job, parallel: false, waited: Span::ZERO };
         self.sessions(Fed::Dispatch(SID, uid), &[run]);
     }
@@ -46,8 +46,8 @@ fn opened(conn: u64) -> Action {
 fn request_needs_exactly_one_routing_outcome() {
     for count in [0, 2] {
         check("no_silent_loss", &format!("has {count} ends"), [1, count], |history, count| {
-            let actions: Vec<_> = (0..count).map(|conn| dispatch(Way::Hall, conn)).collect();
-            history.router(frame(Said::Asked(request(1, Way::Hall))), &actions);
+            let actions: Vec<_> = (0..count).map(|conn| dispatch(Route::Hall, conn)).collect();
+            history.router(frame(Said::Asked(request(1, Route::Hall))), &actions);
         });
     }
 }
@@ -55,7 +55,7 @@ fn request_needs_exactly_one_routing_outcome() {
 #[test]
 fn request_without_a_response_is_rejected() {
     check("no_silent_loss", "no answer and no refusal", [Saw::Closed, Saw::Told(1)], |history, last| {
-        history.client(Saw::Asked(&request(1, Way::Hall)));
+        history.client(Saw::Asked(&request(1, Route::Hall)));
         history.client(last);
         history.finish(&new_cluster());
     });
@@ -65,8 +65,8 @@ fn request_without_a_response_is_rejected() {
 fn repeated_or_unsolicited_response_is_rejected() {
     for (message, bad) in [("request 1 twice", 1), ("request 3 that never was", 3)] {
         check("no_silent_loss", message, [2, bad], |history, uid| {
-            history.client(Saw::Asked(&request(1, Way::Hall)));
-            history.client(Saw::Asked(&request(2, Way::Hall)));
+            history.client(Saw::Asked(&request(1, Route::Hall)));
+            history.client(Saw::Asked(&request(2, Route::Hall)));
             history.response(1);
             history.response(uid);
         });
@@ -86,8 +86,8 @@ fn session_must_open_once_before_it_is_used() {
     let broken = |conn| Action::LinkBroken { to: provider(conn), sid: SID, cause: 0 };
     for (message, actions) in [
         ("introduced twice", [opened(2), opened(1)]),
-        ("gets a request of", [dispatch(Way::Hall, 1), dispatch(Way::Hall, 2)]),
-        ("hears of the end of", [broken(1), broken(2)]),
+        ("gets a request of", [dispatch(Route::Hall, 1), dispatch(Route::Hall, 2)]),
+        ("receives the close of", [broken(1), broken(2)]),
     ] {
         check("session_fifo", message, actions, |history, action| {
             history.router(Input::Tick, &[opened(1), action]);
@@ -98,7 +98,7 @@ fn session_must_open_once_before_it_is_used() {
 #[test]
 fn unreported_session_close_is_rejected() {
     let broken = [Action::LinkBroken { to: provider(1), sid: SID, cause: 0 }];
-    check("session_fifo", "nobody is told of this end", [&broken[..], &[]], |history, actions| {
+    check("session_fifo", "was not notified of this close", [&broken[..], &[]], |history, actions| {
         history.router(Input::Tick, &[opened(1)]);
         history.router(Input::ClientClosed { sid: SID }, actions);
     });

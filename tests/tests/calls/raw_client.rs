@@ -1,4 +1,4 @@
-//! A node that calls by itself, byte by byte: what it may not, and the bytes that stay as they are.
+//! A raw mesh client, for testing invalid calls and the stability of the wire format.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use base::{Epoch, Generation, NodeId};
 use bytes::Bytes;
 use linkstead::{Code, code};
 use net::calls::CallError;
-use net::hello::{self, Ours, Role};
+use net::hello::{self, LocalIdentity, Role};
 use net::inbox::SCRATCH_BYTES;
 use net::link::{Closed, Handler, Link};
 use net::tls::HANDSHAKE_TIMEOUT;
@@ -17,7 +17,7 @@ use wire::redirect::{CALL, Chain, Head, Held, method};
 
 use crate::world::{CLUSTER, World};
 
-/// Tables and echoes of the other side's mesh are not what it came for.
+/// Ignores the peer's service tables and heartbeat acks.
 struct Ignores;
 
 impl Handler for Ignores {
@@ -27,12 +27,13 @@ impl Handler for Ignores {
 }
 
 /// Connects to a provider's mesh.
-async fn stranger(world: &World, at: usize) -> Link {
+async fn connect_raw(world: &World, at: usize) -> Link {
     let address = world.mesh_address(at).await;
     let stream = Tcp.connect(&address).await.unwrap();
     let (mut stream, proof) = Security::Insecure.dial(stream, &address, HANDSHAKE_TIMEOUT).await.unwrap();
     let node = NodeId::new("stranger").unwrap();
-    let ours = Ours { cluster: CLUSTER.into(), node, role: Role::Provider, epoch: Epoch(1), worker: 0 };
+    let ours =
+        LocalIdentity { cluster: CLUSTER.into(), node, role: Role::Provider, epoch: Epoch(1), worker: 0 };
     let peer = hello::offer(&mut stream, &proof, &ours, &[Role::Provider]).await.unwrap();
     let (mut read, write) = tokio::io::split(stream);
     let link = Link::new(peer, Generation(1), write);
@@ -65,7 +66,7 @@ async fn call(link: &Link, head: &Head<'_>, body: &[u8]) -> Result<Bytes, CallEr
     link.call_for_bytes(Meta::notice(CALL), &bytes, body, Duration::from_secs(10)).await
 }
 
-/// What it is refused with.
+/// Makes a call that must be rejected, and returns its code.
 async fn refused(link: &Link, head: &Head<'_>, body: &[u8]) -> &'static Code {
     match call(link, head, body).await {
         Err(CallError::Refused(refusal)) => Code::find(refusal.code).unwrap(),
@@ -76,17 +77,17 @@ async fn refused(link: &Link, head: &Head<'_>, body: &[u8]) -> &'static Code {
 /// `{"more": 2}` in MessagePack.
 const MORE: &[u8] = b"\x81\xa4more\x02";
 
-/// Arguments are a map of names, results what they are: by these bytes providers of all versions understand each other.
+/// Arguments are a map by name and results are plain values. Providers of all versions depend on these bytes.
 ///
 /// Holds: Z-42.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn arguments_and_results_are_the_same_bytes_for_ever() {
+async fn argument_and_result_encoding_is_stable() {
     let world = World::start(1).await;
-    let link = stranger(&world, 0).await;
+    let link = connect_raw(&world, 0).await;
     let result = call(&link, &head("count", 5, 1), MORE).await.unwrap();
     // An array of 2 and 1.
     assert_eq!(&result[..], b"\x92\x02\x01");
-    // Names may come in any order, others beside them, and those that may be missing may be missing.
+    // Arguments may be in any order, unknown ones are ignored, and optional ones may be missing.
     let more = call(&link, &head("count", 5, 2), b"\x82\xa3new\xc3\xa4more\x02").await.unwrap();
     assert_eq!(&more[..], b"\x92\x04\x01");
     let sum = call(&link, &head("sum", 5, 3), b"\x81\xa6broken\xc0").await.unwrap();
@@ -98,10 +99,10 @@ async fn arguments_and_results_are_the_same_bytes_for_ever() {
 
 /// Holds: BI-074, BI-077, Z-38, Z-41.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn nobody_has_another_ones_calls_run() {
+async fn misrouted_or_invalid_calls_do_not_run() {
     let world = World::start(2).await;
     let (ours, others) = (world.hash_of(1).await, world.hash_of(2).await);
-    let link = stranger(&world, 0).await;
+    let link = connect_raw(&world, 0).await;
     assert_eq!(refused(&link, &head("count", others, 1), MORE).await, &code::NOT_OWNER);
     for nobody in [0, 2, 1 << 31, u32::MAX] {
         assert_eq!(refused(&link, &head("name", nobody, 2), b"\x80").await, &code::NOT_OWNER, "{nobody}");
@@ -126,25 +127,25 @@ async fn nobody_has_another_ones_calls_run() {
         assert_eq!(refused(&link, &head("count", ours, request), body).await, &code::BAD_MESSAGE, "{body:?}");
     }
     let one = &world.providers[0];
-    assert_eq!(one.calls.count(&one.cx, ours, 0).await.unwrap().0, 0, "something was done");
+    assert_eq!(one.calls.count(&one.cx, ours, 0).await.unwrap().0, 0, "a rejected call was executed");
     world.stop().await;
 }
 
 /// Holds: D105.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn one_number_is_one_call_over_any_connection() {
+async fn call_number_deduplicates_across_connections() {
     let world = World::start(1).await;
-    let link = stranger(&world, 0).await;
+    let link = connect_raw(&world, 0).await;
     let first = call(&link, &head("count", 5, 1), MORE).await.unwrap();
     assert_eq!(call(&link, &head("count", 5, 1), MORE).await.unwrap(), first);
     assert_eq!(refused(&link, &head("count", 5, 1), b"\x81\xa4more\x03").await, &code::ID_CONFLICT);
-    let again = stranger(&world, 0).await;
+    let again = connect_raw(&world, 0).await;
     assert_eq!(call(&again, &head("count", 5, 1), MORE).await.unwrap(), first);
     world.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_writes_no_head_is_closed_and_nobody_else() {
+async fn malformed_header_closes_only_its_connection() {
     let world = World::start(1).await;
     let mut good = Vec::new();
     head("count", 5, 1).encode(&mut good);
@@ -153,7 +154,7 @@ async fn who_writes_no_head_is_closed_and_nobody_else() {
     let mut held = good.clone();
     held[34] = 200;
     for bytes in [&b""[..], &good[..34], &flags, &held] {
-        let link = stranger(&world, 0).await;
+        let link = connect_raw(&world, 0).await;
         let patience = Duration::from_secs(10);
         let called = link.call_for_bytes(Meta::notice(CALL), bytes, MORE, patience).await;
         assert_eq!(called, Err(CallError::Broken), "{bytes:?}");

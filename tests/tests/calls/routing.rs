@@ -1,4 +1,4 @@
-//! Where calls run: one place for a hash, one for each group, one for a server.
+//! Call routing: by hash, to all partitions, and by server ID.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,7 +8,7 @@ use crate::world::World;
 
 /// Holds: Z-35, Z-36, Z-40, Q15, Q16, Q19.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_hash_is_counted_at_one_provider_whoever_asks() {
+async fn hash_has_one_owner_for_all_callers() {
     let world = World::start(3).await;
     let mut owners = BTreeMap::<u32, BTreeSet<u32>>::new();
     for round in 1..=2 {
@@ -31,7 +31,7 @@ async fn a_hash_is_counted_at_one_provider_whoever_asks() {
 
 /// Holds: Z-36, Q15.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn one_hash_is_served_one_after_another_from_everywhere_and_two_at_once() {
+async fn calls_are_serial_per_hash_and_parallel_across() {
     let world = World::start(2).await;
     let linger = |at: usize, hash: u32, name: &str| {
         let (calls, cx, name) =
@@ -56,7 +56,7 @@ async fn one_hash_is_served_one_after_another_from_everywhere_and_two_at_once() 
 
 /// Holds: Z-37, Q67.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn each_group_answers_once_be_it_with_an_error() {
+async fn each_partition_returns_one_result_or_error() {
     let world = World::start(3).await;
     let one = &world.providers[0];
     for hash in 0..64 {
@@ -77,7 +77,7 @@ async fn each_group_answers_once_be_it_with_an_error() {
 
 /// Holds: Z-38, Q16, Q49, BI-074.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_server_is_called_by_its_number_and_nobody_else() {
+async fn server_id_reaches_only_that_server() {
     let world = World::start(2).await;
     let one = &world.providers[0];
     for server in [1, 2] {

@@ -1,9 +1,9 @@
-//! What providers and the arbiter say to each other over a connection, as it is after decoding.
+//! Decoded messages between providers and the global cache.
 
 use base::{Fence, Mono};
-use tables::{Heard, Word};
+use tables::{FromArbiter, ToArbiter};
 
-/// A process in one of its lives.
+/// One incarnation of a provider.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Place {
     pub who: usize,
@@ -20,15 +20,15 @@ impl std::fmt::Display for Place {
 /// A connection; a later one has a larger number.
 pub type ConnId = u64;
 
-/// To the arbiter.
+/// A message to the global cache.
 #[derive(Debug, Clone)]
 pub enum Up {
-    /// `sent`: by the provider's clock, which comes back with the answer.
+    /// `sent` is the time on the provider's clock, which the response echoes.
     Login {
         place: Place,
         sent: Mono,
     },
-    /// To a further group, under the session that the first has given.
+    /// Joins another shard under the first shard's session.
     Join {
         place: Place,
         fence: Fence,
@@ -36,13 +36,13 @@ pub enum Up {
     Renew {
         sent: Mono,
     },
-    Word(Word),
-    /// All that it held in an earlier life of the arbiter is said.
+    Word(ToArbiter),
+    /// All records held under the previous global cache epoch have been reasserted.
     Settled,
     Bye,
 }
 
-/// From the arbiter.
+/// A message from the global cache.
 #[derive(Debug, Clone)]
 pub enum Down {
     Welcome {
@@ -52,8 +52,8 @@ pub enum Down {
     Renewed {
         sent: Mono,
     },
-    Heard(Heard),
-    /// The connection ends, with a number of the code registry.
+    Heard(FromArbiter),
+    /// The connection closes with this error code.
     Goodbye(i32),
     /// The answer to [`Up::Bye`].
     Done,

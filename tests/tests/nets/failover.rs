@@ -1,5 +1,6 @@
-//! Three machines with a directory and an arbiter each, and two providers that count the same records: whoever leads is killed,
-//! frozen, cut off together with a provider, and replaced, and what was counted stays in order.
+//! Three machines, each with a service manager and a global cache member, and two providers that increment
+//! the same records. The leader is killed, paused, partitioned with a provider, and replaced. The counters
+//! must stay linearizable.
 
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
@@ -8,7 +9,7 @@ use serde_json::Value;
 use servers::Server;
 
 use crate::net::{Host, Net};
-use crate::process::{PATIENCE, Process};
+use crate::process::{Process, WAIT_MAX};
 use crate::world::{A, B, certificates, common, flags, linkstead, pause, server};
 
 const MACHINES: [Host; 3] = [
@@ -16,19 +17,19 @@ const MACHINES: [Host; 3] = [
     Host { name: "two", address: "10.77.0.2" },
     Host { name: "three", address: "10.77.0.3" },
 ];
-/// The database's own, which nobody touches.
+/// The database's machine, which has no faults.
 const STORE: Host = Host { name: "store", address: "10.77.0.9" };
 const DIRECTORIES: [&str; 3] = ["10.77.0.1:7720", "10.77.0.2:7720", "10.77.0.3:7720"];
 /// Records that both providers count.
 const RECORDS: u64 = 3;
-/// How long nothing may be counted when whoever leads is lost: to be missed, elected, found, and on two busy cores.
+/// Maximum failover time, including detection, election and discovery on two busy cores.
 const PAUSE_MAX: Duration = Duration::from_secs(6);
 
-/// Debian's library that gives a process a wall clock of its own, and within what time it follows its file.
+/// Debian's library that overrides a process's wall clock. `CLOCK_FOLLOWS` is its reload delay.
 const FAKETIME: &str = "/usr/$LIB/faketime/libfaketimeMT.so.1";
 const CLOCK_FOLLOWS: Duration = Duration::from_millis(2_500);
 
-/// What runs on each machine in the middle.
+/// The replicated services on each of the three machines.
 const SERVICES: [Service; 2] = [
     Service { verb: "service-manager", section: "service_manager", several: "store=raft", port: 7720 },
     Service { verb: "global-cache", section: "global_cache", several: "mode=raft", port: 7730 },
@@ -39,17 +40,17 @@ struct Service {
     verb: &'static str,
     section: &'static str,
     several: &'static str,
-    /// Its members talk on the next one.
+    /// The client port. Raft uses the next one.
     port: u16,
 }
 
 /// The processes end before their network does.
-struct Several {
+struct ReplicatedCluster {
     providers: Vec<Process>,
     /// By machine, then by service.
     centres: Vec<[Option<Process>; 2]>,
     counted: Vec<Counted>,
-    /// How often it is not known whether something was counted.
+    /// Number of increments with an unknown outcome.
     unknown: u64,
     _database: Server,
     certs: tempfile::TempDir,
@@ -57,7 +58,7 @@ struct Several {
     net: Net,
 }
 
-/// A record was counted, and was told how often that was.
+/// A successful increment and the value that it returned.
 #[derive(Debug, Clone, Copy)]
 struct Counted {
     record: u64,
@@ -66,7 +67,7 @@ struct Counted {
     ended: Instant,
 }
 
-impl Several {
+impl ReplicatedCluster {
     fn start() -> Self {
         let net = Net::new(&[&MACHINES[..], &[A, B, STORE]].concat());
         let (certs, data) = (certificates(MACHINES.len(), &[A, B]), tempfile::tempdir().unwrap());
@@ -105,7 +106,8 @@ impl Several {
         world
     }
 
-    /// Starts a service of a machine, or starts it again. One that is no founder is added by an operator.
+    /// Starts or restarts a service on a machine. A member that is not a founder must be added by an
+    /// operator.
     fn serve(&mut self, machine: usize, service: usize, founder: bool) {
         let (host, Service { verb, section, several, port }) = (MACHINES[machine], SERVICES[service]);
         let name = |machine: usize| format!("{verb}-{}", machine + 1);
@@ -126,7 +128,7 @@ impl Several {
             ["FAKETIME_DONT_FAKE_MONOTONIC", "FAKETIME_CACHE_DURATION", "NO_FAKE_STAT"]
                 .map(|name| (name, "1")),
         );
-        // Nobody has anything from before.
+        // A fresh cluster needs no warm-up or grace period.
         command.args(flags(&[match service {
             0 => "service_manager.warming=0s".to_owned(),
             _ => "global_cache.grace=0s".to_owned(),
@@ -140,7 +142,7 @@ impl Several {
 
     /// The machine whose member leads this service.
     fn leader(&self, service: usize) -> usize {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + WAIT_MAX;
         loop {
             for machine in 0..MACHINES.len() {
                 if self.centres[machine][service].is_some() && self.raft(machine, service)["part"] == "leader"
@@ -148,7 +150,7 @@ impl Several {
                     return machine;
                 }
             }
-            assert!(Instant::now() < deadline, "nobody leads {}", SERVICES[service].verb);
+            assert!(Instant::now() < deadline, "{} has no leader", SERVICES[service].verb);
             pause();
         }
     }
@@ -159,9 +161,9 @@ impl Several {
         serde_json::from_str::<Value>(&status).unwrap_or_default()["raft"].take()
     }
 
-    /// Has an operator ask whoever leads a service, while both providers count.
+    /// Runs a `raft` command against a service's leader while both providers keep counting.
     fn operate(&mut self, service: usize, words: &[&str]) {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + WAIT_MAX;
         loop {
             let mut command: Command = self.net.command(MACHINES[self.leader(service)].name, &linkstead());
             command.arg("raft").args(words).args(["--ops", &format!("127.0.0.1:{}", 7700 + service)]);
@@ -193,13 +195,13 @@ impl Several {
         }
     }
 
-    /// One provider counts the first record; whether it was told that it has.
+    /// Increments the first record on one provider, and returns whether that succeeded.
     fn count_at(&mut self, at: usize) -> bool {
         let (began, call) = (Instant::now(), self.providers[at].call(&format!("count {} 0", at + 1)));
         self.note(at, 0, began, call)
     }
 
-    /// Waits for the end of a call and writes it into the history; whether it has counted for certain.
+    /// Waits for a call, adds it to the history, and returns whether it succeeded.
     fn note(&mut self, at: usize, record: u64, began: Instant, call: u32) -> bool {
         let ended = self.providers[at].ended(call);
         let times = ended.text.parse().ok().filter(|_| ended.code == "ok");
@@ -210,14 +212,14 @@ impl Several {
         times.is_some()
     }
 
-    /// Sets the wall clock of every directory and arbiter, such as to `+1h`.
+    /// Sets the wall clock offset of every service manager and global cache, for example `+1h`.
     fn set_clocks(&self, offset: &str) {
         let next = self.data.path().join("next");
         std::fs::write(&next, offset).unwrap();
         std::fs::rename(next, self.data.path().join("clock")).unwrap();
     }
 
-    /// Counts until both have counted again; how long that took.
+    /// Counts until a full round succeeds, and returns the time taken.
     fn recovers(&mut self, what: &str) -> Duration {
         let since = Instant::now();
         loop {
@@ -225,18 +227,18 @@ impl Several {
             self.count();
             let took = since.elapsed();
             if self.counted.len() - before == self.providers.len() * RECORDS as usize {
-                println!("{what}: all is counted again after {took:?}");
+                println!("{what}: recovered after {took:?}");
                 return took;
             }
-            if took > PATIENCE {
+            if took > WAIT_MAX {
                 let centres = self.centres.iter_mut().flatten().flatten();
                 let said: Vec<_> = self.providers.iter_mut().chain(centres).map(|one| one.last(20)).collect();
-                panic!("{what}: not all is counted any more; {said:#?}");
+                panic!("{what}: timed out waiting for recovery; {said:#?}");
             }
         }
     }
 
-    /// Each number was given once, and none before one that was had earlier.
+    /// Checks that each value was returned once, and in real-time order.
     fn check(&mut self) {
         for record in 0..RECORDS {
             let mut counted: Vec<Counted> =
@@ -250,7 +252,7 @@ impl Several {
             let least = counted.len() as u64;
             assert!(
                 (least..=least + self.unknown).contains(&last),
-                "{least} of record {record}, which says {last}"
+                "{least} increments of record {record}, whose value is {last}"
             );
         }
     }
@@ -258,30 +260,34 @@ impl Several {
 
 /// Holds: Z-61, Z-62, Z-63, S7, S8, A9, A76, D36, D37, D38, D39, D41, D46, D49, D52.
 #[test]
-fn what_is_counted_stays_in_order_whatever_becomes_of_whoever_leads_needs_netns() {
-    let mut world = Several::start();
+fn counters_stay_linearizable_across_failovers_needs_netns() {
+    let mut world = ReplicatedCluster::start();
     world.recovers("at first");
 
-    for (service, what) in [(1, "the leading arbiter is killed"), (0, "the leading directory is killed")] {
+    for (service, what) in
+        [(1, "the global cache leader is killed"), (0, "the service manager leader is killed")]
+    {
         let leader = world.leader(service);
         world.centres[leader][service].take().unwrap().kill();
         assert!(world.recovers(what) < PAUSE_MAX);
         world.serve(leader, service, true);
     }
 
-    for (service, what) in [(1, "the leading arbiter is frozen"), (0, "the leading directory is frozen")] {
+    for (service, what) in
+        [(1, "the global cache leader is paused"), (0, "the service manager leader is paused")]
+    {
         let leader = world.leader(service);
         let frozen = world.centres[leader][service].take().unwrap();
         frozen.signal("STOP");
         assert!(world.recovers(what) < PAUSE_MAX);
-        // Counting needs no directory, so it does not show that another one has taken over.
+        // Counting does not need the service manager, so check its failover separately.
         world.leader(service);
         frozen.signal("CONT");
         world.centres[leader][service] = Some(frozen);
-        world.recovers("it goes on, and believes that it leads");
+        world.recovers("the stale leader resumes");
     }
 
-    // The first provider holds the record while an hour seems to pass, and then while two seem to be taken back.
+    // The first provider holds the record while the clocks jump forward one hour, then back two.
     for offset in ["+1h", "-1h", "+0"] {
         let set = Instant::now();
         world.set_clocks(offset);
@@ -290,21 +296,21 @@ fn what_is_counted_stays_in_order_whatever_becomes_of_whoever_leads_needs_netns(
         }
     }
 
-    // A whole machine without a word, and one provider sees nobody else of the three.
+    // Partition the leader's machine, with one provider, from the other two.
     let leader = world.leader(1);
     let others: Vec<Host> = (0..MACHINES.len()).filter(|at| *at != leader).map(|at| MACHINES[at]).collect();
     world.net.cut_off_from(&MACHINES[leader], &[&others[..], &[B]].concat());
     world.net.cut_off_from(&A, &others);
     let cut = Instant::now();
     while !world.count_at(1) {
-        assert!(cut.elapsed() < PATIENCE, "the majority never gives the record to its provider");
+        assert!(cut.elapsed() < WAIT_MAX, "the majority never gives the record to its provider");
     }
-    assert!(!world.count_at(0), "the provider at the minority goes on beside the other one");
+    assert!(!world.count_at(0), "the provider on the minority side still commits");
     world.net.heal(&MACHINES[leader]);
     world.net.heal(&A);
-    world.recovers("the line is healed");
+    world.recovers("the partition ends");
 
-    // A member is replaced while all goes on: it comes back with nothing.
+    // Replace a member under load with one that has an empty log.
     let gone = (world.leader(1) + 1) % MACHINES.len();
     world.centres[gone][1].take().unwrap().kill();
     let name = format!("global-cache-{}", gone + 1);

@@ -1,15 +1,17 @@
-//! As many things at once as there are cores, in the order of a list.
+//! Runs a list of jobs in parallel, with one worker thread per core.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use anyhow::{Result, bail};
 
-/// Does `work` with each of `items` and answers those that failed, which is those with which it answered false.
+/// Runs `work` on each item and returns the items for which it returned false.
 ///
-/// Errors: the first that `work` had; its lane ends there, the others go on to the end.
+/// # Errors
+///
+/// Returns the first error of `work`. That worker stops; the others finish the list.
 pub fn failures<T: Sync>(items: &[T], work: impl Fn(&T) -> Result<bool> + Sync) -> Result<Vec<&T>> {
     let (next, work) = (AtomicUsize::new(0), &work);
-    let lane = || -> Result<Vec<&T>> {
+    let worker = || -> Result<Vec<&T>> {
         let mut failed = Vec::new();
         while let Some(item) = items.get(next.fetch_add(1, Ordering::Relaxed)) {
             if !work(item)? {
@@ -18,10 +20,11 @@ pub fn failures<T: Sync>(items: &[T], work: impl Fn(&T) -> Result<bool> + Sync) 
         }
         Ok(failed)
     };
-    let lanes = std::thread::available_parallelism().map_or(1, usize::from);
+    let workers = std::thread::available_parallelism().map_or(1, usize::from);
     std::thread::scope(|scope| {
-        let running: Vec<_> = (0..lanes).map(|_| scope.spawn(lane)).collect();
-        let ended = running.into_iter().map(|lane| lane.join().unwrap_or_else(|_| bail!("a lane panicked")));
+        let running: Vec<_> = (0..workers).map(|_| scope.spawn(worker)).collect();
+        let ended =
+            running.into_iter().map(|worker| worker.join().unwrap_or_else(|_| bail!("a worker panicked")));
         Ok(ended.collect::<Result<Vec<_>>>()?.concat())
     })
 }

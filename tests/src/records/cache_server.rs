@@ -1,4 +1,4 @@
-//! The arbiter's process: the core, and the connections in front of it as its server keeps them.
+//! A simulated global cache process: the production core, and connection handling that mirrors its server.
 
 use std::collections::BTreeMap;
 
@@ -7,23 +7,23 @@ use global_cache::arbiter::{Action, Arbiter, Event, Key, Mode, Seq, SessionId, S
 use tables::arbiter::said::{event, heard};
 use wire::code;
 
-use super::archive::Archive;
-use super::talk::{ConnId, Down, Up};
+use super::messages::{ConnId, Down, Up};
+use super::raft_log::RaftLog;
 
-/// Something that the core was told, with what it said and what was so before.
+/// One step of the core: the event, the resulting actions and the record's holders.
 #[derive(Debug)]
 pub struct Judged {
     pub event: Event,
     pub actions: Vec<Action>,
-    /// Of the record that the event is about: who held it before.
+    /// The holders of the event's record before the step.
     pub before: Vec<(NodeId, Mode, Seq)>,
-    /// And after.
+    /// The holders after the step.
     pub after: Vec<(NodeId, Mode, Seq)>,
 }
 
-/// See the module.
+/// One global cache process.
 #[derive(Debug)]
-pub struct Court {
+pub struct CacheServer {
     pub core: Arbiter,
     pub epoch: Epoch,
     /// Which session each connection has.
@@ -32,14 +32,14 @@ pub struct Court {
     conns: BTreeMap<SessionId, ConnId>,
 }
 
-/// What is to be sent, and connections that end after it.
+/// Messages to send, and connections to close afterwards.
 #[derive(Debug, Default)]
 pub struct Sends {
-    /// From this life of the arbiter.
+    /// The epoch of the sending process.
     pub epoch: Epoch,
-    /// When, by its clock.
+    /// The time on its clock.
     pub at: Mono,
-    /// From now on it grants.
+    /// The process starts granting records.
     pub opens: bool,
     pub down: Vec<(ConnId, Down)>,
     pub closed: Vec<ConnId>,
@@ -50,18 +50,18 @@ pub fn node(who: usize) -> NodeId {
     NodeId::new(&format!("p{who}")).unwrap_or_else(|_| panic!("p{who} is a node's name"))
 }
 
-impl Court {
-    pub fn new(epoch: u64, now: Mono, follows: bool, archive: &Archive) -> Self {
-        let mut settings = Settings { saves: archive.saves, follows, ..Settings::new(Epoch(epoch)) };
+impl CacheServer {
+    pub fn new(epoch: u64, now: Mono, follows: bool, log: &RaftLog) -> Self {
+        let mut settings = Settings { saves: log.saves, follows, ..Settings::new(Epoch(epoch)) };
         if epoch == 1 {
             settings.grace = Span::ZERO;
         }
         let mut core = Arbiter::new(settings, now);
-        core.restore(now, archive.left());
+        core.restore(now, log.left());
         Self { core, epoch: Epoch(epoch), open: BTreeMap::new(), conns: BTreeMap::new() }
     }
 
-    /// Whether this connection is to it.
+    /// Returns whether the connection belongs to this process.
     pub fn has(&self, conn: ConnId) -> bool {
         self.open.contains_key(&conn)
     }
@@ -78,7 +78,7 @@ impl Court {
         }
     }
 
-    /// Something that comes from no provider.
+    /// Handles an event that does not come from a provider.
     pub fn told(&mut self, now: Mono, event: Event, sends: &mut Sends) {
         self.step(now, event, None, sends);
     }
@@ -115,7 +115,7 @@ impl Court {
         self.step(now, event, None, sends);
     }
 
-    /// `answer`: what the connection's call gets if the core is content.
+    /// Steps the core. `answer` is the response to send if the core accepts the request.
     fn step(&mut self, now: Mono, event: Event, answer: Option<(ConnId, Down)>, sends: &mut Sends) {
         let key = key_of(&event);
         let before = self.holders(key);

@@ -1,19 +1,18 @@
-//! What one provider has for calls: its views of others, its connections with them, its calls without an answer, and those of
-//! others that are here.
+//! One provider's RPC state: its peers, its connections, and its outbound and inbound calls.
 
 use std::collections::BTreeMap;
 
 use base::{Epoch, Generation, Mono, NodeId, Span};
-use linkstead::sim::{Desk, Members, Number, Numbers, Ticket, Tries};
+use linkstead::sim::{CallScheduler, Members, Number, Numbers, RetryState, Ticket};
 use mesh::peers::{Peers, Rules, Slot};
 use tables::cache::waiter::Waiter;
 use tables::{Hold, sim};
 
-use super::super::court::node;
-use super::super::talk::Place;
+use super::super::cache_server::node;
+use super::super::messages::Place;
 use super::HEARTBEAT;
 use super::book::{Executing, Sight, View};
-use super::talk::Outcome;
+use super::messages::Outcome;
 use super::wires::{Side, WireId};
 
 /// One end of a connection.
@@ -22,99 +21,99 @@ pub struct Conn {
     pub generation: Generation,
     pub side: Side,
     pub peer: Place,
-    /// It was dialled for this slot and nobody has said anything yet.
+    /// The slot that was dialled, until the handshake completes.
     pub dialling: Option<Slot>,
-    /// Which start of a node calls here.
+    /// The calling incarnation.
     pub caller: Option<linkstead::sim::Caller>,
 }
 
-/// Where a call goes that has no answer.
+/// The state of an outbound call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum State {
-    /// It has not left.
+    /// Not sent yet.
     New,
-    /// It has this number on this connection; `None`: at the own desk.
+    /// Sent under this number on this connection; `None` is the local scheduler.
     Sent(Option<WireId>, u64),
 }
 
-/// A call of this provider.
+/// An outbound call.
 pub struct Asking {
     pub hash: u32,
-    pub tries: Tries,
-    /// Of the call, once it has left for another provider.
+    pub tries: RetryState,
+    /// The call number, assigned when it is first sent to another provider.
     pub number: Option<u64>,
-    /// Of the transaction.
+    /// The transaction number.
     pub once: Option<Number>,
     pub until: Mono,
     pub state: State,
 }
 
-/// A call as the desk has it.
+/// An inbound call, as the scheduler stores it.
 #[derive(Debug, Clone, Copy)]
 pub struct Job {
     pub id: u64,
     pub hash: u32,
     pub once: u64,
-    /// Who calls.
+    /// The caller.
     pub from: Place,
     pub until: Mono,
     pub elsewhere: bool,
 }
 
-/// How far a call is that runs.
+/// The stage of a running call.
 pub enum Stage {
-    /// It waits for its group.
+    /// Acquiring its partition.
     Holding { wants: sim::Wants, waiter: std::sync::Arc<Waiter> },
-    /// It waits for the provider's lease.
+    /// Waiting for the provider's lease.
     Lease,
-    /// It was refused its group, and asks again after a while.
+    /// Waiting to retry a denied acquire.
     Denied,
-    /// It runs while this stands. A transaction has this worker.
+    /// Running while the hold is valid. A transaction also has a worker.
     Working { hold: Hold, worker: Option<usize> },
 }
 
-/// A call that was handed out by the desk.
+/// A call that the scheduler has started.
 pub struct Run {
     pub job: Job,
     pub stage: Stage,
-    /// A look at it is planned.
+    /// A poll is already scheduled.
     pub called: bool,
 }
 
-/// See the module.
-pub struct Office {
+/// One provider's RPC state.
+pub struct RpcRuntime {
     pub peers: Peers,
     pub members: Members,
-    /// Of the list that it has heard last.
+    /// Version of the last service list received.
     pub listed: u64,
-    pub desk: Desk<Job, Outcome>,
+    pub desk: CallScheduler<Job, Outcome>,
     pub numbers: Numbers,
     pub conns: BTreeMap<WireId, Conn>,
     pub generations: u64,
     pub asking: BTreeMap<u64, Asking>,
-    /// Which call has which number on which connection.
+    /// Maps a connection and call number to the call.
     pub waiting: BTreeMap<(Option<WireId>, u64), u64>,
     pub sent: u64,
     pub runs: BTreeMap<Ticket, Run>,
-    /// When the views look at the clock next.
+    /// The next tick of `peers`.
     pub tick: Option<Mono>,
-    /// Of what it offers.
+    /// Version of the advertised services.
     pub version: u64,
-    /// It may see others in another way than before.
+    /// The view of the peers may have changed.
     pub looks: bool,
 }
 
-impl Office {
+impl RpcRuntime {
     pub fn new(place: Place) -> Self {
         let (node, epoch) = (node(place.who), Epoch(place.life));
         Self {
             peers: Peers::new(Rules { node, epoch, heartbeat: HEARTBEAT, lazy: false }),
             members: Members::default(),
             listed: 0,
-            desk: Desk::default(),
+            desk: CallScheduler::default(),
             numbers: Numbers::default(),
             conns: BTreeMap::new(),
-            // 0 is its own desk's.
+            // 0 is reserved for local calls.
             generations: 1,
             asking: BTreeMap::new(),
             waiting: BTreeMap::new(),
@@ -135,7 +134,7 @@ impl Office {
         self.conns.iter().find(|(_, conn)| conn.generation == generation).map(|(wire, _)| *wire)
     }
 
-    /// The connection on which a provider may be called.
+    /// Returns the connection on which a provider can be called.
     pub fn reach(&self, who: usize, now: Mono) -> Option<(WireId, Place)> {
         let node = node(who);
         let (peers, _) = self.peers.show(now);
@@ -144,7 +143,7 @@ impl Office {
         Some((wire, self.conns.get(&wire)?.peer))
     }
 
-    /// What runs, as far as this provider knows.
+    /// Returns the running calls whose hold is locally valid.
     pub fn executing(&self) -> Vec<Executing> {
         let working = |run: &&Run| matches!(&run.stage, Stage::Working { hold, .. } if hold.stands());
         let runs = self.runs.values().filter(working);
@@ -168,7 +167,7 @@ impl Office {
         tickets
     }
 
-    /// What it sees of the others.
+    /// Returns this provider's view of its peers.
     pub fn view(&self, place: Place, now: Mono) -> View {
         let sight = |peer: mesh::peers::ShownPeer| Sight {
             place: Place { who: who(&peer.node), life: peer.epoch.0 },
@@ -179,7 +178,7 @@ impl Office {
         View { place, sights, offers: self.offers(place), is_quiet: self.is_quiet() }
     }
 
-    /// What it offers to others.
+    /// Returns this provider's advertised services.
     pub fn offers(&self, place: Place) -> String {
         format!("{}/{}", place.life, self.version)
     }
@@ -189,10 +188,10 @@ impl Office {
     }
 }
 
-/// Whose name it is.
+/// Returns the provider index of a node ID.
 fn who(node: &NodeId) -> usize {
     node.as_str().trim_start_matches('p').parse().unwrap_or(usize::MAX)
 }
 
-/// How long views of who owns what may take to agree.
+/// Maximum time for the providers' ownership views to converge.
 pub const AGREE: Span = Span::millis(50);

@@ -1,5 +1,5 @@
-//! What a majority of arbiters has written down, as an ideal log has it: in order, at some time, and of a leader that dies only
-//! the beginning of what was under way.
+//! An idealised Raft log for the global cache. Entries commit in order after a random delay. When the leader
+//! crashes, only a prefix of its uncommitted entries survives.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -10,37 +10,37 @@ use store::Change;
 
 use crate::sim::Rng;
 
-use super::court::Sends;
+use super::cache_server::Sends;
 
-/// What a leader has decided and nobody has heard of yet.
+/// A leader's state changes, and the messages held back until they commit.
 #[derive(Debug)]
 pub struct Turn {
     saves: Vec<Save>,
     pub sends: Sends,
 }
 
-/// See the module.
+/// The committed state and the uncommitted entries.
 #[derive(Debug, Default)]
-pub struct Archive {
+pub struct RaftLog {
     pub saves: Saves,
     facts: BTreeMap<Vec<u8>, Vec<u8>>,
     under_way: VecDeque<Turn>,
-    /// When the last of these is written down.
+    /// When the last uncommitted entry commits.
     last: Mono,
 }
 
-impl Archive {
+impl RaftLog {
     pub fn new(saves: Saves) -> Self {
         Self { saves, ..Self::default() }
     }
 
-    /// All that earlier leaders have left.
+    /// Returns the state committed by earlier leaders.
     pub fn left(&self) -> Vec<Save> {
         let read = |(key, value): (&Vec<u8>, &Vec<u8>)| facts::read(key, value);
         self.facts.iter().map(read).collect::<Result<_, _>>().unwrap_or_else(|error| panic!("{error}"))
     }
 
-    /// Begins to write a turn down; says when that is done.
+    /// Proposes an entry and returns its commit time.
     pub fn write(&mut self, now: Mono, sends: Sends, rng: &mut Rng) -> Mono {
         let actions = sends.judged.iter().flat_map(|judged| &judged.actions);
         let saves = actions
@@ -50,14 +50,15 @@ impl Archive {
         self.last
     }
 
-    /// The next turn is written down, and may be said.
+    /// Commits the next entry, whose messages may then be sent.
     pub fn written(&mut self) -> Option<Turn> {
         let turn = self.under_way.pop_front()?;
         self.keep(&turn.saves);
         Some(turn)
     }
 
-    /// The leader is dead. Some of what it had begun is there all the same, and nobody hears of any.
+    /// Handles a leader crash: a random prefix of the uncommitted changes survives, and none of their
+    /// messages is sent.
     pub fn dies(&mut self, rng: &mut Rng) {
         let saves: Vec<Save> = self.under_way.drain(..).flat_map(|turn| turn.saves).collect();
         self.keep(&saves[..rng.below(saves.len() as u64 + 1) as usize]);

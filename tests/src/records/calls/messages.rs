@@ -1,4 +1,4 @@
-//! What providers say to each other over a connection, as it is after decoding, and what happens to their calls.
+//! Decoded messages between providers, and the events of their calls.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -7,12 +7,12 @@ use base::Span;
 use linkstead::sim::Ticket;
 use mesh::peers::Slot;
 use wire::hello::Refusal;
-use wire::mesh::{Beat, Echo, Table};
+use wire::mesh::{Heartbeat, HeartbeatAck, Table};
 
-use super::super::talk::Place;
+use super::super::messages::Place;
 use super::wires::WireId;
 
-/// What a call comes to: whose answer it is, and which transaction has made it, if it is one.
+/// A call's result: the call's ID, and the transaction that executed it, if any.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Reply {
     pub call: u64,
@@ -21,25 +21,25 @@ pub struct Reply {
 
 pub type Outcome = Result<Reply, Refusal>;
 
-/// A call as it travels.
+/// A call on the wire.
 #[derive(Debug, Clone, Copy)]
 pub struct Sent {
     pub id: u64,
     pub hash: u32,
-    /// Among the calls of this start of the caller; 0: it does not come twice.
+    /// Call number within the caller's incarnation; 0 if the call is never resent.
     pub request: u64,
-    /// Among its transactions for the group; 0: it is none.
+    /// The caller's transaction number for the partition; 0 for a non-transactional call.
     pub once: u64,
-    /// How long its caller waits.
+    /// The remaining timeout.
     pub left: Span,
 }
 
 #[derive(Debug, Clone)]
 pub enum Frame {
-    /// The first word of who was dialled.
+    /// The first frame from the accepting side.
     Hello,
-    Beat(Beat),
-    Echo(Echo),
+    Beat(Heartbeat),
+    Echo(HeartbeatAck),
     Table {
         table: Table,
         names: Arc<BTreeSet<String>>,
@@ -57,24 +57,24 @@ pub enum Frame {
     },
 }
 
-/// What happens to a provider's calls and to its connections with others.
+/// An event of a provider's calls or mesh connections.
 pub enum Event {
-    /// Everybody that the directory lists.
+    /// The service manager's list of providers.
     Listed {
         version: u64,
         all: Vec<Place>,
     },
-    /// Somebody has dialled.
+    /// An inbound connection.
     Accepted {
         wire: WireId,
         from: Place,
     },
-    /// A dial has taken as long as it may.
+    /// A dial timed out.
     DialLate {
         wire: WireId,
         slot: Slot,
     },
-    /// Nobody is there.
+    /// The connection was refused.
     DialFailed {
         slot: Slot,
     },
@@ -85,30 +85,30 @@ pub enum Event {
     Closed {
         wire: WireId,
     },
-    /// The views of others look at the clock.
+    /// The timer of the peer state machine.
     Tick,
-    /// What it offers to others is something else.
+    /// The provider's advertised services change.
     Publish,
-    /// Somebody calls.
+    /// A new call starts.
     Begin,
-    /// A call is sent anew.
+    /// A call is retried.
     Again {
         id: u64,
     },
-    /// Its caller no longer waits. `late`: since its time is over.
+    /// The caller cancels a call, or times out if `late` is set.
     GaveUp {
         id: u64,
         late: bool,
     },
-    /// What a call waits for here may have come.
+    /// Polls a waiting call.
     Look {
         ticket: Ticket,
     },
-    /// A call that is no transaction has done its work.
+    /// A non-transactional call has finished.
     Worked {
         ticket: Ticket,
     },
-    /// The caller of a call no longer waits, as far as is known here.
+    /// An inbound call's deadline has passed.
     Late {
         ticket: Ticket,
     },

@@ -1,38 +1,38 @@
-//! What a cache says to its surroundings, kept until the simulation looks.
+//! Records a cache's I/O requests until the simulator collects them.
 
 use std::sync::Arc;
 
 use base::Mono;
 use parking_lot::Mutex;
 use tables::arbiter::Evicted;
-use tables::cache::{Load, Outward};
-use tables::{Arbiter, Word};
+use tables::cache::{CacheIo, Load};
+use tables::{Arbiter, ToArbiter};
 
-/// Everything that was said since it was taken last.
+/// The requests since the last `take`.
 #[derive(Default)]
 pub struct Said {
-    pub words: Vec<Word>,
+    pub words: Vec<ToArbiter>,
     pub loads: Vec<Load>,
     pub raises: Vec<Vec<Evicted>>,
     pub looks: Vec<Mono>,
-    /// There is something to write; true: somebody waits for it.
+    /// A flush is needed; true if a transaction is waiting for it.
     pub flush: Option<bool>,
     pub abandoned: bool,
 }
 
-/// See the module.
+/// The simulated I/O of one cache.
 #[derive(Default)]
-pub struct Hands {
+pub struct RecordedIo {
     said: Mutex<Said>,
 }
 
-impl std::fmt::Debug for Hands {
+impl std::fmt::Debug for RecordedIo {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Hands").finish_non_exhaustive()
+        f.debug_struct("RecordedIo").finish_non_exhaustive()
     }
 }
 
-impl Hands {
+impl RecordedIo {
     pub fn new() -> Arc<Self> {
         Arc::default()
     }
@@ -42,13 +42,13 @@ impl Hands {
     }
 }
 
-impl Arbiter for Hands {
-    fn say(&self, words: &mut Vec<Word>) {
+impl Arbiter for RecordedIo {
+    fn say(&self, words: &mut Vec<ToArbiter>) {
         self.said.lock().words.append(words);
     }
 }
 
-impl Outward for Hands {
+impl CacheIo for RecordedIo {
     fn load(&self, load: Load) {
         self.said.lock().loads.push(load);
     }

@@ -1,0 +1,360 @@
+//! Event handling inside a provider process. Mirrors the I/O shell of `tables` and its global cache session
+//! task.
+
+use base::lease::Terms;
+use base::{Fence, Mono, Span};
+use tables::arbiter::session::{self, Welcome};
+use tables::backend::{Applied, BackendError};
+use tables::{FromArbiter, Hear, sim};
+
+use super::calls;
+use super::invariants::Seen;
+use super::item::{Event, Item};
+use super::link::Direction;
+use super::messages::{ConnId, Down, Place, Up};
+use super::provider::{Process, Writing};
+use super::shard::{FIRST, NAMES};
+use super::world::World;
+
+/// Group commit delay, unless a transaction is waiting for the flush.
+const FLUSH: Span = Span::millis(20);
+const BEAT: Span = Span::millis(50);
+const WRITE_AGAIN: Span = Span::millis(10);
+const WRITE_AGAIN_MAX: Span = Span::secs(1);
+const STALE: Span = Span::millis(5);
+
+impl World {
+    /// Handles an event in a running process.
+    pub fn inside(&mut self, place: Place, event: Event) {
+        let provider = &mut self.providers[place.who];
+        let clock = provider.clock;
+        let Some(mut process) = provider.process.take() else { return };
+        process.set_clock(clock.here(self.now));
+        self.perform(&mut process, event);
+        self.settle(&mut process);
+        self.plan_ahead(&mut process);
+        self.watch.ledger.local_states.insert(place.who, process.local_state(&self.keys, clock));
+        self.watch.ledger.book.executing.insert(place.who, process.rpc.executing());
+        if std::mem::take(&mut process.rpc.looks) {
+            self.watch.ledger.book.looks(process.rpc.view(place, clock.here(self.now)));
+        }
+        self.see(&Seen::LocalStates);
+        if process.left {
+            return self.left(place);
+        }
+        self.providers[place.who].process = Some(process);
+    }
+
+    pub fn here(&self, place: Place) -> Mono {
+        self.providers[place.who].clock.here(self.now)
+    }
+
+    /// Schedules an event after `span` on this process's clock.
+    pub fn later(&mut self, place: Place, span: Span, event: Event) {
+        let clock = self.providers[place.who].clock;
+        let at = clock.there(clock.here(self.now) + span);
+        self.queue.push(at.max(self.now), Item::In { place, event });
+    }
+
+    fn perform(&mut self, process: &mut Process, event: Event) {
+        let place = process.place;
+        match event {
+            Event::Dial => self.dial(process),
+            Event::Down { conn, .. } if !self.links.carries(conn, Direction::Down) => {}
+            Event::Down { conn, down } if process.further.conn == Some(conn) => {
+                self.hear_further(process, down)
+            }
+            Event::Closed { conn } if process.further.conn == Some(conn) => self.leave_further(process),
+            Event::Down { conn, down } => {
+                if process.conn == Some(conn) {
+                    self.hear(process, conn, down);
+                }
+            }
+            Event::Closed { conn } => {
+                if process.conn == Some(conn) {
+                    self.session(process, session::Event::Closed);
+                    // A provider that has sent its goodbye does not reconnect for the acknowledgement.
+                    process.left |= process.bye;
+                }
+            }
+            Event::Loaded { load, result } => {
+                let result = if self.storage.refuses(self.now, place.who) {
+                    Err(super::storage::failure())
+                } else {
+                    result
+                };
+                if let Ok(stored) = &result
+                    && tables::sim::is_waited_for(&load)
+                {
+                    let version = stored.as_ref().map_or(0, |stored| stored.version);
+                    let (key, version_min) = (self.keys.of_bytes(load.table, &load.key), load.version_min);
+                    self.see(&Seen::Loaded { place, key, version, version_min });
+                }
+                process.cache.loaded(load, result);
+            }
+            Event::Raised => process.cache.raised(),
+            Event::Applied { result } => self.applied(process, result),
+            Event::WriteAgain => {
+                if let Some(writing) = &process.writing {
+                    let batch = writing.batch.clone();
+                    let takes = self.storage.takes(self.now, &mut self.rng);
+                    self.after(takes, Item::Apply { place, batch });
+                }
+            }
+            Event::Flush => self.write(process),
+            Event::Look => process.cache.look(),
+            Event::Beat => {
+                process.cache.look();
+                process.cache.evict();
+                self.keep_further(process);
+                self.later(place, BEAT, Event::Beat);
+            }
+            Event::Tick => {
+                if process.tick.is_some_and(|tick| tick <= process.cache.now()) {
+                    process.tick = None;
+                    self.session(process, session::Event::Tick);
+                }
+            }
+            Event::Abandon { fence: Some(fence) } => self.session(process, session::Event::Abandon { fence }),
+            Event::Abandon { fence: None } => {}
+            Event::Work { worker, ticket } => self.work(process, worker, ticket),
+            Event::Stop => {
+                process.stopping = true;
+                process.cache.stop();
+                self.after(Span::ZERO, Item::List { who: place.who, life: place.life, listed: false });
+            }
+            Event::Calls(event) => self.calls(process, event),
+        }
+    }
+
+    fn dial(&mut self, process: &mut Process) {
+        let place = process.place;
+        if process.conn.is_some() {
+            return;
+        }
+        let Some(conn) = self.connect(place, FIRST) else {
+            let wait = self.rng.millis(30, 200);
+            return self.after(wait, Item::In { place, event: Event::Dial });
+        };
+        process.conn = Some(conn);
+        self.session(process, session::Event::Connected);
+    }
+
+    fn hear(&mut self, process: &mut Process, conn: ConnId, down: Down) {
+        match down {
+            Down::Welcome { sent, fence } => {
+                let welcome = Welcome { sent, fence, terms: Terms::DEFAULT };
+                self.session(process, session::Event::Welcome(welcome));
+            }
+            Down::Renewed { sent } => self.session(process, session::Event::Renewed { sent }),
+            Down::Heard(heard) => {
+                let reasserted = matches!(heard, FromArbiter::Reasserted { .. });
+                process.routing.heard(NAMES[FIRST], &heard);
+                process.cache.heard(&mut vec![heard]);
+                if reasserted {
+                    process.asserting = process.asserting.saturating_sub(1);
+                    if process.asserting == 0 {
+                        self.session(process, session::Event::Reasserted);
+                    }
+                }
+            }
+            Down::Goodbye(code) => {
+                self.session(process, session::Event::Refused { code });
+                self.links.close(conn);
+            }
+            Down::Done => process.left |= process.stopping,
+        }
+    }
+
+    fn session(&mut self, process: &mut Process, event: session::Event) {
+        let mut actions = Vec::new();
+        process.session.step(self.here(process.place), event, &mut actions);
+        process.session.check();
+        for action in actions {
+            self.obey(process, action);
+        }
+    }
+
+    fn obey(&mut self, process: &mut Process, action: session::Action) {
+        use session::Action;
+        let (place, here) = (process.place, self.here(process.place));
+        self.say(|| format!("{place}: {action:?}"));
+        match action {
+            Action::Login => {
+                let up = Up::Login { place, sent: here };
+                self.up(process, up);
+            }
+            Action::Renew => self.up(process, Up::Renew { sent: here }),
+            Action::Open { fence, until } => {
+                process.inside = true;
+                self.watch.ledger.opened(place, fence);
+                self.up(process, Up::Settled);
+                process.cache.opened(fence.epoch, fence, until);
+            }
+            Action::Reopen { fence } => self.reopen(process, fence),
+            Action::Resume => {
+                process.inside = true;
+                process.cache.resumed();
+            }
+            Action::Extend { until } => process.cache.extended(until),
+            Action::Release => process.cache.released(),
+            Action::Lose => {
+                process.inside = false;
+                self.leave_further(process);
+                process.cache.lost();
+            }
+            Action::Redial { after, .. } => {
+                process.inside = false;
+                if let Some(conn) = process.conn.take() {
+                    self.hang_up(conn);
+                }
+                let wait = after + self.rng.millis(1, 30);
+                self.later(place, wait, Event::Dial);
+            }
+            Action::Bye => {
+                process.bye = true;
+                self.up(process, Up::Bye);
+            }
+            Action::End | Action::Outlived => process.left = true,
+        }
+    }
+
+    fn reopen(&mut self, process: &mut Process, fence: Fence) {
+        process.inside = true;
+        self.watch.ledger.opened(process.place, fence);
+        let words = process.cache.reopened(fence.epoch, fence);
+        // Send the cache's own pending messages before the reassertions.
+        self.settle(process);
+        process.asserting = words.len();
+        for word in words {
+            self.up(process, Up::Word(word));
+        }
+        self.up(process, Up::Settled);
+        if process.asserting == 0 {
+            self.session(process, session::Event::Reasserted);
+        }
+    }
+
+    fn up(&mut self, process: &Process, up: Up) {
+        if let Some(conn) = process.conn {
+            self.send_up(conn, up);
+        }
+    }
+
+    /// Performs the cache's I/O requests until there are none left.
+    fn settle(&mut self, process: &mut Process) {
+        let place = process.place;
+        loop {
+            let said = process.io.take();
+            let lost = sim::counts(&process.cache).losses.get();
+            if lost != process.losses {
+                process.losses = lost;
+                self.watch.ledger.lost(place);
+            }
+            let mut quiet = said.raises.is_empty() && said.loads.is_empty();
+            for word in said.words {
+                quiet = false;
+                self.see(&Seen::Said { place, word: &word });
+                self.route(process, word);
+            }
+            for load in said.loads {
+                let wait = if load.stale > 0 { STALE } else { Span::ZERO };
+                let takes = wait + self.storage.takes(self.now, &mut self.rng);
+                self.after(takes, Item::Load { place, load });
+            }
+            for evicted in said.raises {
+                let takes = self.storage.takes(self.now, &mut self.rng);
+                self.after(takes, Item::Raise { place, evicted });
+            }
+            for at in said.looks {
+                let at = self.providers[place.who].clock.there(at);
+                self.queue.push(at.max(self.now), Item::In { place, event: Event::Look });
+            }
+            if let Some(soon) = said.flush {
+                self.write_soon(process, soon);
+            }
+            if said.abandoned {
+                let fence = process.session.fence();
+                let wait = Span::micros(self.rng.between(0, 3_000));
+                self.after(wait, Item::In { place, event: Event::Abandon { fence } });
+            }
+            if quiet {
+                return;
+            }
+        }
+    }
+
+    /// Schedules the session's next tick and the workers that are ready, and completes a shutdown.
+    fn plan_ahead(&mut self, process: &mut Process) {
+        let place = process.place;
+        if let Some(next) = process.session.next()
+            && process.tick.is_none_or(|tick| next < tick)
+        {
+            process.tick = Some(next);
+            let at = self.providers[place.who].clock.there(next);
+            self.queue.push(at.max(self.now), Item::In { place, event: Event::Tick });
+        }
+        for worker in 0..process.workers.len() {
+            if !process.workers[worker].called && process.workers[worker].is_ready(process) {
+                process.workers[worker].called = true;
+                let ticket = process.workers[worker].ticket;
+                let wait = Span::micros(self.rng.between(0, 300));
+                self.after(wait, Item::In { place, event: Event::Work { worker, ticket } });
+            }
+        }
+        for ticket in process.rpc.ready(process.cache.is_leased()) {
+            let wait = Span::micros(self.rng.between(0, 300));
+            self.after(wait, calls::Event::Look { ticket }.at(place));
+        }
+        if process.stopping
+            && !process.left
+            && process.is_written()
+            && process.workers.iter().all(|one| one.is_idle())
+        {
+            self.session(process, session::Event::Leave);
+        }
+    }
+
+    /// Schedules a flush; `soon` means that a transaction is waiting for it.
+    fn write_soon(&mut self, process: &mut Process, soon: bool) {
+        if process.writing.is_some() {
+            process.more = Some(soon || process.more.unwrap_or_default());
+            return;
+        }
+        let wait = if soon { Span::ZERO } else { FLUSH };
+        self.later(process.place, wait, Event::Flush);
+    }
+
+    fn write(&mut self, process: &mut Process) {
+        if process.writing.is_some() {
+            return;
+        }
+        let Some(cut) = process.cache.take() else { return };
+        let (place, batch, commits) = (process.place, cut.batch(0), cut.commits);
+        self.watch.ledger.taken(place, batch.first.0, commits);
+        process.writing = Some(Writing { cut, batch: batch.clone(), wait: WRITE_AGAIN });
+        let takes = self.storage.takes(self.now, &mut self.rng);
+        self.after(takes, Item::Apply { place, batch });
+    }
+
+    fn applied(&mut self, process: &mut Process, result: Result<Applied, BackendError>) {
+        let Some(mut writing) = process.writing.take() else { return };
+        match result {
+            Ok(_) => process.cache.applied(writing.cut.cut),
+            Err(BackendError::Busy { .. } | BackendError::Storage(_)) => {
+                let wait = writing.wait;
+                writing.wait = Span(wait.0 * 2).min(WRITE_AGAIN_MAX);
+                process.writing = Some(writing);
+                return self.later(process.place, wait, Event::WriteAgain);
+            }
+            Err(error) => {
+                self.watch.tally.refused += 1;
+                process.cache.refused(&writing.cut, &error);
+            }
+        }
+        let more = process.more.take();
+        if sim::unwritten(&process.cache) > 0 || more.is_some() {
+            self.write_soon(process, more.unwrap_or_default());
+        }
+    }
+}

@@ -1,0 +1,68 @@
+//! A provider's connection to the second global cache shard. As in the `tables` client, it depends on the
+//! session with the first shard and ends with it.
+
+use tables::{Hear, ToArbiter};
+
+use super::messages::{ConnId, Down, Up};
+use super::provider::Process;
+use super::shard::{FIRST, FURTHER, NAMES};
+use super::world::World;
+
+/// The state of the connection.
+#[derive(Debug, Default)]
+pub struct SecondShard {
+    pub conn: Option<ConnId>,
+    /// The join was accepted, so messages can be sent.
+    joined: bool,
+}
+
+impl World {
+    /// Occasionally refreshes the routing table, and dials if there is a session but no connection.
+    pub fn keep_further(&mut self, process: &mut Process) {
+        if self.shards.len() == 1 {
+            return;
+        }
+        if self.rng.one_in(3) {
+            process.routing.listed(&self.routes);
+        }
+        if process.further.conn.is_none()
+            && let Some(fence) = process.session.fence()
+            && let Some(conn) = self.connect(process.place, FURTHER)
+        {
+            process.further.conn = Some(conn);
+            self.send_up(conn, Up::Join { place: process.place, fence });
+        }
+    }
+
+    pub fn hear_further(&mut self, process: &mut Process, down: Down) {
+        match down {
+            Down::Welcome { .. } => {
+                process.further.joined = true;
+                process.cache.resumed();
+            }
+            Down::Heard(heard) => {
+                process.routing.heard(NAMES[FURTHER], &heard);
+                process.cache.heard(&mut vec![heard]);
+            }
+            Down::Goodbye(_) => self.leave_further(process),
+            Down::Renewed { .. } | Down::Done => {}
+        }
+    }
+
+    pub fn leave_further(&mut self, process: &mut Process) {
+        if let Some(conn) = std::mem::take(&mut process.further).conn {
+            self.hang_up(conn);
+        }
+    }
+
+    /// Sends a message to the shard that the routing table names. Drops it if there is no session.
+    pub fn route(&mut self, process: &Process, word: ToArbiter) {
+        let conn = match process.routing.group(&word) == NAMES[FIRST] {
+            true => process.conn.filter(|_| process.inside),
+            false => process.further.conn.filter(|_| process.further.joined),
+        };
+        if let Some(conn) = conn {
+            self.send_up(conn, Up::Word(word));
+        }
+    }
+}
