@@ -1,4 +1,4 @@
-//! `bench acquire`: what it costs to be granted a record by an arbiter in another process.
+//! `bench acquire`: the cost of acquiring a record from a global cache in another process.
 
 use anyhow::{Context, Result, bail};
 use serde_json::json;
@@ -6,14 +6,14 @@ use serde_json::json;
 use super::load::Measured;
 use super::process::{self, Part};
 use super::report::{self, Row, Target};
-use super::rounds::{self, Pressure};
+use super::rounds::{self, LoadShape};
 use super::{raft, redis};
 
 const BENCH: &str = "acquire";
-/// What a record that is held may cost the arbiter.
+/// Target memory of the global cache per held record.
 const BYTES_A_KEY: f64 = 64.0;
-/// And what its map adds when it is at its emptiest: nine bytes for each of its places, of which 7 in 16 are used, without
-/// the eight that are counted already.
+/// The map's overhead at its lowest load factor: nine bytes per bucket, with 7 in 16 used, less the eight
+/// already counted.
 const MAP_BYTES_A_KEY: f64 = 9.0 * 16.0 / 7.0 - 8.0;
 
 /// How to measure.
@@ -22,14 +22,14 @@ pub struct Options {
     /// Measured seconds per workload and subject, in 3 interleaved rounds.
     #[arg(long, default_value_t = 2.0)]
     pub seconds: f64,
-    /// Only this workload; may be given more than once. `memory` runs only when it is asked for.
+    /// Only this workload; may be given more than once. `memory` runs only when it is named.
     #[arg(long)]
     pub workload: Vec<String>,
-    /// One arbiter, or several. `raft` measures `modify-1024` for both kinds of grants beside one arbiter and beside what
-    /// three processes write down.
+    /// A single or a replicated global cache. `raft` measures `modify-1024` for both grant modes, compared
+    /// with a single global cache and with plain Raft writes.
     #[arg(long, value_enum, default_value_t = Mode::Memory)]
     pub mode: Mode,
-    /// Measure a baseline beside us.
+    /// Also measure a baseline.
     #[arg(long)]
     pub baseline: Option<Baseline>,
     /// Records of the workload `memory`.
@@ -52,12 +52,12 @@ pub enum Baseline {
     Redis,
 }
 
-/// What is asked of a ratio to the echo.
+/// The target ratio to the echo.
 #[derive(Debug, Clone, Copy)]
 enum Aim {
     OpsLeast(f64),
     P50Most(f64),
-    /// Nothing.
+    /// No target.
     Shown,
 }
 
@@ -65,11 +65,11 @@ enum Aim {
 #[derive(Debug, Clone, Copy)]
 struct Workload {
     name: &'static str,
-    /// As the load process knows it; `None`: two databases.
+    /// The load process's name for it; `None` uses two databases.
     shape: Option<&'static str>,
     window: usize,
     aim: Aim,
-    /// So many times the locks of redis.
+    /// Target throughput as a multiple of redis's.
     redis: Option<f64>,
     /// What one operation is.
     what: &'static str,
@@ -113,13 +113,13 @@ const WORKLOADS: [Workload; 8] = [
 const MEMORY: &str = "memory";
 
 impl Workload {
-    /// One message is outstanding: the wake-up between cores would be all that is measured.
+    /// Returns whether to pin to one core. With one message in flight, cross-core wake-ups would dominate.
     fn pinned(&self) -> bool {
         self.window == 1 || self.shape == Some("many")
     }
 }
 
-/// What loads are put on.
+/// The servers under load.
 struct Servers {
     arbiter: Part,
     echo: Part,
@@ -146,7 +146,7 @@ pub async fn run(options: &Options) -> Result<()> {
         let mut servers = Servers { arbiter: part("arbiter")?, echo: part("node-echo")?, redis: None };
         for workload in workloads {
             if options.baseline.is_some() && workload.redis.is_some() {
-                // A new one each time: what was locked before runs out after ten seconds, which is work for it.
+                // Restart it each time: expiring the earlier locks would add work.
                 servers.redis = Some(redis::start().await?);
             }
             measure(options, workload, &servers)?;
@@ -160,13 +160,13 @@ fn measure(options: &Options, workload: &Workload, servers: &Servers) -> Result<
     if let (Some(redis), Some(_)) = (&servers.redis, workload.redis) {
         subjects.push(("redis", vec!["redis-load".to_owned(), "--addr".to_owned(), redis.addr.clone()]));
     }
-    let pressure = Pressure {
+    let shape = LoadShape {
         workload: workload.name,
         window: workload.window,
         pinned: workload.pinned(),
         seconds: options.seconds,
     };
-    let medians = rounds::medians(&pressure, &subjects)?;
+    let medians = rounds::medians(&shape, &subjects)?;
     for ((subject, _), measured) in subjects.iter().zip(&medians) {
         let limits = match *subject {
             "linkstead" => format!("in clear, lease 10s, held_max 20000000; {}", workload.what),
@@ -180,12 +180,12 @@ fn measure(options: &Options, workload: &Workload, servers: &Servers) -> Result<
     for ((baseline, _), measured) in subjects.iter().zip(&medians).skip(1) {
         report::ratio(BENCH, workload.name, baseline, &medians[0], measured, options.json);
     }
-    judge(options, workload, &medians);
+    report_targets(options, workload, &medians);
     Ok(())
 }
 
-/// Ours, the echo's and perhaps redis's.
-fn judge(options: &Options, workload: &Workload, medians: &[Measured]) {
+/// Reports the targets. `medians` holds Linkstead, the echo and optionally redis.
+fn report_targets(options: &Options, workload: &Workload, medians: &[Measured]) {
     let (ours, echo) = (&medians[0], &medians[1]);
     let ops = ours.ops_per_s / echo.ops_per_s;
     let echo = match workload.aim {
@@ -215,7 +215,7 @@ fn echo(workload: &Workload, servers: &Servers) -> Vec<String> {
     args.iter().chain(together).map(|arg| (*arg).to_owned()).collect()
 }
 
-/// What one session that holds many records costs the arbiter.
+/// Measures the global cache's memory for one session that holds many records.
 fn memory(options: &Options) -> Result<()> {
     let arbiter = process::start(process::ourselves(&["bench-part", "arbiter"], false)?)?;
     let before = resident(arbiter.pid())?;
@@ -246,9 +246,10 @@ fn memory(options: &Options) -> Result<()> {
     Ok(())
 }
 
-/// Bytes of a process in memory.
+/// Returns a process's resident memory in bytes.
 fn resident(pid: u32) -> Result<u64> {
-    let text = std::fs::read_to_string(format!("/proc/{pid}/status")).context("what the arbiter takes")?;
+    let text = std::fs::read_to_string(format!("/proc/{pid}/status"))
+        .context("failed to read the global cache's process status")?;
     let line = text.lines().find_map(|line| line.strip_prefix("VmRSS:")).context("no VmRSS in its status")?;
     let kib: u64 = line.trim().trim_end_matches(" kB").parse().context("its VmRSS")?;
     Ok(kib * 1024)

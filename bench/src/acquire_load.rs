@@ -1,5 +1,4 @@
-//! The load of `bench acquire`: one or two sessions at an arbiter that ask again as soon as they are answered, all on one
-//! thread.
+//! The closed-loop load of `bench acquire`: one or two global cache sessions on one thread.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
@@ -13,8 +12,8 @@ use net::{Security, Tcp};
 use node::Clock;
 use node::config::{NodeConfig, Time};
 use parking_lot::Mutex;
-use tables::arbiter::client::{Client, Env, Place};
-use tables::{Arbiter, Hear, Heard, Mode, Word};
+use tables::arbiter::client::{Addresses, Client, Env};
+use tables::{Arbiter, ArbiterListener, FromArbiter, Mode, ToArbiter};
 use tokio::sync::Notify;
 
 use super::load::Measured;
@@ -22,29 +21,29 @@ use super::process;
 use super::raft::group::Member;
 use super::tally::{Pace, Tally};
 
-/// A load that takes so much longer than it is to run has failed.
-const PATIENCE: Duration = Duration::from_secs(20);
+/// The load fails if it overruns by this much.
+const WAIT_MAX: Duration = Duration::from_secs(20);
 
 /// One run of the load.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Plan {
     #[arg(value_enum)]
     pub shape: Shape,
-    /// The arbiter.
+    /// The global cache's address.
     #[arg(long)]
     pub addr: String,
     #[command(flatten)]
     pub pace: Pace,
-    /// Ask for so many records and hold them all, instead of for a time.
+    /// Acquire and hold this many records, instead of running for a fixed time.
     #[arg(long)]
     pub total: Option<u64>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum Shape {
-    /// One session asks to change records that nobody holds.
+    /// One session acquires unheld records in Modify mode.
     Modify,
-    /// One session, and all that is outstanding at a time in one message.
+    /// One session that sends its whole window in one message.
     Many,
     /// Two sessions read each record, one after the other.
     Share,
@@ -64,7 +63,7 @@ impl Shape {
         if self == Self::Share { Mode::Share } else { Mode::Modify }
     }
 
-    /// Which session makes this request, and for which record. Requests of one slot are a window apart.
+    /// Returns the session and record of a request. Requests of one slot are a window apart.
     fn place(self, request: u64, window: u64) -> (usize, u64) {
         let (turn, slot) = (request / window, request % window);
         match self {
@@ -75,10 +74,10 @@ impl Shape {
     }
 }
 
-/// One arbiter of several.
+/// One member of a replicated global cache.
 #[derive(Debug, Clone, clap::Args)]
-pub struct OneOf {
-    /// What they write down: replicated or reclaim.
+pub struct ReplicaOptions {
+    /// The grant mode: replicated or reclaim.
     #[arg(long, value_parser = grants)]
     grants: Grants,
     #[command(flatten)]
@@ -89,11 +88,11 @@ fn grants(name: &str) -> Result<Grants, String> {
     serde_json::from_value(serde_json::json!(name)).map_err(|error| error.to_string())
 }
 
-/// An arbiter that grants from the first moment on, until the process is killed.
-pub async fn serve_arbiter(listen: SocketAddr, one_of: Option<&OneOf>) -> Result<()> {
+/// Runs a global cache without a grace period until the process is killed.
+pub async fn serve_arbiter(listen: SocketAddr, one_of: Option<&ReplicaOptions>) -> Result<()> {
     let mut config = global_cache::Config { listen, grace: Some(Time::secs(0)), ..Default::default() };
     let mut name = "global-cache-1";
-    if let Some(OneOf { grants, member }) = one_of {
+    if let Some(ReplicaOptions { grants, member }) = one_of {
         (config.mode, config.raft, name) = (global_cache::config::Mode::Raft, member.config(), &member.node);
         config.grants = *grants;
     }
@@ -104,11 +103,12 @@ pub async fn serve_arbiter(listen: SocketAddr, one_of: Option<&OneOf>) -> Result
     std::future::pending().await
 }
 
-/// A way to the arbiter at this address, or to whichever leads of several with commas between, as a start of its own of this node.
+/// Creates a client with a fresh epoch. `addr` is one address, or the comma-separated members of a Raft
+/// group.
 pub fn client(addr: &str, node: &str, clock: Clock) -> Result<Client> {
     let (cluster, node) = (NodeConfig::default().cluster, NodeId::new(node)?);
     let (security, epoch) = (Security::Insecure, Epoch(node::clock::unix_micros()));
-    let place = Place::Listed(addr.split(',').map(str::to_owned).collect());
+    let place = Addresses::Listed(addr.split(',').map(str::to_owned).collect());
     Ok(Client::new(Env { cluster, node, epoch, security, clock, storages: Vec::new(), place }))
 }
 
@@ -128,15 +128,15 @@ async fn measure(plan: &Plan) -> Result<Measured> {
         bail!("no sessions");
     }
     for (session, client) in clients.iter().enumerate() {
-        client.start_over(Tcp, Arc::new(Ear { load: load.clone(), session }))?;
+        client.start_over(Tcp, Arc::new(Listener { load: load.clone(), session }))?;
     }
-    let longest = Duration::from_millis(plan.pace.warm_ms + plan.pace.measure_ms) + PATIENCE;
+    let longest = Duration::from_millis(plan.pace.warm_ms + plan.pace.measure_ms) + WAIT_MAX;
     let ended = tokio::time::timeout(longest, load.ended.notified()).await;
     let failed = load.state.lock().failed.take();
     if let Some(failed) = failed {
         bail!(failed);
     }
-    ended.map_err(|_| anyhow!("the load did not come to its end"))?;
+    ended.map_err(|_| anyhow!("timed out waiting for the load to finish"))?;
     if let Some(total) = plan.total {
         let rate = total as f64 / began.elapsed().as_secs_f64();
         process::say_ready(&rate.to_string());
@@ -157,16 +157,16 @@ struct Load {
 
 struct State {
     tally: Tally,
-    /// When each slot last asked.
+    /// When each slot sent its last request.
     sent: Vec<Instant>,
-    /// Keys of this run begin here, so that they are nobody's from a run before.
+    /// The first key of this run, above all keys of earlier runs.
     first_key: u64,
     opened: u64,
     granted: u64,
-    /// Of `Many`: what the present message still waits for.
+    /// For `Many`: the outstanding grants of the current message.
     due: usize,
-    /// What each session says next.
-    said: [Vec<Word>; 2],
+    /// Each session's queued messages.
+    said: [Vec<ToArbiter>; 2],
     failed: Option<&'static str>,
 }
 
@@ -176,7 +176,7 @@ impl Load {
         let state = State {
             tally: Tally::new(&plan.pace)?,
             sent: vec![Instant::now(); window],
-            // More apart than one microsecond grants records.
+            // The shift leaves more keys per microsecond than can be granted.
             first_key: node::clock::unix_micros() << 8,
             opened: 0,
             granted: 0,
@@ -201,10 +201,10 @@ impl Load {
         let key = key(state.first_key.wrapping_add(number));
         let key = Bytes::copy_from_slice(&key);
         state.sent[(request % self.window()) as usize] = now;
-        state.said[session].push(Word::Ask { request, want: self.plan.shape.mode(), have: 0, key });
+        state.said[session].push(ToArbiter::Ask { request, want: self.plan.shape.mode(), have: 0, key });
     }
 
-    /// The request was answered: the next of its slot, unless it is over.
+    /// Sends the slot's next request after a response, unless the run is over.
     fn go_on(&self, state: &mut State, request: u64, now: Instant) {
         state.granted += 1;
         let over = match self.plan.total {
@@ -229,7 +229,7 @@ impl Load {
         }
     }
 
-    /// Says what there is. What the session that was heard says leaves by itself.
+    /// Sends the queued messages. The session in `heard` flushes by itself after its callback.
     fn say(&self, state: &mut State, heard: Option<usize>) {
         for (session, client) in self.clients.get().into_iter().flatten().enumerate() {
             if state.said[session].is_empty() {
@@ -255,31 +255,31 @@ fn key(number: u64) -> [u8; 12] {
     key
 }
 
-struct Ear {
+struct Listener {
     load: Arc<Load>,
     session: usize,
 }
 
-impl Hear for Ear {
-    fn heard(&self, words: &mut Vec<Heard>) {
+impl ArbiterListener for Listener {
+    fn heard(&self, words: &mut Vec<FromArbiter>) {
         let load = &*self.load;
         let mut state = load.state.lock();
         let now = Instant::now();
         for word in words.drain(..) {
             match word {
-                Heard::Granted { request, .. } => {
+                FromArbiter::Granted { request, .. } => {
                     let began = state.sent[(request % load.window()) as usize];
                     state.tally.note(began, now);
                     load.go_on(&mut state, request, now);
                 }
-                Heard::Denied { request, .. } => {
+                FromArbiter::Denied { request, .. } => {
                     state.tally.errors += 1;
                     load.go_on(&mut state, request, now);
                 }
-                Heard::Reduce { record, seq, to, .. } => {
-                    state.said[self.session].push(Word::Reduced { record, seq, to, flushed: 0 });
+                FromArbiter::Reduce { record, seq, to, .. } => {
+                    state.said[self.session].push(ToArbiter::Reduced { record, seq, to, flushed: 0 });
                 }
-                Heard::Reasserted { .. } => {}
+                FromArbiter::Reasserted { .. } => {}
             }
         }
         load.say(&mut state, Some(self.session));
@@ -296,8 +296,8 @@ impl Hear for Ear {
         }
     }
 
-    fn reopened(&self, _epoch: Epoch, _fence: Fence) -> Vec<Word> {
-        self.load.fail("the arbiter was started anew");
+    fn reopened(&self, _epoch: Epoch, _fence: Fence) -> Vec<ToArbiter> {
+        self.load.fail("the global cache restarted");
         Vec::new()
     }
 

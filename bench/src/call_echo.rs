@@ -1,5 +1,5 @@
-//! The bare echo that redirect is compared with: calls of our transport between nodes, with frames as large as those of a
-//! method's call and of its result, on the same threads, and nothing else.
+//! The baseline for `bench redirect`: bare calls over the node transport, with the same frame sizes and
+//! threads.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -77,11 +77,11 @@ pub async fn serve(listen: SocketAddr) -> Result<()> {
 /// Runs the plan on this process's runtime; the connection has a thread of its own, as the mesh's have.
 pub async fn run(plan: &Plan) -> Result<Measured> {
     let (addr, (give, given)) = (plan.addr.clone(), tokio::sync::oneshot::channel());
-    node::Home::Threads.run(
+    node::Placement::Threads.run(
         "echo-link",
         move || async move {
             let (link, mut read) = link(Tcp::dial(&addr).await?)?;
-            // Whoever waits for it is there.
+            // The receiver is still waiting.
             let _ = give.send(link.clone());
             let mut scratch = vec![0; SCRATCH_BYTES];
             link::serve(&link, &mut read, &mut scratch, &mut Echo(link.clone())).await;

@@ -1,4 +1,5 @@
-//! Instructions of a transaction, counted by valgrind: the same on every run of one build, whatever else the machine does.
+//! Counts a transaction's instructions with valgrind. The count is the same on every run of a build,
+//! regardless of machine load.
 
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -6,9 +7,9 @@ use std::process::{Command, Stdio};
 use anyhow::{Context, Result, bail};
 use serde_json::json;
 
-/// What it was when somebody last looked: a workload and its instructions a line.
+/// The reference counts: one workload and its instructions per line.
 const BEFORE: &str = include_str!("callgrind.txt");
-/// How many times that fails.
+/// The check fails above this multiple of the reference.
 const TIMES_MAX: f64 = 1.1;
 /// Transactions that are counted.
 const COUNT: u64 = 50_000;
@@ -36,10 +37,7 @@ pub fn run(as_json: bool) -> Result<()> {
     if grown.is_empty() {
         return Ok(());
     }
-    bail!(
-        "{}: make it as quick as it was, or say why in the commit that changes callgrind.txt",
-        grown.join(", ")
-    )
+    bail!("{}: fix the regression, or explain it in the commit that changes callgrind.txt", grown.join(", "))
 }
 
 /// Instructions of one transaction on the thread that runs it.
@@ -54,7 +52,7 @@ fn count(workload: &str) -> Result<f64> {
             "--toggle-collect=*::txn_load::counted*",
         ])
         .arg(format!("--callgrind-out-file={}", out.display()))
-        .arg(std::env::current_exe().context("where this binary is")?)
+        .arg(std::env::current_exe().context("failed to find the path of this binary")?)
         .args(["bench-part", "txn-load", workload, "--backend", "memory", "--count", &COUNT.to_string()])
         .stdout(Stdio::null())
         .status()
@@ -69,11 +67,11 @@ fn count(workload: &str) -> Result<f64> {
     Ok(total as f64 / COUNT as f64)
 }
 
-/// What a run comes to: the line `totals: NUMBER`.
+/// Parses the line `totals: NUMBER`.
 fn total(out: &Path) -> Result<u64> {
-    let text = std::fs::read_to_string(out).context("what valgrind has written")?;
+    let text = std::fs::read_to_string(out).context("failed to read valgrind's output")?;
     let total = text.lines().find_map(|line| line.strip_prefix("totals: "));
-    total.context("no total in what valgrind has written")?.trim().parse().context("valgrind's total")
+    total.context("no total in valgrind's output")?.trim().parse().context("valgrind's total")
 }
 
 #[cfg(test)]

@@ -1,5 +1,5 @@
-//! `bench txn --backend postgres`: transactions that read records which nobody has in memory, beside a client that asks the
-//! same server for the same rows and does nothing else.
+//! `bench txn --backend postgres`: transactions that miss the cache, compared with a plain client that reads
+//! the same rows from the same server.
 
 use anyhow::Result;
 use servers::{Kind, Server};
@@ -10,19 +10,19 @@ use super::process;
 use super::report::{self, Row, Target};
 use super::rounds::{self, ROUNDS};
 
-/// A shape of load, and how many readers it has. With one everything shares one core: the wake-up between cores would be all that
-/// is measured. It comes last, since the server stays there.
+/// Workloads and their numbers of readers. With one reader everything is pinned to one core, since cross-core
+/// wake-ups would dominate. It comes last because the server stays pinned.
 const WORKLOADS: [(&str, &str); 3] = [("cold-64", "64"), ("cold-1024", "1024"), ("cold-1", "1")];
 
 /// Measures and prints; fails when something could not be measured.
 pub fn run(seconds: f64, json: bool) -> Result<()> {
     let server = Server::start(Kind::Postgres)?;
     let url = server.create("bench")?;
-    // Neither of us is to share the machine with what the server does by itself.
+    // Keep the server's background work out of both measurements.
     server.sql("postgres", "alter system set autovacuum = off")?;
     server.sql("postgres", "select pg_reload_conf()")?;
     load(&url, Reader::Fill, "1", 0.0, false)?;
-    // What was just written is read from its pages, as it would be later.
+    // Vacuum and checkpoint, so that the new rows are read as in steady state.
     server.sql("bench", "vacuum analyze linkstead_record")?;
     server.sql("bench", "checkpoint")?;
     for (workload, window) in WORKLOADS {

@@ -17,10 +17,10 @@ use super::load::Measured;
 use super::records::{self, Purse, Storage};
 use super::tally::{Pace, Tally};
 
-/// Records that are there.
+/// Number of stored records.
 pub const RECORDS: u64 = 400_000;
 const BATCH: u64 = 10_000;
-/// Connections of the plain client: as many as records read by.
+/// Connections of the plain client; the same as the records backend's pool.
 const CONNECTIONS: usize = 4;
 
 /// One run of the load.
@@ -34,14 +34,14 @@ pub struct Plan {
     pub pace: Pace,
 }
 
-/// Who reads.
+/// The kind of reader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum Reader {
-    /// Nobody: the records are made.
+    /// Creates the records instead of reading.
     Fill,
     /// Transactions.
     Ours,
-    /// A client that asks for one row after another.
+    /// A plain client that queries one row at a time.
     Plain,
 }
 
@@ -88,9 +88,9 @@ async fn fill(plan: &Plan) -> Result<Measured> {
     Ok(Tally::new(&plan.pace)?.measured())
 }
 
-/// Any record, each once.
+/// Returns the next key of a permutation of all records.
 fn next(counter: &AtomicU64) -> u64 {
-    // Odd, so that it meets every number below a power of two once; what is beyond the records is passed over.
+    // An odd multiplier permutes the numbers below a power of two. Those beyond the records are skipped.
     let space = RECORDS.next_power_of_two();
     loop {
         let number = counter.fetch_add(1, Ordering::Relaxed);
@@ -113,7 +113,7 @@ async fn ours(plan: &Plan) -> Result<Measured> {
             while !tally.is_over(Instant::now()) {
                 let (key, began) = (next(&counter), Instant::now());
                 let purse = db.run(|tx| purses.get(tx, &key)).await?.context("a record is missing")?;
-                ensure!(purse.changes == key, "another record");
+                ensure!(purse.changes == key, "read the wrong record");
                 tally.note(began, Instant::now());
             }
             anyhow::Ok(tally)
@@ -144,7 +144,7 @@ async fn plain(plan: &Plan) -> Result<Measured> {
                 let (number, began) = (next(&counter), Instant::now());
                 let row = client.query_one(&statement, &[&i64::from(Purse::ID.0), &key(number)]).await?;
                 let purse = Purse::decode(row.try_get::<_, &[u8]>(3)?)?;
-                ensure!(purse.changes == number, "another record");
+                ensure!(purse.changes == number, "read the wrong record");
                 tally.note(began, Instant::now());
             }
             anyhow::Ok(tally)
@@ -159,6 +159,6 @@ async fn all(plan: &Plan, tasks: JoinSet<Result<Tally>>, counter: &AtomicU64) ->
         all.add(&ended?)?;
     }
     let asked = counter.load(Ordering::Relaxed);
-    ensure!(asked <= RECORDS.next_power_of_two(), "more was read than there is: measure for a shorter time");
+    ensure!(asked <= RECORDS.next_power_of_two(), "the load read every record: measure for a shorter time");
     Ok(all.measured())
 }

@@ -1,5 +1,5 @@
-//! `bench connections`: the memory that one idle, logged-in connection costs a linkd, whether it comes back when they
-//! leave, and how fast they are let in. Memory is the linkd process's PSS.
+//! `bench connections`: linkd's memory (PSS) per idle logged-in connection, how much of it is released on
+//! disconnect, and the login rate.
 
 use std::time::Duration;
 
@@ -12,11 +12,11 @@ use super::hold::Held;
 use super::limits;
 use super::process::{self, Part};
 
-/// How the ancestor's linkd let clients in: 10,000 in 1.7 s. For orientation; another machine.
-const ANCESTOR_LOGINS_PER_S: f64 = 10_000.0 / 1.7;
+/// The login rate of Zeze's linkd: 10,000 in 1.7 s. Only a guide, since it was measured on another machine.
+const ZEZE_LOGINS_PER_S: f64 = 10_000.0 / 1.7;
 /// Connections of one holding process; each needs a file.
 const PER_PROCESS_MAX: usize = 4_000;
-/// How long linkd's memory may take to come to rest.
+/// Maximum time for linkd's memory to settle.
 const REST: Duration = Duration::from_secs(10);
 const LOOK: Duration = Duration::from_millis(250);
 
@@ -44,7 +44,7 @@ struct Row {
     workload: &'static str,
     count: usize,
     bytes_per_connection: f64,
-    /// The share of that memory that the system had back after all had left.
+    /// The fraction of that memory that was returned to the system after all had disconnected.
     returned: f64,
     logins_per_s: f64,
     ancestor_logins_per_s: f64,
@@ -63,7 +63,7 @@ pub async fn run(options: &Options) -> Result<()> {
     let directory = process::start(process::ourselves(&["bench-part", "directory"], false)?)?;
     let linkd = ["bench-part", "linkd", "--directory", &directory.addr];
     let linkd = process::start(process::ourselves(&linkd, false)?)?;
-    // The first connections pay for what is made once.
+    // Warm up, to exclude one-time allocations.
     drop(hold(&linkd, 0, 200)?);
     let before = at_rest(&linkd).await?;
     let holders = holders(options, &linkd)?;
@@ -84,7 +84,7 @@ pub async fn run(options: &Options) -> Result<()> {
         bytes_per_connection: cost / options.count as f64,
         returned: with.saturating_sub(after) as f64 / cost.max(1.0),
         logins_per_s: options.count as f64 / (done.saturating_sub(began) as f64 / 1e6),
-        ancestor_logins_per_s: ANCESTOR_LOGINS_PER_S,
+        ancestor_logins_per_s: ZEZE_LOGINS_PER_S,
         errors,
         limits: format!("in clear, {}", limits::of_linkd()),
     };
@@ -101,7 +101,7 @@ fn print(row: &Row, as_json: bool) {
         return;
     }
     println!(
-        "{:<11} {:<10} {:<8} {} connections  {:.0} B each  {:.0} % returned  {:.0} logins/s (the ancestor: {:.0})",
+        "{:<11} {:<10} {:<8} {} connections  {:.0} B each  {:.0} % returned  {:.0} logins/s (Zeze: {:.0})",
         row.bench,
         row.subject,
         row.workload,
@@ -113,7 +113,7 @@ fn print(row: &Row, as_json: bool) {
     );
 }
 
-/// Starts all holding processes at once and waits until each has everybody in.
+/// Starts all holding processes and waits until all their connections have logged in.
 fn holders(options: &Options, linkd: &Part) -> Result<Vec<(Part, Held)>> {
     let processes = options.processes.max(options.count.div_ceil(PER_PROCESS_MAX)).max(1);
     let share = options.count.div_ceil(processes);
@@ -141,7 +141,7 @@ fn hold(linkd: &Part, first: usize, count: usize) -> Result<(Part, Held)> {
     Ok((part, held))
 }
 
-/// The linkd's memory in bytes once it changes no more.
+/// Returns linkd's memory in bytes once it has settled.
 async fn at_rest(linkd: &Part) -> Result<u64> {
     let until = Instant::now() + REST;
     let mut last = pss(linkd.pid())?;

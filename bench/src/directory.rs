@@ -1,17 +1,17 @@
-//! `bench directory`: how many registrations one directory takes in a second, and how fast its subscribers see a change.
+//! `bench directory`: one service manager's registration throughput and notification latency.
 
 use anyhow::{Context, Result, bail};
 use serde_json::json;
 use service_manager::config::StoreKind;
 
-use super::directory_load::Seen;
+use super::directory_load::RunResult;
 use super::parts;
 use super::process::{self, Part};
 use super::report::{self, Row};
 use super::rounds::{self, ROUNDS};
 
 const BENCH: &str = "directory";
-/// The slowest of a hundred subscribers sees a change within this, in microseconds.
+/// Target p99 latency of a change notification, in microseconds.
 const FANOUT_P99_MAX_US: f64 = 20_000.0;
 
 /// How to measure.
@@ -23,7 +23,7 @@ pub struct Options {
     /// Only this workload: `register`, `join` or `fanout-1000`; may be given more than once.
     #[arg(long)]
     pub workload: Vec<String>,
-    /// Where the directory keeps what it knows.
+    /// The service manager's store.
     #[arg(long, default_value = "memory", value_parser = parts::store_kind)]
     pub store: StoreKind,
     /// One JSON object a line.
@@ -35,17 +35,17 @@ pub struct Options {
 #[derive(Debug, Clone, Copy)]
 struct Workload {
     name: &'static str,
-    /// As the load process knows it.
+    /// The load process's name for it.
     kind: &'static str,
     sessions: usize,
 }
 
 const WORKLOADS: [Workload; 3] = [
-    // Nodes that are in change what they offer.
+    // Admitted nodes change their registrations.
     Workload { name: "register", kind: "register", sessions: 64 },
-    // New nodes come, are given an epoch, offer something and leave.
+    // New nodes join, get an epoch, register and leave.
     Workload { name: "join", kind: "join", sessions: 64 },
-    // One node changes what it offers, and a thousand others follow it.
+    // One node changes its registration, and a thousand subscribers receive it.
     Workload { name: "fanout-1000", kind: "fanout", sessions: 1_000 },
 ];
 
@@ -58,7 +58,7 @@ pub async fn run(options: &Options) -> Result<()> {
     if chosen.is_empty() {
         bail!("no such workload; there are {}", WORKLOADS.map(|w| w.name).join(", "));
     }
-    let data = tempfile::tempdir().context("a folder for the store")?;
+    let data = tempfile::tempdir().context("failed to create a directory for the store")?;
     let folder = data.path().join("directory").to_string_lossy().into_owned();
     let mut args = vec!["bench-part", "directory", "--store", options.store.as_str(), "--ttl-seconds", "60"];
     if options.store.on_disk().is_some() {
@@ -72,7 +72,7 @@ pub async fn run(options: &Options) -> Result<()> {
 }
 
 fn measure(options: &Options, workload: Workload, directory: &Part) -> Result<()> {
-    let rounds: Result<Vec<Seen>> = (0..ROUNDS).map(|_| load(options, workload, directory)).collect();
+    let rounds: Result<Vec<RunResult>> = (0..ROUNDS).map(|_| load(options, workload, directory)).collect();
     let rounds = rounds?;
     let measured = report::median(&rounds.iter().map(|seen| seen.measured).collect::<Vec<_>>());
     let limits =
@@ -92,9 +92,9 @@ fn measure(options: &Options, workload: Workload, directory: &Part) -> Result<()
     Ok(())
 }
 
-/// The last subscriber of each change, and the target.
-fn last(rounds: &[Seen], workload: Workload, p99_us: f64, as_json: bool) {
-    let of = |figure: fn(&Seen) -> f64| report::middle(rounds.iter().map(figure).collect());
+/// Reports the latency of the slowest subscriber of each change, and the target.
+fn last(rounds: &[RunResult], workload: Workload, p99_us: f64, as_json: bool) {
+    let of = |figure: fn(&RunResult) -> f64| report::middle(rounds.iter().map(figure).collect());
     let (last_p50_us, last_p99_us) = (of(|seen| seen.last_p50_us), of(|seen| seen.last_p99_us));
     let met = p99_us <= FANOUT_P99_MAX_US;
     if as_json {
@@ -113,7 +113,7 @@ fn last(rounds: &[Seen], workload: Workload, p99_us: f64, as_json: bool) {
 }
 
 /// One round: a load process of its own.
-fn load(options: &Options, workload: Workload, directory: &Part) -> Result<Seen> {
+fn load(options: &Options, workload: Workload, directory: &Part) -> Result<RunResult> {
     let measure_ms = rounds::measure_ms(options.seconds);
     let (sessions, measure_ms) = (workload.sessions.to_string(), measure_ms.to_string());
     let args = [

@@ -1,4 +1,4 @@
-//! The load on a directory: sessions that say what a node says, each on a connection of its own, and time the answers.
+//! The load on a service manager: node sessions, each on its own connection, that time their responses.
 
 use std::time::Duration;
 
@@ -20,17 +20,17 @@ const SERVICES: u32 = 4;
 /// What every follower follows.
 const PREFIX: &str = "module/";
 const WARM: Duration = Duration::from_millis(300);
-/// Changes of one name that come closer together are told together.
+/// Pause between changes. The service manager coalesces changes of one name that are closer together.
 const CALM: Duration = Duration::from_millis(100);
-/// An answer, or a change at a follower, that takes longer is a failure of the bench.
-const PATIENCE: Duration = Duration::from_secs(10);
+/// Timeout for a response or a notification.
+const WAIT_MAX: Duration = Duration::from_secs(10);
 
 /// One run of the load.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Plan {
     #[arg(value_enum)]
     pub kind: Kind,
-    /// The directory.
+    /// The service manager's address.
     #[arg(long)]
     pub addr: String,
     #[arg(long)]
@@ -46,9 +46,9 @@ pub enum Kind {
     Fanout,
 }
 
-/// What a run saw.
+/// The result of a run.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
-pub struct Seen {
+pub struct RunResult {
     #[serde(flatten)]
     pub measured: Measured,
     /// Until the last follower saw a change; 0 without followers.
@@ -57,7 +57,7 @@ pub struct Seen {
 }
 
 /// Runs the plan on this thread's runtime.
-pub async fn run(plan: &Plan) -> Result<Seen> {
+pub async fn run(plan: &Plan) -> Result<RunResult> {
     let start = Instant::now() + WARM;
     match plan.kind {
         Kind::Register | Kind::Join => {
@@ -75,7 +75,7 @@ pub async fn run(plan: &Plan) -> Result<Seen> {
                 times.add(ended?)?;
             }
             let seconds = plan.measure_ms as f64 / 1_000.0;
-            Ok(Seen { measured: measured(&times, seconds), last_p50_us: 0.0, last_p99_us: 0.0 })
+            Ok(RunResult { measured: measured(&times, seconds), last_p50_us: 0.0, last_p99_us: 0.0 })
         }
         Kind::Fanout => fan_out(plan).await,
     }
@@ -143,7 +143,7 @@ async fn join_again_and_again(
 /// A follower saw this revision then.
 type Sight = (u64, Instant);
 
-async fn fan_out(plan: &Plan) -> Result<Seen> {
+async fn fan_out(plan: &Plan) -> Result<RunResult> {
     let mut source = Session::open(&plan.addr, "source").await?;
     source.register(1).await?;
     let (sights, mut seen) = mpsc::channel(plan.sessions);
@@ -159,7 +159,7 @@ async fn fan_out(plan: &Plan) -> Result<Seen> {
     let start = Instant::now() + WARM;
     let end = start + Duration::from_millis(plan.measure_ms);
     let (mut each, mut last) = (histogram()?, histogram()?);
-    // What passed between a change and the last follower's sight of it, in all.
+    // Total time from each change until its last follower received it.
     let mut busy = Duration::ZERO;
     for seq in 2.. {
         let said = Instant::now();
@@ -185,11 +185,11 @@ async fn fan_out(plan: &Plan) -> Result<Seen> {
         tokio::time::sleep_until(said + CALM).await;
     }
     let measured = measured(&each, busy.as_secs_f64());
-    Ok(Seen { measured, last_p50_us: micros(&last, 0.5), last_p99_us: micros(&last, 0.99) })
+    Ok(RunResult { measured, last_p50_us: micros(&last, 0.5), last_p99_us: micros(&last, 0.99) })
 }
 
 async fn next(seen: &mut mpsc::Receiver<Sight>) -> Result<Sight> {
-    let sight = tokio::time::timeout(PATIENCE, seen.recv()).await.context("a follower saw nothing")?;
+    let sight = tokio::time::timeout(WAIT_MAX, seen.recv()).await.context("a follower saw nothing")?;
     sight.context("the followers have ended")
 }
 
@@ -213,11 +213,12 @@ struct Session {
 
 impl Session {
     async fn open(addr: &str, node: &str) -> Result<Self> {
-        let channel = node::directory::channel(addr).await.context("dialling the directory")?;
+        let channel =
+            node::directory::channel(addr).await.context("failed to connect to the service manager")?;
         let (to, said) = mpsc::channel(4);
         let hello = msg::Hello {
             cluster: NodeConfig::default().cluster,
-            // A run of its own: the names of the round before may still be leaving.
+            // Use unique names: the previous round's nodes may still be leaving.
             node: format!("{node}-{}", std::process::id()),
             role: "provider".to_owned(),
             host: "here".to_owned(),
@@ -237,22 +238,22 @@ impl Session {
         self.to
             .send(msg::ToDirectory { kind: Some(kind) })
             .await
-            .context("the directory has ended the session")
+            .context("the service manager closed the session")
     }
 
     async fn hear(&mut self) -> Result<From> {
-        let message = self.from.message().await?.context("the directory has ended the session")?;
+        let message = self.from.message().await?.context("the service manager closed the session")?;
         message.kind.context("a message without content")
     }
 
-    /// Says goodbye, and waits until the directory has heard it.
+    /// Sends a goodbye and waits for the session to close.
     async fn leave(mut self) -> Result<()> {
         self.say(To::Bye(msg::Bye {})).await?;
         while self.from.message().await?.is_some() {}
         Ok(())
     }
 
-    /// Offers something else than before and waits for the acknowledgement; answers the revision.
+    /// Changes the registration, waits for the acknowledgement and returns the revision.
     async fn register(&mut self, seq: u64) -> Result<u64> {
         let service = |module: u32| msg::Service {
             name: format!("{PREFIX}{module}"),

@@ -1,4 +1,5 @@
-//! The load of `pingpong-dirty-1`: two databases change one record in turn, so that whoever has it must write it first.
+//! The load of `pingpong-dirty-1`: two databases change one record in turn, so the holder must flush it
+//! before each handover.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -17,7 +18,7 @@ use super::tally::{Pace, Tally};
 /// One run of the load.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Plan {
-    /// The arbiter.
+    /// The global cache's address.
     #[arg(long)]
     pub addr: String,
     #[command(flatten)]
@@ -28,7 +29,7 @@ pub struct Plan {
 pub async fn run(plan: &Plan) -> Result<Measured> {
     let (backend, folder) = Storage::Memory.here()?;
     let providers = [open(&plan.addr, "dirty-1", &backend)?, open(&plan.addr, "dirty-2", &backend)?];
-    // Both are let in before the time runs.
+    // Open both sessions before timing starts.
     for provider in &providers {
         provider.change().await?;
     }
@@ -67,7 +68,7 @@ fn open(addr: &str, node: &str, backend: &Arc<dyn Backend>) -> Result<Provider> 
     let clock = Clock::start();
     let client = Arc::new(client(addr, node, clock)?);
     let opening = Db::with(Settings::new(NodeId::new(node)?), backend.clone(), client.clone(), clock)?;
-    client.start(opening.hear())?;
+    client.start(opening.listener())?;
     let db = opening.done();
     let purses = db.table()?;
     Ok(Provider { client, db, purses })

@@ -1,5 +1,5 @@
-//! The bare echo that baselines stand in front of: our framed transport and nothing else. It answers each request
-//! with a response of the same size.
+//! A bare echo server on the framed transport, which the baselines proxy to. Each response has the size of
+//! its request.
 
 use std::net::SocketAddr;
 use std::rc::Rc;

@@ -1,10 +1,10 @@
-//! `bench flush`: how many commits a second reach the storage, and how long one waits for it.
+//! `bench flush`: the throughput and latency of durable commits.
 
 use anyhow::{Result, bail};
 use serde_json::json;
 use servers::Server;
 
-use super::flush_load::Seen;
+use super::flush_load::RunResult;
 use super::process;
 use super::records::Storage;
 use super::report::{self, Row};
@@ -29,7 +29,7 @@ pub struct Options {
     pub json: bool,
 }
 
-/// A shape of load: its name, as the load process knows it, its window, and what the row says of it.
+/// Each workload's name, load shape, window and row description.
 const WORKLOADS: [(&str, &str, &str, &str); 2] = [
     (
         "grouped",
@@ -54,7 +54,7 @@ pub fn run(options: &Options) -> Result<()> {
             let database = |server: &Server| server.create(&format!("bench_{shape}_{round}"));
             load(options, shape, window, server.as_ref().map(database).transpose()?)
         };
-        let rounds: Result<Vec<Seen>> = (0..ROUNDS).map(round).collect();
+        let rounds: Result<Vec<RunResult>> = (0..ROUNDS).map(round).collect();
         let rounds = rounds?;
         let measured = report::median(&rounds.iter().map(|seen| seen.measured).collect::<Vec<_>>());
         let subject = options.backend.as_str();
@@ -66,9 +66,9 @@ pub fn run(options: &Options) -> Result<()> {
     Ok(())
 }
 
-/// What the storage had to write for it.
-fn written(rounds: &[Seen], workload: &str, as_json: bool) {
-    let of = |figure: fn(&Seen) -> f64| report::middle(rounds.iter().map(figure).collect());
+/// Reports the records and batches written per second.
+fn written(rounds: &[RunResult], workload: &str, as_json: bool) {
+    let of = |figure: fn(&RunResult) -> f64| report::middle(rounds.iter().map(figure).collect());
     let (records, batches) = (of(|seen| seen.records_per_s), of(|seen| seen.batches_per_s));
     if as_json {
         let kind = "written";
@@ -82,7 +82,7 @@ fn written(rounds: &[Seen], workload: &str, as_json: bool) {
 }
 
 /// One round: a load process of its own.
-fn load(options: &Options, shape: &str, window: &str, url: Option<String>) -> Result<Seen> {
+fn load(options: &Options, shape: &str, window: &str, url: Option<String>) -> Result<RunResult> {
     let measure_ms = rounds::measure_ms(options.seconds);
     let measure_ms = measure_ms.to_string();
     let backend = options.backend.as_str();

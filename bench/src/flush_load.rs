@@ -1,4 +1,4 @@
-//! The load of `bench flush`: commits as fast as they come, and some whose answers wait until they are in the storage.
+//! The load of `bench flush`: commits at full speed, some of which wait until they are durable.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -17,9 +17,9 @@ use super::tally::{Pace, Tally};
 
 /// Records of `grouped`.
 const MANY: u64 = 10_000;
-/// Transactions between two looks at the clock.
+/// Transactions between two clock reads.
 const BURST: u64 = 256;
-/// Between a commit that waits and the next one, in `grouped`: each makes the pipeline write at once.
+/// Pause between synchronous commits in `grouped`, each of which forces a flush.
 const PAUSE: Duration = Duration::from_millis(5);
 
 /// One run of the load.
@@ -38,16 +38,16 @@ pub struct Plan {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum Shape {
-    /// Two threads commit on ten thousand records and wait for nothing; another one's commits wait.
+    /// Two threads commit on ten thousand records without waiting; a third commits synchronously.
     Grouped,
     /// As many tasks as the window, each with a record of its own, whose commits all wait.
     Sync,
 }
 
-/// What a run saw.
+/// The result of a run.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
-pub struct Seen {
-    /// Commits that reached the storage, and how long those that waited for it did.
+pub struct RunResult {
+    /// The rate of durable commits, and the latency of the synchronous ones.
     #[serde(flatten)]
     pub measured: Measured,
     pub records_per_s: f64,
@@ -55,7 +55,7 @@ pub struct Seen {
 }
 
 /// Runs the plan.
-pub async fn run(plan: &Plan) -> Result<Seen> {
+pub async fn run(plan: &Plan) -> Result<RunResult> {
     let (inner, folder) = plan.backend.open(plan.url.as_deref()).await?;
     let counted = Arc::new(Counted { inner, commits: 0.into(), records: 0.into(), batches: 0.into() });
     let (db, purses) = records::alone(counted.clone())?;
@@ -80,10 +80,10 @@ pub async fn run(plan: &Plan) -> Result<Seen> {
     let measured = Measured { ops_per_s: commits, ..measured? };
     db.stop().await;
     drop(folder);
-    Ok(Seen { measured, records_per_s, batches_per_s })
+    Ok(RunResult { measured, records_per_s, batches_per_s })
 }
 
-/// A commit that is answered once it is in the storage.
+/// Commits synchronously.
 async fn wait(db: &Db, purses: &Table<u64, Purse>, key: u64) -> Result<(), tables::Error> {
     let options = Options { durability: Durability::Sync, ..Options::default() };
     db.run_with(options, |tx| change(purses, tx, key)).await
@@ -141,7 +141,7 @@ async fn sync(plan: &Plan, db: &Db, purses: &Table<u64, Purse>) -> Result<Measur
     Ok(all.measured())
 }
 
-/// A storage that counts what has reached it.
+/// A storage wrapper that counts applied commits, records and batches.
 #[derive(Debug)]
 struct Counted {
     inner: Arc<dyn Backend>,

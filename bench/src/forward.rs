@@ -1,4 +1,4 @@
-//! `bench forward`: what it costs to pass a frame through linkd and a provider, and back.
+//! `bench forward`: the cost of a round trip through linkd and a provider.
 
 use std::collections::BTreeMap;
 
@@ -30,28 +30,28 @@ const WORKLOADS: [Workload; 4] = [
     THOUSAND,
 ];
 const THOUSAND: Workload = Workload { name: "1000x1", sessions: 1_000, window: 1 };
-/// Only when it is asked for, and then beside the thousand: what more sessions cost at the same work.
+/// Runs only when named, together with `1000x1`, to show the cost of more sessions.
 const CROWD: Workload = Workload { name: "10000x1", sessions: 10_000, window: 1 };
-/// How much of the thousand's throughput the crowd must keep.
+/// Minimum throughput of `10000x1` relative to `1000x1`.
 const CROWD_RATIO_MIN: f64 = 0.6;
 
 impl Workload {
-    /// With one request outstanding the wake-up between cores would be all that is measured.
+    /// Returns whether to pin to one core. With one request in flight, cross-core wake-ups would dominate.
     fn pinned(&self) -> bool {
         self.sessions * self.window == 1
     }
 }
 
-/// Something that a load can be put on.
+/// A system under test.
 struct Subject {
     name: &'static str,
     addr: String,
     login: bool,
-    /// With more it is not measured.
+    /// Workloads with more sessions skip this subject.
     sessions_max: usize,
-    /// What is on while it is measured.
+    /// The settings in force during the measurement.
     limits: String,
-    /// The authority that the load believes; `None`: in clear.
+    /// The CA that the load trusts; `None` for plaintext.
     ca: Option<String>,
     _certs: Option<tempfile::TempDir>,
     _parts: Vec<Part>,
@@ -123,7 +123,7 @@ async fn subjects(options: &Options, pinned: bool) -> Result<Vec<Subject>> {
     Ok(subjects)
 }
 
-/// A directory, a linkd and an echo provider, each in its own process.
+/// Starts a service manager, a linkd and an echo provider, each in its own process.
 fn linkstead(tls: bool, pinned: bool) -> Result<Subject> {
     let certs = if tls { Some(parts::certificates()?) } else { None };
     let folder = certs.as_ref().map(|certs| certs.path().to_string_lossy().into_owned());
@@ -151,7 +151,7 @@ fn linkstead(tls: bool, pinned: bool) -> Result<Subject> {
     })
 }
 
-/// Answers what linkstead measured.
+/// Measures all subjects and returns Linkstead's result.
 async fn measure(options: &Options, workload: &Workload, subjects: &[Subject]) -> Result<Measured> {
     let subjects: Vec<_> =
         subjects.iter().filter(|subject| workload.sessions <= subject.sessions_max).collect();

@@ -1,4 +1,4 @@
-//! Debian's haproxy in TCP mode, what people put in front of a game server today.
+//! Debian's haproxy in TCP mode, a common proxy for game servers.
 
 use std::io::Write;
 use std::process::Command;
@@ -9,12 +9,12 @@ use super::process::{self, Part};
 
 /// Two threads and splicing, as its manual recommends for copying bytes.
 const GLOBAL: &[&str] = &["nbthread 2", "maxconn 4000"];
-/// As many sessions as it is told to take.
+/// Its configured `maxconn`.
 pub const SESSIONS_MAX: usize = 4_000;
 const DEFAULTS: &[&str] =
     &["mode tcp", "timeout connect 5s", "timeout client 1h", "timeout server 1h", "option splice-auto"];
 
-/// What is on while it is measured.
+/// Describes the settings in force.
 pub fn limits() -> String {
     [GLOBAL, DEFAULTS].concat().join(", ")
 }

@@ -1,4 +1,4 @@
-//! A process that opens connections, logs each in, says how long that took and then keeps them, saying nothing.
+//! A process that opens connections, logs them in, reports the time taken and then keeps them idle.
 
 use anyhow::{Context, Result};
 use serde::{Deserialize, Serialize};
@@ -10,7 +10,7 @@ use super::{load, process};
 /// Logins in progress at once: enough that linkd always has one waiting.
 const AT_ONCE: usize = 128;
 
-/// What to hold.
+/// The connections to hold.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Plan {
     #[arg(long)]
@@ -22,7 +22,7 @@ pub struct Plan {
     pub first: usize,
 }
 
-/// What a holding process says when all are in.
+/// The report printed after all logins.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub struct Held {
     /// Unix time at which it began and at which the last was logged in, in microseconds.
@@ -57,7 +57,7 @@ pub async fn run(plan: &Plan) -> Result<()> {
     }
     let done_us = node::clock::unix_micros();
     let said = Held { began_us, done_us, errors };
-    process::say_ready(&serde_json::to_string(&said).context("saying what was held")?);
+    process::say_ready(&serde_json::to_string(&said).context("failed to encode the report")?);
     let mut ends = JoinSet::new();
     for mut stream in held {
         ends.spawn(async move {
@@ -66,5 +66,5 @@ pub async fn run(plan: &Plan) -> Result<()> {
         });
     }
     ends.join_next().await;
-    anyhow::bail!("linkd closed a connection that did nothing")
+    anyhow::bail!("linkd closed an idle connection")
 }

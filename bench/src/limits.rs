@@ -1,4 +1,4 @@
-//! With which limits a bench measures: what its linkds and providers start with, and the same in words for its rows.
+//! The settings of the benchmarks' linkds and providers, and their descriptions for result rows.
 
 use std::net::{Ipv4Addr, SocketAddr};
 
@@ -49,23 +49,23 @@ pub fn linkd() -> linkd::Config {
     }
 }
 
-/// Every provider of a bench, which logs everybody in at once.
+/// The settings of every provider, without a login rate limit.
 pub fn provider() -> linkstead::Config {
     linkstead::Config { max_online_new: u32::MAX, ..linkstead::Config::default() }
 }
 
-/// What is in force in a run with a linkd only.
+/// Describes the settings of a run with only a linkd.
 pub fn of_linkd() -> String {
-    in_words(&linkd(), OF_LINKD).join(", ")
+    describe(&linkd(), OF_LINKD).join(", ")
 }
 
-/// What is in force at linkd and provider.
+/// Describes the settings of linkd and provider.
 pub fn of_both() -> String {
-    [in_words(&linkd(), OF_LINKD), in_words(&provider(), OF_PROVIDER)].concat().join(", ")
+    [describe(&linkd(), OF_LINKD), describe(&provider(), OF_PROVIDER)].concat().join(", ")
 }
 
 /// The named settings of a configuration, as one writes them; one that it does not have is left out.
-fn in_words(config: &impl Serialize, names: &[&str]) -> Vec<String> {
+fn describe(config: &impl Serialize, names: &[&str]) -> Vec<String> {
     let values = json!(config);
     let word = |name: &&str| match values.get(name)? {
         Value::String(text) => Some(format!("{name} {text}")),
@@ -80,15 +80,15 @@ mod tests {
 
     #[test]
     fn every_named_setting_exists() {
-        assert_eq!(in_words(&linkd(), OF_LINKD).len(), OF_LINKD.len());
-        assert_eq!(in_words(&provider(), OF_PROVIDER).len(), OF_PROVIDER.len());
+        assert_eq!(describe(&linkd(), OF_LINKD).len(), OF_LINKD.len());
+        assert_eq!(describe(&provider(), OF_PROVIDER).len(), OF_PROVIDER.len());
     }
 
     #[test]
-    fn the_words_are_those_of_the_configuration() {
+    fn descriptions_match_the_configuration() {
         let config = linkd::Config { workers: 3, frame_max: Size::kib(2), ..linkd() };
         assert_eq!(
-            in_words(&config, &["workers", "frame_max", "auth"]),
+            describe(&config, &["workers", "frame_max", "auth"]),
             ["workers 3", "frame_max 2KiB", "auth open"]
         );
         assert!(of_both().contains("frames_per_second 100000") && of_both().ends_with("in_flight_max 64"));

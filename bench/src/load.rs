@@ -38,7 +38,7 @@ pub struct Plan {
     /// Shake hands and log in first.
     #[arg(long)]
     pub login: bool,
-    /// Inside TLS, believing this authority.
+    /// Use TLS and trust this CA.
     #[arg(long)]
     pub tls_ca: Option<PathBuf>,
 }
@@ -129,8 +129,8 @@ pub(super) async fn connect(
     Ok(stream)
 }
 
-/// Keeps `window` requests outstanding until `end`; answers after `start` count. Answers how long each took, in
-/// nanoseconds, and how many were refused.
+/// Keeps `window` requests in flight until `end`. Returns the latencies after `start` in nanoseconds, and the
+/// number of rejections.
 async fn session(
     mut stream: Secured<TcpStream>,
     window: usize,

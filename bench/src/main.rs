@@ -53,23 +53,24 @@ const ECHO: TypeId = TypeId::new(ModuleId(900), ProtocolId(hash::hash32("Echo.ec
 enum Bench {
     /// Client, linkd, provider echo, linkd, client.
     Forward(Options),
-    /// What an idle, logged-in connection costs a linkd, and how fast they come.
+    /// Measure linkd's memory per idle logged-in connection, and the login rate.
     Connections(connections::Options),
-    /// Registrations at one directory, and how fast a thousand subscribers see a change.
+    /// Measure the service manager's registration rate, and its notification latency with a thousand
+    /// subscribers.
     Directory(directory::Options),
-    /// Transactions on records in memory, a second.
+    /// Measure the throughput of transactions on cached records.
     Txn(txn::Options),
-    /// Records granted by an arbiter in another process, a second.
+    /// Measure the throughput of acquires from a global cache in another process.
     Acquire(acquire::Options),
-    /// A method called at another provider, a second.
+    /// Measure the throughput of calls to another provider.
     Redirect(redirect::Options),
-    /// Commits that reach the storage, a second, and how long one waits for it.
+    /// Measure the throughput and latency of durable commits.
     Flush(flush::Options),
-    /// What a majority of three processes has on disk, a second.
+    /// Measure the write throughput of a three-member Raft group.
     Raft(raft::Options),
-    /// How long nothing new is had when whoever leads is killed.
+    /// Measure failover time: how long no new grant or claim succeeds after the leader is killed.
     Failover(raft::failover::Options),
-    /// Scores that many tasks set at two providers, a second, in one group and in many.
+    /// Measure leaderboard updates on two providers, with one partition and with many.
     Rank(rank::Options),
     /// One process of a benchmark; the benchmarks start these themselves.
     #[command(name = "bench-part", subcommand, hide = true)]
@@ -85,10 +86,10 @@ pub struct Options {
     /// Only this workload; may be given more than once.
     #[arg(long)]
     pub workload: Vec<String>,
-    /// TLS for the players and between the nodes; without it everything goes in clear over loopback.
+    /// Use TLS for players and between nodes, instead of plaintext over loopback.
     #[arg(long)]
     pub tls: bool,
-    /// Measure a baseline beside us.
+    /// Also measure a baseline.
     #[arg(long)]
     pub baseline: Option<Baseline>,
     /// One JSON object a line.
@@ -98,7 +99,7 @@ pub struct Options {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum Baseline {
-    /// Debian's haproxy in TCP mode before the same echo.
+    /// Debian's haproxy in TCP mode, in front of the same echo.
     Haproxy,
 }
 

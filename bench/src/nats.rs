@@ -1,5 +1,5 @@
-//! Debian's nats-server, by which one would call other servers otherwise: requests that one responder answers, both by the
-//! client that its makers keep.
+//! The nats-server baseline for calls between servers: request-reply with one responder, using the official
+//! client.
 
 use std::process::Command;
 
@@ -11,7 +11,7 @@ use super::load::Measured;
 use super::process::{self, Part};
 use super::tally::{self, Pace};
 
-/// As long as ours are: the arguments and the result of one call.
+/// The same sizes as the arguments and result of a redirect call.
 const ARGUMENTS: Bytes = Bytes::from_static(&[7; 16]);
 const RESULT: Bytes = Bytes::from_static(&[7; 9]);
 const SUBJECT: &str = "method";
@@ -32,7 +32,7 @@ pub async fn start(pinned: bool) -> Result<Part> {
     if pinned {
         command.args(["-c", "0", "nats-server"]);
     }
-    // Its log would stand among the rows.
+    // Keep its log out of the result rows.
     command.args(["-a", "127.0.0.1", "-p", &port, "-l", "/dev/null"]);
     process::start_silent(command, &format!("127.0.0.1:{port}")).await
 }

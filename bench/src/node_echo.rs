@@ -1,5 +1,5 @@
-//! The bare echo that the arbiter is compared with: our transport between nodes, a frame of one ask's size in, a frame of
-//! one grant's size out, and nothing else. And the load on it.
+//! The baseline for the global cache, and its load: a bare echo on the node transport, with frames the size
+//! of one acquire and one grant.
 
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -12,17 +12,17 @@ use net::link::{self, Closed, Handler, Link};
 use net::{Peer, Tcp};
 use tokio::net::TcpStream;
 use tokio::task::LocalSet;
-use wire::cache::{self, Ask, Grant, mode};
+use wire::cache::{self, Acquire, Grant, mode};
 use wire::code;
 use wire::node::{Frame, Meta};
 
 use super::load::Measured;
 use super::tally::{Pace, Tally};
 
-/// As the arbiter reads.
+/// The same read buffer size as the global cache's.
 const SERVER_SCRATCH_BYTES: usize = 64 * 1024;
-/// A load that takes so much longer than it is to run has failed.
-const PATIENCE: Duration = Duration::from_secs(20);
+/// The load fails if it overruns by this much.
+const WAIT_MAX: Duration = Duration::from_secs(20);
 
 /// One run of the load.
 #[derive(Debug, Clone, clap::Args)]
@@ -31,7 +31,7 @@ pub struct Plan {
     pub addr: String,
     #[command(flatten)]
     pub pace: Pace,
-    /// Ask again only when everything is answered.
+    /// Send the next window only after all responses have arrived.
     #[arg(long)]
     pub together: bool,
 }
@@ -71,7 +71,7 @@ fn bad(error: impl std::fmt::Display) -> Closed {
 impl Handler for Echo {
     fn frame(&mut self, frame: Frame<'_>) -> Result<(), Closed> {
         let request = frame.body.first_chunk().copied().map(u64::from_le_bytes);
-        let request = request.ok_or_else(|| bad("a short ask"))?;
+        let request = request.ok_or_else(|| bad("a short acquire"))?;
         let grant = Grant { request, mode: mode::MODIFY, must_reload: 0, seq: 0, version_min: 0 };
         self.link.push(&Meta::notice(cache::GRANT), &grant.encode(), &[]).map_err(bad)
     }
@@ -96,9 +96,11 @@ pub async fn run(plan: &Plan) -> Result<Measured> {
     (0..load.window()).try_for_each(|request| load.ask(request, now)).map_err(|error| anyhow!("{error}"))?;
     link.outbox.flush();
     let mut scratch = vec![0; SCRATCH_BYTES];
-    let longest = Duration::from_millis(plan.pace.warm_ms + plan.pace.measure_ms) + PATIENCE;
+    let longest = Duration::from_millis(plan.pace.warm_ms + plan.pace.measure_ms) + WAIT_MAX;
     let serving = link::serve(&link, &mut read, &mut scratch, &mut load);
-    let closed = tokio::time::timeout(longest, serving).await.map_err(|_| anyhow!("the echo is silent"))?;
+    let closed = tokio::time::timeout(longest, serving)
+        .await
+        .map_err(|_| anyhow!("timed out waiting for the echo"))?;
     if !load.tally.is_over(Instant::now()) {
         return Err(anyhow!("the echo has ended: {closed}"));
     }
@@ -123,7 +125,7 @@ impl Load {
         let slot = (request % self.window()) as usize;
         self.sent[slot] = now;
         self.body.clear();
-        let ask = Ask { request: RequestId(request), want: mode::MODIFY, have: 0, key: &[7; 12] };
+        let ask = Acquire { request: RequestId(request), want: mode::MODIFY, have: 0, key: &[7; 12] };
         ask.encode(&mut self.body);
         self.link.push(&Meta::notice(cache::ACQUIRE), &[], &self.body).map_err(bad)
     }

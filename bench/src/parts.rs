@@ -1,4 +1,5 @@
-//! The processes of a bench, each on a current-thread runtime unless it is a server of ours with threads of its own.
+//! The child processes of a benchmark. Each uses a current-thread runtime, unless it is a server with its own
+//! threads.
 
 use std::path::PathBuf;
 
@@ -20,31 +21,31 @@ use super::{
 };
 use raft::group::Member;
 
-/// What one process of a bench does.
+/// The role of a child process.
 #[derive(Debug, Subcommand)]
 pub enum Part {
     /// The bare echo.
     Echo,
     /// The load; prints what it measured as JSON.
     Load(load::Plan),
-    /// Connections that log in and say nothing more.
+    /// Idle logged-in connections.
     Hold(hold::Plan),
-    /// A directory.
+    /// A service manager.
     Directory(Directory),
-    /// The load on a directory; prints what it measured as JSON.
+    /// The load on a service manager; prints what it measured as JSON.
     DirectoryLoad(directory_load::Plan),
     /// Transactions; prints what it measured as JSON.
     TxnLoad(txn_load::Plan),
-    /// An arbiter of records.
+    /// A global cache.
     Arbiter,
-    ArbiterOf(acquire_load::OneOf),
+    ArbiterOf(acquire_load::ReplicaOptions),
     /// One of three members that keep keys and values, and the load on them.
     RaftMember(Member),
     RaftLoad(raft::member::Plan),
     EtcdLoad(raft::member::Plan),
     /// The bare echo between nodes.
     NodeEcho,
-    /// The loads on an arbiter, the echo between nodes and redis; each prints what it measured as JSON.
+    /// The loads on a global cache, the node echo and redis; each prints what it measured as JSON.
     AcquireLoad(acquire_load::Plan),
     DirtyLoad(dirty_load::Plan),
     /// Scores at two databases; prints what it measured as JSON.
@@ -55,8 +56,8 @@ pub enum Part {
     CallEcho,
     CallEchoLoad(call_echo::Plan),
     /// A provider whose method is called.
-    Callee(redirect_load::Place),
-    /// The loads on it and on nats, and who answers behind nats; each load prints what it measured as JSON.
+    Callee(redirect_load::JoinOptions),
+    /// The loads on it and on nats, and the nats responder; each load prints what it measured as JSON.
     CallLoad(redirect_load::Plan),
     NatsLoad(nats::Plan),
     NatsEcho(nats::Plan),
@@ -69,53 +70,53 @@ pub enum Part {
         #[arg(long)]
         directory: String,
         #[command(flatten)]
-        proof: Proof,
+        proof: TlsOptions,
     },
     /// A provider with the echo module.
     Provider {
         #[arg(long)]
         directory: String,
         #[command(flatten)]
-        proof: Proof,
+        proof: TlsOptions,
     },
 }
 
-/// How a directory is started.
+/// The options of a service manager.
 #[derive(Debug, clap::Args)]
 pub struct Directory {
     #[command(flatten)]
-    proof: Proof,
+    proof: TlsOptions,
     #[arg(long, default_value = "memory", value_parser = store_kind)]
     store: StoreKind,
-    /// The folder of a store on a disk.
+    /// The data directory of a persistent store.
     #[arg(long)]
     data_dir: Option<PathBuf>,
-    /// How long a node may be silent.
+    /// The lease time of a node.
     #[arg(long, default_value_t = 15)]
     ttl_seconds: u64,
 }
 
-/// The store of a directory that is alone, by its name in configuration.
+/// Parses the store kind of a single service manager.
 pub fn store_kind(name: &str) -> Result<StoreKind, String> {
     match serde_json::from_value(json!(name)).map_err(|error| error.to_string())? {
-        StoreKind::Raft => Err("what several cost is measured by `bench raft`".to_owned()),
+        StoreKind::Raft => Err("use `bench raft` to measure a replicated service manager".to_owned()),
         kind => Ok(kind),
     }
 }
 
-/// How a part proves who it is: with the certificates in a folder, or not at all.
+/// A process's TLS settings: a certificate directory, or none.
 #[derive(Debug, Clone, clap::Args)]
-pub struct Proof {
+pub struct TlsOptions {
     #[arg(long)]
     certs: Option<PathBuf>,
 }
 
-impl Proof {
+impl TlsOptions {
     fn security(&self, role: Role) -> anyhow::Result<Security> {
         self.security_of(role, id(role))
     }
 
-    /// Of a node of another name.
+    /// Returns the security settings for a node with this name.
     pub fn security_of(&self, role: Role, node: &str) -> anyhow::Result<Security> {
         let mut config = NodeConfig { insecure: self.certs.is_none(), ..NodeConfig::default() };
         config.tls.dir = self.certs.clone().unwrap_or_default();
@@ -130,7 +131,7 @@ fn id(role: Role) -> &'static str {
     }
 }
 
-/// Certificates for all parts, in a folder that goes away with what is returned.
+/// Creates certificates for all processes in a temporary directory.
 pub fn certificates() -> anyhow::Result<tempfile::TempDir> {
     let folder = tempfile::tempdir()?;
     let roles = [Role::Directory, Role::Linkd, Role::Provider].map(|role| (role, id(role)));
@@ -147,7 +148,7 @@ pub fn certificates() -> anyhow::Result<tempfile::TempDir> {
 pub fn run(part: Part) -> anyhow::Result<()> {
     // Ten thousand sessions are ten thousand files.
     node::descriptors::raise();
-    // The directory has threads where its own command has some, providers have some, and transactions run on threads of their own.
+    // The service manager is multi-threaded, as in production. Transactions run on their own threads.
     let runtime = match part {
         Part::Directory(_) | Part::TxnLoad(_) | Part::RankLoad(_) => {
             tokio::runtime::Builder::new_multi_thread().enable_all().build()?
@@ -227,13 +228,13 @@ fn join(directory: &str, role: Role, security: Security) -> anyhow::Result<(Node
     Ok((node, joined))
 }
 
-/// As a node of another name.
+/// Joins the service manager as `node`.
 pub fn join_as(directory: &str, role: Role, node: &NodeId, security: Security) -> node::Directory {
     let config = NodeConfig { directory: vec![directory.to_string()], ..NodeConfig::default() };
     cli::join(&config, node, role, String::new(), security, CancellationToken::new())
 }
 
-async fn linkd(directory: &str, proof: &Proof) -> anyhow::Result<()> {
+async fn linkd(directory: &str, proof: &TlsOptions) -> anyhow::Result<()> {
     let security = proof.security(Role::Linkd)?;
     let (node, directory) = join(directory, Role::Linkd, security.clone())?;
     let config = limits::linkd();
@@ -251,7 +252,7 @@ async fn linkd(directory: &str, proof: &Proof) -> anyhow::Result<()> {
     std::future::pending().await
 }
 
-async fn provider(directory: &str, proof: &Proof) -> anyhow::Result<()> {
+async fn provider(directory: &str, proof: &TlsOptions) -> anyhow::Result<()> {
     let security = proof.security(Role::Provider)?;
     let (node, directory) = join(directory, Role::Provider, security.clone())?;
     let mut env = Env::new(&NodeConfig::default().cluster, node, Linkds::Directory(directory));

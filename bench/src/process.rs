@@ -1,4 +1,5 @@
-//! Processes of a bench: this binary again in another part, or a baseline. Each is killed when its handle is dropped.
+//! The child processes of a benchmark: this binary in another role, or a baseline. Each is killed when its
+//! handle is dropped.
 
 use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Stdio};
@@ -6,10 +7,10 @@ use std::process::{Child, Command, Stdio};
 use anyhow::{Context, Result, bail};
 use serde::de::DeserializeOwned;
 
-/// What a part prints when it may be used; the rest of the line is its address.
+/// The prefix of a child's readiness line, followed by its address.
 const READY: &str = "READY ";
 
-/// Tells the bench that this part is up.
+/// Prints the readiness line.
 pub fn say_ready(addr: &str) {
     println!("{READY}{addr}");
 }
@@ -39,7 +40,7 @@ impl Drop for Part {
 
 /// This binary with other arguments, on one core when `pinned`.
 pub fn ourselves(args: &[&str], pinned: bool) -> Result<Command> {
-    let exe = std::env::current_exe().context("where this binary is")?;
+    let exe = std::env::current_exe().context("failed to find the path of this binary")?;
     let mut command = if pinned {
         let mut command = Command::new("taskset");
         command.args(["-c", "0"]).arg(exe);
@@ -51,7 +52,7 @@ pub fn ourselves(args: &[&str], pinned: bool) -> Result<Command> {
     Ok(command)
 }
 
-/// Runs a load to its end; what it prints as JSON. `what`: which load it is, for who reads that it failed.
+/// Runs a load to completion and parses its JSON output. `what` names the load in errors.
 pub fn measured<T: DeserializeOwned>(mut command: Command, what: &str) -> Result<T> {
     let output = command.output().context("running the load")?;
     if !output.status.success() {
@@ -60,7 +61,7 @@ pub fn measured<T: DeserializeOwned>(mut command: Command, what: &str) -> Result
     serde_json::from_slice(&output.stdout).context("reading what the load measured")
 }
 
-/// Starts a part and waits until it says that it is ready.
+/// Starts a child and waits for its readiness line.
 pub fn start(mut command: Command) -> Result<Part> {
     let mut child = command
         .stdin(Stdio::null())
@@ -78,7 +79,7 @@ pub fn start(mut command: Command) -> Result<Part> {
     bail!("{:?} ended before it was ready: {}", command.get_program(), child.wait()?)
 }
 
-/// Starts a program that says nothing, and waits until its port answers.
+/// Starts a program without a readiness line, and waits until its port accepts connections.
 pub async fn start_silent(mut command: Command, addr: &str) -> Result<Part> {
     let child = command
         .stdin(Stdio::null())
@@ -95,7 +96,7 @@ pub async fn start_silent(mut command: Command, addr: &str) -> Result<Part> {
     bail!("{:?} does not answer on {addr}", command.get_program())
 }
 
-/// A port that stays free for the program that is told of it.
+/// Reserves a free port for a child.
 pub fn free_port() -> Result<u16> {
     Ok(net::port::reserve().context("a free port")?.port())
 }

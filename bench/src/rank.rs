@@ -1,17 +1,17 @@
-//! `bench rank`: scores that many tasks set at two providers, in one group and in many.
+//! `bench rank`: concurrent leaderboard updates on two providers, with one partition and with many.
 
 use anyhow::{Result, bail};
 use serde_json::json;
 
 use super::process;
-use super::rank_load::Seen;
+use super::rank_load::RunResult;
 use super::report::{self, Row, Target};
 use super::rounds::{self, ROUNDS};
 
 const BENCH: &str = "rank";
 /// Tasks, half of them at each provider.
 const TASKS: usize = 128;
-/// So many times the updates of one group.
+/// Target throughput relative to one partition.
 const RATIO: f64 = 1.5;
 
 /// How to measure.
@@ -28,7 +28,7 @@ pub struct Options {
     pub json: bool,
 }
 
-/// How many groups, and whether each is changed at one provider only.
+/// Each workload's partition count, and whether each partition is updated on one provider only.
 const WORKLOADS: [(&str, u32, bool); 3] =
     [("groups-1", 1, false), ("groups-128", 128, false), ("groups-128-apart", 128, true)];
 
@@ -69,9 +69,9 @@ pub fn run(options: &Options) -> Result<()> {
     Ok(())
 }
 
-/// How often an update waited for a grant, and how often it ran again.
-fn waits(workload: &str, rounds: &[Seen], as_json: bool) {
-    let middle = |figure: fn(&Seen) -> f64| report::middle(rounds.iter().map(figure).collect());
+/// Reports the acquires and retries per update.
+fn waits(workload: &str, rounds: &[RunResult], as_json: bool) {
+    let middle = |figure: fn(&RunResult) -> f64| report::middle(rounds.iter().map(figure).collect());
     let (asked, again) = (middle(|seen| seen.asked), middle(|seen| seen.again));
     if as_json {
         println!(
@@ -85,8 +85,8 @@ fn waits(workload: &str, rounds: &[Seen], as_json: bool) {
     }
 }
 
-/// One round: an arbiter and a load process of its own.
-fn load(options: &Options, workload: &str, groups: u32, apart: bool) -> Result<Seen> {
+/// Runs one round with a fresh global cache and load process.
+fn load(options: &Options, workload: &str, groups: u32, apart: bool) -> Result<RunResult> {
     let arbiter = process::start(process::ourselves(&["bench-part", "arbiter"], false)?)?;
     let measure_ms = rounds::measure_ms(options.seconds);
     let (groups, window, measure_ms) = (groups.to_string(), TASKS.to_string(), measure_ms.to_string());

@@ -23,12 +23,12 @@ const MEMBERS: u64 = 10_000;
 /// One run of the load.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Plan {
-    /// The arbiter.
+    /// The global cache's address.
     #[arg(long)]
     pub addr: String,
     #[arg(long, default_value_t = 128)]
     pub groups: u32,
-    /// Each group is changed at one database only, as when updates are sent to where their group is.
+    /// Update each partition on one database only, as when updates are redirected to its owner.
     #[arg(long)]
     pub apart: bool,
     /// Tasks, half of them at each database: `window`.
@@ -38,17 +38,17 @@ pub struct Plan {
 
 /// What a run measured.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
-pub struct Seen {
+pub struct RunResult {
     #[serde(flatten)]
     pub measured: Measured,
-    /// Grants that were asked for, for each update.
+    /// Acquires per update.
     pub asked: f64,
-    /// Runs of an update beyond its first, for each update.
+    /// Retries per update.
     pub again: f64,
 }
 
 /// Runs the plan.
-pub async fn run(plan: &Plan) -> Result<Seen> {
+pub async fn run(plan: &Plan) -> Result<RunResult> {
     let (backend, folder) = Storage::Memory.here()?;
     let providers =
         [open(plan, "rank-1", &backend).await?, open(plan, "rank-2", &backend).await?].map(Arc::new);
@@ -69,7 +69,7 @@ pub async fn run(plan: &Plan) -> Result<Seen> {
                 if tally.is_over(now) {
                     break;
                 }
-                // Each update is another request: others come between.
+                // Yield, since each update models a separate request.
                 tokio::task::yield_now().await;
                 now = Instant::now();
             }
@@ -89,7 +89,7 @@ pub async fn run(plan: &Plan) -> Result<Seen> {
         provider.client.leave().await;
     }
     drop(folder);
-    Ok(Seen { measured: all.measured(), asked: asked as f64 / updates, again: again / updates })
+    Ok(RunResult { measured: all.measured(), asked: asked as f64 / updates, again: again / updates })
 }
 
 struct Provider {
@@ -99,7 +99,7 @@ struct Provider {
 }
 
 impl Provider {
-    /// A member that is drawn, and its points. `parity`: of its group.
+    /// Draws a member and its points. `parity` restricts its partition to even or odd.
     fn member(&self, number: u64, parity: Option<u64>) -> (u64, i64) {
         let mut drawn = hash::mix(number);
         let fits = |member| {
@@ -128,7 +128,7 @@ async fn open(plan: &Plan, node: &str, backend: &Arc<dyn Backend>) -> Result<Pro
     let clock = Clock::start();
     let client = Arc::new(client(&plan.addr, node, clock)?);
     let opening = Db::with(Settings::new(NodeId::new(node)?), backend.clone(), client.clone(), clock)?;
-    client.start(opening.hear())?;
+    client.start(opening.listener())?;
     let db = opening.done();
     let config = LeaderboardConfig { groups: plan.groups, ..LeaderboardConfig::default() };
     let board = db.leaderboard("arena", config)?;

@@ -1,5 +1,4 @@
-//! What the benches of records keep: one record of two fields, in a database of this process, over a storage in a folder
-//! that goes away with it, or at a server that does.
+//! The record type and temporary storages of the records benchmarks.
 
 use std::sync::Arc;
 
@@ -10,7 +9,7 @@ use tables::backend::{self, Database, DatabaseSettings, LocalKind};
 use tables::{Backend, Db, Record, Settings, Table, Tx};
 use tempfile::TempDir;
 
-/// Two fields, answered at commit and written soon after.
+/// A record of two fields, with group commit.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(crate = "tables", table = "purse", id = 1, key = u64, durability = "grouped")]
 pub struct Purse {
@@ -43,7 +42,7 @@ impl Storage {
         }
     }
 
-    /// The server of it, in a bench that starts one.
+    /// Starts the database server, if this storage needs one.
     pub fn server(self) -> Result<Option<Server>> {
         Ok(match self {
             Self::Memory | Self::Sled | Self::Redb => None,
@@ -52,9 +51,9 @@ impl Storage {
         })
     }
 
-    /// A new, empty storage of this process, and the folder that it stands in.
+    /// Opens an empty local storage in a temporary directory.
     pub fn here(self) -> Result<(Arc<dyn Backend>, TempDir)> {
-        let folder = tempfile::tempdir().context("a folder for the storage")?;
+        let folder = tempfile::tempdir().context("failed to create a directory for the storage")?;
         let kind = match self {
             Self::Memory => LocalKind::Memory,
             Self::Sled => LocalKind::Sled,
@@ -73,14 +72,14 @@ impl Storage {
     }
 }
 
-/// A provider alone, with its arbiter in the same process: leases are looked at as everywhere.
+/// Opens a standalone database with an embedded global cache. Lease checks stay enabled.
 pub fn alone(backend: Arc<dyn Backend>) -> Result<(Db, Table<u64, Purse>)> {
     let db = Db::embedded(Settings::new(NodeId::new("game-1")?), backend, Epoch(1))?;
     let purses = db.table()?;
     Ok((db, purses))
 }
 
-/// What every transaction that writes does.
+/// The body of every write transaction.
 pub fn change(purses: &Table<u64, Purse>, tx: &mut Tx, key: u64) -> Result<(), tables::Error> {
     let purse = purses.get_or_default(tx, &key)?;
     purse.coins += 1;

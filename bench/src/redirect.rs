@@ -7,7 +7,7 @@ use super::nats;
 use super::parts;
 use super::process::{self, Part};
 use super::report::{self, Row, Target};
-use super::rounds::{self, Pressure};
+use super::rounds::{self, LoadShape};
 
 const BENCH: &str = "redirect";
 
@@ -20,7 +20,7 @@ pub struct Options {
     /// Only this workload; may be given more than once.
     #[arg(long)]
     pub workload: Vec<String>,
-    /// Measure a baseline beside us.
+    /// Also measure a baseline.
     #[arg(long)]
     pub baseline: Option<Baseline>,
     /// One JSON object a line.
@@ -34,18 +34,18 @@ pub enum Baseline {
     Nats,
 }
 
-/// A shape of load, and what is asked of it.
+/// A workload and its targets.
 #[derive(Debug, Clone, Copy, Default)]
 struct Workload {
     name: &'static str,
     shape: &'static str,
     window: usize,
-    /// At most so many times the time of the echo, at least so many of its ops; the same of nats.
+    /// Maximum p50 and minimum throughput, as ratios to the echo and to nats.
     echo_p50: Option<f64>,
     echo_ops: Option<f64>,
     nats_p50: Option<f64>,
     nats_ops: Option<f64>,
-    /// With certificates, at least so many of our own ops without.
+    /// Minimum throughput with TLS relative to plaintext.
     tls_ops: Option<f64>,
 }
 
@@ -72,13 +72,13 @@ const WORKLOADS: [Workload; 6] = [
 ];
 
 impl Workload {
-    /// One message is outstanding: the wake-up between cores would be all that is measured.
+    /// Returns whether to pin to one core. With one message in flight, cross-core wake-ups would dominate.
     fn pinned(&self) -> bool {
         self.window == 1
     }
 }
 
-/// Two providers' directory and the one that serves; dropped in that order.
+/// The callee and its service manager, dropped in that order.
 struct Pair {
     _callee: Part,
     directory: Part,
@@ -150,13 +150,13 @@ pub async fn run(options: &Options) -> Result<()> {
 }
 
 fn measure(options: &Options, workload: &Workload, subjects: &[(&str, Vec<String>)]) -> Result<()> {
-    let pressure = Pressure {
+    let shape = LoadShape {
         workload: workload.name,
         window: workload.window,
         pinned: workload.pinned(),
         seconds: options.seconds,
     };
-    let medians = rounds::medians(&pressure, subjects)?;
+    let medians = rounds::medians(&shape, subjects)?;
     for ((subject, _), measured) in subjects.iter().zip(&medians) {
         let limits = match *subject {
             "linkstead" => "in clear; deadline 30s, request id and its result kept, serial by hash",
@@ -175,11 +175,16 @@ fn measure(options: &Options, workload: &Workload, subjects: &[(&str, Vec<String
     {
         report::ratio(BENCH, workload.name, other, &medians[0], measured, options.json);
     }
-    judge(options, workload, subjects, &medians);
+    report_targets(options, workload, subjects, &medians);
     Ok(())
 }
 
-fn judge(options: &Options, workload: &Workload, subjects: &[(&str, Vec<String>)], medians: &[Measured]) {
+fn report_targets(
+    options: &Options,
+    workload: &Workload,
+    subjects: &[(&str, Vec<String>)],
+    medians: &[Measured],
+) {
     let of = |name| subjects.iter().position(|(subject, _)| *subject == name).map(|at| &medians[at]);
     let ours = &medians[0];
     let judged = |figure, least, wanted: Option<f64>, measured: Option<f64>| {

@@ -12,23 +12,23 @@ use tokio_util::sync::CancellationToken;
 
 use super::limits::{self, ANY};
 use super::load::Measured;
-use super::parts::Proof;
+use super::parts::TlsOptions;
 use super::process;
 use super::tally::{self, Pace, Turn};
 
 /// Groups of the methods.
 pub const GROUPS: u32 = 128;
 const SERVER: u32 = 1;
-/// The two must have met by then.
-const PATIENCE: Duration = Duration::from_secs(20);
+/// Timeout for the providers to connect.
+const WAIT_MAX: Duration = Duration::from_secs(20);
 
-/// Where the directory is, and how a provider proves who it is.
+/// The service manager's address and the provider's TLS settings.
 #[derive(Debug, Clone, Args)]
-pub struct Place {
+pub struct JoinOptions {
     #[arg(long)]
     pub directory: String,
     #[command(flatten)]
-    pub proof: Proof,
+    pub proof: TlsOptions,
 }
 
 /// One run of the load.
@@ -37,18 +37,18 @@ pub struct Plan {
     #[arg(value_enum)]
     pub shape: Shape,
     #[command(flatten)]
-    pub place: Place,
+    pub place: JoinOptions,
     #[command(flatten)]
     pub pace: Pace,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Shape {
-    /// Each of those outstanding calls for a hash of its own.
+    /// Each call in flight uses its own hash.
     Hash,
-    /// The same, of one server.
+    /// The same, addressed by server ID.
     Server,
-    /// A call of each group; the next when all have answered.
+    /// One call to all partitions at a time.
     All,
 }
 
@@ -74,14 +74,14 @@ impl Callee {
     }
 }
 
-/// Who only calls.
+/// The module of the calling provider.
 struct Caller;
 
 #[module(id = 902)]
 impl Caller {}
 
 /// The provider that serves, until its process is killed.
-pub async fn serve(place: &Place) -> Result<()> {
+pub async fn serve(place: &JoinOptions) -> Result<()> {
     let game = linkstead::provider("callee").module(|setup| Ok(Callee { server: setup.server_id() }));
     let (_running, _) = start(place, "game-1", SERVER, game).await?;
     process::say_ready("");
@@ -89,7 +89,7 @@ pub async fn serve(place: &Place) -> Result<()> {
 }
 
 async fn start(
-    place: &Place,
+    place: &JoinOptions,
     name: &str,
     server_id: u32,
     game: linkstead::Builder,
@@ -116,8 +116,8 @@ pub async fn run(plan: &Plan) -> Result<Measured> {
     let calls = given.recv()?;
     let begun = Instant::now();
     while running.nodes().list().iter().all(|node| node.state != NodeState::Online) {
-        if begun.elapsed() > PATIENCE {
-            bail!("the two providers have not met: {}", running.status());
+        if begun.elapsed() > WAIT_MAX {
+            bail!("timed out waiting for the two providers to connect: {}", running.status());
         }
         tokio::time::sleep(Duration::from_millis(5)).await;
     }

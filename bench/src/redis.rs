@@ -1,5 +1,5 @@
-//! Debian's redis-server without persistence, which one would lock records with otherwise: `SET key value NX PX 10000`,
-//! pipelined on one connection. And the load on it.
+//! The redis baseline for record locks, and its load: `SET key value NX PX 10000`, pipelined on one
+//! connection, without persistence.
 
 use std::collections::VecDeque;
 use std::process::Command;
@@ -74,7 +74,7 @@ pub async fn run(plan: &Plan) -> Result<Measured> {
     }
 }
 
-/// A key of twelve bytes, as ours have; a value that would say whose the lock is.
+/// Encodes a lock with a twelve-byte key, like a record's, and an owner as its value.
 fn set(out: &mut Vec<u8>, key: u64) {
     out.extend_from_slice(b"*6\r\n$3\r\nSET\r\n$12\r\nlock");
     out.extend_from_slice(&key.to_be_bytes());

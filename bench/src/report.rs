@@ -15,7 +15,7 @@ pub struct Row<'a> {
     pub measured: Measured,
     /// All processes shared one core.
     pub pinned: bool,
-    /// What is on while this is measured.
+    /// The settings in force during the measurement.
     pub limits: &'a str,
 }
 
@@ -39,7 +39,7 @@ pub fn row(row: &Row<'_>, as_json: bool) {
     );
 }
 
-/// Ours over a baseline's.
+/// Prints the ratios of Linkstead to a baseline.
 pub fn ratio(bench: &str, workload: &str, baseline: &str, ours: &Measured, theirs: &Measured, as_json: bool) {
     let (ratio_ops, ratio_p50) = (ours.ops_per_s / theirs.ops_per_s, ours.p50_us / theirs.p50_us);
     if as_json {
@@ -55,11 +55,11 @@ pub fn ratio(bench: &str, workload: &str, baseline: &str, ours: &Measured, their
     }
 }
 
-/// What a figure is to come to.
+/// A measured figure and its target.
 #[derive(Debug, Clone, Copy)]
 pub struct Target {
     pub figure: &'static str,
-    /// At least that much, or at most.
+    /// Whether the target is a minimum or a maximum.
     pub least: bool,
     pub measured: f64,
     pub target: f64,

@@ -1,4 +1,4 @@
-//! What a load has seen while it was measured.
+//! Latency and throughput counters of a load.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -20,7 +20,7 @@ pub struct Pace {
     pub measure_ms: u64,
 }
 
-/// Times of what ended after the warm-up and before the end.
+/// Latencies of the operations that finished within the measured period.
 #[derive(Debug)]
 pub struct Tally {
     start: Instant,
@@ -38,7 +38,7 @@ impl Tally {
         Ok(Self { start, end, times: Histogram::new_with_bounds(1, 60_000_000_000, 3)?, errors: 0 })
     }
 
-    /// Something that began then ended now.
+    /// Records an operation's latency.
     pub fn note(&mut self, began: Instant, now: Instant) {
         if now >= self.start && now < self.end {
             self.times.saturating_record((now - began).as_nanos() as u64);
@@ -49,7 +49,7 @@ impl Tally {
         now >= self.end
     }
 
-    /// What another one has seen at the same time.
+    /// Merges a concurrent tally.
     pub fn add(&mut self, other: &Self) -> anyhow::Result<()> {
         self.errors += other.errors;
         Ok(self.times.add(&other.times)?)
@@ -67,12 +67,12 @@ impl Tally {
     }
 }
 
-/// A tally in which many tasks note. A clone is the same.
+/// A tally shared by many tasks.
 #[derive(Debug, Clone)]
 pub struct Shared(Arc<Mutex<Tally>>);
 
 impl Shared {
-    /// Something that began then has ended now, as it should or not.
+    /// Records an operation's latency, or an error.
     pub fn note(&self, began: Instant, is_right: bool) {
         let mut tally = self.0.lock();
         if is_right {
@@ -83,7 +83,7 @@ impl Shared {
     }
 }
 
-/// One turn of one task.
+/// One iteration of one task.
 #[derive(Debug, Clone)]
 pub struct Turn {
     pub task: u32,
@@ -92,7 +92,7 @@ pub struct Turn {
     pub tally: Shared,
 }
 
-/// So many tasks each take one turn after another until the time is over, on the runtime that this is called in.
+/// Runs `tasks` closed-loop tasks on the current runtime until the time is over.
 pub async fn of_tasks<F>(
     pace: &Pace,
     tasks: usize,

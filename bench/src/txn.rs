@@ -1,4 +1,4 @@
-//! `bench txn`: how many transactions a second one provider commits on records that it has in memory.
+//! `bench txn`: one provider's throughput of transactions on cached records.
 
 use anyhow::{Result, bail};
 
@@ -19,11 +19,10 @@ pub struct Options {
     /// Only this workload: `one-thread`, `two-threads`, `many-keys`, `one-key` or `read-only`; may be given more than once.
     #[arg(long)]
     pub workload: Vec<String>,
-    /// Where the records are written to. With `postgres` reads of records that are not in memory are measured instead, beside
-    /// a plain client.
+    /// The storage backend. `postgres` measures cache misses instead, compared with a plain client.
     #[arg(long, value_enum, default_value = "sled")]
     pub backend: Storage,
-    /// Count the instructions of a transaction under valgrind instead, and fail if there are many more than there were.
+    /// Count a transaction's instructions under valgrind instead, and fail on a regression.
     #[arg(long)]
     pub callgrind: bool,
     /// One JSON object a line.
@@ -31,7 +30,7 @@ pub struct Options {
     pub json: bool,
 }
 
-/// A shape of load, and how many a second it is to come to in the closure form.
+/// Each workload, and its target throughput in the closure form.
 const WORKLOADS: [(&str, f64); 5] =
     [("one-thread", 5e6), ("two-threads", 7e6), ("many-keys", 4e6), ("one-key", 2e6), ("read-only", 8e6)];
 

@@ -11,7 +11,7 @@ use tables::{Db, Error, Table, Tx};
 use super::load::Measured;
 use super::records::{self, Purse, Storage, change};
 
-/// Transactions between two looks at the clock; one of them is timed.
+/// Transactions between two clock reads; one of them is timed.
 const BURST: u64 = 256;
 /// Records of `many-keys`.
 const MANY: u64 = 10_000;
@@ -30,12 +30,12 @@ pub struct Plan {
     pub warm_ms: u64,
     #[arg(long, default_value_t = 0)]
     pub measure_ms: u64,
-    /// On one thread exactly so many, untimed, in [`counted`].
+    /// Run exactly this many untimed transactions on one thread, in [`counted`].
     #[arg(long)]
     pub count: Option<u64>,
 }
 
-/// Who changes what.
+/// The threads and their records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum Shape {
     /// One thread, one record.
@@ -78,7 +78,7 @@ pub fn run(plan: &Plan) -> Result<Measured> {
     let (backend, folder) = plan.backend.here()?;
     let (db, purses) = records::alone(backend)?;
     let runtime = runtime()?;
-    // Nothing is loaded or asked for while it is measured.
+    // Warm the cache, so that nothing is loaded or acquired during the measurement.
     for key in 0..plan.shape.keys() {
         runtime.block_on(db.run(|tx| change(&purses, tx, key)))?;
     }
@@ -95,11 +95,11 @@ pub fn run(plan: &Plan) -> Result<Measured> {
     measured
 }
 
-/// What an observer of instructions looks at: this function and what it calls on its own thread, and nothing else.
+/// The function whose instructions callgrind counts, including its callees on this thread.
 #[inline(never)]
 pub fn counted(run: &mut dyn FnMut()) {
     run();
-    // Not left by a jump into what it calls.
+    // Prevents a tail call.
     std::hint::black_box(());
 }
 
@@ -127,7 +127,7 @@ fn timed(plan: &Plan, db: &Db, purses: &Table<u64, Purse>) -> Result<Measured> {
             scope.spawn(move || {
                 together.wait();
                 let start = Instant::now() + Duration::from_millis(plan.warm_ms);
-                let stint = Stint {
+                let stint = ThreadRun {
                     shape: plan.shape,
                     thread,
                     start,
@@ -162,14 +162,14 @@ fn histogram() -> Result<Histogram<u64>> {
 
 /// One thread's part.
 #[derive(Debug, Clone, Copy)]
-struct Stint {
+struct ThreadRun {
     shape: Shape,
     thread: u64,
     start: Instant,
     end: Instant,
 }
 
-impl Stint {
+impl ThreadRun {
     async fn run(self, plan: &Plan, db: &Db, purses: &Table<u64, Purse>) -> Result<(u64, Histogram<u64>)> {
         match (plan.shape, plan.handler) {
             (Shape::ReadOnly, false) => self.repeat(async |key| read(db, purses, key).await).await,
@@ -219,7 +219,8 @@ async fn handler_reads(purses: &Table<u64, Purse>, mut tx: Tx, key: u64) -> (Tx,
     (tx, result)
 }
 
-/// As a provider runs a handler: a turn, a transaction that the handler owns, the handler in a box, the end.
+/// Runs a handler as a provider does: waits for its turn, passes it the transaction, boxes its future and
+/// commits.
 async fn handle<F: Future<Output = (Tx, Result<(), Error>)>>(
     db: &Db,
     handler: impl Fn(Tx) -> F,

@@ -1,5 +1,4 @@
-//! Debian's etcd, three nodes in three processes with fsync, which one would keep such things in otherwise: puts over gRPC. And
-//! the load on it.
+//! The etcd baseline and its load: gRPC puts to three etcd processes with fsync.
 
 use std::process::Command;
 use std::time::Duration;
@@ -21,7 +20,7 @@ use super::member::{KEY_BYTES, Plan, pair};
 /// Connections that the load spreads over, as etcd's own bench does; one is slower at 1,024.
 const CHANNELS: usize = 8;
 const TIMEOUT: Duration = Duration::from_secs(10);
-const PATIENCE: Duration = Duration::from_secs(20);
+const WAIT_MAX: Duration = Duration::from_secs(20);
 
 /// `etcdserverpb.PutRequest`, as far as it is used.
 #[derive(Clone, PartialEq, prost::Message)]
@@ -37,14 +36,14 @@ struct PutRequest {
 struct PutResponse {}
 
 /// Three nodes of one cluster.
-pub struct Three {
+pub struct ThreeNodes {
     parts: Vec<Part>,
     _dir: TempDir,
 }
 
-impl Three {
+impl ThreeNodes {
     pub async fn start(pinned: bool) -> Result<Self> {
-        let dir = tempfile::tempdir().context("a folder for etcd")?;
+        let dir = tempfile::tempdir().context("failed to create a directory for etcd")?;
         let mut places = Vec::new();
         for number in 1..=3 {
             places.push((format!("n{number}"), process::free_port()?, process::free_port()?));
@@ -66,7 +65,7 @@ impl Three {
             command.args(["--initial-cluster", &cluster.join(","), "--initial-cluster-state", "new"]);
             command.stderr(std::process::Stdio::null());
             let addr = format!("127.0.0.1:{client}");
-            // None answers before the others are there.
+            // Start them together: none responds without a quorum.
             starting.push(async move { process::start_silent(command, &addr).await });
         }
         let [one, two, three] = starting.try_into().map_err(|_| anyhow::anyhow!("three nodes"))?;
@@ -91,7 +90,7 @@ async fn put(channel: &Channel, pair: &[u8]) -> Result<()> {
     Ok(())
 }
 
-/// Runs the plan on this process's runtime, over connections to whichever node leads.
+/// Runs the plan on this process's runtime, against the leader.
 pub async fn run(plan: &Plan) -> Result<Measured> {
     let fastest = leader(&plan.addr).await?;
     let endpoint = Endpoint::from_shared(format!("http://{fastest}"))?;
@@ -109,14 +108,14 @@ pub async fn run(plan: &Plan) -> Result<Measured> {
     .await
 }
 
-/// The node that answers soonest: the others ask whoever leads first.
+/// Finds the leader as the node with the lowest latency, since followers forward to it.
 async fn leader(addrs: &[String]) -> Result<&String> {
     let mut best: Option<(Duration, &String)> = None;
     for addr in addrs {
         let channel = Endpoint::from_shared(format!("http://{addr}"))?.connect().await?;
         let ready = async { while put(&channel, &[0; KEY_BYTES]).await.is_err() {} };
-        if tokio::time::timeout(PATIENCE, ready).await.is_err() {
-            bail!("etcd at {addr} takes nothing");
+        if tokio::time::timeout(WAIT_MAX, ready).await.is_err() {
+            bail!("timed out waiting for etcd at {addr} to accept a put");
         }
         let mut times = Vec::new();
         for _ in 0..20 {

@@ -1,5 +1,5 @@
-//! `bench failover`: the directory and the arbiter that lead are killed under load, again and again. How long until the first new
-//! claim is held, and the first new record granted?
+//! `bench failover`: repeatedly kills the service manager and global cache leaders under load, and measures
+//! the time until the first new claim or grant succeeds.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -21,18 +21,18 @@ use super::super::report::{self, Target};
 use super::group::Member;
 
 const BENCH: &str = "failover";
-/// Tasks that ask all the time, each so long after its last answer.
+/// Tasks of the background load. Each waits `PACE` between requests.
 const TASKS: u64 = 16;
 const PACE: Duration = Duration::from_millis(5);
-/// What the provider holds: about a hundred thousand records.
+/// The provider's cache size: about a hundred thousand records.
 const CACHE_BYTES: usize = 16 << 20;
-/// In seconds: of 95 in a hundred rounds, and of all.
+/// Targets in seconds, for p95 and the worst round.
 const P95_MAX_S: f64 = 2.0;
 const WORST_MAX_S: f64 = 3.5;
-/// For a record that moves meanwhile.
+/// Target for an acquire during a slot migration.
 const MOVE_MAX_S: f64 = 1.0;
-/// Nothing here takes longer unless it is broken.
-const PATIENCE: Duration = Duration::from_secs(30);
+/// Timeout for every wait.
+const WAIT_MAX: Duration = Duration::from_secs(30);
 
 /// How to measure.
 #[derive(Debug, Clone, clap::Args)]
@@ -56,12 +56,12 @@ struct Node {
     process: Option<Part>,
 }
 
-/// Three directories, or three arbiters.
+/// The service that a Raft group runs.
 struct Role {
-    /// Its nodes begin with it.
+    /// The prefix of its node names.
     name: &'static str,
     command: &'static str,
-    /// Its section of the configuration, and what makes it one of several.
+    /// Its configuration section. `several` holds the settings that enable replication.
     section: &'static str,
     several: &'static [&'static str],
 }
@@ -74,7 +74,7 @@ const DIRECTORY: Role = Role {
 };
 const ARBITER: Role =
     Role { name: "arbiter", command: "global-cache", section: "global_cache", several: &["mode=raft"] };
-/// A second group of arbiters.
+/// A second global cache shard.
 const FURTHER: Role = Role { name: "b", several: &["mode=raft", "group=b"], ..ARBITER };
 
 struct Group {
@@ -86,7 +86,7 @@ struct Group {
 
 impl Group {
     async fn start(role: &Role, directories: &[String]) -> Result<Self> {
-        let dir = tempfile::tempdir().context("a folder for the members")?;
+        let dir = tempfile::tempdir().context("failed to create a directory for the members")?;
         let (mut nodes, mut addrs) = (Vec::new(), Vec::new());
         for member in Member::three(dir.path())? {
             let section = role.section;
@@ -121,7 +121,7 @@ impl Group {
         Ok(Self { nodes, addrs, _dir: dir })
     }
 
-    /// Waits until one leads and all others have everything, so that any may be lost.
+    /// Waits for a leader with caught-up followers, so that any member may fail.
     async fn leader(&self) -> Result<usize> {
         let leads = async {
             loop {
@@ -133,11 +133,13 @@ impl Group {
                 tokio::time::sleep(Duration::from_millis(50)).await;
             }
         };
-        tokio::time::timeout(PATIENCE, leads).await.context("the group never came to be whole")
+        tokio::time::timeout(WAIT_MAX, leads)
+            .await
+            .context("timed out waiting for a leader with caught-up followers")
     }
 }
 
-/// It leads, and everybody is with it.
+/// Returns whether this member is the leader and all followers have caught up.
 fn is_whole(raft: &Value) -> bool {
     let Some(applied) = raft["applied"].as_u64().filter(|_| raft["part"] == "leader") else { return false };
     // Under load the others are always a little behind.
@@ -158,13 +160,13 @@ impl Node {
     }
 }
 
-/// One provider of which many tasks ask for what nobody has.
+/// A provider whose tasks acquire fresh records and claim fresh keys.
 struct Provider {
     db: Db,
     purses: Table<u64, Purse>,
     directory: node::Directory,
     next: AtomicU64,
-    /// Somebody has waited so long for a record.
+    /// The longest acquire latency.
     longest_us: AtomicU64,
 }
 
@@ -182,7 +184,7 @@ impl Provider {
         let client = Arc::new(client.with_groups(tables::arbiter::client::groups(&directory)));
         let settings = Settings { cache_bytes_max: CACHE_BYTES, ..Settings::new(node) };
         let opening = Db::with(settings, backend, client.clone(), clock)?;
-        client.start(opening.hear())?;
+        client.start(opening.listener())?;
         let db = opening.done();
         let purses = db.table()?;
         Ok(Self { db, purses, directory, next: AtomicU64::new(1), longest_us: AtomicU64::new(0) })
@@ -203,11 +205,11 @@ impl Provider {
     async fn claim(&self) -> bool {
         let key = format!("ticket/{}", self.fresh());
         let claim = Claim { key, value: vec![1], ttl: Duration::from_secs(30), outlives_node: true };
-        self.directory.claim(claim, PATIENCE).await.is_ok()
+        self.directory.claim(claim, WAIT_MAX).await.is_ok()
     }
 }
 
-/// What is asked for, and of whom.
+/// The kind of request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Asked {
     Grants,
@@ -228,9 +230,9 @@ pub async fn run(options: &Options) -> Result<()> {
     let mut directories = Group::start(&DIRECTORY, &[]).await?;
     let mut arbiters = Group::start(&ARBITER, &directories.addrs).await?;
     let provider = Arc::new(Provider::join(&directories.addrs, &arbiters.addrs).await?);
-    // Nothing is granted before the grace of a first start is over.
+    // No record is granted until the initial grace period ends.
     let granted = async { while !provider.grant().await {} };
-    tokio::time::timeout(PATIENCE, granted).await.context("the first record was not granted")?;
+    tokio::time::timeout(WAIT_MAX, granted).await.context("the first record was not granted")?;
     for (workload, asked, group) in
         [("grants", Asked::Grants, &mut arbiters), ("claims", Asked::Claims, &mut directories)]
     {
@@ -251,7 +253,7 @@ pub async fn run(options: &Options) -> Result<()> {
     Ok(())
 }
 
-/// Many tasks ask all the time, until this is dropped.
+/// Starts the background load, which runs until it is dropped.
 fn load(provider: &Arc<Provider>, asked: Asked) -> JoinSet<()> {
     let mut load = JoinSet::new();
     for _ in 0..TASKS {
@@ -266,7 +268,8 @@ fn load(provider: &Arc<Provider>, asked: Asked) -> JoinSet<()> {
     load
 }
 
-/// All records go to a second group of arbiters and back, half of the rounds each way; who asks for one waits so long at most.
+/// Migrates all slots to a second shard and back in alternating rounds, and reports the longest acquire
+/// latency.
 async fn moves(
     options: &Options,
     directories: &Group,
@@ -282,7 +285,7 @@ async fn moves(
         provider.longest_us.store(0, Ordering::Relaxed);
         let mut operator = Client::connect(&from.nodes[leader].ops).await?;
         operator.move_slots("0-255".to_owned(), to.to_owned()).await?;
-        // Who asks while the last ones move is answered.
+        // Let the acquires that wait for the last slots finish.
         tokio::time::sleep(Duration::from_millis(200)).await;
         seconds.push(provider.longest_us.load(Ordering::Relaxed) as f64 / 1e6);
     }
@@ -291,7 +294,7 @@ async fn moves(
     Ok(())
 }
 
-/// Kills whoever leads, and says after how many seconds something new was had. The killed one is started again.
+/// Kills the leader and returns the seconds until a new request succeeds. Then restarts the killed member.
 async fn round(group: &mut Group, asked: Asked, provider: &Provider) -> Result<f64> {
     let leader = group.leader().await?;
     let node = &mut group.nodes[leader];
@@ -299,8 +302,8 @@ async fn round(group: &mut Group, asked: Asked, provider: &Provider) -> Result<f
     drop(node.process.take());
     let killed = Instant::now();
     while !asked.once(provider).await {
-        if killed.elapsed() > PATIENCE {
-            bail!("nothing was had for {PATIENCE:?} after {} was killed", node.name);
+        if killed.elapsed() > WAIT_MAX {
+            bail!("no request succeeded for {WAIT_MAX:?} after {} was killed", node.name);
         }
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
@@ -309,7 +312,7 @@ async fn round(group: &mut Group, asked: Asked, provider: &Provider) -> Result<f
     Ok(seconds)
 }
 
-/// `losses`: how often the provider gave up what it held, which no round may bring about.
+/// Reports the results. `losses` counts how often the provider released all its records, which must be zero.
 fn say(workload: &str, mut seconds: Vec<f64>, losses: u64, as_json: bool) {
     seconds.sort_by(f64::total_cmp);
     let at = |share: f64| {

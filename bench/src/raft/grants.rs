@@ -1,26 +1,26 @@
-//! `bench acquire --mode raft`: what grants of several arbiters cost, beside those of one and beside what three processes only
-//! write down.
+//! `bench acquire --mode raft`: the cost of grants from a replicated global cache, compared with a single one
+//! and with plain Raft writes.
 
 use anyhow::Result;
 
 use super::super::process;
 use super::super::report::{self, Row, Target};
-use super::super::rounds::{self, Pressure};
-use super::group::Three;
+use super::super::rounds::{self, LoadShape};
+use super::group::ThreeNodes;
 
 const BENCH: &str = "acquire";
 const WORKLOAD: &str = "modify-1024";
 const WINDOW: usize = 1_024;
-/// Grants that are all written down, to what three processes write down.
+/// Minimum throughput of replicated grants relative to plain Raft writes.
 const REPLICATED_LEAST: f64 = 0.6;
-/// Grants that holders say again, to those of one arbiter.
+/// Minimum throughput of reclaim mode relative to a single global cache.
 const RECLAIM_LEAST: f64 = 0.9;
 
 pub fn run(seconds: f64, json: bool) -> Result<()> {
     let memory = process::start(process::ourselves(&["bench-part", "arbiter"], false)?)?;
-    let replicated = Three::start(&["arbiter-of", "--grants", "replicated"], false)?;
-    let reclaim = Three::start(&["arbiter-of", "--grants", "reclaim"], false)?;
-    let commands = Three::start(&["raft-member"], false)?;
+    let replicated = ThreeNodes::start(&["arbiter-of", "--grants", "replicated"], false)?;
+    let reclaim = ThreeNodes::start(&["arbiter-of", "--grants", "reclaim"], false)?;
+    let commands = ThreeNodes::start(&["raft-member"], false)?;
     let load = |part: &[&str], addrs: String| {
         let owned = part.iter().map(|arg| (*arg).to_owned());
         owned.chain(["--addr".to_owned(), addrs]).collect::<Vec<_>>()
@@ -32,8 +32,8 @@ pub fn run(seconds: f64, json: bool) -> Result<()> {
         ("reclaim", load(&acquire, reclaim.addrs())),
         ("memory", load(&acquire, memory.addr.clone())),
     ];
-    let pressure = Pressure { workload: WORKLOAD, window: WINDOW, pinned: false, seconds };
-    let medians = rounds::medians(&pressure, &subjects)?;
+    let shape = LoadShape { workload: WORKLOAD, window: WINDOW, pinned: false, seconds };
+    let medians = rounds::medians(&shape, &subjects)?;
     for ((subject, _), measured) in subjects.iter().zip(&medians) {
         let limits = match *subject {
             "memory" => "in clear, one arbiter, lease 10s",

@@ -11,12 +11,12 @@ use super::super::process::{self, Part};
 
 const MEMBERS: usize = 3;
 
-/// Who a member is, on its command line.
+/// A member's command-line options.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Member {
     #[arg(long)]
     pub node: String,
-    /// Where it takes the others' messages.
+    /// Its Raft listen address.
     #[arg(long)]
     pub raft_listen: SocketAddr,
     #[arg(long)]
@@ -67,16 +67,16 @@ impl Member {
     }
 }
 
-/// See the module.
-pub struct Three {
+/// A running three-member group.
+pub struct ThreeNodes {
     parts: Vec<Part>,
     _dir: TempDir,
 }
 
-impl Three {
-    /// `part`: the arguments of each, before who it is.
+impl ThreeNodes {
+    /// Starts three members, each with the arguments `part` followed by its own options.
     pub fn start(part: &[&str], pinned: bool) -> Result<Self> {
-        let dir = tempfile::tempdir().context("a folder for the members")?;
+        let dir = tempfile::tempdir().context("failed to create a directory for the members")?;
         let mut parts = Vec::new();
         for member in Member::three(dir.path())? {
             let member = member.args();

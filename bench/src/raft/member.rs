@@ -1,5 +1,5 @@
-//! One of three members that keep keys and values, each in a process of its own: what everything replicated stands on, with
-//! nothing on it. And the load on whoever of them leads.
+//! A member of a bare replicated key-value store, which measures the consensus layer alone, and the load on
+//! its leader.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -12,7 +12,7 @@ use net::hello::Role;
 use net::inbox::SCRATCH_BYTES;
 use net::link::{self, Closed, Handler, Link};
 use net::{Security, Tcp};
-use node::Home;
+use node::Placement;
 use node::config::NodeConfig;
 use store::Batch;
 use tokio::task::LocalSet;
@@ -27,17 +27,17 @@ use super::super::process;
 use super::super::tally::{self, Pace};
 use super::group::Member;
 
-/// What is written: etcd's puts are as large.
+/// Key and value sizes, the same as for etcd's puts.
 pub const KEY_BYTES: usize = 16;
 pub const VALUE_BYTES: usize = 64;
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// How long a load looks for whoever leads.
-const PATIENCE: Duration = Duration::from_secs(20);
+/// Timeout for finding the leader.
+const WAIT_MAX: Duration = Duration::from_secs(20);
 
 /// One run of the load.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Plan {
-    /// The members, any of whom may lead.
+    /// The members' addresses.
     #[arg(long, value_delimiter = ',')]
     pub addr: Vec<String>,
     #[command(flatten)]
@@ -48,7 +48,7 @@ pub struct Plan {
 pub fn pair(turn: &tally::Turn) -> [u8; KEY_BYTES + VALUE_BYTES] {
     let mut pair = [7; KEY_BYTES + VALUE_BYTES];
     pair[..4].copy_from_slice(&turn.task.to_be_bytes());
-    // So many keys stay: what is measured is not how a store grows.
+    // Reuse a bounded set of keys, so that store growth is not measured.
     pair[4..12].copy_from_slice(&(turn.number % 64).to_be_bytes());
     pair[KEY_BYTES..KEY_BYTES + 8].copy_from_slice(&turn.number.to_be_bytes());
     pair
@@ -71,9 +71,9 @@ impl Handler for Puts {
         tokio::task::spawn_local(async move {
             let saved = match lead {
                 Some(lead) => lead.save(&batch).await.map_err(|lost| lost.to_string()),
-                None => Err("another member leads".to_owned()),
+                None => Err("this member is not the leader".to_owned()),
             };
-            // Whoever asked may be gone.
+            // The caller may have disconnected.
             let _ = match saved {
                 Ok(()) => link.queue_reply(call, &[1]),
                 Err(why) => link.refuse(call, &code::NOT_LEADER, why),
@@ -98,7 +98,7 @@ async fn keep(member: &Member) -> Result<()> {
         node: NodeId::new(&member.node)?,
         security: Security::Insecure,
     };
-    let group = consensus::join_over_tcp(Tcp, Home::Threads, member.config(), service).await?;
+    let group = consensus::join_over_tcp(Tcp, Placement::Threads, member.config(), service).await?;
     let listener = Tcp::listen(ANY)?;
     let addr = listener.local_addr()?;
     process::say_ready(&addr.to_string());
@@ -122,9 +122,9 @@ async fn keep(member: &Member) -> Result<()> {
     }
 }
 
-struct Deaf;
+struct IgnoreFrames;
 
-impl Handler for Deaf {
+impl Handler for IgnoreFrames {
     fn frame(&mut self, _: Frame<'_>) -> Result<(), Closed> {
         Ok(())
     }
@@ -134,13 +134,13 @@ async fn dial(addr: &str) -> Result<Link> {
     let (addr, (give, given)) = (addr.to_owned(), tokio::sync::oneshot::channel());
     let work = move || async move {
         let (link, mut read) = open(Tcp::dial(&addr).await?)?;
-        // Whoever waits for it is there.
+        // The receiver is still waiting.
         let _ = give.send(link.clone());
         let mut scratch = vec![0; SCRATCH_BYTES];
-        link::serve(&link, &mut read, &mut scratch, &mut Deaf).await;
+        link::serve(&link, &mut read, &mut scratch, &mut IgnoreFrames).await;
         anyhow::Ok(())
     };
-    Home::Threads.run("puts-link", work, drop)?;
+    Placement::Threads.run("puts-link", work, drop)?;
     given.await.context("no connection to a member")
 }
 
@@ -154,7 +154,7 @@ pub async fn run(plan: &Plan) -> Result<Measured> {
     for addr in &plan.addr {
         links.push(dial(addr).await?);
     }
-    let found = tokio::time::timeout(PATIENCE, async {
+    let found = tokio::time::timeout(WAIT_MAX, async {
         loop {
             for link in &links {
                 if put(link, &[0; KEY_BYTES]).await {
@@ -163,7 +163,7 @@ pub async fn run(plan: &Plan) -> Result<Measured> {
             }
         }
     });
-    let Ok(link) = found.await else { bail!("none of the members leads") };
+    let Ok(link) = found.await else { bail!("timed out waiting for a leader") };
     tally::of_tasks(&plan.pace, plan.pace.window, move |turn| {
         let link = link.clone();
         async move {

@@ -1,4 +1,4 @@
-//! `bench raft`: what it costs to have a majority of three processes write something down.
+//! `bench raft`: the cost of committing a write in a three-member Raft group.
 
 pub mod etcd;
 pub mod failover;
@@ -10,8 +10,8 @@ use anyhow::{Result, bail};
 
 use super::load::Measured;
 use super::report::{self, Row, Target};
-use super::rounds::{self, Pressure};
-use group::Three;
+use super::rounds::{self, LoadShape};
+use group::ThreeNodes;
 
 const BENCH: &str = "raft";
 
@@ -24,7 +24,7 @@ pub struct Options {
     /// Only this workload; may be given more than once.
     #[arg(long)]
     pub workload: Vec<String>,
-    /// Measure a baseline beside us.
+    /// Also measure a baseline.
     #[arg(long)]
     pub baseline: Option<Baseline>,
     /// One JSON object a line.
@@ -38,7 +38,7 @@ pub enum Baseline {
     Etcd,
 }
 
-/// A shape of load, and what is asked of it beside etcd.
+/// A workload, and its target ratios to etcd.
 #[derive(Debug, Clone, Copy)]
 struct Workload {
     name: &'static str,
@@ -60,9 +60,9 @@ pub async fn run(options: &Options) -> Result<()> {
     if chosen.is_empty() {
         bail!("no such workload; there are {}", WORKLOADS.map(|workload| workload.name).join(", "));
     }
-    let ours = Three::start(&["raft-member"], false)?;
+    let ours = ThreeNodes::start(&["raft-member"], false)?;
     let etcd = match options.baseline {
-        Some(Baseline::Etcd) => Some(etcd::Three::start(false).await?),
+        Some(Baseline::Etcd) => Some(etcd::ThreeNodes::start(false).await?),
         None => None,
     };
     for workload in chosen {
@@ -76,8 +76,8 @@ pub async fn run(options: &Options) -> Result<()> {
 
 fn measure(options: &Options, workload: Workload, subjects: &[(&str, Vec<String>)]) -> Result<()> {
     let Workload { name, window, p50, ops } = workload;
-    let pressure = Pressure { workload: name, window, pinned: false, seconds: options.seconds };
-    let medians = rounds::medians(&pressure, subjects)?;
+    let shape = LoadShape { workload: name, window, pinned: false, seconds: options.seconds };
+    let medians = rounds::medians(&shape, subjects)?;
     for ((subject, _), measured) in subjects.iter().zip(&medians) {
         let limits = "in clear, three processes on one disk, fsync; keys of 16 bytes, values of 64";
         let row = Row { bench: BENCH, subject, workload: name, measured: *measured, pinned: false, limits };
@@ -85,11 +85,17 @@ fn measure(options: &Options, workload: Workload, subjects: &[(&str, Vec<String>
     }
     let [ours, etcd] = medians[..] else { return Ok(()) };
     report::ratio(BENCH, name, "etcd", &ours, &etcd, options.json);
-    judge(name, (p50, ops), &ours, &etcd, options.json);
+    report_targets(name, (p50, ops), &ours, &etcd, options.json);
     Ok(())
 }
 
-fn judge(name: &str, (p50, ops): (Option<f64>, Option<f64>), ours: &Measured, etcd: &Measured, json: bool) {
+fn report_targets(
+    name: &str,
+    (p50, ops): (Option<f64>, Option<f64>),
+    ours: &Measured,
+    etcd: &Measured,
+    json: bool,
+) {
     if let Some(target) = p50 {
         let (figure, measured) = ("ratio_p50 to etcd", ours.p50_us / etcd.p50_us);
         report::target(BENCH, name, &Target { figure, least: false, measured, target }, json);
