@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use std::hash::{Hash, Hasher};
 
 use base::{Epoch, Fence, Generation, Mono, NodeId, RequestId, Span};
-use global_cache::arbiter::{self, Arbiter, Ask, Event, Key, Seq, SessionId, Settings};
+use global_cache::arbiter::{self, AcquireRequest, Arbiter, Event, Key, Seq, SessionId, Settings};
 use stateright::{Checker, Model, Property};
 use tables::Mode;
 use tables::cache::permit::{self, Facts, Permit};
@@ -164,7 +164,8 @@ impl State {
                     let want =
                         if want == Mode::Modify { arbiter::Mode::Modify } else { arbiter::Mode::Share };
                     let have = Some(have).filter(|seq| *seq > 0).map(Seq);
-                    let ask = Ask { request: RequestId(request), key: Key(key as u128), want, have };
+                    let ask =
+                        AcquireRequest { request: RequestId(request), key: Key(key as u128), want, have };
                     provider.up.push_back(Event::Acquire { session, ask });
                 }
                 permit::Action::Load { seq, version_min } => cell.loading = Some((seq, version_min)),

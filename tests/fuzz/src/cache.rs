@@ -1,7 +1,7 @@
 //! Messages between providers and the global cache.
 
 use prost::Message;
-use wire::cache::{self, Ask, Deny, Grant, Held, Reduce, Reduced, Refused, message};
+use wire::cache::{self, Acquire, Deny, Grant, Held, Reduce, Reduced, Refused, message};
 
 /// The fixed-size headers, which must round-trip.
 pub fn heads(bytes: &[u8]) {
@@ -28,7 +28,7 @@ pub fn bodies(bytes: &[u8]) {
     match kind % 4 {
         0 => {
             let mut again = Vec::new();
-            let read = cache::asks(bytes, |ask: Ask<'_>| {
+            let read = cache::asks(bytes, |ask: Acquire<'_>| {
                 assert!((1..=cache::KEY_BYTES_MAX).contains(&ask.key.len()));
                 ask.encode(&mut again);
             });

@@ -1,13 +1,13 @@
 //! Mesh messages between two nodes.
 
-use wire::mesh::{self, Beat, Echo, NAME_BYTES_MAX, Table, Target};
+use wire::mesh::{self, Heartbeat, HeartbeatAck, NAME_BYTES_MAX, Table, Target};
 
 /// The headers, which must round-trip.
 pub fn heads(bytes: &[u8]) {
-    if let Ok(head) = Beat::decode(bytes) {
+    if let Ok(head) = Heartbeat::decode(bytes) {
         assert_eq!(head.encode(), bytes);
     }
-    if let Ok(head) = Echo::decode(bytes) {
+    if let Ok(head) = HeartbeatAck::decode(bytes) {
         assert_eq!(head.encode(), bytes);
     }
     if let Ok(head) = Table::decode(bytes) {

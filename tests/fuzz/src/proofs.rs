@@ -9,7 +9,7 @@ use ed25519_dalek::{Signer as _, SigningKey};
 use linkd::auth::config::{Algorithm, JwtConfig, JwtKey};
 use linkd::auth::jwt::Tokens;
 use linkd::auth::ticket::{Replay, Used};
-use linkd::auth::{Begun, Judgement};
+use linkd::auth::{AuthResult, Begun};
 use linkd::router::Proof;
 use ring::hmac;
 use wire::ticket::{DOMAIN, Expect, Key, Keys, Signer, Ticket};
@@ -70,7 +70,7 @@ pub fn key(bytes: &[u8]) {
     }
 }
 
-fn judge(token: &[u8]) -> Judgement {
+fn judge(token: &[u8]) -> AuthResult {
     static TOKENS: OnceLock<Tokens> = OnceLock::new();
     let tokens = TOKENS.get_or_init(|| {
         let dir = tempfile::tempdir().expect("a folder for one file");

@@ -1,6 +1,6 @@
 //! Headers of calls between providers' modules.
 
-use wire::redirect::{DEPTH_MAX, Head, Read, decode};
+use wire::redirect::{DEPTH_MAX, DecodedHead, Head, decode};
 
 /// A header round-trips byte for byte, except for the unused bytes of an absent role. Its chain is never
 /// longer than the call depth.
@@ -15,8 +15,8 @@ pub fn head(input: &[u8]) {
     }
 }
 
-fn written(read: &Read) -> Vec<u8> {
-    let Read { method, request, place, version, version_min, once, depth, chain, on_behalf } = read;
+fn written(read: &DecodedHead) -> Vec<u8> {
+    let DecodedHead { method, request, place, version, version_min, once, depth, chain, on_behalf } = read;
     let head = Head {
         method: *method,
         request: *request,

@@ -1,7 +1,7 @@
 //! Connection openings. Each parser must read exactly its own bytes from the stream.
 
 use base::{Epoch, NodeId};
-use net::hello::{self, HelloError, Ours, Proof, Role};
+use net::hello::{self, HelloError, LocalIdentity, Proof, Role};
 use net::ws::decode::{Decoder, End, Found};
 use net::ws::upgrade::HEAD_BYTES_MAX;
 use net::{preface, proxy, ws};
@@ -38,7 +38,7 @@ pub fn preface(bytes: &[u8]) {
 /// A node's hello. An accepted peer gets our hello, a rejected one a goodbye, and an unrecognised one
 /// nothing.
 pub fn hello(bytes: &[u8]) {
-    let ours = Ours {
+    let ours = LocalIdentity {
         cluster: "dev".to_owned(),
         node: NodeId::new("linkd-1").expect("a proper id"),
         role: Role::Linkd,

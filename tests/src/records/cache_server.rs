@@ -12,7 +12,7 @@ use super::raft_log::RaftLog;
 
 /// One step of the core: the event, the resulting actions and the record's holders.
 #[derive(Debug)]
-pub struct Judged {
+pub struct CoreStep {
     pub event: Event,
     pub actions: Vec<Action>,
     /// The holders of the event's record before the step.
@@ -43,7 +43,7 @@ pub struct Sends {
     pub opens: bool,
     pub down: Vec<(ConnId, Down)>,
     pub closed: Vec<ConnId>,
-    pub judged: Vec<Judged>,
+    pub core_step: Vec<CoreStep>,
 }
 
 pub fn node(who: usize) -> NodeId {
@@ -83,7 +83,7 @@ impl CacheServer {
         self.step(now, event, None, sends);
     }
 
-    pub fn hear(&mut self, now: Mono, conn: ConnId, up: Up, sends: &mut Sends) {
+    pub fn receive(&mut self, now: Mono, conn: ConnId, up: Up, sends: &mut Sends) {
         let Some(session) = self.open.get(&conn).copied() else { return };
         let event = match (up, session) {
             (Up::Login { place, sent }, _) => {
@@ -125,7 +125,7 @@ impl CacheServer {
             self.perform(action, &answer, sends);
         }
         let after = self.holders(key);
-        sends.judged.push(Judged { event, actions, before, after });
+        sends.core_step.push(CoreStep { event, actions, before, after });
     }
 
     fn holders(&self, key: Option<Key>) -> Vec<(NodeId, Mode, Seq)> {

@@ -6,7 +6,7 @@ use global_cache::arbiter::Saves;
 use super::calls;
 use super::item::{Event, Item};
 use super::link::Direction;
-use super::messages::{Place, Up};
+use super::messages::{ProcessId, Up};
 use super::phase::Phase;
 use super::plan::Fault;
 use super::shard::{self, FIRST};
@@ -24,7 +24,7 @@ impl World {
             Fault::Pause { who, span } => {
                 self.providers[who].paused = true;
                 let place = self.providers[who].place();
-                self.watch.ledger.book.stands_still(place, self.now);
+                self.watch.ledger.book.paused(place, self.now);
                 let life = self.providers[who].life;
                 self.after(span, Item::Resume { who, life });
             }
@@ -97,7 +97,7 @@ impl World {
         self.links.silence(conn, Direction::Down);
         let place = self.providers[who].place();
         let (up, down) = (self.rng.millis(0, 400), self.rng.millis(0, 400));
-        self.over(conn, up, shard::Event::Hung { conn });
+        self.over(conn, up, shard::Event::Disconnected { conn });
         self.after(down, Item::In { place, event: Event::Closed { conn } });
     }
 
@@ -113,7 +113,7 @@ impl World {
     }
 
     /// Closes a dead provider's connections. If `said` is set, its operating system notifies the peers.
-    fn drop_wires(&mut self, place: Place, said: bool) {
+    fn drop_wires(&mut self, place: ProcessId, said: bool) {
         self.watch.ledger.book.gone(place, self.now);
         for (wire, side) in self.wires.of(place) {
             if said {
@@ -151,7 +151,7 @@ impl World {
         let late = self.rng.millis(0, 1_500);
         self.over(conn, late, shard::Event::Up { conn, up: Up::Login { place, sent } });
         let over = late + self.rng.millis(0, 800);
-        self.over(conn, over, shard::Event::Hung { conn });
+        self.over(conn, over, shard::Event::Disconnected { conn });
     }
 
     fn crash(&mut self, who: usize) {
@@ -170,7 +170,7 @@ impl World {
             self.links.silence(conn, Direction::Up);
             self.links.silence(conn, Direction::Down);
             let wait = self.rng.millis(0, 300);
-            self.over(conn, wait, shard::Event::Hung { conn });
+            self.over(conn, wait, shard::Event::Disconnected { conn });
         }
     }
 
@@ -196,7 +196,7 @@ impl World {
     }
 
     /// Handles a provider's clean exit. It restarts unless the run is ending.
-    pub fn left(&mut self, place: Place) {
+    pub fn left(&mut self, place: ProcessId) {
         self.say(|| format!("{place} has left"));
         self.drop_wires(place, true);
         self.watch.ledger.local_states.remove(&place.who);

@@ -5,7 +5,7 @@ use tables::arbiter::Evicted;
 use tables::backend::{Applied, BackendError, Batch, Stored};
 use tables::cache::Load;
 
-use super::messages::{ConnId, Down, Place};
+use super::messages::{ConnId, Down, ProcessId};
 
 /// An entry of the event queue.
 pub enum Item {
@@ -18,22 +18,22 @@ pub enum Item {
     Carry,
     /// A read reaches the storage.
     Load {
-        place: Place,
+        place: ProcessId,
         load: Load,
     },
     /// Raised fencing tokens reach the storage.
     Raise {
-        place: Place,
+        place: ProcessId,
         evicted: Vec<Evicted>,
     },
     /// A batch reaches the storage.
     Apply {
-        place: Place,
+        place: ProcessId,
         batch: Batch,
     },
     /// An event for a provider process.
     In {
-        place: Place,
+        place: ProcessId,
         event: Event,
     },
     Fault(usize),

@@ -140,7 +140,7 @@ pub struct Once {
     pub call: u64,
     /// The caller's transaction number for the partition.
     pub request: u64,
-    pub from: super::messages::Place,
+    pub from: super::messages::ProcessId,
     pub group: u32,
 }
 

@@ -9,14 +9,14 @@ use tables::{Level, Mode};
 
 use super::calls::CallHistory;
 use super::keys::{Keys, Seen as Record, read};
-use super::messages::Place;
+use super::messages::ProcessId;
 use super::storage::{COINS, FOUNDER};
 
 /// A transaction that was committed.
 #[derive(Debug, Clone)]
 pub struct Run {
     pub id: u64,
-    pub place: Place,
+    pub place: ProcessId,
     pub level: Level,
     /// The records read, and their values.
     pub reads: Vec<(usize, Record)>,
@@ -29,7 +29,7 @@ pub struct Run {
 
 /// A provider's local permission for a record.
 #[derive(Debug, Clone, Copy)]
-pub struct Belief {
+pub struct Permission {
     pub key: usize,
     pub held: Mode,
 }
@@ -37,7 +37,7 @@ pub struct Belief {
 /// A provider's local permissions and lease.
 #[derive(Debug, Clone, Default)]
 pub struct LocalState {
-    pub beliefs: Vec<Belief>,
+    pub permissions: Vec<Permission>,
     /// The end of the lease, in true time.
     pub until: Mono,
 }
@@ -57,11 +57,11 @@ pub struct Ledger {
     pub now: Mono,
     pub local_states: BTreeMap<usize, LocalState>,
     pub runs: BTreeMap<u64, Run>,
-    lines: BTreeMap<Place, Line>,
+    lines: BTreeMap<ProcessId, Line>,
     /// The transactions of each batch, by writer and first commit number.
-    batches: BTreeMap<(Place, u64), Vec<u64>>,
+    batches: BTreeMap<(ProcessId, u64), Vec<u64>>,
     /// Each record's unflushed commits, in order.
-    pending: Vec<Vec<(Place, u64, Record)>>,
+    pending: Vec<Vec<(ProcessId, u64, Record)>>,
     /// The stored value of each record.
     pub stored: Vec<Record>,
     /// All transactions that became durable.
@@ -103,7 +103,7 @@ impl Ledger {
     }
 
     /// Returns the provider's last unflushed transaction on a record.
-    pub fn unwritten(&self, key: usize, place: Place) -> Option<u64> {
+    pub fn unwritten(&self, key: usize, place: ProcessId) -> Option<u64> {
         self.pending[key].iter().rev().find(|(by, ..)| *by == place).map(|(_, id, _)| *id)
     }
 
@@ -112,23 +112,23 @@ impl Ledger {
     }
 
     /// Returns whether the provider has a valid session.
-    pub fn is_alive(&self, place: Place) -> bool {
+    pub fn is_alive(&self, place: ProcessId) -> bool {
         self.lines.get(&place).is_some_and(|line| line.alive)
     }
 
     /// Returns the fencing token of the provider's session.
-    pub fn fence(&self, place: Place) -> Option<Fence> {
+    pub fn fence(&self, place: ProcessId) -> Option<Fence> {
         self.lines.get(&place)?.fence
     }
 
     /// Records that a session has started or continues under this fencing token.
-    pub fn opened(&mut self, place: Place, fence: Fence) {
+    pub fn opened(&mut self, place: ProcessId, fence: Fence) {
         let line = self.lines.entry(place).or_default();
         (line.fence, line.alive) = (Some(fence), true);
     }
 
     /// Discards the provider's unbatched commits. Batches in flight may still be applied.
-    pub fn lost(&mut self, place: Place) {
+    pub fn lost(&mut self, place: ProcessId) {
         if let Some(line) = self.lines.get_mut(&place) {
             (line.alive, line.fence) = (false, None);
             line.unbatched.clear();
@@ -136,7 +136,7 @@ impl Ledger {
         self.forget(place);
     }
 
-    fn forget(&mut self, place: Place) {
+    fn forget(&mut self, place: ProcessId) {
         for pending in &mut self.pending {
             pending.retain(|(by, ..)| *by != place);
         }
@@ -145,7 +145,7 @@ impl Ledger {
     /// Evicts the sessions with matching fencing tokens. Their providers may not have noticed yet.
     pub fn evicted(&mut self, which: impl Fn(Fence) -> bool) {
         let dead = self.lines.iter_mut().filter(|(_, line)| line.fence.is_some_and(&which));
-        let dead: Vec<Place> = dead
+        let dead: Vec<ProcessId> = dead
             .map(|(place, line)| {
                 line.alive = false;
                 *place
@@ -168,7 +168,7 @@ impl Ledger {
     }
 
     /// Records that a batch of `commits` commits was sent.
-    pub fn taken(&mut self, place: Place, first: u64, commits: u64) {
+    pub fn taken(&mut self, place: ProcessId, first: u64, commits: u64) {
         let line = self.lines.entry(place).or_default();
         let count = (commits as usize).min(line.unbatched.len());
         let ids = line.unbatched.drain(..count).collect();
@@ -176,7 +176,7 @@ impl Ledger {
     }
 
     /// The transactions of a batch, in order.
-    pub fn batch(&self, place: Place, first: u64) -> Vec<&Run> {
+    pub fn batch(&self, place: ProcessId, first: u64) -> Vec<&Run> {
         let ids = self.batches.get(&(place, first)).map_or(&[][..], Vec::as_slice);
         ids.iter().filter_map(|id| self.runs.get(id)).collect()
     }
@@ -191,7 +191,7 @@ impl Ledger {
     }
 
     /// Records that the storage has applied a batch.
-    pub fn applied(&mut self, place: Place, first: u64) {
+    pub fn applied(&mut self, place: ProcessId, first: u64) {
         let ids = self.batches.get(&(place, first)).cloned().unwrap_or_default();
         for id in ids {
             let Some(run) = self.runs.get(&id) else { continue };

@@ -7,7 +7,7 @@ use base::{Mono, Span};
 
 use crate::sim::Rng;
 
-use super::messages::{ConnId, Place};
+use super::messages::{ConnId, ProcessId};
 
 /// The direction: `Up` is towards the global cache.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -19,7 +19,7 @@ pub enum Direction {
 /// One connection.
 #[derive(Debug)]
 pub struct Link {
-    pub place: Place,
+    pub place: ProcessId,
     /// The global cache shard.
     pub group: usize,
     /// Whether each direction drops messages.
@@ -46,7 +46,7 @@ pub struct Links {
 }
 
 impl Links {
-    pub fn open(&mut self, place: Place, group: usize) -> ConnId {
+    pub fn open(&mut self, place: ProcessId, group: usize) -> ConnId {
         self.made += 1;
         let link = Link { place, group, broken: [false; 2], last: [Mono::ZERO; 2] };
         self.links.insert(self.made, link);

@@ -5,13 +5,13 @@ use tables::{FromArbiter, ToArbiter};
 
 /// One incarnation of a provider.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Place {
+pub struct ProcessId {
     pub who: usize,
     /// The epoch of its node.
     pub life: u64,
 }
 
-impl std::fmt::Display for Place {
+impl std::fmt::Display for ProcessId {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "p{}.{}", self.who, self.life)
     }
@@ -25,12 +25,12 @@ pub type ConnId = u64;
 pub enum Up {
     /// `sent` is the time on the provider's clock, which the response echoes.
     Login {
-        place: Place,
+        place: ProcessId,
         sent: Mono,
     },
     /// Joins another shard under the first shard's session.
     Join {
-        place: Place,
+        place: ProcessId,
         fence: Fence,
     },
     Renew {

@@ -4,7 +4,7 @@ use base::{Mono, Span};
 
 use super::invariants::Seen;
 use super::item::{Event, Item};
-use super::messages::Place;
+use super::messages::ProcessId;
 use super::plan::HEAL;
 use super::work::Op;
 use super::world::World;
@@ -29,7 +29,7 @@ pub enum Phase {
 
 impl World {
     /// Chooses a worker's next operation.
-    pub fn next_op(&mut self, place: Place) -> Option<Op> {
+    pub fn next_op(&mut self, place: ProcessId) -> Option<Op> {
         match self.phase {
             Phase::Faults => {}
             Phase::Healed => {

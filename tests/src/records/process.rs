@@ -11,7 +11,7 @@ use super::calls;
 use super::invariants::Seen;
 use super::item::{Event, Item};
 use super::link::Direction;
-use super::messages::{ConnId, Down, Place, Up};
+use super::messages::{ConnId, Down, ProcessId, Up};
 use super::provider::{Process, Writing};
 use super::shard::{FIRST, NAMES};
 use super::world::World;
@@ -25,7 +25,7 @@ const STALE: Span = Span::millis(5);
 
 impl World {
     /// Handles an event in a running process.
-    pub fn inside(&mut self, place: Place, event: Event) {
+    pub fn inside(&mut self, place: ProcessId, event: Event) {
         let provider = &mut self.providers[place.who];
         let clock = provider.clock;
         let Some(mut process) = provider.process.take() else { return };
@@ -45,12 +45,12 @@ impl World {
         self.providers[place.who].process = Some(process);
     }
 
-    pub fn here(&self, place: Place) -> Mono {
+    pub fn here(&self, place: ProcessId) -> Mono {
         self.providers[place.who].clock.here(self.now)
     }
 
     /// Schedules an event after `span` on this process's clock.
-    pub fn later(&mut self, place: Place, span: Span, event: Event) {
+    pub fn later(&mut self, place: ProcessId, span: Span, event: Event) {
         let clock = self.providers[place.who].clock;
         let at = clock.there(clock.here(self.now) + span);
         self.queue.push(at.max(self.now), Item::In { place, event });
@@ -62,12 +62,12 @@ impl World {
             Event::Dial => self.dial(process),
             Event::Down { conn, .. } if !self.links.carries(conn, Direction::Down) => {}
             Event::Down { conn, down } if process.further.conn == Some(conn) => {
-                self.hear_further(process, down)
+                self.receive_from_second_shard(process, down)
             }
-            Event::Closed { conn } if process.further.conn == Some(conn) => self.leave_further(process),
+            Event::Closed { conn } if process.further.conn == Some(conn) => self.leave_second_shard(process),
             Event::Down { conn, down } => {
                 if process.conn == Some(conn) {
-                    self.hear(process, conn, down);
+                    self.receive(process, conn, down);
                 }
             }
             Event::Closed { conn } => {
@@ -106,7 +106,7 @@ impl World {
             Event::Beat => {
                 process.cache.look();
                 process.cache.evict();
-                self.keep_further(process);
+                self.poll_second_shard(process);
                 self.later(place, BEAT, Event::Beat);
             }
             Event::Tick => {
@@ -140,7 +140,7 @@ impl World {
         self.session(process, session::Event::Connected);
     }
 
-    fn hear(&mut self, process: &mut Process, conn: ConnId, down: Down) {
+    fn receive(&mut self, process: &mut Process, conn: ConnId, down: Down) {
         match down {
             Down::Welcome { sent, fence } => {
                 let welcome = Welcome { sent, fence, terms: Terms::DEFAULT };
@@ -200,7 +200,7 @@ impl World {
             Action::Release => process.cache.released(),
             Action::Lose => {
                 process.inside = false;
-                self.leave_further(process);
+                self.leave_second_shard(process);
                 process.cache.lost();
             }
             Action::Redial { after, .. } => {

@@ -18,8 +18,8 @@ use super::calls::RpcRuntime;
 use super::io::RecordedIo;
 use super::item::Item;
 use super::keys::{Keys, Tables};
-use super::ledger::{Belief, LocalState};
-use super::messages::{ConnId, Place};
+use super::ledger::{LocalState, Permission};
+use super::messages::{ConnId, ProcessId};
 use super::second_shard::SecondShard;
 use super::work::Worker;
 
@@ -54,7 +54,7 @@ pub struct Writing {
 
 /// The state that is lost when the process ends.
 pub struct Process {
-    pub place: Place,
+    pub place: ProcessId,
     pub cache: Arc<Cache>,
     pub tables: Tables,
     pub io: Arc<RecordedIo>,
@@ -88,7 +88,7 @@ pub struct Process {
 }
 
 impl Process {
-    pub fn new(place: Place, keys: usize, bytes: usize, workers: usize) -> Self {
+    pub fn new(place: ProcessId, keys: usize, bytes: usize, workers: usize) -> Self {
         let (io, hand) = (RecordedIo::new(), Arc::new(AtomicU64::new(0)));
         let reading = hand.clone();
         let clock = Box::new(move || Mono(reading.load(Ordering::Relaxed)));
@@ -143,13 +143,13 @@ impl Process {
 
     /// Returns the local permissions and lease.
     pub fn local_state(&self, keys: &Keys, clock: Clock) -> LocalState {
-        let belief = |belief: sim::RecordState| {
-            let key = keys.of_record(belief.record)?;
-            let held = if belief.current { belief.held } else { tables::Mode::Invalid };
-            Some(Belief { key, held })
+        let permission = |permission: sim::RecordState| {
+            let key = keys.of_record(permission.record)?;
+            let held = if permission.current { permission.held } else { tables::Mode::Invalid };
+            Some(Permission { key, held })
         };
-        let beliefs = sim::beliefs(&self.cache).into_iter().filter_map(belief).collect();
-        LocalState { beliefs, until: clock.there(sim::leased_until(&self.cache)) }
+        let permissions = sim::beliefs(&self.cache).into_iter().filter_map(permission).collect();
+        LocalState { permissions, until: clock.there(sim::leased_until(&self.cache)) }
     }
 
     /// Returns whether all commits are flushed.
@@ -170,7 +170,7 @@ pub struct Provider {
 }
 
 impl Provider {
-    pub fn place(&self) -> Place {
-        Place { who: self.who, life: self.life }
+    pub fn place(&self) -> ProcessId {
+        ProcessId { who: self.who, life: self.life }
     }
 }

@@ -42,7 +42,7 @@ impl RaftLog {
 
     /// Proposes an entry and returns its commit time.
     pub fn write(&mut self, now: Mono, sends: Sends, rng: &mut Rng) -> Mono {
-        let actions = sends.judged.iter().flat_map(|judged| &judged.actions);
+        let actions = sends.core_step.iter().flat_map(|core_step| &core_step.actions);
         let saves = actions
             .filter_map(|action| if let Action::Save(save) = action { Some(save.clone()) } else { None });
         self.under_way.push_back(Turn { saves: saves.collect(), sends });

@@ -18,7 +18,7 @@ pub struct SecondShard {
 
 impl World {
     /// Occasionally refreshes the routing table, and dials if there is a session but no connection.
-    pub fn keep_further(&mut self, process: &mut Process) {
+    pub fn poll_second_shard(&mut self, process: &mut Process) {
         if self.shards.len() == 1 {
             return;
         }
@@ -34,7 +34,7 @@ impl World {
         }
     }
 
-    pub fn hear_further(&mut self, process: &mut Process, down: Down) {
+    pub fn receive_from_second_shard(&mut self, process: &mut Process, down: Down) {
         match down {
             Down::Welcome { .. } => {
                 process.further.joined = true;
@@ -44,12 +44,12 @@ impl World {
                 process.routing.heard(NAMES[FURTHER], &heard);
                 process.cache.heard(&mut vec![heard]);
             }
-            Down::Goodbye(_) => self.leave_further(process),
+            Down::Goodbye(_) => self.leave_second_shard(process),
             Down::Renewed { .. } | Down::Done => {}
         }
     }
 
-    pub fn leave_further(&mut self, process: &mut Process) {
+    pub fn leave_second_shard(&mut self, process: &mut Process) {
         if let Some(conn) = std::mem::take(&mut process.further).conn {
             self.hang_up(conn);
         }

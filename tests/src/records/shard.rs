@@ -39,7 +39,7 @@ pub enum Event {
     /// A message from a provider.
     Up { conn: ConnId, up: Up },
     /// A connection has closed.
-    Hung { conn: ConnId },
+    Disconnected { conn: ConnId },
     /// A message from the other shard or an operator.
     Told(arbiter::Event),
     /// The timer.
@@ -85,15 +85,17 @@ impl World {
     pub fn at_shard(&mut self, group: usize, event: Event) {
         let shard = &mut self.shards[group];
         match event {
-            Event::Up { .. } | Event::Hung { .. } | Event::Told(_) | Event::Tick { .. } if shard.paused => {
+            Event::Up { .. } | Event::Disconnected { .. } | Event::Told(_) | Event::Tick { .. }
+                if shard.paused =>
+            {
                 shard.backlog.push_back(event);
             }
             Event::Up { conn, up } => {
                 if self.links.carries(conn, Direction::Up) && !self.send_to_stale_leader(group, conn, &up) {
-                    self.step_leader(group, |server, now, sends| server.hear(now, conn, up, sends));
+                    self.step_leader(group, |server, now, sends| server.receive(now, conn, up, sends));
                 }
             }
-            Event::Hung { conn } => shard.closed(conn),
+            Event::Disconnected { conn } => shard.closed(conn),
             Event::Told(event) => {
                 self.step_leader(group, |server, now, sends| server.told(now, event, sends))
             }
@@ -126,7 +128,7 @@ impl World {
         if self.steps.is_multiple_of(64) {
             server.core.check();
         }
-        let silent = sends.judged.iter().all(|judged| judged.actions.is_empty()) && !sends.opens;
+        let silent = sends.core_step.iter().all(|core_step| core_step.actions.is_empty()) && !sends.opens;
         if shard.log.saves == Saves::Nothing || silent {
             return self.publish(group, sends);
         }
@@ -141,20 +143,20 @@ impl World {
         if sends.opens && group == FIRST {
             self.watch.ledger.evicted(|fence| fence.epoch < epoch);
         }
-        for judged in &sends.judged {
-            if judged.event != arbiter::Event::Tick {
-                self.say(|| format!("{name}: {:?}", judged.event));
+        for core_step in &sends.core_step {
+            if core_step.event != arbiter::Event::Tick {
+                self.say(|| format!("{name}: {:?}", core_step.event));
             }
-            for action in &judged.actions {
+            for action in &core_step.actions {
                 self.say(|| format!("{name}:   {action:?}"));
                 if let Action::Lost { session } = action {
                     self.watch.ledger.evicted(|fence| {
                         fence.session == session.number && (several || fence.epoch == epoch)
                     });
                 }
-                self.pass_on(group, &judged.event, action);
+                self.pass_on(group, &core_step.event, action);
             }
-            self.watch.see(self.now, &Seen::Judged { judged, group, epoch, here });
+            self.watch.see(self.now, &Seen::CoreStep { core_step, group, epoch, here });
         }
         for (conn, down) in sends.down {
             self.send_down(conn, down);

@@ -41,8 +41,8 @@ impl World {
         if his && !stale_leader.waits {
             let here = self.shards[group].clock.here(self.now);
             let mut sends = Sends { epoch: stale_leader.server.epoch, at: here, ..Sends::default() };
-            stale_leader.server.hear(here, conn, up.clone(), &mut sends);
-            let actions = || sends.judged.iter().flat_map(|judged| &judged.actions);
+            stale_leader.server.receive(here, conn, up.clone(), &mut sends);
+            let actions = || sends.core_step.iter().flat_map(|core_step| &core_step.actions);
             stale_leader.waits =
                 actions().any(|action| matches!(action, Action::Save(_)) || needs_the_lead(action));
             if !stale_leader.waits {

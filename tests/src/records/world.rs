@@ -16,7 +16,7 @@ use super::item::{Event, Item, name};
 use super::keys::Keys;
 use super::ledger::Ledger;
 use super::link::{Direction, Links};
-use super::messages::{ConnId, Down, Place, Up};
+use super::messages::{ConnId, Down, ProcessId, Up};
 use super::phase::Phase;
 use super::plan::{HEAL, Plan};
 use super::provider::{Clock, Process, Provider};
@@ -150,12 +150,12 @@ impl World {
     }
 
     /// Delivers a storage response to a provider.
-    fn answer(&mut self, place: Place, event: Event) {
+    fn answer(&mut self, place: ProcessId, event: Event) {
         let takes = Span::micros(self.rng.between(50, 1_000));
         self.after(takes, Item::In { place, event });
     }
 
-    fn raise(&mut self, place: Place, evicted: Vec<tables::arbiter::Evicted>) {
+    fn raise(&mut self, place: ProcessId, evicted: Vec<tables::arbiter::Evicted>) {
         if self.storage.refuses(self.now, place.who) {
             let wait = self.rng.millis(10, 200);
             return self.after(wait, Item::Raise { place, evicted });
@@ -170,12 +170,12 @@ impl World {
         self.answer(place, Event::Raised);
     }
 
-    fn apply(&mut self, place: Place, batch: &Batch) {
+    fn apply(&mut self, place: ProcessId, batch: &Batch) {
         let result = self.make(place, batch);
         self.answer(place, Event::Applied { result });
     }
 
-    fn make(&mut self, place: Place, batch: &Batch) -> Result<Applied, BackendError> {
+    fn make(&mut self, place: ProcessId, batch: &Batch) -> Result<Applied, BackendError> {
         if self.storage.refuses(self.now, place.who) {
             return Err(failure());
         }
@@ -200,7 +200,7 @@ impl World {
     }
 
     /// Connects to a shard's leader, if there is one and it is reachable.
-    pub fn connect(&mut self, place: Place, group: usize) -> Option<ConnId> {
+    pub fn connect(&mut self, place: ProcessId, group: usize) -> Option<ConnId> {
         let server =
             self.shards[group].server.as_mut().filter(|_| !self.links.is_shut(place.who, self.now))?;
         let conn = self.links.open(place, group);
@@ -213,7 +213,7 @@ impl World {
         self.links.silence(conn, Direction::Up);
         self.links.silence(conn, Direction::Down);
         let wait = self.rng.millis(1, 400);
-        self.over(conn, wait, shard::Event::Hung { conn });
+        self.over(conn, wait, shard::Event::Disconnected { conn });
     }
 
     pub fn send_down(&mut self, conn: ConnId, down: Down) {
@@ -270,7 +270,7 @@ impl World {
         let place = provider.place();
         let mut backlog: Vec<Item> = std::mem::take(&mut provider.backlog).into();
         self.say(|| format!("{place} resumes"));
-        self.watch.ledger.book.goes_on(place, self.now);
+        self.watch.ledger.book.resumed_at(place, self.now);
         // Threads resume in any order, so workers often run before the session checks its lease.
         if self.rng.one_in(2) {
             backlog.sort_by_key(|item| !matches!(item, Item::In { event, .. } if event.is_work()));
@@ -280,7 +280,7 @@ impl World {
         }
     }
 
-    fn to(&mut self, place: Place, event: Event) {
+    fn to(&mut self, place: ProcessId, event: Event) {
         let provider = &mut self.providers[place.who];
         if provider.place() != place || provider.process.is_none() {
             return;

@@ -12,7 +12,7 @@ use super::env::Env;
 use super::frames::{self, Asked, Route};
 use super::invariants::{Saw, Seen};
 use super::linkd::own;
-use super::network::{ConnId, Place};
+use super::network::{ConnId, ProcessId};
 use super::talk::{Packet, Syn};
 
 /// How long a dial and a login may take.
@@ -49,7 +49,7 @@ const ODD: &[Handshake] = &[Handshake::Early, Handshake::Rude, Handshake::Twice,
 
 #[derive(Debug)]
 pub struct ClientNode {
-    me: Place,
+    me: ProcessId,
     account: String,
     version: &'static str,
     uids: u64,
@@ -67,7 +67,7 @@ enum State {
 }
 
 impl ClientNode {
-    pub fn new(me: Place, index: u8, version: &'static str) -> Self {
+    pub fn new(me: ProcessId, index: u8, version: &'static str) -> Self {
         Self {
             me,
             account: format!("player-{index}"),

@@ -11,7 +11,7 @@ use super::env::{Env, TICK};
 use super::invariants::{Seen, Watch};
 use super::linkd::LinkdNode;
 use super::member::{Member, News};
-use super::network::{ConnId, Network, Place, Side};
+use super::network::{ConnId, Network, ProcessId, Side};
 use super::plan::{HEAL, Plan, Who};
 use super::process::{Node, Slot};
 use super::provider::ProviderNode;
@@ -152,7 +152,7 @@ impl Cluster {
             slot.backlog.push_back(Item::Deliver { conn, to, talk });
             return;
         }
-        let place = Place { slot: place.slot, life: slot.life };
+        let place = ProcessId { slot: place.slot, life: slot.life };
         self.env.network.heard(conn, to, self.env.now);
         match talk {
             Packet::Ping => return self.env.send(place, conn, Packet::Pong),
@@ -184,7 +184,7 @@ impl Cluster {
         }
     }
 
-    fn tick(&mut self, place: Place) {
+    fn tick(&mut self, place: ProcessId) {
         let linkds = self.listening();
         let slot = &mut self.slots[place.slot];
         if slot.runs(place) && slot.paused {
@@ -212,7 +212,7 @@ impl Cluster {
             return;
         }
         slot.life += 1;
-        let (who, me) = (slot.who, Place { slot: index, life: slot.life });
+        let (who, me) = (slot.who, ProcessId { slot: index, life: slot.life });
         let wall = WALL + self.env.now.0 - self.wall_back.0;
         self.env.trace.say(self.env.now, || format!("{who} starts as {me}"));
         slot.node = Some(Node::new(&mut self.env, &self.plan, who, me, wall));
@@ -223,7 +223,7 @@ impl Cluster {
     /// The process ends.
     pub fn stop(&mut self, index: usize, hard: bool) {
         let slot = &mut self.slots[index];
-        let place = Place { slot: index, life: slot.life };
+        let place = ProcessId { slot: index, life: slot.life };
         if let Some(node) = slot.node.take() {
             if let Node::Directory(mut node) = node {
                 node.crash(&mut self.env);

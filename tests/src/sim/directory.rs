@@ -13,7 +13,7 @@ use wire::directory::to_directory::Kind as To;
 use super::env::Env;
 use super::invariants::Seen;
 use super::member::CLUSTER;
-use super::network::{ConnId, Place};
+use super::network::{ConnId, ProcessId};
 use super::queue::Item;
 use super::talk::Packet;
 
@@ -34,14 +34,14 @@ const LIMITS: Limits = Limits {
 
 #[derive(Debug)]
 pub struct DirectoryNode {
-    pub me: Place,
+    pub me: ProcessId,
     pub core: Directory,
     remembers: bool,
     generations: Generations,
     sessions: BTreeMap<Generation, Session>,
     by_conn: BTreeMap<ConnId, Generation>,
     /// The last admitted incarnation of each node.
-    starts: BTreeMap<NodeId, Place>,
+    starts: BTreeMap<NodeId, ProcessId>,
     /// The current batch's state changes, and the output to send after they are saved.
     saves: Vec<Save>,
     said: Vec<Said>,
@@ -56,7 +56,7 @@ pub struct DirectoryNode {
 #[derive(Debug)]
 struct Session {
     conn: ConnId,
-    start: Option<Place>,
+    start: Option<ProcessId>,
     /// From its hello.
     node: String,
     claimed: u64,
@@ -69,7 +69,7 @@ struct Session {
 #[derive(Debug)]
 enum Input {
     /// Holds the dialling process.
-    Opened(ConnId, Option<Place>),
+    Opened(ConnId, Option<ProcessId>),
     Message(ConnId, To),
     Gone(ConnId),
     Tick,
@@ -89,7 +89,7 @@ struct Said {
 
 impl DirectoryNode {
     /// `wall` stands for the wall clock's microseconds.
-    pub fn new(env: &mut Env, me: Place, wall: u64, remembers: bool) -> Self {
+    pub fn new(env: &mut Env, me: ProcessId, wall: u64, remembers: bool) -> Self {
         let saved = if remembers { env.disk.read() } else { Vec::new() };
         let epoch_start = if saved.is_empty() { wall } else { 0 };
         if remembers && saved.is_empty() {

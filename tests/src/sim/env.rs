@@ -5,7 +5,7 @@ use service_manager::directory::Terms;
 
 use super::disk::Disk;
 use super::invariants::{Seen, Watch};
-use super::network::{Network, Place};
+use super::network::{Network, ProcessId};
 use super::queue::{Item, Queue};
 use super::rng::Rng;
 use super::trace::Trace;
@@ -24,7 +24,7 @@ pub struct Env {
     /// The service manager's saved state.
     pub disk: Disk,
     /// Processes that exited by themselves.
-    pub ended: Vec<Place>,
+    pub ended: Vec<ProcessId>,
     /// The service manager's timeouts.
     pub terms: Terms,
     /// A linkd-provider connection is pinged after this idle time, and closed after twice as long.

@@ -15,7 +15,7 @@ use super::frames;
 use super::input::Input;
 use super::invariants::{RouterId, Seen};
 use super::member::{Member, News};
-use super::network::{ConnId, Place};
+use super::network::{ConnId, ProcessId};
 use super::talk::{Packet, Syn};
 
 /// The names under which providers offer modules.
@@ -27,7 +27,7 @@ const FAREWELL: Span = Span::secs(2);
 
 #[derive(Debug)]
 pub struct LinkdNode {
-    pub(super) me: Place,
+    pub(super) me: ProcessId,
     node: NodeId,
     pub member: Member,
     open: bool,
@@ -55,7 +55,7 @@ pub(super) enum Role {
 }
 
 impl LinkdNode {
-    pub fn new(me: Place, node: NodeId, workers: u8) -> Self {
+    pub fn new(me: ProcessId, node: NodeId, workers: u8) -> Self {
         let rules = |worker| Rules {
             worker,
             region: String::new(),

@@ -9,7 +9,7 @@ use wire::directory::{self as msg, from_directory::Kind as From, to_directory::K
 
 use super::env::Env;
 use super::invariants::{Listing, Seen};
-use super::network::{ConnId, Place};
+use super::network::{ConnId, ProcessId};
 use super::talk::{Packet, Syn};
 use super::wants::Wants;
 
@@ -35,7 +35,7 @@ pub enum News {
 
 #[derive(Debug)]
 pub struct Member {
-    me: Place,
+    me: ProcessId,
     pub node: NodeId,
     role: &'static str,
     pub epoch: Epoch,
@@ -58,7 +58,7 @@ enum Stage {
 
 impl Member {
     /// Creates a member that subscribes to `name`.
-    pub fn new(me: Place, node: NodeId, role: &'static str, name: &'static str) -> Self {
+    pub fn new(me: ProcessId, node: NodeId, role: &'static str, name: &'static str) -> Self {
         Self {
             me,
             node,

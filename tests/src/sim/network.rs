@@ -25,12 +25,12 @@ impl fmt::Display for ConnId {
 
 /// One incarnation of the process in a slot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Place {
+pub struct ProcessId {
     pub slot: usize,
     pub life: u32,
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for ProcessId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "@{}.{}", self.slot, self.life)
     }
@@ -55,7 +55,7 @@ struct Wire {
 
 #[derive(Debug)]
 struct End {
-    place: Place,
+    place: ProcessId,
     open: bool,
     /// The earliest arrival time of the next message.
     due: Mono,
@@ -75,18 +75,18 @@ pub struct Network {
 
 impl Network {
     /// Returns the receiver at this end, or `None` if the end is closed or the connection is cut.
-    pub fn receiver(&self, conn: ConnId, to: Side) -> Option<Place> {
+    pub fn receiver(&self, conn: ConnId, to: Side) -> Option<ProcessId> {
         let wire = self.wires.get(&conn).filter(|wire| !wire.cut)?;
         wire.ends[to].open.then_some(wire.ends[to].place)
     }
 
     /// Returns the process at this end, even if the connection is cut.
-    pub fn end(&self, conn: ConnId, to: Side) -> Option<Place> {
+    pub fn end(&self, conn: ConnId, to: Side) -> Option<ProcessId> {
         let wire = self.wires.get(&conn)?;
         wire.ends[to].open.then_some(wire.ends[to].place)
     }
 
-    pub fn peer(&self, conn: ConnId, of: Side) -> Option<Place> {
+    pub fn peer(&self, conn: ConnId, of: Side) -> Option<ProcessId> {
         Some(self.wires.get(&conn)?.ends[1 - of].place)
     }
 
@@ -162,7 +162,7 @@ impl Network {
     }
 
     /// Returns whether this incarnation is running and has been free of faults for a while.
-    pub fn could_speak(&self, place: Place, now: Mono) -> bool {
+    pub fn could_speak(&self, place: ProcessId, now: Mono) -> bool {
         let mine = |wire: &Wire| wire.ends.iter().any(|end| end.place == place && end.open);
         self.is_calm(place.slot, now) && self.wires.values().any(mine)
     }
@@ -171,7 +171,7 @@ impl Network {
         self.disturbed.get(&slot).is_none_or(|&over| over + Span::secs(3) < now)
     }
 
-    fn side(&self, conn: ConnId, place: Place) -> Option<Side> {
+    fn side(&self, conn: ConnId, place: ProcessId) -> Option<Side> {
         let wire = self.wires.get(&conn)?;
         (0..2).find(|&side| wire.ends[side].place == place && wire.ends[side].open)
     }
@@ -179,11 +179,11 @@ impl Network {
 
 impl Env {
     /// Dials; what is sent at once waits behind the hello.
-    pub fn dial(&mut self, from: Place, to: usize, syn: Syn) -> ConnId {
+    pub fn dial(&mut self, from: ProcessId, to: usize, syn: Syn) -> ConnId {
         self.network.dialled += 1;
         let conn = ConnId(self.network.dialled);
         let end = |place| End { place, open: true, due: Mono::ZERO, heard: self.now, asked: false };
-        let ends = [end(from), end(Place { slot: to, life: NOBODY })];
+        let ends = [end(from), end(ProcessId { slot: to, life: NOBODY })];
         self.network
             .wires
             .insert(conn, Wire { ends, cut: false, loses_notice: false, doubles_notice: false });
@@ -191,7 +191,7 @@ impl Env {
         conn
     }
 
-    pub fn send(&mut self, from: Place, conn: ConnId, talk: Packet) {
+    pub fn send(&mut self, from: ProcessId, conn: ConnId, talk: Packet) {
         let Some(side) = self.network.side(conn, from) else { return };
         let Some(wire) = self.network.wires.get_mut(&conn).filter(|wire| !wire.cut) else { return };
         if wire.loses_notice && talk.is_notice() {
@@ -215,14 +215,14 @@ impl Env {
     }
 
     /// Closes this end; the other learns it behind what was sent before.
-    pub fn close(&mut self, from: Place, conn: ConnId) {
+    pub fn close(&mut self, from: ProcessId, conn: ConnId) {
         let Some(side) = self.network.side(conn, from) else { return };
         self.end_told(conn, 1 - side);
         self.network.shut(conn, side);
     }
 
     /// Closes only the sending half. Messages are received until the peer closes.
-    pub fn finish(&mut self, from: Place, conn: ConnId) {
+    pub fn finish(&mut self, from: ProcessId, conn: ConnId) {
         if let Some(side) = self.network.side(conn, from) {
             self.end_told(conn, 1 - side);
         }
@@ -238,7 +238,7 @@ impl Env {
     }
 
     /// Closes a dead process's connections. Peers are notified unless `hard` is set.
-    pub fn hang_up(&mut self, place: Place, hard: bool) {
+    pub fn hang_up(&mut self, place: ProcessId, hard: bool) {
         let ends = |(&conn, wire): (&ConnId, &Wire)| {
             (0..2)
                 .find(|&side| wire.ends[side].place == place && wire.ends[side].open)
@@ -260,7 +260,7 @@ impl Env {
     }
 
     /// Returns this end's idle time, or `None` if it is closed. Pings once when it has been idle too long.
-    pub fn silence(&mut self, me: Place, conn: ConnId) -> Option<Span> {
+    pub fn silence(&mut self, me: ProcessId, conn: ConnId) -> Option<Span> {
         let side = self.network.side(conn, me)?;
         let end = &mut self.network.wires.get_mut(&conn)?.ends[side];
         let silent = self.now.since(end.heard);

@@ -10,7 +10,7 @@ use super::env::Env;
 use super::invariants::Seen;
 use super::linkd::LinkdNode;
 use super::member::News;
-use super::network::{ConnId, Place};
+use super::network::{ConnId, ProcessId};
 use super::plan::{Plan, Who};
 use super::provider::{Job, ProviderNode};
 use super::queue::Item;
@@ -44,13 +44,13 @@ impl Slot {
     }
 
     /// Returns whether this incarnation is running.
-    pub fn runs(&self, place: Place) -> bool {
+    pub fn runs(&self, place: ProcessId) -> bool {
         self.node.is_some() && self.life == place.life
     }
 }
 
 impl Node {
-    pub fn new(env: &mut Env, plan: &Plan, who: Who, me: Place, wall: u64) -> Self {
+    pub fn new(env: &mut Env, plan: &Plan, who: Who, me: ProcessId, wall: u64) -> Self {
         match who {
             Who::Directory => {
                 env.see(&Seen::Restarts { at: env.now });

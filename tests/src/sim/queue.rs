@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use base::{LinkSid, Mono};
 
-use super::network::{ConnId, Place, Side};
+use super::network::{ConnId, ProcessId, Side};
 use super::provider::Job;
 use super::talk::Packet;
 
@@ -23,16 +23,16 @@ pub enum Item {
         to: Side,
     },
     /// A process's timer.
-    Tick(Place),
+    Tick(ProcessId),
     /// A handler of a provider has done its work.
     Worked {
-        at: Place,
+        at: ProcessId,
         conn: ConnId,
         sid: LinkSid,
         job: Job,
     },
     /// The service manager's batch is on disk.
-    Saved(Place),
+    Saved(ProcessId),
     /// The plan's fault of this number begins, or ends.
     Fault(usize),
     Lift(usize),

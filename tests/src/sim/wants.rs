@@ -9,7 +9,7 @@ use wire::directory::{self as msg, from_directory::Kind as From, to_directory::K
 
 use super::env::Env;
 use super::invariants::Seen;
-use super::network::Place;
+use super::network::ProcessId;
 
 /// The singleton claim, which one node holds for as long as it lives.
 pub const OWNED: &str = "owner";
@@ -27,7 +27,7 @@ const TICKET: Span = Span::secs(3);
 
 #[derive(Debug)]
 pub struct Wants {
-    me: Place,
+    me: ProcessId,
     seq: u64,
     /// This session's pending claims.
     asked: BTreeMap<u64, Claim>,
@@ -47,7 +47,7 @@ struct Claim {
 }
 
 impl Wants {
-    pub fn new(me: Place, leaves: bool) -> Self {
+    pub fn new(me: ProcessId, leaves: bool) -> Self {
         Self { me, seq: 0, asked: BTreeMap::new(), kept: BTreeMap::new(), next: Mono::ZERO, leaves }
     }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use base::Mono;
 use mesh::State;
 
-use super::super::messages::Place;
+use super::super::messages::ProcessId;
 use super::messages::Reply;
 
 /// The result that a caller received.
@@ -23,7 +23,7 @@ pub enum Told {
 /// One call.
 #[derive(Debug)]
 pub struct Call {
-    pub caller: Place,
+    pub caller: ProcessId,
     /// The call is a transaction and executes exactly once.
     pub kept: bool,
     pub until: Mono,
@@ -46,7 +46,7 @@ pub struct Executing {
 /// One provider's view of one peer.
 #[derive(Debug, Clone)]
 pub struct Sight {
-    pub place: Place,
+    pub place: ProcessId,
     pub state: State,
     /// The peer's advertised services.
     pub offers: Option<String>,
@@ -55,7 +55,7 @@ pub struct Sight {
 /// One provider's view of all peers.
 #[derive(Debug, Clone)]
 pub struct View {
-    pub place: Place,
+    pub place: ProcessId,
     pub sights: Vec<Sight>,
     /// The provider's own services.
     pub offers: String,
@@ -75,13 +75,13 @@ pub struct CallHistory {
     /// The provider whose view was updated last, and when it last resumed from a pause.
     pub looked: Option<(usize, Mono)>,
     /// Paused or dead providers, and since when.
-    gone: BTreeMap<Place, Mono>,
+    gone: BTreeMap<ProcessId, Mono>,
     /// When each provider last resumed.
     resumed: BTreeMap<usize, Mono>,
 }
 
 impl CallHistory {
-    pub fn begun(&mut self, id: u64, caller: Place, kept: bool, until: Mono) {
+    pub fn begun(&mut self, id: u64, caller: ProcessId, kept: bool, until: Mono) {
         let call = Call { caller, kept, until, runs: Vec::new(), begun: 0, told: Vec::new(), orphan: false };
         self.calls.insert(id, call);
     }
@@ -113,26 +113,26 @@ impl CallHistory {
     }
 
     /// Records that a provider is paused.
-    pub fn stands_still(&mut self, place: Place, now: Mono) {
+    pub fn paused(&mut self, place: ProcessId, now: Mono) {
         self.gone.insert(place, now);
     }
 
-    pub fn goes_on(&mut self, place: Place, now: Mono) {
+    pub fn resumed_at(&mut self, place: ProcessId, now: Mono) {
         self.gone.remove(&place);
         self.resumed.insert(place.who, now);
     }
 
-    pub fn gone_since(&self, place: Place) -> Option<Mono> {
+    pub fn gone_since(&self, place: ProcessId) -> Option<Mono> {
         self.gone.get(&place).copied()
     }
 
     /// Returns whether a provider resumed from a pause at or after `then`.
-    pub fn stood_still_after(&self, place: Place, then: Mono) -> bool {
+    pub fn stood_still_after(&self, place: ProcessId, then: Mono) -> bool {
         self.resumed.get(&place.who).is_some_and(|resumed| *resumed >= then)
     }
 
     /// Records that a provider has crashed or exited.
-    pub fn gone(&mut self, place: Place, now: Mono) {
+    pub fn gone(&mut self, place: ProcessId, now: Mono) {
         self.gone.insert(place, now);
         self.views.remove(&place.who);
         self.looked = None;

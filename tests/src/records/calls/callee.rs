@@ -87,7 +87,7 @@ impl World {
                 Action::Stop { ticket } => {
                     let ran = process.rpc.runs.remove(&ticket);
                     ran.map(|run| {
-                        self.let_go(process, run);
+                        self.release(process, run);
                         (ticket, refusal(&code::TIMEOUT))
                     })
                 }
@@ -223,12 +223,12 @@ impl World {
         let Some(run) = process.rpc.runs.remove(&ticket) else { return };
         let place = process.place;
         self.say(|| format!("{place}: call {} ends with {result:?}", run.job.id));
-        self.let_go(process, run);
+        self.release(process, run);
         self.desk(process, Desk::Ended { ticket, result });
     }
 
     /// Releases the worker or pending acquire of a call.
-    fn let_go(&mut self, process: &mut Process, run: Run) {
+    fn release(&mut self, process: &mut Process, run: Run) {
         match run.stage {
             Stage::Holding { wants, waiter } => sim::done(&process.cache, &wants, &waiter),
             Stage::Working { worker: Some(at), .. } => {

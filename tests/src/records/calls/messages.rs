@@ -9,7 +9,7 @@ use mesh::peers::Slot;
 use wire::hello::Refusal;
 use wire::mesh::{Heartbeat, HeartbeatAck, Table};
 
-use super::super::messages::Place;
+use super::super::messages::ProcessId;
 use super::wires::WireId;
 
 /// A call's result: the call's ID, and the transaction that executed it, if any.
@@ -62,12 +62,12 @@ pub enum Event {
     /// The service manager's list of providers.
     Listed {
         version: u64,
-        all: Vec<Place>,
+        all: Vec<ProcessId>,
     },
     /// An inbound connection.
     Accepted {
         wire: WireId,
-        from: Place,
+        from: ProcessId,
     },
     /// A dial timed out.
     DialLate {

@@ -11,7 +11,7 @@ use wire::mesh::Table;
 
 use super::super::cache_server::node;
 use super::super::item::Item;
-use super::super::messages::Place;
+use super::super::messages::ProcessId;
 use super::super::phase::Phase;
 use super::super::provider::Process;
 use super::super::world::World;
@@ -24,7 +24,7 @@ const DIAL_MAX: Span = Span::secs(2);
 
 impl Event {
     /// Addresses the event to a provider.
-    pub fn at(self, place: Place) -> Item {
+    pub fn at(self, place: ProcessId) -> Item {
         Item::In { place, event: self.into() }
     }
 }
@@ -37,7 +37,7 @@ impl From<Event> for super::super::item::Event {
 
 impl World {
     /// Schedules an event for a provider.
-    pub fn at(&mut self, at: Mono, place: Place, event: Event) {
+    pub fn at(&mut self, at: Mono, place: ProcessId, event: Event) {
         self.queue.push(at, event.at(place));
     }
 
@@ -86,14 +86,14 @@ impl World {
         }
     }
 
-    fn listed(&mut self, process: &mut Process, version: u64, all: &[Place]) {
+    fn listed(&mut self, process: &mut Process, version: u64, all: &[ProcessId]) {
         if version <= process.rpc.listed {
             return;
         }
         process.rpc.listed = version;
-        let offer = |place: &Place| Offer { node: node(place.who), server: ServerId(place.who as u32) };
+        let offer = |place: &ProcessId| Offer { node: node(place.who), server: ServerId(place.who as u32) };
         process.rpc.members = Members::new(all.iter().map(offer).collect());
-        let listed = |place: &Place| Listed {
+        let listed = |place: &ProcessId| Listed {
             node: Some((node(place.who), Epoch(place.life))),
             address: place.who.to_string(),
         };
@@ -246,8 +246,8 @@ impl World {
     pub fn relist(&mut self) {
         self.directory_version += 1;
         let version = self.directory_version;
-        let all: Vec<Place> =
-            self.directory.iter().map(|(who, life)| Place { who: *who, life: *life }).collect();
+        let all: Vec<ProcessId> =
+            self.directory.iter().map(|(who, life)| ProcessId { who: *who, life: *life }).collect();
         self.say(|| format!("the service manager lists {all:?}"));
         for who in 0..self.providers.len() {
             let place = self.providers[who].place();

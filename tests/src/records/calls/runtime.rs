@@ -9,7 +9,7 @@ use tables::cache::waiter::Waiter;
 use tables::{Hold, sim};
 
 use super::super::cache_server::node;
-use super::super::messages::Place;
+use super::super::messages::ProcessId;
 use super::HEARTBEAT;
 use super::book::{Executing, Sight, View};
 use super::messages::Outcome;
@@ -20,7 +20,7 @@ use super::wires::{Side, WireId};
 pub struct Conn {
     pub generation: Generation,
     pub side: Side,
-    pub peer: Place,
+    pub peer: ProcessId,
     /// The slot that was dialled, until the handshake completes.
     pub dialling: Option<Slot>,
     /// The calling incarnation.
@@ -55,7 +55,7 @@ pub struct Job {
     pub hash: u32,
     pub once: u64,
     /// The caller.
-    pub from: Place,
+    pub from: ProcessId,
     pub until: Mono,
     pub elsewhere: bool,
 }
@@ -104,7 +104,7 @@ pub struct RpcRuntime {
 }
 
 impl RpcRuntime {
-    pub fn new(place: Place) -> Self {
+    pub fn new(place: ProcessId) -> Self {
         let (node, epoch) = (node(place.who), Epoch(place.life));
         Self {
             peers: Peers::new(Rules { node, epoch, heartbeat: HEARTBEAT, lazy: false }),
@@ -135,7 +135,7 @@ impl RpcRuntime {
     }
 
     /// Returns the connection on which a provider can be called.
-    pub fn reach(&self, who: usize, now: Mono) -> Option<(WireId, Place)> {
+    pub fn reach(&self, who: usize, now: Mono) -> Option<(WireId, ProcessId)> {
         let node = node(who);
         let (peers, _) = self.peers.show(now);
         let peer = peers.into_iter().find(|peer| peer.node == node && peer.state.is_live())?;
@@ -168,9 +168,9 @@ impl RpcRuntime {
     }
 
     /// Returns this provider's view of its peers.
-    pub fn view(&self, place: Place, now: Mono) -> View {
+    pub fn view(&self, place: ProcessId, now: Mono) -> View {
         let sight = |peer: mesh::peers::ShownPeer| Sight {
-            place: Place { who: who(&peer.node), life: peer.epoch.0 },
+            place: ProcessId { who: who(&peer.node), life: peer.epoch.0 },
             state: peer.state,
             offers: peer.names.and_then(|names| names.first().cloned()),
         };
@@ -179,7 +179,7 @@ impl RpcRuntime {
     }
 
     /// Returns this provider's advertised services.
-    pub fn offers(&self, place: Place) -> String {
+    pub fn offers(&self, place: ProcessId) -> String {
         format!("{}/{}", place.life, self.version)
     }
 

@@ -7,7 +7,7 @@ use base::{Mono, Span};
 
 use crate::sim::Rng;
 
-use super::super::messages::Place;
+use super::super::messages::ProcessId;
 
 /// A connection; a later one has a larger number.
 pub type WireId = u64;
@@ -16,7 +16,7 @@ pub type Side = usize;
 
 #[derive(Debug)]
 struct Wire {
-    ends: [Place; 2],
+    ends: [ProcessId; 2],
     open: [bool; 2],
     /// Arrival time of each side's last frame.
     last: [Mono; 2],
@@ -34,7 +34,7 @@ pub struct Wires {
 }
 
 impl Wires {
-    pub fn open(&mut self, from: Place, to: Place) -> WireId {
+    pub fn open(&mut self, from: ProcessId, to: ProcessId) -> WireId {
         self.made += 1;
         self.wires.insert(self.made, Wire { ends: [from, to], open: [true; 2], last: [Mono::ZERO; 2] });
         self.made
@@ -48,7 +48,7 @@ impl Wires {
         side: Side,
         now: Mono,
         rng: &mut Rng,
-    ) -> Option<(Place, Mono, bool)> {
+    ) -> Option<(ProcessId, Mono, bool)> {
         let there = self.wires.get_mut(&wire)?;
         let (from, to) = (there.ends[side], there.ends[1 - side]);
         if !there.open[1 - side] {
@@ -74,7 +74,7 @@ impl Wires {
     }
 
     /// Returns a provider's open ends.
-    pub fn of(&self, place: Place) -> Vec<(WireId, Side)> {
+    pub fn of(&self, place: ProcessId) -> Vec<(WireId, Side)> {
         let ends = self.wires.iter().flat_map(|(wire, there)| {
             (0..2).filter(|side| there.ends[*side] == place && there.open[*side]).map(|side| (*wire, side))
         });
@@ -82,7 +82,7 @@ impl Wires {
     }
 
     /// Returns the connections between two providers, with the incarnation at each end.
-    pub fn between(&self, one: usize, other: usize) -> Vec<(WireId, [Place; 2])> {
+    pub fn between(&self, one: usize, other: usize) -> Vec<(WireId, [ProcessId; 2])> {
         let joins = |there: &Wire| {
             let ends = there.ends.map(|end| end.who);
             ends == [one, other] || ends == [other, one]

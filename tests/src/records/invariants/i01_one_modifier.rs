@@ -23,13 +23,15 @@ impl Invariant for OneModifier {
         for (who, local_state) in
             ledger.local_states.iter().filter(|(_, local_state)| local_state.until > ledger.now)
         {
-            for belief in local_state.beliefs.iter().filter(|belief| belief.held == Mode::Modify) {
-                let other = modifiers.insert(belief.key, *who);
+            for permission in
+                local_state.permissions.iter().filter(|permission| permission.held == Mode::Modify)
+            {
+                let other = modifiers.insert(permission.key, *who);
                 hold(other.is_none(), || {
                     format!(
                         "both p{} and p{who} hold record {} in Modify mode",
                         other.unwrap_or(0),
-                        belief.key
+                        permission.key
                     )
                 })?;
             }

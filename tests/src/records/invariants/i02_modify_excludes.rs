@@ -20,12 +20,13 @@ impl Invariant for ModifyExcludes {
         }
         let leased = || ledger.local_states.iter().filter(|(_, local_state)| local_state.until > ledger.now);
         for (writer, local_state) in leased() {
-            for changed in local_state.beliefs.iter().filter(|belief| belief.held == Mode::Modify) {
-                let reads = |belief: &&super::super::ledger::Belief| {
-                    belief.key == changed.key && belief.held == Mode::Share
+            for changed in local_state.permissions.iter().filter(|permission| permission.held == Mode::Modify)
+            {
+                let reads = |permission: &&super::super::ledger::Permission| {
+                    permission.key == changed.key && permission.held == Mode::Share
                 };
                 let reader = leased().find(|(who, local_state)| {
-                    *who != writer && local_state.beliefs.iter().any(|one| reads(&one))
+                    *who != writer && local_state.permissions.iter().any(|one| reads(&one))
                 });
                 hold(reader.is_none(), || {
                     let reader = reader.map_or(0, |(who, _)| *who);

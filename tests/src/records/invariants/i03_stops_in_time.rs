@@ -32,12 +32,12 @@ impl StopsInTime {
             if to == Some(&node(*who)) {
                 continue;
             }
-            let believes = |belief: &super::super::ledger::Belief| {
-                belief.key == *key
-                    && (belief.held == Mode::Modify
-                        || (belief.held == Mode::Share && grant.mode == arbiter::Mode::Modify))
+            let conflicts = |permission: &super::super::ledger::Permission| {
+                permission.key == *key
+                    && (permission.held == Mode::Modify
+                        || (permission.held == Mode::Share && grant.mode == arbiter::Mode::Modify))
             };
-            hold(!local_state.beliefs.iter().any(believes), || {
+            hold(!local_state.permissions.iter().any(conflicts), || {
                 format!("record {key} is granted as {:?} to {to:?} while p{who} uses it", grant.mode)
             })?;
         }
@@ -52,13 +52,13 @@ impl Invariant for StopsInTime {
 
     fn see(&mut self, ledger: &Ledger, seen: &Seen<'_>) -> Verdict {
         match seen {
-            Seen::Judged { judged, .. } => {
+            Seen::CoreStep { core_step, .. } => {
                 if let arbiter::Event::Login { conn, node, .. } | arbiter::Event::Join { conn, node, .. } =
-                    &judged.event
+                    &core_step.event
                 {
                     self.joining.insert(*conn, node.clone());
                 }
-                for action in &judged.actions {
+                for action in &core_step.actions {
                     match action {
                         Action::Welcome { conn, session, .. } => {
                             if let Some(node) = self.joining.remove(conn) {

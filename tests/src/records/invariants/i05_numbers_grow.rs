@@ -40,29 +40,29 @@ impl Invariant for NumbersGrow {
     }
 
     fn see(&mut self, _ledger: &Ledger, seen: &Seen<'_>) -> Verdict {
-        let Seen::Judged { judged, epoch, .. } = seen else { return Ok(()) };
+        let Seen::CoreStep { core_step, epoch, .. } = seen else { return Ok(()) };
         if self.epoch != *epoch {
             (self.epoch, self.last) = (*epoch, BTreeMap::new());
         }
-        if let Event::Reduced { key, seq, .. } = &judged.event
-            && !judged.before.iter().any(|(_, _, known)| known == seq)
+        if let Event::Reduced { key, seq, .. } = &core_step.event
+            && !core_step.before.iter().any(|(_, _, known)| known == seq)
         {
-            let lost = judged.actions.iter().all(|action| matches!(action, Action::Lost { .. }));
+            let lost = core_step.actions.iter().all(|action| matches!(action, Action::Lost { .. }));
             hold(lost, || {
-                format!("a release of grant {seq} of {key}, which has no holder: {:?}", judged.actions)
+                format!("a release of grant {seq} of {key}, which has no holder: {:?}", core_step.actions)
             })?;
-            hold(judged.before == judged.after, || {
+            hold(core_step.before == core_step.after, || {
                 format!("a stale release of grant {seq} of {key} changes its holders")
             })?;
         }
-        for action in &judged.actions {
+        for action in &core_step.actions {
             match action {
                 Action::Grant { session, grant, .. } => {
                     self.granted(grant.key, *session, grant.mode, grant.seq)?;
                 }
                 Action::Reasserted { session, key, seq: Some(seq) } => {
                     let mode =
-                        if let Event::Reassert { mode, .. } = judged.event { mode } else { Mode::Share };
+                        if let Event::Reassert { mode, .. } = core_step.event { mode } else { Mode::Share };
                     self.granted(*key, *session, mode, *seq)?;
                 }
                 _ => {}

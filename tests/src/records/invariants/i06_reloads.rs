@@ -14,15 +14,15 @@ impl Invariant for Reloads {
     }
 
     fn see(&mut self, _ledger: &Ledger, seen: &Seen<'_>) -> Verdict {
-        let Seen::Judged { judged, .. } = seen else { return Ok(()) };
-        let Event::Acquire { ask, .. } = &judged.event else { return Ok(()) };
-        for action in &judged.actions {
+        let Seen::CoreStep { core_step, .. } = seen else { return Ok(()) };
+        let Event::Acquire { ask, .. } = &core_step.event else { return Ok(()) };
+        for action in &core_step.actions {
             let Action::Grant { request, grant, .. } = action else { continue };
             if *request != ask.request || grant.key != ask.key || grant.must_reload {
                 continue;
             }
-            let known = judged.before.iter().any(|(_, _, seq)| Some(*seq) == ask.have);
-            hold(known, || format!("{ask:?} need not read again, and {:?} hold it", judged.before))?;
+            let known = core_step.before.iter().any(|(_, _, seq)| Some(*seq) == ask.have);
+            hold(known, || format!("{ask:?} need not read again, and {:?} hold it", core_step.before))?;
         }
         Ok(())
     }

@@ -24,14 +24,14 @@ impl Invariant for EveryWaitEnds {
     }
 
     fn see(&mut self, _ledger: &Ledger, seen: &Seen<'_>) -> Verdict {
-        let Seen::Judged { judged, epoch, here, .. } = seen else { return Ok(()) };
+        let Seen::CoreStep { core_step, epoch, here, .. } = seen else { return Ok(()) };
         if self.epoch != *epoch {
             (self.epoch, self.asked) = (*epoch, BTreeMap::new());
         }
-        if let Event::Acquire { session, ask } = &judged.event {
+        if let Event::Acquire { session, ask } = &core_step.event {
             self.asked.entry((*session, ask.request)).or_insert(*here);
         }
-        for action in &judged.actions {
+        for action in &core_step.actions {
             match action {
                 Action::Grant { session, request, .. } | Action::Deny { session, request, .. } => {
                     self.asked.remove(&(*session, *request));
@@ -40,10 +40,10 @@ impl Invariant for EveryWaitEnds {
                 _ => {}
             }
         }
-        if let Event::Bye { session } = &judged.event {
+        if let Event::Bye { session } = &core_step.event {
             self.asked.retain(|(whose, _), _| whose != session);
         }
-        if !matches!(judged.event, Event::Tick) {
+        if !matches!(core_step.event, Event::Tick) {
             return Ok(());
         }
         let late = self.asked.iter().find(|(_, since)| here.since(**since) > ACQUIRE + SLACK);

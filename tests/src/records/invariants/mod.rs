@@ -31,38 +31,38 @@ use global_cache::arbiter::Status;
 use tables::ToArbiter;
 use tables::backend::{BackendError, Batch};
 
-use super::cache_server::Judged;
+use super::cache_server::CoreStep;
 use super::calls::Told;
 use super::keys::{Keys, Seen as Record};
 use super::ledger::{Ledger, Run};
-use super::messages::Place;
+use super::messages::ProcessId;
 use super::work::Ended;
 
 /// An observable event. The ledger passed with it holds the state before the event.
 #[derive(Debug)]
 pub enum Seen<'a> {
     /// The global cache processed an event, at this time on its clock.
-    Judged { judged: &'a Judged, group: usize, epoch: Epoch, here: Mono },
+    CoreStep { core_step: &'a CoreStep, group: usize, epoch: Epoch, here: Mono },
     /// A provider's local state may have changed.
     LocalStates,
     /// A provider sends a message.
-    Said { place: Place, word: &'a ToArbiter },
+    Said { place: ProcessId, word: &'a ToArbiter },
     /// A provider has read a record.
-    Loaded { place: Place, key: Option<usize>, version: u64, version_min: u64 },
+    Loaded { place: ProcessId, key: Option<usize>, version: u64, version_min: u64 },
     /// A transaction is committed.
     Committed { run: &'a Run },
     /// Its response is sent.
     Acked { id: u64 },
     /// A provider incremented its in-memory counter to `count`; `known` is the expected value.
-    Scratch { place: Place, count: i64, known: i64 },
+    Scratch { place: ProcessId, count: i64, known: i64 },
     /// The storage's minimum fencing token for a node is raised.
     Raised { node: Option<&'a NodeId>, below: Fence },
     /// The storage is about to apply a batch.
-    Applied { place: Place, batch: &'a Batch, contents: &'a BTreeMap<usize, Record> },
+    Applied { place: ProcessId, batch: &'a Batch, contents: &'a BTreeMap<usize, Record> },
     /// The storage has applied the batch, and the ledger includes it.
     Stored,
     /// The storage rejects a batch permanently.
-    Refused { place: Place, fence: Fence, why: &'a BackendError },
+    Refused { place: ProcessId, fence: Fence, why: &'a BackendError },
     /// A caller received the result of its call.
     Told { call: u64 },
     /// The system is quiescent.
@@ -90,7 +90,7 @@ impl<I: Invariant> Invariant for EachGroup<I> {
     }
 
     fn see(&mut self, ledger: &Ledger, seen: &Seen<'_>) -> Verdict {
-        let Seen::Judged { group, .. } = seen else { return Ok(()) };
+        let Seen::CoreStep { group, .. } = seen else { return Ok(()) };
         self.0[*group].see(ledger, seen)
     }
 }
@@ -224,15 +224,15 @@ impl Watch {
     }
 
     fn note(&mut self, seen: &Seen<'_>) {
-        use global_cache::arbiter::{Action, Place, Save};
+        use global_cache::arbiter::{Action, Save, SlotState};
         match seen {
             Seen::Applied { .. } => self.tally.batches += 1,
-            Seen::Judged { judged, .. } => {
-                for action in &judged.actions {
+            Seen::CoreStep { core_step, .. } => {
+                for action in &core_step.actions {
                     match action {
                         Action::Grant { .. } => self.tally.granted += 1,
                         Action::Reduce { .. } => self.tally.reduced += 1,
-                        Action::Save(Save::Slot { place: Place::Here, .. }) => self.tally.moved += 1,
+                        Action::Save(Save::Slot { place: SlotState::Here, .. }) => self.tally.moved += 1,
                         Action::Lost { .. } => self.tally.evicted += 1,
                         Action::Reasserted { seq: Some(_), .. } => self.tally.reasserted += 1,
                         _ => {}

@@ -8,18 +8,18 @@
 use std::collections::BTreeMap;
 
 use super::super::cluster::Cluster;
-use super::super::network::Place;
+use super::super::network::ProcessId;
 use super::{Invariant, Seen, Told, Verdict, hold};
 
 #[derive(Debug, Default)]
 pub struct EpochsGrow {
     /// The largest epoch given to each node id.
     largest: BTreeMap<String, u64>,
-    starts: BTreeMap<(String, u64), Place>,
+    starts: BTreeMap<(String, u64), ProcessId>,
     /// Nodes whose epoch is not above that of an earlier incarnation.
-    doubtful: BTreeMap<String, (Place, u64)>,
+    doubtful: BTreeMap<String, (ProcessId, u64)>,
     /// The largest epoch of any node that each running process has seen.
-    seen: BTreeMap<Place, u64>,
+    seen: BTreeMap<ProcessId, u64>,
     /// The service manager is persistent.
     remembers: bool,
 }

@@ -8,13 +8,13 @@ use std::collections::BTreeSet;
 use linkstead::{LinkRef, sessions};
 
 use super::super::cluster::Cluster;
-use super::super::network::Place;
+use super::super::network::ProcessId;
 use super::{Invariant, Seen, Told, Verdict, hold};
 
 #[derive(Debug, Default)]
 pub struct KickedIsEnded {
     /// Kicked sessions by provider incarnation. Kicks do not survive a restart.
-    kicked: BTreeSet<(Place, LinkRef)>,
+    kicked: BTreeSet<(ProcessId, LinkRef)>,
 }
 
 impl Invariant for KickedIsEnded {

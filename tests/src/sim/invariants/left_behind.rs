@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use base::Mono;
 
 use super::super::cluster::{Cluster, LINGER};
-use super::super::network::Place;
+use super::super::network::ProcessId;
 use super::{Invariant, Seen, Told, Verdict, hold};
 
 /// A node, and an id that it named.
@@ -20,7 +20,7 @@ pub struct LeftBehind {
     last: BTreeMap<(String, u64), Mono>,
     named: BTreeMap<Key, Named>,
     /// Every takeover request, by the service manager incarnation that sent it.
-    asked: BTreeMap<(Place, u64), (Key, u64)>,
+    asked: BTreeMap<(ProcessId, u64), (Key, u64)>,
     /// The work taken over, and the epoch of its former owner.
     taken: BTreeSet<(Key, u64)>,
 }
@@ -29,7 +29,7 @@ pub struct LeftBehind {
 struct Named {
     epoch: u64,
     /// The service manager incarnation that received it.
-    directory: Place,
+    directory: ProcessId,
 }
 
 impl Invariant for LeftBehind {

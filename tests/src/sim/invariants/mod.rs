@@ -34,7 +34,7 @@ use wire::directory as msg;
 use super::cluster::Cluster;
 use super::frames::Asked;
 use super::input::Input;
-use super::network::{ConnId, Place};
+use super::network::{ConnId, ProcessId};
 use super::provider::{Info, Job};
 
 pub use told::{Provider, Told};
@@ -42,14 +42,14 @@ pub use told::{Provider, Told};
 /// One router of the run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RouterId {
-    pub place: Place,
+    pub place: ProcessId,
     pub worker: usize,
 }
 
 /// One provider's side of a connection to a linkd.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LinkId {
-    pub place: Place,
+    pub place: ProcessId,
     pub conn: ConnId,
 }
 
@@ -61,17 +61,17 @@ pub enum Seen<'a> {
     /// The same for the sessions of a provider's connection.
     Sessions { at: LinkId, key: &'a Key, fed: Fed, actions: &'a [sessions::Action<Info, Job>] },
     /// A provider ends a session.
-    Kicked { at: Place, link: &'a LinkRef },
+    Kicked { at: ProcessId, link: &'a LinkRef },
     /// The same for a node's view of the service manager.
-    View { at: Place, listing: Listing, actions: &'a [view::Action] },
+    View { at: ProcessId, listing: Listing, actions: &'a [view::Action] },
     /// Input from a superseded connection.
-    Stale { at: Place, changed: bool },
+    Stale { at: ProcessId, changed: bool },
     /// The service manager admitted an incarnation.
     Welcome {
-        directory: Place,
+        directory: ProcessId,
         at: Mono,
         node: &'a str,
-        start: Place,
+        start: ProcessId,
         claimed: u64,
         epoch: u64,
         warming: bool,
@@ -80,21 +80,21 @@ pub enum Seen<'a> {
     /// The service manager unlisted a node.
     Lost { node: &'a str, at: Mono },
     /// The service manager's warm-up has ended. Nodes that have not reconnected are considered dead.
-    Warm { directory: Place },
+    Warm { directory: ProcessId },
     /// The service manager starts.
     Restarts { at: Mono },
     /// It granted or renewed a claim.
     Claimed(Claimed<'a>),
     /// A node registered the work to take over if it fails.
-    Named { directory: Place, node: &'a str, ids: &'a [String] },
+    Named { directory: ProcessId, node: &'a str, ids: &'a [String] },
     /// The service manager requests a takeover.
-    HandedOver { directory: Place, at: Mono, question: &'a msg::Offline },
+    HandedOver { directory: ProcessId, at: Mono, question: &'a msg::Offline },
     /// A node accepted a takeover.
-    TakenOver { directory: Place, seq: u64 },
+    TakenOver { directory: ProcessId, seq: u64 },
     /// The response to an ID allocation.
-    Ids { at: Place, code: i32, ids: Range<u64> },
+    Ids { at: ProcessId, code: i32, ids: Range<u64> },
     /// A process learned of this epoch, of any node.
-    Met { at: Place, epoch: u64 },
+    Met { at: ProcessId, epoch: u64 },
     /// Another incarnation took over a node ID.
     Superseded { node: &'a str, claimed: u64, healthy: bool },
     /// The service manager evicted a node for missed heartbeats.
@@ -102,13 +102,13 @@ pub enum Seen<'a> {
     /// A client sent or received something.
     Client { conn: ConnId, saw: Saw<'a> },
     /// A process is gone.
-    Ended { place: Place },
+    Ended { place: ProcessId },
 }
 
 /// A claim that was granted.
 #[derive(Debug, Clone, Copy)]
 pub struct Claimed<'a> {
-    pub directory: Place,
+    pub directory: ProcessId,
     pub remembers: bool,
     pub warming: bool,
     pub node: &'a str,
@@ -244,7 +244,7 @@ impl Watch {
                 self.violation.get_or_insert(Violation { invariant, at: now, why });
             }
         }
-        self.told.hear(seen);
+        self.told.observe(seen);
     }
 
     /// Runs the end-of-run checks.

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use base::Mono;
 
 use super::super::cluster::Cluster;
-use super::super::network::Place;
+use super::super::network::ProcessId;
 use super::super::wants::OWNED;
 use super::{Claimed, Invariant, Seen, Told, Verdict, hold};
 
@@ -15,7 +15,7 @@ use super::{Claimed, Invariant, Seen, Told, Verdict, hold};
 pub struct OneHolder {
     held: BTreeMap<String, Held>,
     /// For each node, the service manager incarnation that last admitted it, and its epoch.
-    here: BTreeMap<String, (Place, u64)>,
+    here: BTreeMap<String, (ProcessId, u64)>,
 }
 
 #[derive(Debug)]
@@ -25,7 +25,7 @@ struct Held {
     /// The node that the claim is tied to.
     node: Option<String>,
     /// The service manager incarnation that last received it.
-    directory: Place,
+    directory: ProcessId,
 }
 
 impl Invariant for OneHolder {

@@ -67,9 +67,11 @@ impl Told {
         self.routers.get(&at)?.sessions.get(&sid)
     }
 
-    pub fn hear(&mut self, seen: &Seen<'_>) {
+    pub fn observe(&mut self, seen: &Seen<'_>) {
         match seen {
-            Seen::Router { at, input, actions } => self.routers.entry(*at).or_default().hear(input, actions),
+            Seen::Router { at, input, actions } => {
+                self.routers.entry(*at).or_default().observe(input, actions)
+            }
             Seen::Ended { place } => self.routers.retain(|at, _| at.place != *place),
             _ => {}
         }
@@ -77,7 +79,7 @@ impl Told {
 }
 
 impl Router {
-    fn hear(&mut self, input: &Input, actions: &[Action]) {
+    fn observe(&mut self, input: &Input, actions: &[Action]) {
         match input {
             Input::ProviderOpened { conn, node, .. } => self.opened(*conn, node.clone()),
             Input::Loaded { conn, load } => {

@@ -19,7 +19,7 @@ use super::env::Env;
 use super::frames::spec;
 use super::linkd::{LINKD, MODULES};
 use super::member::{Member, News};
-use super::network::{ConnId, Place};
+use super::network::{ConnId, ProcessId};
 use super::plan::{Condition, Offer};
 use super::talk::{Ask, Packet, Syn};
 
@@ -31,7 +31,7 @@ const WAIT_MS: (u64, u64) = (100, 2_000);
 
 #[derive(Debug)]
 pub struct ProviderNode {
-    pub(super) me: Place,
+    pub(super) me: ProcessId,
     server: ServerId,
     pub(super) offer: Offer,
     pub member: Member,
@@ -57,7 +57,7 @@ struct Dialler {
 }
 
 impl ProviderNode {
-    pub fn new(me: Place, node: NodeId, server: u32, offer: Offer) -> Self {
+    pub fn new(me: ProcessId, node: NodeId, server: u32, offer: Offer) -> Self {
         let config =
             linkstead::Config { propose_max_online: 100, max_online_new: 0, ..linkstead::Config::default() };
         Self {

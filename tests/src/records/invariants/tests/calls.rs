@@ -4,7 +4,7 @@ use base::{Mono, Span};
 use mesh::State;
 use tables::Mode;
 
-use super::{EXPIRED, History, P0, P1, Place, Seen, VALID, check, transaction};
+use super::{EXPIRED, History, P0, P1, ProcessId, Seen, VALID, check, transaction};
 use crate::records::calls::{Executing, GROUPS, HEARTBEAT, Reply, Sight, TIMEOUT, Told, View};
 
 const CALL: u64 = 1;
@@ -29,7 +29,7 @@ impl History {
         }
     }
 
-    fn executing(&mut self, provider: Place, hashes: &[u32], lease_end: Mono) {
+    fn executing(&mut self, provider: ProcessId, hashes: &[u32], lease_end: Mono) {
         let calls = hashes.iter().zip(1..).map(|(&hash, call)| Executing { call, hash }).collect();
         self.watch.ledger.book.executing.insert(provider.who, calls);
         self.holds(provider, Mode::Modify, lease_end);
@@ -37,7 +37,7 @@ impl History {
 }
 
 /// Returns the correct view of an idle provider whose only peer is online.
-fn view(place: Place, peer: Place) -> View {
+fn view(place: ProcessId, peer: ProcessId) -> View {
     let sights = vec![Sight { place: peer, state: State::Online, offers: Some("game".into()) }];
     View { place, sights, offers: "game".into(), is_quiet: true }
 }
@@ -129,7 +129,7 @@ fn wrong_final_view_is_rejected() {
         ("p0 still has calls", View { is_quiet: false, ..view(P0, P1) }),
         ("p0 sees None", View { sights: Vec::new(), ..view(P0, P1) }),
         ("state: Suspect", suspects),
-        ("life: 0", view(P0, Place { life: 0, ..P1 })),
+        ("life: 0", view(P0, ProcessId { life: 0, ..P1 })),
         ("which offers chat", View { offers: "chat".into(), ..view(P0, P1) }),
     ] {
         check("views", message, [view(P0, P1), bad], |history, first| {

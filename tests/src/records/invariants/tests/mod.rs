@@ -14,16 +14,16 @@ use tables::{Level, Mode};
 use super::{Seen, Watch};
 use crate::records::cache_server::node;
 use crate::records::keys::{Keys, Seen as Record};
-use crate::records::ledger::{Belief, Ledger, LocalState, Run};
-use crate::records::messages::Place;
+use crate::records::ledger::{Ledger, LocalState, Permission, Run};
+use crate::records::messages::ProcessId;
 use crate::records::phase::{PROGRESS, Phase};
 use crate::records::plan::HEAL;
 use crate::records::world::World;
 use crate::records::{Plan, Setting};
 use crate::sim::Keep;
 
-const P0: Place = Place { who: 0, life: 1 };
-const P1: Place = Place { who: 1, life: 1 };
+const P0: ProcessId = ProcessId { who: 0, life: 1 };
+const P1: ProcessId = ProcessId { who: 1, life: 1 };
 const FENCE: Fence = Fence { epoch: Epoch(1), session: 1 };
 /// The end of a lease that is valid at the start of a history.
 const VALID: Mono = Mono(1);
@@ -62,11 +62,11 @@ impl History {
     }
 
     /// Gives a provider a permission for record 0 and a lease that ends at `until`.
-    fn holds(&mut self, provider: Place, held: Mode, until: Mono) {
+    fn holds(&mut self, provider: ProcessId, held: Mode, until: Mono) {
         self.watch
             .ledger
             .local_states
-            .insert(provider.who, LocalState { beliefs: vec![Belief { key: 0, held }], until });
+            .insert(provider.who, LocalState { permissions: vec![Permission { key: 0, held }], until });
         self.event(Seen::LocalStates);
     }
 

@@ -1,12 +1,14 @@
 //! Bad histories of record permissions: conflicting holders, grants, leases and fencing tokens.
 
 use base::{Epoch, Fence, Generation, Mono, RequestId, Span};
-use global_cache::arbiter::{ACQUIRE, Action, Ask, Event, Grant, Key, Mode, Seq, SessionId, Status};
+use global_cache::arbiter::{
+    ACQUIRE, AcquireRequest, Action, Event, Grant, Key, Mode, Seq, SessionId, Status,
+};
 use tables::Mode::{Modify, Share};
 use tables::backend::BackendError;
 
 use super::{EXPIRED, FENCE, History, P0, P1, Seen, VALID, check, node};
-use crate::records::cache_server::Judged;
+use crate::records::cache_server::CoreStep;
 
 const SESSION: SessionId = SessionId { slot: 0, number: 1 };
 const REQUEST: RequestId = RequestId(1);
@@ -19,17 +21,22 @@ impl History {
     /// Feeds one step of the global cache in which provider 0 holds record 0 under grant 1.
     fn step(&mut self, event: Event, actions: Vec<Action>) {
         let holders = vec![(node(0), Mode::Share, Seq(1))];
-        self.step_in(0, Judged { event, actions, before: holders.clone(), after: holders });
+        self.step_in(0, CoreStep { event, actions, before: holders.clone(), after: holders });
     }
 
-    fn step_in(&mut self, group: usize, judged: Judged) {
-        self.event(Seen::Judged { judged: &judged, group, epoch: Epoch(1), here: self.watch.ledger.now });
+    fn step_in(&mut self, group: usize, core_step: CoreStep) {
+        self.event(Seen::CoreStep {
+            core_step: &core_step,
+            group,
+            epoch: Epoch(1),
+            here: self.watch.ledger.now,
+        });
     }
 
     fn acquire(&self, have: Option<Seq>) -> Event {
         Event::Acquire {
             session: SESSION,
-            ask: Ask { request: REQUEST, key: self.key(), want: Mode::Modify, have },
+            ask: AcquireRequest { request: REQUEST, key: self.key(), want: Mode::Modify, have },
         }
     }
 
@@ -79,7 +86,7 @@ fn reused_grant_number_is_rejected_in_each_shard() {
             let actions = vec![history.grant(SESSION, 1), history.grant(other, seq)];
             history.step_in(
                 group,
-                Judged { event: Event::Tick, actions, before: Vec::new(), after: Vec::new() },
+                CoreStep { event: Event::Tick, actions, before: Vec::new(), after: Vec::new() },
             );
         });
     }
@@ -91,7 +98,7 @@ fn stale_release_that_takes_effect_is_rejected() {
         let event =
             Event::Reduced { session: SESSION, key: history.key(), seq, to: Mode::Invalid, flushed: 0 };
         let before = vec![(node(0), Mode::Modify, Seq(2))];
-        history.step_in(0, Judged { event, actions: Vec::new(), before, after: Vec::new() });
+        history.step_in(0, CoreStep { event, actions: Vec::new(), before, after: Vec::new() });
     });
 }
 

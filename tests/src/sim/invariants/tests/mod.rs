@@ -15,10 +15,10 @@ use super::{RouterId, Saw, Seen, Watch};
 use crate::sim::cluster::Cluster;
 use crate::sim::frames::{Asked, Route, Said};
 use crate::sim::input::Input;
-use crate::sim::network::{ConnId, Place};
+use crate::sim::network::{ConnId, ProcessId};
 use crate::sim::{Keep, Plan};
 
-const PROCESS: Place = Place { slot: 1, life: 1 };
+const PROCESS: ProcessId = ProcessId { slot: 1, life: 1 };
 const SID: LinkSid = LinkSid(1);
 
 /// Checks that `checker` accepts the history built from `good`, and rejects the one built from `bad` with a

@@ -7,9 +7,9 @@ use wire::directory as msg;
 use super::super::{Claimed, Listing, Seen};
 use super::{History, PROCESS, check, new_cluster};
 use crate::sim::cluster::LINGER;
-use crate::sim::network::Place;
+use crate::sim::network::ProcessId;
 
-const MANAGER: Place = Place { slot: 0, life: 1 };
+const MANAGER: ProcessId = ProcessId { slot: 0, life: 1 };
 const NODE: &str = "game-0";
 /// The time for which a claim is granted.
 const TTL: Span = Span::secs(5);
@@ -17,7 +17,7 @@ const TTL: Span = Span::secs(5);
 impl History {
     /// Admits incarnation `life` of the node. Only a service manager without a store is `warming`.
     fn welcome(&mut self, life: u32, claimed: u64, epoch: u64, warming: bool) {
-        let (directory, at, start, remembers) = (MANAGER, Mono::ZERO, Place { slot: 1, life }, !warming);
+        let (directory, at, start, remembers) = (MANAGER, Mono::ZERO, ProcessId { slot: 1, life }, !warming);
         self.event(Seen::Welcome { directory, at, node: NODE, start, claimed, epoch, warming, remembers });
     }
 
