@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use base::{Epoch, NodeId};
-use consensus::Lead;
+use consensus::Leadership;
 use net::hello::Role;
 use net::inbox::SCRATCH_BYTES;
 use net::link::{self, Closed, Handler, Link};
@@ -54,7 +54,7 @@ pub fn pair(turn: &tally::Turn) -> [u8; KEY_BYTES + VALUE_BYTES] {
     pair
 }
 
-type Leads = Rc<RefCell<Option<Lead>>>;
+type Leads = Rc<RefCell<Option<Leadership>>>;
 
 struct Puts {
     link: Link,
@@ -105,7 +105,7 @@ async fn keep(member: &Member) -> Result<()> {
     let lead = Leads::default();
     let leads = lead.clone();
     tokio::task::spawn_local(async move {
-        while let Ok(taken) = Lead::take(&group, Epoch::NONE, addr).await {
+        while let Ok(taken) = Leadership::take(&group, Epoch::NONE, addr).await {
             leads.replace(Some(taken.clone()));
             taken.over().await;
             leads.replace(None);
