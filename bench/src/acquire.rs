@@ -71,7 +71,7 @@ struct Workload {
     aim: Aim,
     /// Target throughput as a multiple of redis's.
     redis: Option<f64>,
-    /// What one operation is.
+    /// Describes one operation.
     what: &'static str,
 }
 
@@ -224,7 +224,7 @@ fn memory(options: &Options) -> Result<()> {
     let mut args = vec!["bench-part", "acquire-load", "modify", "--addr", &arbiter.addr];
     args.extend(["--window", &window, "--total", &total, "--measure-ms", "600000"]);
     let load = process::start(process::ourselves(&args, false)?)?;
-    let per_s: f64 = load.addr.parse().context("reading what the load measured")?;
+    let per_s: f64 = load.addr.parse().context("failed to parse the result of the load")?;
     let after = resident(arbiter.pid())?;
     let bytes = after.saturating_sub(before) as f64 / keys as f64;
     if options.json {

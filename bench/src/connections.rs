@@ -137,7 +137,7 @@ fn hold(linkd: &Part, first: usize, count: usize) -> Result<(Part, Held)> {
     let (first, count) = (first.to_string(), count.to_string());
     let args = ["bench-part", "hold", "--addr", &linkd.addr, "--count", &count, "--first", &first];
     let part = process::start(process::ourselves(&args, false)?)?;
-    let held = serde_json::from_str(&part.addr).context("reading what was held")?;
+    let held = serde_json::from_str(&part.addr).context("failed to parse the login report")?;
     Ok((part, held))
 }
 

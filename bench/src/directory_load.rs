@@ -17,7 +17,7 @@ use super::load::Measured;
 
 /// Modules that a node offers.
 const SERVICES: u32 = 4;
-/// What every follower follows.
+/// The prefix that every follower subscribes to.
 const PREFIX: &str = "module/";
 const WARM: Duration = Duration::from_millis(300);
 /// Pause between changes. The service manager coalesces changes of one name that are closer together.

@@ -189,7 +189,7 @@ fn load(options: &Options, workload: &Workload, subject: &Subject) -> Result<Mea
     let [sessions, window, measure_ms, warm_ms] = &numbers;
     let mut args =
         vec!["bench-part", "load", "--addr", &subject.addr, "--sessions", sessions, "--window", window];
-    // The first request of each session binds it to a provider, which is not what is measured.
+    // The first request of each session binds it to a provider, so keep it in the warm-up.
     args.extend(["--measure-ms", measure_ms, "--warm-ms", warm_ms]);
     if subject.login {
         args.push("--login");

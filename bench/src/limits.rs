@@ -38,7 +38,7 @@ pub fn linkd() -> linkd::Config {
         connections_max: caps,
         per_address_max: caps,
         unauthed_max: caps,
-        // All guards are on, at two to four times what the loads of `forward` offer.
+        // All guards are on, at two to four times the load of `forward`.
         frames_per_second: 100_000,
         frames_burst: 200_000,
         bytes_per_second: Size::mib(16),

@@ -43,7 +43,7 @@ pub struct Plan {
     pub tls_ca: Option<PathBuf>,
 }
 
-/// What a run measured.
+/// The result of a run.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub struct Measured {
     pub ops_per_s: f64,

@@ -26,15 +26,15 @@ use raft::group::Member;
 pub enum Part {
     /// The bare echo.
     Echo,
-    /// The load; prints what it measured as JSON.
+    /// The load; prints its result as JSON.
     Load(load::Plan),
     /// Idle logged-in connections.
     Hold(hold::Plan),
     /// A service manager.
     Directory(Directory),
-    /// The load on a service manager; prints what it measured as JSON.
+    /// The load on a service manager; prints its result as JSON.
     DirectoryLoad(directory_load::Plan),
-    /// Transactions; prints what it measured as JSON.
+    /// Transactions; prints its result as JSON.
     TxnLoad(txn_load::Plan),
     /// A global cache.
     Arbiter,
@@ -45,10 +45,10 @@ pub enum Part {
     EtcdLoad(raft::member::Plan),
     /// The bare echo between nodes.
     NodeEcho,
-    /// The loads on a global cache, the node echo and redis; each prints what it measured as JSON.
+    /// The loads on a global cache, the node echo and redis; each prints its result as JSON.
     AcquireLoad(acquire_load::Plan),
     DirtyLoad(dirty_load::Plan),
-    /// Scores at two databases; prints what it measured as JSON.
+    /// Scores at two databases; prints its result as JSON.
     RankLoad(rank_load::Plan),
     NodeEchoLoad(node_echo::Plan),
     RedisLoad(redis::Plan),
@@ -57,13 +57,13 @@ pub enum Part {
     CallEchoLoad(call_echo::Plan),
     /// A provider whose method is called.
     Callee(redirect_load::JoinOptions),
-    /// The loads on it and on nats, and the nats responder; each load prints what it measured as JSON.
+    /// The loads on it and on nats, and the nats responder; each load prints its result as JSON.
     CallLoad(redirect_load::Plan),
     NatsLoad(nats::Plan),
     NatsEcho(nats::Plan),
-    /// Commits and what reaches the storage; prints what it measured as JSON.
+    /// Durable commits; prints its result as JSON.
     FlushLoad(flush_load::Plan),
-    /// Reads of records that are not in memory; prints what it measured as JSON.
+    /// Reads of records that are not in memory; prints its result as JSON.
     ColdLoad(cold_load::Plan),
     /// A linkd.
     Linkd {
@@ -267,7 +267,7 @@ async fn provider(directory: &str, proof: &TlsOptions) -> anyhow::Result<()> {
     std::future::pending().await
 }
 
-/// What the load sends and gets back.
+/// The request and response of the echo.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct Payload {
     #[prost(bytes = "bytes", tag = "1")]

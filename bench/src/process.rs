@@ -58,7 +58,7 @@ pub fn measured<T: DeserializeOwned>(mut command: Command, what: &str) -> Result
     if !output.status.success() {
         bail!("the load {what} failed: {}", String::from_utf8_lossy(&output.stderr));
     }
-    serde_json::from_slice(&output.stdout).context("reading what the load measured")
+    serde_json::from_slice(&output.stdout).context("failed to parse the result of the load")
 }
 
 /// Starts a child and waits for its readiness line.

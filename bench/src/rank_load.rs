@@ -36,7 +36,7 @@ pub struct Plan {
     pub pace: Pace,
 }
 
-/// What a run measured.
+/// The result of a run.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub struct RunResult {
     #[serde(flatten)]

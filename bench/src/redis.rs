@@ -38,7 +38,7 @@ pub async fn run(plan: &Plan) -> Result<Measured> {
     stream.set_nodelay(true)?;
     let mut tally = Tally::new(&plan.pace)?;
     let (mut out, mut buf) = (Vec::new(), BytesMut::with_capacity(64 * 1024));
-    // Answers come in the order of what was sent.
+    // Responses arrive in request order.
     let mut sent = VecDeque::new();
     let mut key = node::clock::unix_micros() << 8;
     let mut free = plan.pace.window;

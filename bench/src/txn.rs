@@ -34,7 +34,7 @@ pub struct Options {
 const WORKLOADS: [(&str, f64); 5] =
     [("one-thread", 5e6), ("two-threads", 7e6), ("many-keys", 4e6), ("one-key", 2e6), ("read-only", 8e6)];
 
-/// How a transaction is written: what it is called in the rows, and in the load's arguments.
+/// The forms of a transaction: the name in result rows, and the flag for the load.
 const FORMS: [(&str, Option<&str>); 2] = [("closure", None), ("handler", Some("--handler"))];
 
 /// Measures and prints; fails when something could not be measured.
