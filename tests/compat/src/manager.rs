@@ -71,6 +71,7 @@ impl Manager {
             Ok(status)
         });
         tokio::select! {
+            biased;
             status = status => status,
             ended = &mut self.task => anyhow::bail!("service manager stopped: {ended:?}"),
         }
