@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use base::{Mono, Span};
 use global_cache::arbiter::{Action, Save, Saves};
-use global_cache::server::facts;
+use global_cache::server::saved_state;
 use store::Change;
 
 use crate::sim::Rng;
@@ -36,7 +36,7 @@ impl RaftLog {
 
     /// Returns the state committed by earlier leaders.
     pub fn left(&self) -> Vec<Save> {
-        let read = |(key, value): (&Vec<u8>, &Vec<u8>)| facts::read(key, value);
+        let read = |(key, value): (&Vec<u8>, &Vec<u8>)| saved_state::read(key, value);
         self.facts.iter().map(read).collect::<Result<_, _>>().unwrap_or_else(|error| panic!("{error}"))
     }
 
@@ -65,7 +65,7 @@ impl RaftLog {
     }
 
     fn keep(&mut self, saves: &[Save]) {
-        for change in facts::batch(saves).changes() {
+        for change in saved_state::batch(saves).changes() {
             match change {
                 Change::Put { key, value } => drop(self.facts.insert(key.clone(), value.clone())),
                 Change::Remove { key } => drop(self.facts.remove(key)),
