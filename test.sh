@@ -179,7 +179,7 @@ long_lane() {
     stage packages install_packages "${common_packages[@]}" "${test_packages[@]}"
     stage build build --workspace --lib --bins --tests
     stage kills rounds 1000 what_a_log_acknowledged_survives_kill_9
-    stage power rounds 100 survives_a_power_cut
+    stage power rounds 100 survives_power_loss survive_power_loss
     stage disks rounds 200 a_disk_that_fills_up a_full_disk_ends_a_member
     for setting in leads reclaims moves; do
         stage "$setting" "$target/debug/sim" --records="$setting" --seeds 0..200

@@ -158,8 +158,8 @@ async fn check_table<K: Key + PartialEq + std::fmt::Debug, V: Record<Key = K>>(
 async fn check_pending_work(game: &Game) -> Result<()> {
     let item_ids = game.db.auto_key("item");
     assert_eq!(run(&game.db, |tx| item_ids.next(tx)).await?, 17);
-    assert!(run(&game.db, |tx| game.players.keep(tx, &"bob".to_owned())).await?);
-    assert!(!run(&game.db, |tx| game.players.keep(tx, &"alice".to_owned())).await?);
+    assert!(run(&game.db, |tx| game.players.cancel_removal(tx, &"bob".to_owned())).await?);
+    assert!(!run(&game.db, |tx| game.players.cancel_removal(tx, &"alice".to_owned())).await?);
 
     let (sender, mut delivered) = tokio::sync::mpsc::channel(8);
     let _outbox = game
