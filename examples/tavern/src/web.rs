@@ -54,10 +54,7 @@ mod tests {
     fn every_error_code_has_a_browser_message() {
         let words = text("words.js");
         for code in codes::ALL {
-            assert!(
-                words.contains(&format!("code {code} has no message in words.js")),
-                "code {code} has no words in words.js"
-            );
+            assert!(words.contains(&format!("\n  {code}: \"")), "code {code} has no message in words.js");
         }
     }
 

@@ -125,7 +125,7 @@ async fn invalid_shard_messages_change_nothing() {
     for message in [adopt(FIRST, 256, Vec::new()), adopt(FIRST, 7, nonsense)] {
         let odd = dial(Role::Arbiter).await;
         odd.link.call::<message::Done>(cache::ADOPT, &message, TIMEOUT).await.unwrap_err();
-        assert!(within(odd.ended).await.unwrap().contains("171"), "BAD_MESSAGE");
+        assert!(within(odd.ended).await.unwrap().contains(code::BAD_MESSAGE.name));
     }
     for (role, kind) in
         [(Role::Provider, cache::ADOPT), (Role::Arbiter, cache::LOGIN), (Role::Arbiter, cache::ACQUIRE)]

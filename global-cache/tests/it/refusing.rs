@@ -23,7 +23,7 @@ async fn requests_before_login_are_rejected() {
         let head = if words == cache::REDUCED { &head[..] } else { &[] };
         provider.link.notice(words, head, &[]).unwrap();
         let ended = within(provider.ended).await.unwrap();
-        assert!(ended.contains(&code::NOT_LOGGED_IN.number.to_string()), "{ended}");
+        assert!(ended.contains(code::NOT_LOGGED_IN.name), "{ended}");
     }
 }
 
@@ -46,7 +46,7 @@ async fn bad_message_closes_connection_but_not_session() {
         let provider = Provider::join(&arbiter, "game-1", 1).await;
         provider.link.notice(kind, &[], &body).unwrap();
         let ended = within(provider.ended).await.unwrap();
-        assert!(ended.contains(&format!("code {}", expected.number)), "{kind:?}: {ended}");
+        assert!(ended.contains(expected.name), "{kind:?}: {ended}");
     }
     assert_eq!(neighbour.modify(1, b"role/1").await.mode, mode::MODIFY);
     within(arbiter.statuses().wait_for(|status| status.sessions == 2)).await.unwrap();
@@ -96,7 +96,7 @@ async fn oversized_login_is_refused() {
         let provider = Provider::dial(&arbiter, "game-1", 1).await;
         assert!(provider.login(storages).await.is_err());
         let ended = within(provider.ended).await.unwrap();
-        assert!(ended.contains(&format!("code {}", code::LIMIT.number)), "{ended}");
+        assert!(ended.contains(code::LIMIT.name), "{ended}");
     }
     Provider::dial(&arbiter, "game-1", 1).await.login(storages(64, 64)).await.unwrap();
 }

@@ -289,7 +289,7 @@ mod tests {
         let failed = |code, text: &str| mesh::Error::Failed(Failure { code, text: text.to_owned() });
         let failures = [
             (failed(12, "not today"), 12, "not today"),
-            (mesh::Error::Timeout, code::TIMEOUT.number, "no answer"),
+            (mesh::Error::Timeout, code::TIMEOUT.number, "timed out"),
             (mesh::Error::Stopped, code::SHUTTING_DOWN.number, "has stopped"),
         ];
         for (error, number, words) in failures {

@@ -58,7 +58,7 @@ async fn overlapping_versions_work_and_others_are_rejected() {
 
     let told = old.order(&old_cx, ServerId(2)).await.unwrap_err().to_string();
     assert!(told.starts_with(code::VERSION_MISMATCH.name), "{told}");
-    assert!(told.contains("2 to 2 here and 1 to 1 there"), "{told}");
+    assert!(told.contains("2 to 2 on the callee and 1 to 1 on the caller"), "{told}");
     let told = new.order(&new_cx, ServerId(1)).await.unwrap_err().to_string();
     assert!(told.starts_with(code::VERSION_MISMATCH.name), "{told}");
     new.order(&new_cx, ServerId(2)).await.unwrap();

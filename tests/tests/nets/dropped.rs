@@ -69,7 +69,7 @@ fn partitioned_node_goes_offline_and_reconnects_needs_netns() {
         let reconnects = world.until(host, |mesh| seen(mesh, of)["reconnects"] == "1");
         assert!(reconnects > healed);
     }
-    assert_eq!(world.answered(&A, "the incarnation must not change"), before, "it is the same start");
+    assert_eq!(world.answered(&A, "start 2"), before, "the incarnation must not change");
     assert_eq!(world.at(&A).ask("room game-2 start").text, before);
     assert_eq!(world.at(&B).ask("room game-3 start").code, "ok");
 }

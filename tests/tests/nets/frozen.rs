@@ -59,7 +59,7 @@ fn resumed_provider_runs_no_call_twice_needs_netns() {
     for (host, of) in [(&A, &B), (&C, &B), (&B, &A)] {
         world.until_state(host, of, "online");
     }
-    assert_eq!(world.answered(&A, "the incarnation must not change"), start, "it is the same start");
+    assert_eq!(world.answered(&A, "start 2"), start, "the incarnation must not change");
     let tally = tally(&mut world);
     assert!(tally.values().all(|times| *times == 1), "done twice: {tally:?}");
     assert_eq!(answered.get("ok").copied().unwrap_or_default(), tally.len(), "{answered:?}, {tally:?}");

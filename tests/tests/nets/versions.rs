@@ -29,8 +29,8 @@ fn an_older_and_a_newer_build_call_each_other_needs_netns() {
         assert!(ended.code == code && ended.text.contains(words), "{code}, {words:?}: {ended:?}");
         println!("{code} after {:?}", ended.took);
     };
-    refused(world.at(&A).ask("order 2"), "VERSION_MISMATCH", "2 to 2 here and 1 to 1 there");
-    refused(world.at(&B).ask("order 1"), "VERSION_MISMATCH", "1 to 1 here and 2 to 2 there");
+    refused(world.at(&A).ask("order 2"), "VERSION_MISMATCH", "2 to 2 on the callee and 1 to 1 on the caller");
+    refused(world.at(&B).ask("order 1"), "VERSION_MISMATCH", "1 to 1 on the callee and 2 to 2 on the caller");
     refused(world.at(&A).ask("haggle 2"), "METHOD_NOT_FOUND", "does not exist on this provider");
     refused(world.at(&B).ask("refund 1"), "METHOD_NOT_FOUND", "does not exist on this provider");
     // The rejected calls broke no connection.

@@ -58,7 +58,7 @@ impl Material {
         let key = PrivateKeyDer::from_pem_slice(key).map_err(|error| match error {
             rustls::pki_types::pem::Error::NoItemsFound => MaterialError::Missing { what: "private key" },
             // The error's own text could quote the file.
-            _ => MaterialError::Unreadable { what: "invalid PEM", why: "it is no PEM".to_owned() },
+            _ => MaterialError::Unreadable { what: "private key", why: "invalid PEM".to_owned() },
         })?;
         let unreadable = |why: String| MaterialError::Unreadable { what: "certificate", why };
         let first = chain.first().ok_or(MaterialError::Missing { what: "certificate" })?;

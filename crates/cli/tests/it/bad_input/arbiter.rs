@@ -5,7 +5,6 @@ use net::Security;
 use net::calls::CallError;
 use net::hello::{LocalIdentity, Role};
 use wire::cache::{self, Reduced, Refused, mode};
-use wire::code::Code;
 use wire::node::Kind;
 
 use super::client::Got;
@@ -101,8 +100,7 @@ impl Fixture {
 /// Why the connection was closed.
 async fn over(holder: Holder) -> Got {
     let why = super::world::within(holder.ended).await.unwrap();
-    let number = why.split(|c: char| !c.is_ascii_digit()).find_map(|receive| receive.parse().ok());
-    Got { code: number.and_then(Code::find).map_or(why, |code| code.name.to_owned()), after: Closed }
+    Got::closed_with(why)
 }
 
 /// The input gets no response and the session continues.

@@ -24,7 +24,16 @@ pub struct Got {
     pub after: After,
 }
 
-/// One frame of linkd's.
+impl Got {
+    /// The outcome of a link that ended with `reason`. Without a code name in it, the whole reason is kept.
+    pub fn closed_with(reason: String) -> Self {
+        let code =
+            reason.split([' ', ':']).find(|word| wire::code::ALL.iter().any(|code| code.name == *word));
+        Got { code: code.unwrap_or(&reason).to_owned(), after: After::Closed }
+    }
+}
+
+/// A frame from linkd.
 pub struct Received {
     pub type_id: TypeId,
     pub head: Head,

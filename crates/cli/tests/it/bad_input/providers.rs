@@ -117,8 +117,7 @@ impl Provider {
     /// Why it was closed.
     async fn over(&mut self) -> Got {
         let why = within(&mut self.ended).await.unwrap();
-        let number = why.split(|c: char| !c.is_ascii_digit()).find_map(|word| word.parse().ok());
-        Got { code: number.and_then(Code::find).map_or(why, |code| code.name.to_owned()), after: Closed }
+        Got::closed_with(why)
     }
 }
 
