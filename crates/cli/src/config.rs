@@ -121,3 +121,7 @@ pub fn default_id(role: Role) -> &'static str {
         Role::Control => "control-1",
     }
 }
+
+#[deprecated(note = "renamed to `ConfigSources`")]
+#[doc(hidden)]
+pub use self::ConfigSources as Given;

@@ -2,6 +2,7 @@
 //! peer with pings.
 
 mod called;
+mod refusal;
 
 use std::io;
 use std::time::Duration;
@@ -22,6 +23,7 @@ use crate::outbox::{self, NotQueued, Outbox};
 use called::LONG;
 
 pub use called::Called;
+pub use refusal::{describe, refusal};
 
 /// Limit of the send buffer, beyond which senders are rejected.
 pub const OUTBOX_BYTES_MAX: usize = 16 * 1024 * 1024;
@@ -298,23 +300,6 @@ const REFUSED: &[u8] = &[1];
 
 /// With at most this many calls in flight, each is sent immediately, since there is nothing to batch it with.
 const FEW: usize = 4;
-
-/// Formats a rejection for people: the name of its code, then its text.
-pub fn describe(refusal: &Refusal) -> String {
-    match Code::find(refusal.code) {
-        Some(code) => format!("{}: {}", code.name, refusal.text),
-        None => format!("unknown code {}: {}", refusal.code, refusal.text),
-    }
-}
-
-/// Builds the wire form of a rejection with this code.
-pub fn refusal(code: &Code, text: impl Into<String>) -> Refusal {
-    let retry_after_ms = match code.retry {
-        base::Retry::After(span) => u32::try_from(span.as_millis()).unwrap_or(u32::MAX),
-        _ => 0,
-    };
-    Refusal { code: code.number, text: text.into(), retry_after_ms, game: 0 }
-}
 
 impl Link {
     fn notice_call(&self, kind: Kind, call: u64) -> Result<(), NotQueued> {

@@ -176,23 +176,24 @@ pub fn read(key: &[u8], value: &[u8]) -> Result<Save, Unreadable> {
                 flushed,
             }
         }
-        key::SLOT => {
-            let &[slot] = name else { return Err(invalid("invalid slot")) };
-            let (&tag, rest) = value.split_first().ok_or_else(|| invalid("empty value"))?;
-            let (moves, to) = rest.split_first_chunk().ok_or_else(|| invalid("missing move count"))?;
-            let place = match tag {
-                place::ELSEWHERE => SlotState::Elsewhere,
-                place::HERE => SlotState::Here,
-                place::LEAVING => {
-                    let to = std::str::from_utf8(to).map_err(|_| invalid("invalid shard name"))?;
-                    SlotState::Leaving(to.to_owned())
-                }
-                _ => return Err(invalid("unknown slot state")),
-            };
-            Save::Slot { slot, moves: u32::from_le_bytes(*moves), place }
-        }
+        key::SLOT => read_slot(name, value).map_err(invalid)?,
         _ => return Err(invalid("unknown key prefix")),
     })
+}
+
+fn read_slot(name: &[u8], value: &[u8]) -> Result<Save, &'static str> {
+    let &[slot] = name else { return Err("invalid slot") };
+    let (&tag, rest) = value.split_first().ok_or("empty value")?;
+    let (moves, to) = rest.split_first_chunk().ok_or("missing move count")?;
+    let place = match tag {
+        place::ELSEWHERE => SlotState::Elsewhere,
+        place::HERE => SlotState::Here,
+        place::LEAVING => {
+            SlotState::Leaving(std::str::from_utf8(to).map_err(|_| "invalid shard name")?.to_owned())
+        }
+        _ => return Err("unknown slot state"),
+    };
+    Ok(Save::Slot { slot, moves: u32::from_le_bytes(*moves), place })
 }
 
 #[cfg(test)]

@@ -162,3 +162,7 @@ fn parse(body: &[u8]) -> Result<(Option<Account>, AppVersion, Secret), &'static 
 #[deprecated(note = "renamed to `Verifier`")]
 #[doc(hidden)]
 pub use Verifier as Judge;
+
+#[deprecated(note = "renamed to `PendingAuth`")]
+#[doc(hidden)]
+pub use self::PendingAuth as Authing;

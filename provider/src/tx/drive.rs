@@ -100,9 +100,8 @@ where
         Err(error) => Ok(Err(error)),
     };
     let Some(Inner { tx: Some(mut tx), effects }) = take(&slot) else {
-        return Run::Over(Ended::Ran(Err(Error::from(tables::Error::Panicked(
-            "the handler retained its Tx".into(),
-        )))));
+        let error = tables::Error::Panicked("the handler retained its Tx".into());
+        return Run::Over(Ended::Ran(Err(error.into())));
     };
     if let (Some(once), Ok(Ok(reply))) = (once, &ran)
         && let Err(error) = (options.encode)(reply).and_then(|reply| once.record(&mut tx, reply))

@@ -106,6 +106,12 @@ struct DesiredState {
     names: Vec<String>,
 }
 
+impl DesiredState {
+    fn registration(&self) -> wire::directory::Register {
+        wire::directory::Register { seq: self.seq, services: self.services.iter().map(Into::into).collect() }
+    }
+}
+
 #[derive(Debug, Default)]
 struct ServiceCache {
     view: View,

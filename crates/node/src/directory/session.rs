@@ -20,7 +20,7 @@ use super::error::JoinError;
 use super::ids::IdsError;
 use super::service::Instance;
 use super::view::{Action, Event, Key};
-use super::{DesiredState, Directory, Shared};
+use super::{Directory, Shared};
 use admission::{admission, refusal};
 
 /// The session protocol version of this release.
@@ -83,9 +83,9 @@ struct Session {
     last_received: Instant,
     /// When the oldest request since the last received message was sent.
     pending: Option<Instant>,
-    /// The last [`DesiredState::seq`] sent.
+    /// The last `DesiredState::seq` sent.
     registered: u64,
-    /// How many of [`DesiredState::names`] the view knows.
+    /// How many of `DesiredState::names` the view knows.
     followed: usize,
     /// Progress of the claim replay; `None` once it is complete.
     replaying: Option<Replay>,
@@ -314,7 +314,7 @@ impl Session {
     async fn register(&mut self) -> Result<(), End> {
         let register = {
             let wanted = self.shared.wanted.lock();
-            (wanted.seq > self.registered).then(|| registration(&wanted))
+            (wanted.seq > self.registered).then(|| wanted.registration())
         };
         let Some(register) = register else { return Ok(()) };
         self.registered = register.seq;
@@ -383,10 +383,6 @@ impl Session {
 async fn silence((until, long): (Instant, Duration)) -> Duration {
     tokio::time::sleep_until(until).await;
     long
-}
-
-fn registration(wanted: &DesiredState) -> msg::Register {
-    msg::Register { seq: wanted.seq, services: wanted.services.iter().map(Into::into).collect() }
 }
 
 fn key(key: msg::Key) -> Option<Key> {

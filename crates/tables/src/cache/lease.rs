@@ -45,3 +45,7 @@ impl AtomicLease {
         Mono(self.until.load(Ordering::Acquire))
     }
 }
+
+#[deprecated(note = "renamed to `AtomicLease`")]
+#[doc(hidden)]
+pub use self::AtomicLease as LeaseWord;
