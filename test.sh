@@ -178,7 +178,7 @@ long_lane() {
     local setting
     stage packages install_packages "${common_packages[@]}" "${test_packages[@]}"
     stage build build --workspace --lib --bins --tests
-    stage kills rounds 1000 what_a_log_acknowledged_survives_kill_9
+    stage kills rounds 1000 acknowledged_entries_survive_kill_9
     stage power rounds 100 survives_power_loss survive_power_loss
     stage disks rounds 200 a_disk_that_fills_up a_full_disk_ends_a_member
     for setting in leads reclaims moves; do

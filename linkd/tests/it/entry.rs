@@ -68,7 +68,7 @@ async fn ping_resets_the_idle_timeout() {
 }
 
 #[tokio::test]
-async fn what_breaks_the_websocket_closes_with_its_code() {
+async fn websocket_violation_closes_with_its_code() {
     let world = World::start(settings());
     let mut text = world.login_by(Transport::WebSocket, "text").await;
     text.ws().send(Message::Text("hello".into())).await.unwrap();

@@ -37,8 +37,8 @@ impl World {
     /// Handles a message if its connection belongs to the stale leader. Returns false otherwise.
     pub(super) fn send_to_stale_leader(&mut self, group: usize, conn: ConnId, up: &Up) -> bool {
         let Some(mut stale_leader) = self.shards[group].stale_leader.take() else { return false };
-        let his = stale_leader.server.has(conn);
-        if his && !stale_leader.waits {
+        let connected = stale_leader.server.has(conn);
+        if connected && !stale_leader.waits {
             let here = self.shards[group].clock.here(self.now);
             let mut sends = Sends { epoch: stale_leader.server.epoch, at: here, ..Sends::default() };
             stale_leader.server.receive(here, conn, up.clone(), &mut sends);
@@ -54,7 +54,7 @@ impl World {
             }
         }
         self.shards[group].stale_leader = Some(stale_leader);
-        his
+        connected
     }
 
     /// The stale leader learns of the new one and closes all its connections.

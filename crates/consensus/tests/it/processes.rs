@@ -87,7 +87,7 @@ fn max_acknowledged(lines: impl Iterator<Item = String>, mut most: [u64; 3]) -> 
 /// Acknowledged entries, votes and purges survive each kill, and no entry is partial.
 /// Holds: Z-62.
 #[tokio::test]
-async fn what_a_log_acknowledged_survives_kill_9() {
+async fn acknowledged_entries_survive_kill_9() {
     let dir = tempfile::tempdir().unwrap();
     let mut most = [0; 3];
     for round in 0..rounds(50) {

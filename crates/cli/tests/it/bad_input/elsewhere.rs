@@ -59,7 +59,7 @@ pub const LIST: &[(&str, &str, &str)] = &[
 ];
 
 #[test]
-fn what_is_listed_is_held_where_the_list_says() {
+fn listed_cases_are_covered_by_their_files() {
     let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     for (id, place, _) in LIST.iter().filter(|(_, place, _)| !place.is_empty()) {
         let text =
