@@ -132,7 +132,10 @@ async fn invalid_shard_messages_change_nothing() {
     {
         let odd = dial(role).await;
         odd.link.notice(kind, &[], &[]).unwrap();
-        assert!(within(odd.ended).await.unwrap().contains("171"), "{role:?} must not send {kind:?}");
+        assert!(
+            within(odd.ended).await.unwrap().contains(code::BAD_MESSAGE.name),
+            "{role:?} must not send {kind:?}"
+        );
     }
     assert_eq!(*first.slots().borrow(), Some(Slots::all()));
 }

@@ -108,7 +108,7 @@ async fn followers_send_providers_to_the_leader() {
                 if why.contains(&place) {
                     return;
                 }
-                assert!(why.contains("NOT_LEADER") || why.contains("179"), "{why}");
+                assert!(why.contains("NOT_LEADER"), "{why}");
             }
         };
         within(told).await;
