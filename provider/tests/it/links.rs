@@ -273,7 +273,8 @@ async fn two_linkd_incarnations_are_addressed_separately() {
     linkd.introduce().await;
     listed.send_replace(Arc::new(vec![after.listed(1)]));
     let mut successor = after.accept().await;
-    assert!(!running.is_ready(), "the old incarnation's connection no longer counts");
+    // The old incarnation's connection stops counting, but the dial may reach the successor before that.
+    until(&running, "unready", |_| !running.is_ready()).await;
     successor.introduce().await;
     running.ready().await;
 

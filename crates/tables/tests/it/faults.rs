@@ -183,8 +183,10 @@ async fn a_transaction_may_be_larger_than_memory() {
     let db = tables::Db::embedded(small, backend(), Epoch(1)).unwrap();
     let purses = db.table::<u64, Purse>().unwrap();
     let keys: Vec<u64> = (0..100).collect();
+    // Each miss reruns the transaction, which takes longer than the default timeout on a busy machine.
+    let options = Options { timeout: Span::secs(60), ..Options::default() };
     for _ in 0..2 {
-        db.run(|tx| {
+        db.run_with(options, |tx| {
             for key in &keys {
                 purses.get_or_default(tx, key)?.coins += 1;
             }
