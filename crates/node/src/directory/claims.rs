@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use base::{Mono, Retry, Span};
 use tokio::sync::oneshot;
-use wire::Code;
 use wire::code;
 use wire::directory as msg;
 
@@ -153,7 +152,7 @@ impl Claims {
             }
             number if number == code::BUSY.number => Err(ClaimError::NotNow),
             number => {
-                let name = Code::find(number).map_or("UNKNOWN", |code| code.name);
+                let name = super::session::code_name(number);
                 Err(ClaimError::Refused { name, text: claimed.text })
             }
         };

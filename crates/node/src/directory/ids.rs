@@ -53,7 +53,7 @@ impl Ids {
         let given = match answer.code {
             0 => Ok(answer.first),
             number => {
-                let name = wire::Code::find(number).map_or("UNKNOWN", |code| code.name);
+                let name = super::session::code_name(number);
                 Err(IdsError::Refused { name, text: answer.text })
             }
         };
