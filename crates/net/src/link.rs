@@ -29,6 +29,8 @@ pub use refusal::{describe, refusal};
 pub const OUTBOX_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// Capacity that a drained outbox keeps.
 const OUTBOX_KEEP_BYTES: usize = 256 * 1024;
+/// More than one jumbo frame.
+const PATH_PROBE_BYTES: usize = 10_000;
 /// The ping interval. A peer that sends nothing for two intervals after a ping is considered dead.
 pub const PING_INTERVAL: Duration = Duration::from_secs(3);
 
@@ -113,6 +115,13 @@ impl Link {
         self.push(&Meta::notice(kind), head, body)?;
         self.outbox.wake();
         Ok(())
+    }
+
+    /// Sends a ping that fills several packets. Sent first on a connection, it stalls everything behind it on a
+    /// path that drops large packets, which small heartbeats would cross.
+    pub fn probe_path(&self) {
+        // A closed connection needs no probe.
+        let _ = self.notice(Kind::PING, &[], &[0; PATH_PROBE_BYTES]);
     }
 
     /// Calls the peer and waits at most `timeout` for the reply. Dropping the future sends a cancellation to

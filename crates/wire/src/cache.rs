@@ -16,6 +16,9 @@
 //! | [`JOIN`] | provider | a call to an additional shard: `message::Join`, with the reply of a login |
 //! | [`LIVING`] | global cache | an empty call to the first shard, with the reply `message::Living` |
 //! | [`ADOPT`] | global cache | a call to another shard: `message::Adopt` |
+//! | [`CHECK_STORAGE`] | provider | a call: `message::CheckStorage`, with the reply `message::StorageVerdict` |
+//! | [`STORAGE_REPORT`] | provider | a call: `message::StorageReport`, with the reply `message::GraceState` |
+//! | [`FIND_MARKS`] | global cache | a call: `message::FindMarks`, with the reply `message::StorageVerdict` |
 
 use base::RequestId;
 
@@ -36,6 +39,9 @@ pub const REASSERTED: Kind = Kind(50);
 pub const JOIN: Kind = Kind(51);
 pub const LIVING: Kind = Kind(52);
 pub const ADOPT: Kind = Kind(53);
+pub const CHECK_STORAGE: Kind = Kind(54);
+pub const STORAGE_REPORT: Kind = Kind(55);
+pub const FIND_MARKS: Kind = Kind(56);
 
 /// Maximum length of a record's key. The minimum is one byte.
 pub const KEY_BYTES_MAX: usize = 1_024;
