@@ -230,6 +230,22 @@ impl Arbiter {
         self.opens
     }
 
+    /// The epoch of the fencing tokens that this node issues. `None` on an additional shard, which issues none.
+    pub fn fencing_epoch(&self) -> Option<Epoch> {
+        (!self.settings.follows).then_some(self.settings.epoch)
+    }
+
+    /// Ends the grace period early, because no provider has ever used `storages`. Has no effect, and returns false,
+    /// if a session uses other storages.
+    pub fn skip_grace(&mut self, now: Mono, storages: &[Storage], actions: &mut Vec<Action>) -> bool {
+        if self.open || !self.sessions.all_use(storages) {
+            return false;
+        }
+        (self.now, self.opens) = (now, now);
+        self.open(now, actions);
+        true
+    }
+
     /// The full state as text, for model checkers: equal images behave alike. Scans every record.
     #[doc(hidden)]
     pub fn image(&self) -> String {

@@ -282,6 +282,14 @@ impl Sessions {
         storages.iter().find(known)
     }
 
+    /// Whether every live session has exactly these storages.
+    pub fn all_use(&self, storages: &[Storage]) -> bool {
+        self.by_node
+            .values()
+            .filter_map(|slot| self.living(*slot))
+            .all(|session| session.storages == storages)
+    }
+
     pub fn check(&self) {
         for (node, slot) in &self.by_node {
             let there = self.living(*slot).is_some_and(|session| session.node == *node);
@@ -294,6 +302,24 @@ impl Sessions {
 }
 
 impl Arbiter {
+    /// Evicts the node's session with this fence, because the provider has dropped its records. The provider then
+    /// need not wait for the lease to expire. Unlike a logout, this fences its late writes.
+    pub fn abandon(&mut self, now: Mono, node: &NodeId, fence: Fence, actions: &mut Vec<Action>) {
+        self.now = now;
+        let is_dropped =
+            |slot: &u16| self.sessions.living(*slot).is_some_and(|session| session.fence == fence);
+        if let Some(slot) = self.sessions.slot(node).filter(is_dropped) {
+            self.evict(slot, actions);
+        }
+    }
+
+    /// Returns the nodes evicted since `cursor`, and advances it.
+    pub fn evicted_since(&self, cursor: &mut u64) -> Vec<NodeId> {
+        let since = std::mem::replace(cursor, self.sessions.evictions);
+        let new = self.sessions.evicted.iter().filter(|(_, (number, _))| *number > since);
+        new.filter_map(|(node, _)| node.clone()).collect()
+    }
+
     pub(super) fn login(
         &mut self,
         now: Mono,

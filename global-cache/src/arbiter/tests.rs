@@ -83,10 +83,24 @@ impl World {
                 )
                 .unwrap();
             }
+            "abandon" | "empty" => return self.method(&words, out),
             _ => {}
         }
         let event = self.event(words[0], &words[1..]);
         self.step(event, out);
+    }
+
+    /// `abandon A SESSION` and `empty STORAGE`.
+    fn method(&mut self, words: &[&str], out: &mut String) {
+        let (number, mut actions): (u64, _) = (words.last().unwrap().parse().unwrap(), Vec::new());
+        if words[0] == "abandon" {
+            let (node, fence) = (NodeId::new(words[1]).unwrap(), Fence::new(Epoch(7), number));
+            self.arbiter.abandon(self.now, &node, fence, &mut actions);
+        } else {
+            let storage = Storage { backend: "main".to_owned(), id: number.into() };
+            let _ = writeln!(out, "  {}", self.arbiter.skip_grace(self.now, &[storage], &mut actions));
+        }
+        actions.into_iter().for_each(|action| self.show(action, out));
     }
 
     fn event(&mut self, who: &str, words: &[&str]) -> Event {

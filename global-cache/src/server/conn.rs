@@ -1,9 +1,10 @@
 //! A provider's connection: handshake, login and requests.
 
+use std::cell::Cell;
 use std::net::SocketAddr;
 use std::rc::Rc;
 
-use base::{Epoch, Fence, Generation, RequestId, Span};
+use base::{Epoch, Fence, Generation, NodeId, RequestId, Span};
 use net::admission::HandshakeLimit;
 use net::hello::{self, HELLO_TIMEOUT, HelloError, LocalIdentity, Role};
 use net::link::{self, Closed, Handler, Link};
@@ -17,6 +18,7 @@ use wire::node::Frame;
 
 use super::groups::ShardConnection;
 use super::hub::Hub;
+use super::storage_check::{self, MARKS_MAX, Provider};
 use crate::arbiter::{AcquireRequest, Event, Key, Mode, Seq, SessionId, Storage};
 
 /// Admission settings for incoming connections.
@@ -50,6 +52,9 @@ const SCRATCH_BYTES: usize = 64 * 1024;
 /// Responses are flushed after this many acquires of one message, so that the provider can proceed.
 const EARLY_FLUSH: usize = 256;
 
+/// The largest epoch that a provider may report. Databases store epochs as signed integers.
+const EPOCH_MAX: u64 = 1 << 62;
+
 /// Accepts a connection and spawns its task.
 pub(super) fn open<S>(hub: &Rc<Hub>, admission: &Admission, stream: S, addr: SocketAddr)
 where
@@ -64,7 +69,9 @@ where
             let heard = ShardConnection { hub: hub.clone(), conn, link: link.clone(), group, begun: None };
             return serve(hub, link, read, heard).await;
         }
-        let inbound = Inbound { hub: hub.clone(), conn, link: link.clone(), asked: Vec::new() };
+        link.probe_path();
+        let (asked, storages, checking) = Default::default();
+        let inbound = Inbound { hub: hub.clone(), conn, link: link.clone(), asked, storages, checking };
         serve(hub, link, read, inbound).await;
     });
 }
@@ -164,6 +171,10 @@ struct Inbound {
     link: Link,
     /// The records of the current ACQUIRE.
     asked: Vec<Key>,
+    /// The storages of its login.
+    storages: Vec<Storage>,
+    /// Whether its storage check is running.
+    checking: Rc<Cell<bool>>,
 }
 
 impl Inbound {
@@ -174,7 +185,7 @@ impl Inbound {
             .ok_or_else(|| Closed::Refused { code: &code::NOT_LOGGED_IN, text: text() })
     }
 
-    fn login(&self, frame: Frame<'_>) -> Result<(), Closed> {
+    fn login(&mut self, frame: Frame<'_>) -> Result<(), Closed> {
         let login = message::Login::decode(frame.body).map_err(|error| unreadable(&error))?;
         let storage = |storage: message::Storage| {
             let id = storage.id.as_ref().try_into().map(u128::from_be_bytes);
@@ -190,16 +201,97 @@ impl Inbound {
         let storages: Result<Vec<_>, Closed> = login.storages.into_iter().map(storage).collect();
         let (node, epoch) = (self.link.peer.node.clone(), self.link.peer.epoch);
         let (conn, storages) = (self.conn, storages?);
+        let options = message::LoginOptions::decode(frame.body).map_err(|error| unreadable(&error))?;
+        if options.epoch_min > EPOCH_MAX {
+            return Err(unreadable(&format!("an epoch must be at most {EPOCH_MAX}")));
+        }
+        self.hub.require_epoch(&node, Epoch(options.epoch_min));
+        self.serving()?;
+        if !self.hub.checks.admits(self.hub.now(), &storages) {
+            return Err(refused(&code::WARMING, &"the grace period has ended only for another storage"));
+        }
+        self.hub.abandon(&node, Fence::new(Epoch(options.dropped_epoch), options.dropped_session));
+        self.storages.clone_from(&storages);
         self.hub.ask(self.conn, frame.meta.call, Event::Login { conn, node, epoch, storages });
+        Ok(())
+    }
+
+    /// Fails if the hub is being replaced. NOT_LEADER makes the provider reconnect at once.
+    fn serving(&self) -> Result<(), Closed> {
+        if self.hub.is_retired() { Err(refused(&code::NOT_LEADER, &"")) } else { Ok(()) }
+    }
+
+    fn provider(&self) -> Result<Provider, Closed> {
+        self.session()?;
+        Ok(Provider { link: self.link.clone(), storages: self.storages.clone() })
+    }
+
+    fn acquire(&mut self, frame: Frame<'_>) -> Result<(), Closed> {
+        let (session, now) = (self.session()?, self.hub.now());
+        let hub = &self.hub;
+        self.asked.clear();
+        let asked = &mut self.asked;
+        // The second pass reports a malformed body.
+        let _ = cache::acquires(frame.body, |ask| asked.push(Key(cache::record(ask.key))));
+        hub.expect(asked);
+        let mut next = 0;
+        let asks = cache::acquires(frame.body, |ask| {
+            let (key, raw) = (asked[next], ask.key);
+            next += 1;
+            let have = Some(ask.have).filter(|seq| *seq > 0).map(Seq);
+            // The core denies an invalid mode per request.
+            let want = Mode::of_byte(ask.want).unwrap_or(Mode::Invalid);
+            let ask = AcquireRequest { request: RequestId(ask.request.0), key, want, have };
+            hub.acquire(now, session, ask, raw);
+            if next.is_multiple_of(EARLY_FLUSH) {
+                hub.flush();
+            }
+        });
+        asks.map_err(|error| match error {
+            cache::BadBody::Key(_) => refused(&code::KEY_INVALID, &error),
+            _ => unreadable(&error),
+        })
+    }
+
+    fn check_storage(&self, frame: Frame<'_>) -> Result<(), Closed> {
+        let request = message::CheckStorage::decode(frame.body).map_err(|error| unreadable(&error))?;
+        check_marks(request.mark.as_slice())?;
+        let (provider, call) = (self.provider()?, frame.meta.call);
+        let (hub, checking) = (self.hub.clone(), self.checking.clone());
+        // A provider that does not read its replies loses its lease.
+        if checking.replace(true) {
+            let _ = provider.link.refuse(call, &code::BUSY, "a storage check is already running");
+            return Ok(());
+        }
+        tokio::task::spawn_local(async move {
+            let verdict = storage_check::check(&hub, &provider, request).await;
+            checking.set(false);
+            let _ = match verdict {
+                Some(verdict) => provider.link.reply(call, &verdict),
+                None => provider.link.refuse(call, &code::WARMING, "repeat the storage check later"),
+            };
+        });
+        Ok(())
+    }
+
+    fn storage_report(&self, frame: Frame<'_>) -> Result<(), Closed> {
+        let report = message::StorageReport::decode(frame.body).map_err(|error| unreadable(&error))?;
+        check_marks(&report.marks)?;
+        self.hub.checks.report(&self.provider()?, report.marks);
+        // A provider that does not read its replies loses its lease.
+        let _ = self.link.reply(frame.meta.call, &message::GraceState { warming: self.hub.status().warming });
         Ok(())
     }
 }
 
 impl Handler for Inbound {
     fn frame(&mut self, frame: Frame<'_>) -> Result<(), Closed> {
+        self.serving()?;
         let hub = &self.hub;
         match frame.meta.kind {
             cache::LOGIN => self.login(frame)?,
+            cache::CHECK_STORAGE => self.check_storage(frame)?,
+            cache::STORAGE_REPORT => self.storage_report(frame)?,
             cache::JOIN => {
                 let message::Join { epoch, session } =
                     message::Join::decode(frame.body).map_err(|error| unreadable(&error))?;
@@ -210,31 +302,7 @@ impl Handler for Inbound {
             }
             cache::RENEW => hub.ask(self.conn, frame.meta.call, Event::Renew { session: self.session()? }),
             cache::BYE => hub.ask(self.conn, frame.meta.call, Event::Bye { session: self.session()? }),
-            cache::ACQUIRE => {
-                let (session, now) = (self.session()?, hub.now());
-                self.asked.clear();
-                let asked = &mut self.asked;
-                // The second pass reports a malformed body.
-                let _ = cache::acquires(frame.body, |ask| asked.push(Key(cache::record(ask.key))));
-                hub.expect(asked);
-                let mut next = 0;
-                let asks = cache::acquires(frame.body, |ask| {
-                    let (key, raw) = (asked[next], ask.key);
-                    next += 1;
-                    let have = Some(ask.have).filter(|seq| *seq > 0).map(Seq);
-                    // The core denies an invalid mode per request.
-                    let want = Mode::of_byte(ask.want).unwrap_or(Mode::Invalid);
-                    let ask = AcquireRequest { request: RequestId(ask.request.0), key, want, have };
-                    hub.acquire(now, session, ask, raw);
-                    if next.is_multiple_of(EARLY_FLUSH) {
-                        hub.flush();
-                    }
-                });
-                asks.map_err(|error| match error {
-                    cache::BadBody::Key(_) => refused(&code::KEY_INVALID, &error),
-                    _ => unreadable(&error),
-                })?;
-            }
+            cache::ACQUIRE => self.acquire(frame)?,
             cache::REDUCED => {
                 let Reduced { record, seq, to, flushed } =
                     Reduced::decode(frame.head).map_err(|error| unreadable(&error))?;
@@ -269,6 +337,13 @@ impl Handler for Inbound {
     fn batch_end(&mut self) {
         self.hub.flush();
     }
+}
+
+fn check_marks(marks: &[message::Mark]) -> Result<(), Closed> {
+    if marks.len() > MARKS_MAX {
+        return Err(refused(&code::LIMIT, &format!("a message has at most {MARKS_MAX} marks")));
+    }
+    marks.iter().try_for_each(|mark| NodeId::new(&mark.writer).map(drop).map_err(|error| unreadable(&error)))
 }
 
 fn refused(code: &'static code::Code, error: &impl std::fmt::Display) -> Closed {

@@ -1,6 +1,8 @@
 //! Connects the core to its sessions' connections: events in, messages out. Everything runs on one thread,
 //! between awaits.
 
+mod evictions;
+mod login;
 mod moving;
 
 use std::cell::{Cell, RefCell};
@@ -8,21 +10,24 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use base::lease::Terms;
-use base::{Generation, Mono, Span};
+use base::{Epoch, Generation, Mono, Span};
 use net::link::Link;
 use node::Clock;
 use prost::Message;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 use wire::cache::{self, message, mode};
 use wire::code::{self, Code};
 use wire::node::Meta;
 
 use super::pending::{PENDING_MAX, PendingBatch, PendingItem};
 use super::query::{Lock, Record};
+use super::storage_check::StorageChecks;
 use crate::arbiter::{
     AcquireRequest, Action, Arbiter, Denied, Event, Evicted, Grant, Key, SessionId, SlotTransfer, Status,
 };
 use crate::hot::Hot;
+pub(super) use evictions::Eviction;
+use evictions::{Cause, Evictions};
 use moving::Moving;
 
 /// How long a shutdown waits for goodbyes to be written.
@@ -37,6 +42,9 @@ pub(super) struct Hub {
     /// Signalled when actions are waiting to be saved or confirmed.
     decided: Notify,
     moving: Moving,
+    pub checks: StorageChecks,
+    /// The epoch to restart with, once a provider has shown that the current one is too low.
+    restart: watch::Sender<Option<Epoch>>,
 }
 
 struct Inner {
@@ -56,6 +64,7 @@ struct Inner {
     turn: Option<PendingBatch>,
     /// The slot transfer that is ready to send.
     parcel: Option<Box<SlotTransfer>>,
+    evictions: Evictions,
 }
 
 struct Open {
@@ -69,8 +78,9 @@ impl Hub {
         let (open, slots, dirty, actions) = (BTreeMap::new(), Vec::new(), Vec::new(), Vec::new());
         let hot = Hot::new(clock.now());
         let turn = replicated.then(PendingBatch::default);
+        let (asking, parcel, evictions) = (None, None, Evictions::new(&arbiter));
         let inner =
-            Inner { arbiter, hot, terms, open, slots, dirty, asking: None, actions, turn, parcel: None };
+            Inner { arbiter, hot, terms, open, slots, dirty, asking, actions, turn, parcel, evictions };
         let (gone, decided) = (Notify::new(), Notify::new());
         Self {
             inner: RefCell::new(inner),
@@ -79,6 +89,8 @@ impl Hub {
             gone,
             decided,
             moving: Moving::default(),
+            checks: StorageChecks::new(clock.now()),
+            restart: watch::Sender::default(),
         }
     }
 
@@ -99,6 +111,7 @@ impl Hub {
         {
             *at = None;
         }
+        self.checks.closed(conn);
         self.gone.notify_one();
     }
 
@@ -107,7 +120,10 @@ impl Hub {
     }
 
     pub fn status(&self) -> Status {
-        self.inner.borrow().arbiter.status()
+        let inner = self.inner.borrow();
+        let mut status = inner.arbiter.status();
+        status.counts.evicted = inner.evictions.count();
+        status
     }
 
     pub fn step(&self, event: Event) {
@@ -128,6 +144,7 @@ impl Hub {
     pub fn say(&self, turn: PendingBatch) {
         let mut inner = self.inner.borrow_mut();
         let now = self.clock.now();
+        inner.evictions.report(turn.evictions);
         for items in turn.items {
             match items {
                 PendingItem::Answers(call) => inner.asking = call,
@@ -225,8 +242,26 @@ impl Inner {
 
     /// Returns true if the request was queued or denied as busy.
     fn step(&mut self, now: Mono, event: Event) -> bool {
+        let cause = Cause::of(&event);
+        self.apply(now, cause, |arbiter, actions| arbiter.step(now, event, actions))
+    }
+
+    /// Changes the core and performs or queues its actions. `cause` explains any eviction that results.
+    fn apply(
+        &mut self,
+        now: Mono,
+        cause: Cause,
+        change: impl FnOnce(&mut Arbiter, &mut Vec<Action>),
+    ) -> bool {
         let mut actions = std::mem::take(&mut self.actions);
-        self.arbiter.step(now, event, &mut actions);
+        change(&mut self.arbiter, &mut actions);
+        if actions.iter().any(|action| matches!(action, Action::Lost { .. })) {
+            let evictions = self.evictions.collect(&self.arbiter, cause);
+            match &mut self.turn {
+                Some(turn) => turn.evictions.extend(evictions),
+                None => self.evictions.report(evictions),
+            }
+        }
         let mut unanswered = true;
         if let (Some(turn), Some(_)) = (&mut self.turn, self.asking) {
             turn.items.push(PendingItem::Answers(self.asking));
@@ -263,19 +298,7 @@ impl Inner {
             // Emitted only in Raft mode, and extracted earlier.
             Action::Save(_) => {}
             Action::Welcome { conn, session, fence, fresh, opens } => {
-                let opens_after = opens.since(now);
-                self.welcome(conn, session);
-                let terms = self.terms;
-                self.answer(&message::Welcome {
-                    session: fence.session,
-                    epoch: fence.epoch.0,
-                    fresh,
-                    opens_after_ms: millis(opens_after),
-                    renew_ms: millis(terms.renew),
-                    self_release_ms: millis(terms.self_release),
-                    flush_ms: millis(terms.flush),
-                    eviction_ms: millis(terms.eviction),
-                });
+                self.welcome(conn, session, (fence, fresh), opens.since(now));
             }
             Action::Refuse { conn, why } => self.end(conn, why.code(), &why.to_string()),
             Action::Living { last, living, .. } => self.answer(&message::Living { last, living }),
@@ -306,17 +329,6 @@ impl Inner {
                 let held = cache::Held { record: key.0, mode: mode::INVALID, seq }.encode();
                 self.say(session, cache::REASSERTED, &[], &held);
             }
-        }
-    }
-
-    fn welcome(&mut self, conn: Generation, session: SessionId) {
-        let slot = usize::from(session.slot);
-        if self.slots.len() <= slot {
-            self.slots.resize(slot + 1, None);
-        }
-        self.slots[slot] = Some((session.number, conn));
-        if let Some(open) = self.open.get_mut(&conn) {
-            open.session = Some(session);
         }
     }
 
@@ -356,10 +368,14 @@ impl Inner {
 
     /// Responds to the current call.
     fn answer(&mut self, message: &impl Message) {
+        self.answer_bytes(&message.encode_to_vec());
+    }
+
+    fn answer_bytes(&mut self, body: &[u8]) {
         let Some((conn, call)) = self.asking.take() else { return };
         if let Some(open) = self.open.get(&conn) {
             // A provider whose send buffer is full will lose its lease.
-            let _ = open.link.reply(call, message);
+            let _ = open.link.reply_bytes(call, body);
         }
     }
 

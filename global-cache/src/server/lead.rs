@@ -1,6 +1,7 @@
-//! Raft mode: the leader runs the core, and followers redirect providers to it.
+//! Starts and replaces the core. In Raft mode the leader runs it, and followers redirect providers there.
 
 use std::cell::RefCell;
+use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::ops::ControlFlow;
 use std::rc::Rc;
@@ -17,7 +18,7 @@ use super::groups::{self, ShardClients};
 use super::hub::Hub;
 use super::query::Query;
 use super::saved_state;
-use crate::arbiter::{Arbiter, Status};
+use crate::arbiter::{Arbiter, Save, Status};
 use crate::config::Config;
 use crate::slots::Slots;
 
@@ -68,6 +69,16 @@ impl LeaderState {
     }
 }
 
+/// Memory mode: restarts the core whenever its epoch turns out to be too low.
+pub(super) async fn serve_alone(state: &LeaderState, config: &Config, clock: Clock) -> Infallible {
+    while let Some(hub) = state.hub() {
+        let arbiter = Arbiter::new(config.settings(hub.retired().await), clock.now());
+        state.hub.replace(Some(Rc::new(Hub::new(arbiter, clock, config.terms(), false))));
+        hub.goodbye(&code::NOT_LEADER, "").await;
+    }
+    std::future::pending().await
+}
+
 /// Serves whenever this member is the leader. Returns the reason if the member stops or the saved state is
 /// unreadable.
 pub(super) async fn lead<N: NetIo>(
@@ -75,7 +86,7 @@ pub(super) async fn lead<N: NetIo>(
     group: &Group<KvState>,
     config: &Config,
     clock: Clock,
-    (epoch, addr): (Epoch, SocketAddr),
+    (mut epoch, addr): (Epoch, SocketAddr),
     shards: &ShardClients<N>,
 ) -> String {
     loop {
@@ -94,11 +105,24 @@ pub(super) async fn lead<N: NetIo>(
         state.hub.replace(Some(hub.clone()));
         let lost = tokio::select! {
             biased;
-            lost = commit_batches(&hub, &lead) => lost,
-            () = lead.over() => LeadershipLost::Taken,
+            lost = commit_batches(&hub, &lead) => Some(lost),
+            () = lead.over() => Some(LeadershipLost::Taken),
+            next = hub.retired() => {
+                epoch = next;
+                None
+            }
             never = groups::work(&hub, shards) => match never {},
         };
         state.hub.replace(None);
+        let Some(lost) = lost else {
+            // Replicated grants would keep their epoch, so providers must reassert them. If this save fails, the
+            // next login requests the restart again.
+            if !hub.status().warming {
+                let _ = lead.save(&saved_state::batch(&[Save::Opened { grants: false }])).await;
+            }
+            hub.goodbye(&code::NOT_LEADER, "").await;
+            continue;
+        };
         tracing::warn!(epoch = %lead.epoch(), %lost, "this node is no longer the global cache leader; redirecting providers");
         hub.goodbye(&code::NOT_LEADER, &group.leads_at()).await;
         if let LeadershipLost::Group(Error::Stopped(why)) = lost {

@@ -9,6 +9,7 @@ mod pending;
 mod query;
 pub mod saved_state;
 mod stats;
+mod storage_check;
 
 use std::io;
 use std::net::SocketAddr;
@@ -323,7 +324,7 @@ async fn run<N: NetIo>(net: N, config: Config, env: Env, parts: Parts) {
     let leading = async {
         match &group {
             Some(group) => lead::lead(&state, group, &config, clock, (epoch, addr), &shards).await,
-            None => std::future::pending().await,
+            None => match lead::serve_alone(&state, &config, clock).await {},
         }
     };
     tokio::pin!(leading);

@@ -2,6 +2,7 @@
 
 use base::Generation;
 
+use super::hub::Eviction;
 use crate::arbiter::{Action, Save};
 
 /// Maximum pending actions. Further acquires are denied at once.
@@ -20,6 +21,8 @@ pub(super) struct PendingBatch {
     /// Whether an action needs leadership to be confirmed.
     pub asserts: bool,
     pub items: Vec<PendingItem>,
+    /// Evictions among the saves. A deposed leader commits none, so it reports none.
+    pub evictions: Vec<Eviction>,
 }
 
 #[derive(Debug)]

@@ -98,3 +98,66 @@ fn reassert_obeys_quota_and_ignores_dead_sessions() {
         "#]],
     );
 }
+
+#[test]
+fn empty_storage_ends_the_grace_of_its_own_users() {
+    check_with(
+        Settings { grace: Span::secs(10), ..settings() },
+        "A login 1 5
+         B login
+         empty 5
+         B bye
+         empty 6
+         A modify 1
+         empty 5
+         A modify 1",
+        expect![[r#"
+            > A login 1 5
+              A welcome, fence 7/1
+            > B login
+              B welcome, fence 7/2
+            > empty 5
+              false
+            > B bye
+              connection #2 of B closed
+            > empty 6
+              false
+            > A modify 1
+              A denied: Warming, again after 10s
+            > empty 5
+              true
+            > A modify 1
+              A has 1 Modify 1, reload, all below 7/0
+        "#]],
+    );
+}
+
+#[test]
+fn abandoned_session_is_evicted_and_fenced() {
+    check_with(
+        settings(),
+        "A login
+         A modify 1
+         abandon A 2
+         who 1
+         abandon A 1
+         A login
+         A modify 1",
+        expect![[r#"
+            > A login
+              A welcome, fence 7/1
+            > A modify 1
+              A has 1 Modify 1, reload, all below 7/0
+            > abandon A 2
+            > who 1
+              A Modify 1
+            > abandon A 1
+              A lost
+              connection #1 of A closed
+            > A login
+              A welcome, fence 7/2
+            > A modify 1
+              A has 1 Modify 2, reload, all below 7/0, A below 7/2
+        "#]],
+    );
+}
