@@ -18,8 +18,15 @@ pub const RAFT_PORT: u16 = 7731;
 /// The default port of the ops HTTP server.
 pub const OPS_PORT: u16 = 7701;
 
-/// The built-in `dev` profile skips the grace period.
-pub const PRESETS: &[Preset] = &[Preset { profile: "dev", values: "[global_cache]\ngrace = \"0s\"\n" }];
+/// The built-in profiles: `dev` skips the grace period, and `low-latency` shortens the leases.
+pub const PRESETS: &[Preset] = &[
+    Preset { profile: "dev", values: "[global_cache]\ngrace = \"0s\"\n" },
+    Preset {
+        profile: "low-latency",
+        values: "[global_cache]\nrenew = \"200ms\"\nself_release = \"1100ms\"\nflush = \"400ms\"\n\
+                 ping = \"50ms\"\neviction = \"2500ms\"\n",
+    },
+];
 
 /// The global cache: the lock manager that grants records to providers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

@@ -17,11 +17,14 @@ pub const RAFT_PORT: u16 = 7721;
 /// The default port of the ops HTTP server.
 pub const OPS_PORT: u16 = 7700;
 
-/// The built-in `dev` profile shortens leases, so that a killed node disappears quickly.
-pub const PRESETS: &[Preset] = &[Preset {
-    profile: "dev",
-    values: "[service_manager]\nheartbeat = \"1s\"\nttl = \"3s\"\nwarming = \"0s\"\noffline_linger = \"10s\"\n",
-}];
+/// The built-in profiles `dev` and `low-latency` shorten leases, so that a killed node disappears quickly.
+pub const PRESETS: &[Preset] = &[
+    Preset {
+        profile: "dev",
+        values: "[service_manager]\nheartbeat = \"1s\"\nttl = \"3s\"\nwarming = \"0s\"\noffline_linger = \"10s\"\n",
+    },
+    Preset { profile: "low-latency", values: "[service_manager]\nheartbeat = \"500ms\"\nttl = \"2s\"\n" },
+];
 
 /// The service manager: tracks live nodes, their services and their epochs.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -11,11 +11,15 @@ use super::source::Preset;
 use super::units::Time;
 use crate::lifecycle::Budgets;
 
-/// The built-in profiles' values for `[node]`: `dev` stops and reconnects without delays.
-pub const PRESETS: &[Preset] = &[Preset {
-    profile: "dev",
-    values: "[node.stop]\npropagation = \"0s\"\n[node.reconnect]\nfirst = \"10ms\"\nmax = \"200ms\"\n",
-}];
+/// The built-in profiles' values for `[node]`: `dev` stops and reconnects without delays, and `low-latency`
+/// reconnects sooner.
+pub const PRESETS: &[Preset] = &[
+    Preset {
+        profile: "dev",
+        values: "[node.stop]\npropagation = \"0s\"\n[node.reconnect]\nfirst = \"10ms\"\nmax = \"200ms\"\n",
+    },
+    Preset { profile: "low-latency", values: "[node.reconnect]\nfirst = \"50ms\"\nmax = \"500ms\"\n" },
+];
 
 /// The identity and lifecycle of this process.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -26,7 +30,8 @@ pub struct NodeConfig {
     pub id: String,
     /// The cluster's name. Nodes of different clusters reject each other.
     pub cluster: String,
-    /// The `[profile.NAME]` table that overrides the files. `dev` is built in and removes delays.
+    /// The `[profile.NAME]` table that overrides the files. Built in are `dev`, which removes delays, and
+    /// `low-latency`, which shortens leases so that a crashed provider blocks its records for under 3 s.
     pub profile: String,
     /// Addresses of the service managers.
     #[serde(alias = "service_manager")]
