@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
-use base::{Mono, Span};
+use base::{Mono, NodeId, Span};
 use futures_util::FutureExt;
 use parking_lot::Mutex;
 use store::StoreError;
@@ -27,6 +27,10 @@ pub(crate) const BACKOFF_MAX: Duration = Duration::from_secs(1);
 const STALE: Duration = Duration::from_millis(5);
 /// Interval of the periodic recheck and eviction.
 const LOOK: Duration = Duration::from_millis(50);
+
+/// Interval of the read that checks whether the storage responds, and how long it may take.
+const PROBE_INTERVAL: Duration = Duration::from_secs(1);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The cache's handle for requesting I/O.
 pub(crate) struct IoHandle {
@@ -54,6 +58,8 @@ pub(crate) struct Shared {
     /// Latency from the last batch's first commit until it was durable, in microseconds.
     lag_us: AtomicU64,
     failing: Mutex<Option<String>>,
+    /// Why the last probe of the storage failed.
+    unresponsive: Mutex<Option<String>>,
     /// Tables that are to be registered, at most one for each that the game has.
     waiting: Mutex<Vec<Waiting>>,
     registered: Mutex<Registered>,
@@ -68,9 +74,9 @@ impl Shared {
         Span(self.lag_us.load(Ordering::Relaxed))
     }
 
-    /// The current write error, if the storage is failing.
+    /// The current error, if the storage rejects writes or does not respond.
     pub fn failing(&self) -> Option<String> {
-        self.failing.lock().clone()
+        self.failing.lock().clone().or_else(|| self.unresponsive.lock().clone())
     }
 
     /// A table is to be registered.
@@ -183,6 +189,8 @@ impl Work {
         let shared = self.shared;
         let flusher = flush(cache.clone(), backend.clone(), shared.clone(), interval, stop);
         tokio::pin!(flusher);
+        // Ends with the runtime.
+        tokio::spawn(probe(backend.clone(), cache.pipeline.node().clone(), shared.clone()));
         let mut looks = tokio::time::interval(LOOK);
         looks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
@@ -203,6 +211,26 @@ impl Work {
                 }
             }
         }
+    }
+}
+
+/// Reads from the storage periodically, so that an outage is noticed without waiting for a write to time out.
+async fn probe(backend: Arc<dyn Backend>, node: NodeId, shared: Arc<Shared>) {
+    loop {
+        tokio::time::sleep(PROBE_INTERVAL).await;
+        let mut read = backend.durable(node.clone());
+        let result = match tokio::time::timeout(PROBE_TIMEOUT, &mut read).await {
+            Ok(result) => result,
+            Err(_) => {
+                shared
+                    .unresponsive
+                    .lock()
+                    .replace(format!("the storage did not respond within {PROBE_TIMEOUT:?}"));
+                // A new probe would only queue behind this one.
+                read.await
+            }
+        };
+        *shared.unresponsive.lock() = result.err().map(|error| error.to_string());
     }
 }
 
@@ -332,7 +360,11 @@ async fn write(cache: &Cache, backend: &dyn Backend, shared: &Shared, cut: Seale
                     tracing::error!(%error, "failed to write to the storage; keeping the commits in memory and retrying");
                 }
             }
-            _ => return cache.refused(&cut, &error),
+            _ => {
+                // The storage has responded, and this batch is not retried.
+                shared.failing.lock().take();
+                return cache.refused(&cut, &error);
+            }
         }
         tokio::time::sleep(wait).await;
         wait = (wait * 2).min(BACKOFF_MAX);

@@ -77,8 +77,8 @@ pub enum RedialReason {
     /// Earlier commits may still be in flight to the storage, where only a raised fence stops them.
     /// Continuing with the same fence would let them through. So would a logout, which signals that no
     /// fencing is needed. Other providers could then load a value that is overwritten a moment later. The
-    /// provider therefore stays disconnected until it is evicted; the next holder of each record then raises
-    /// the fence first.
+    /// session must therefore be evicted; the next holder of each record then raises the fence first. A login
+    /// requests that. An older global cache ignores the request, so the provider stays disconnected instead.
     Kept,
 }
 
@@ -168,6 +168,16 @@ impl Session {
     /// Returns the fence of the current session.
     pub fn fence(&self) -> Option<Fence> {
         self.held.map(|held| held.fence)
+    }
+
+    /// Returns the fence of the last session that was lost.
+    pub fn dropped(&self) -> Option<Fence> {
+        self.dropped
+    }
+
+    /// Returns the newest global cache epoch that was accepted.
+    pub fn newest_epoch(&self) -> Epoch {
+        self.newest
     }
 
     /// When [`Event::Tick`] is due.
@@ -382,7 +392,7 @@ impl RedialReason {
             Self::Outdated => "the response came from an outdated global-cache instance",
             Self::Terms(BadTermsIn::Eviction) => "the eviction time is too short for the lease",
             Self::Terms(BadTermsIn::Renew) => "the renewal interval is zero or above half of the lease",
-            Self::Kept => "it resumed a session that this provider has dropped; waiting for its eviction",
+            Self::Kept => "it resumed a session that this provider has dropped, which must be evicted first",
         }
     }
 }

@@ -79,6 +79,14 @@ pub(super) fn read_watermark(bytes: &[u8]) -> Result<(Fence, Csn), BackendError>
     Ok((Fence::new(Epoch(epoch), session), Csn(csn)))
 }
 
+/// Returns the newest epoch of all fences and watermarks.
+pub(super) fn newest_epoch(store: &dyn store::Store) -> Result<Epoch, BackendError> {
+    let mut fences = Vec::new();
+    store::range_prefix(store, b"f", |_, value| fences.push(read_fence(value)))?;
+    store::range_prefix(store, b"w", |_, value| fences.push(read_watermark(value).map(|(fence, _)| fence)))?;
+    fences.into_iter().try_fold(Epoch::NONE, |newest, fence| Ok(newest.max(fence?.epoch)))
+}
+
 pub(super) fn write_schema(revision: u64, schema: &[u8]) -> Vec<u8> {
     [&revision.to_be_bytes(), schema].concat()
 }

@@ -6,7 +6,7 @@ use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
 use std::thread::JoinHandle;
 
-use base::{Fence, NodeId};
+use base::{Epoch, Fence, NodeId};
 use bytes::Bytes;
 use crossbeam::channel::{Receiver, Sender, TrySendError, bounded};
 use store::{Durability, Kind, Memory, Opened, Store, StoreError, StoreId};
@@ -149,6 +149,11 @@ impl Backend for Local {
         self.read(move |store| {
             store.get(&layout::watermark(&node))?.map(|bytes| layout::read_watermark(&bytes)).transpose()
         })
+    }
+
+    /// Reads a few entries on the calling thread, so the result is ready at once.
+    fn newest_epoch(&self) -> Answer<'_, Option<Epoch>> {
+        Box::pin(std::future::ready(layout::newest_epoch(&*self.store).map(Some)))
     }
 
     fn schema(&self) -> Answer<'_, (u64, Bytes)> {

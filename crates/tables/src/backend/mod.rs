@@ -156,6 +156,17 @@ pub trait Backend: Send + Sync + std::fmt::Debug {
     /// Returns the fence and CSN of the node's last durable commit.
     fn durable(&self, node: NodeId) -> Answer<'_, Option<(Fence, Csn)>>;
 
+    /// Returns the newest global cache epoch in any fence, which is [`Epoch::NONE`] if no provider has written yet.
+    /// Returns `None` if the backend does not track it.
+    fn newest_epoch(&self) -> Answer<'_, Option<Epoch>> {
+        Box::pin(async { Ok(None) })
+    }
+
+    /// Counts the connections that have carried batches. A new connection may lead to another server.
+    fn write_connections(&self) -> u64 {
+        0
+    }
+
     /// Returns the current schema revision and schema, or 0 and no bytes if none is registered.
     fn schema(&self) -> Answer<'_, (u64, Bytes)>;
 

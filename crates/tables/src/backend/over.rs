@@ -3,7 +3,7 @@
 use std::fmt::Debug;
 use std::ops::Bound;
 
-use base::{Fence, NodeId};
+use base::{Epoch, Fence, NodeId};
 use bytes::Bytes;
 use store::StoreId;
 
@@ -81,6 +81,14 @@ impl<T: Over> Backend for T {
 
     fn durable(&self, node: NodeId) -> Answer<'_, Option<(Fence, Csn)>> {
         Over::durable(self, node)
+    }
+
+    fn newest_epoch(&self) -> Answer<'_, Option<Epoch>> {
+        self.over().newest_epoch()
+    }
+
+    fn write_connections(&self) -> u64 {
+        self.over().write_connections()
     }
 
     fn schema(&self) -> Answer<'_, (u64, Bytes)> {

@@ -24,7 +24,7 @@ pub struct Status {
     pub flush_lag: Span,
     /// Failed attempts to write a batch.
     pub write_errors: u64,
-    /// The current write error, if the storage is failing.
+    /// The current error, if the storage rejects writes or does not respond.
     pub failing: Option<String>,
     /// Acquires sent to the global cache.
     pub asked: u64,
@@ -55,6 +55,12 @@ pub struct Status {
 }
 
 impl Db {
+    /// Returns why transactions cannot currently use records, or `None` if they can.
+    pub fn unavailable(&self) -> Option<String> {
+        let unleased = || "no lease from the global cache".to_owned();
+        self.shared.work.failing().or_else(|| (!self.shared.cache.is_leased()).then(unleased))
+    }
+
     /// Returns the current statistics.
     pub fn status(&self) -> Status {
         let Shared { cache, work, .. } = &*self.shared;

@@ -116,6 +116,6 @@ fn read_mode(byte: u8) -> Result<Mode, Closed> {
     Mode::of_byte(byte).ok_or_else(|| unreadable(format!("mode {byte}")))
 }
 
-fn unreadable(error: impl std::fmt::Display) -> Closed {
+pub(super) fn unreadable(error: impl std::fmt::Display) -> Closed {
     Closed::Refused { code: &code::BAD_MESSAGE, text: error.to_string() }
 }

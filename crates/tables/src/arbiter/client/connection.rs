@@ -1,16 +1,22 @@
 //! The reconnect loop for the first global-cache shard, and delivery of its messages.
 
+use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
 use base::Generation;
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
 use global_cache::slots::FIRST;
 use net::dial::Backoff;
 use net::hello::{self, HelloError, Role};
 use net::inbox::SCRATCH_BYTES;
 use net::link::{self, Closed, Handler, Link};
 use net::{NetIo, Peer, Secured};
+use prost::Message;
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
+use wire::cache::{self, message};
 use wire::code;
 use wire::node::Frame;
 
@@ -22,9 +28,11 @@ use crate::arbiter::session::Event;
 /// Dial backoff. A restarted global cache is found well within one lease.
 const DIAL_FIRST: Duration = Duration::from_millis(50);
 const DIAL_MAX: Duration = Duration::from_secs(1);
-/// Initial connect and handshake timeout with a replicated global cache, since a lost or frozen machine does
-/// not respond at all. It doubles after each failed round.
-const DIAL_TIMEOUT_FIRST: Duration = Duration::from_secs(1);
+/// With a replicated global cache, the next member is dialled after this long without a response, since a lost or
+/// frozen machine does not respond at all. Earlier dials continue, up to these limits.
+const NEXT_MEMBER_AFTER: Duration = Duration::from_millis(500);
+const DIALS_PER_MEMBER_MAX: usize = 3;
+const MEMBER_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum number of messages buffered before the login completes. It covers everything sent to a resumed
 /// session.
 pub(super) const EARLY_MESSAGES_MAX: usize = 1024 * 1024;
@@ -34,44 +42,73 @@ impl SessionTask {
     pub async fn connections<N: NetIo>(self: &Rc<Self>, net: N, mut place: Addresses) {
         let seed = base::hash::hash32(self.identity.node.as_str()) as u64;
         let mut backoff = Backoff::new(DIAL_FIRST, DIAL_MAX, seed);
-        let mut failures = 0;
-        for turn in 0.. {
-            let redirect = self.redirect.take().filter(|address| !address.is_empty());
-            let address = match redirect {
-                Some(address) => address,
-                None => {
-                    let (address, arbiters) = address(&mut place, turn).await;
-                    self.arbiters.set(arbiters);
-                    address
-                }
-            };
-            let patience = match self.arbiters.get() {
-                0 | 1 => Duration::MAX,
-                arbiters => DIAL_TIMEOUT_FIRST.saturating_mul(1 << (failures / arbiters).min(3)),
-            };
-            let dialled = tokio::time::timeout(patience, self.dial(&net, &address)).await;
-            match dialled.unwrap_or(Err(HelloError::Timeout)) {
-                Ok((stream, peer)) => {
-                    failures = 0;
-                    if self.serve(stream, peer, Generation(turn as u64)).await {
-                        backoff.reset();
-                    }
-                }
-                Err(error) => {
-                    failures += 1;
-                    let cause = error.label();
-                    metrics::counter!("linkstead_tables_arbiter_dials_failed_total", "cause" => cause)
-                        .increment(1);
-                    tracing::warn!(%address, %error, "failed to connect to the global cache; retrying");
-                }
-            }
-            if self.redirect.borrow().is_some() {
-                // The leader is known or about to be elected.
+        let mut turn = 0;
+        for generation in 0.. {
+            let (stream, peer) = self.connect(&net, &mut place, &mut turn, &mut backoff).await;
+            // After a redirect, the leader is known or about to be elected.
+            if self.serve(stream, peer, Generation(generation)).await || self.redirect.borrow().is_some() {
                 backoff.reset();
             }
-            let wait = backoff.wait().max(self.redial_delay.take().into());
-            tokio::time::sleep(wait).await;
+            tokio::time::sleep(backoff.wait().max(self.redial_delay.take().into())).await;
         }
+    }
+
+    /// Dials the members in rotation, starting with the target of a redirect, until one completes its handshake.
+    async fn connect<N: NetIo>(
+        &self,
+        net: &N,
+        place: &mut Addresses,
+        turn: &mut usize,
+        backoff: &mut Backoff,
+    ) -> (Secured<N::Stream>, Peer) {
+        let (mut dials, mut dialling) = (FuturesUnordered::new(), BTreeMap::<String, usize>::new());
+        let mut due = Instant::now();
+        loop {
+            let next = async {
+                tokio::time::sleep_until(due).await;
+                self.next_address(place, turn).await
+            };
+            tokio::select! {
+                biased;
+                Some((address, dialled)) = dials.next() => {
+                    let error: HelloError = match dialled {
+                        Ok(connected) => return connected,
+                        Err(error) => error,
+                    };
+                    metrics::counter!("linkstead_tables_arbiter_dials_failed_total", "cause" => error.label())
+                        .increment(1);
+                    tracing::warn!(%address, %error, "failed to connect to the global cache; retrying");
+                    dialling.entry(address).and_modify(|count| *count -= 1);
+                    // The backoff applies to a whole round of members.
+                    due = Instant::now() + backoff.wait() / self.arbiters.get().max(1) as u32;
+                }
+                address = next => {
+                    due = Instant::now() + NEXT_MEMBER_AFTER;
+                    let (count_max, timeout) = match self.arbiters.get() {
+                        0 | 1 => (1, Duration::MAX),
+                        _ => (DIALS_PER_MEMBER_MAX, MEMBER_TIMEOUT),
+                    };
+                    let count = dialling.entry(address.clone()).or_default();
+                    if *count < count_max {
+                        *count += 1;
+                        dials.push(async move {
+                            let dialled = tokio::time::timeout(timeout, self.dial(net, &address)).await;
+                            (address, dialled.unwrap_or(Err(HelloError::Timeout)))
+                        });
+                    }
+                }
+            }
+        }
+    }
+
+    async fn next_address(&self, place: &mut Addresses, turn: &mut usize) -> String {
+        if let Some(address) = self.redirect.take().filter(|address| !address.is_empty()) {
+            return address;
+        }
+        let (address, members) = address(place, *turn).await;
+        self.arbiters.set(members);
+        *turn += 1;
+        address
     }
 
     pub async fn dial<N: NetIo>(
@@ -92,6 +129,7 @@ impl SessionTask {
         let (link, cut) = (conn.link.clone(), conn.cut.clone());
         self.conn.replace(Some(conn));
         self.heard.borrow_mut().clear();
+        link.probe_path();
         self.step(Event::Connected);
         let mut scratch = vec![0; SCRATCH_BYTES];
         let mut inbound = Inbound { task: self.clone(), logged_in: false };
@@ -100,6 +138,7 @@ impl SessionTask {
             () = cut.cancelled() => None,
             closed = link::serve(&link, &mut read, &mut scratch, &mut inbound) => Some(closed),
         };
+        cut.cancel();
         link.calls.close();
         link.outbox.abandon();
         let logged_in = inbound.logged_in || self.shared.inside.read().is_some();
@@ -168,6 +207,11 @@ struct Inbound {
 
 impl Handler for Inbound {
     fn frame(&mut self, frame: Frame<'_>) -> Result<(), Closed> {
+        if frame.meta.kind == cache::FIND_MARKS {
+            let request = message::FindMarks::decode(frame.body).map_err(codec::unreadable)?;
+            self.task.find_marks(frame.meta.call, request);
+            return Ok(());
+        }
         let mut heard = self.task.heard.borrow_mut();
         if heard.len() >= EARLY_MESSAGES_MAX {
             let text = "too many undelivered messages for one session".to_owned();

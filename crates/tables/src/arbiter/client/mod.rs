@@ -7,17 +7,20 @@ mod codec;
 mod connection;
 mod discovery;
 mod groups;
+mod guard;
+mod login;
 mod session_task;
+mod storage_check;
 
 use std::io;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use base::{Epoch, Fence, Mono, NodeId, Span};
 use net::hello::{LocalIdentity, Role};
 use net::link::Link;
 use net::{NetIo, Security, Tcp};
-use node::{Clock, Placement};
+use node::{Clock, Directory, Placement};
 use parking_lot::{Mutex, RwLock};
 use store::StoreId;
 use tokio::sync::{Notify, oneshot, watch};
@@ -25,9 +28,11 @@ use tokio_util::sync::CancellationToken;
 use wire::cache::KEY_BYTES_MAX;
 
 use super::{Arbiter, ArbiterListener, ToArbiter};
+use crate::backend::Backend;
 pub use discovery::groups;
 pub use groups::Groups;
 use groups::Shards;
+use guard::{Guard, GuardedBackend};
 use session_task::SessionTask;
 
 /// The addresses of the global cache.
@@ -93,6 +98,10 @@ struct Shared {
     refused: Mutex<Option<i32>>,
     /// The session that the storage has fenced out.
     abandoned: Mutex<Option<Fence>>,
+    guard: OnceLock<Arc<Guard>>,
+    /// Whether the global cache was last seen in its grace period, and when that ends at the latest.
+    warming: AtomicBool,
+    opens: Mutex<Mono>,
     changed: Notify,
     leaving: CancellationToken,
     outlived: CancellationToken,
@@ -110,6 +119,9 @@ impl Client {
             words_dropped: AtomicU64::new(0),
             refused: Mutex::new(None),
             abandoned: Mutex::new(None),
+            guard: OnceLock::new(),
+            warming: AtomicBool::new(false),
+            opens: Mutex::new(Mono::ZERO),
             changed: Notify::new(),
             leaving: CancellationToken::new(),
             outlived: CancellationToken::new(),
@@ -123,6 +135,37 @@ impl Client {
     pub fn with_groups(self, groups: watch::Receiver<Arc<Groups>>) -> Self {
         *self.groups.lock() = Some(groups);
         self
+    }
+
+    /// Returns the backend to give to the database. It acknowledges no write until the global cache has confirmed
+    /// that `backend` is the cluster's storage and not a copy of it; see [`diverged`](Self::diverged). A global
+    /// cache whose epoch is too low for the storage is asked to raise it. Call this once, before starting.
+    pub fn guard_storage(&self, backend: Arc<dyn Backend>, directory: &Directory) -> Arc<dyn Backend> {
+        let guard = self.shared.guard.get_or_init(|| Arc::new(Guard::new(&backend, directory.clone())));
+        Arc::new(GuardedBackend { inner: backend, guard: guard.clone() })
+    }
+
+    /// Waits until the storage is found to be a diverged copy, and returns the evidence.
+    pub async fn diverged(&self) -> String {
+        if let Some(guard) = self.shared.guard.get()
+            && let Ok(state) = guard.state.subscribe().wait_for(|state| state.diverged.is_some()).await
+        {
+            return state.diverged.clone().unwrap_or_default();
+        }
+        std::future::pending().await
+    }
+
+    /// Returns why a session cannot load records yet: the grace period, or the storage check.
+    pub fn unavailable(&self) -> Option<String> {
+        let shared = &self.shared;
+        let state = shared.guard.get().map(|guard| guard.state.borrow().clone());
+        if let Some(error) = state.as_ref().and_then(|state| state.error.as_ref()) {
+            return Some(error.to_string());
+        }
+        if shared.warming.load(Ordering::Acquire) && shared.clock.now() < *shared.opens.lock() {
+            return Some("the global cache is in its grace period after a start".to_owned());
+        }
+        state.filter(|state| !state.is_admitted()).map(|_| "the storage has not passed its check".to_owned())
     }
 
     /// Starts connecting, on a dedicated thread.

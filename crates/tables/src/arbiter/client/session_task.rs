@@ -5,8 +5,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::lease::Terms;
-use base::{Epoch, Fence, Mono, Span};
+use base::{Fence, Mono, Span};
 use net::calls::CallError;
 use net::hello::LocalIdentity;
 use net::link::Link;
@@ -20,12 +19,12 @@ use wire::cache::{self, message};
 use wire::code;
 use wire::node::Meta;
 
-use super::{Addresses, Groups, Shared, codec};
-use crate::arbiter::session::{Action, Event, RedialReason, Session, Welcome};
+use super::{Addresses, Groups, Shared, codec, storage_check};
+use crate::arbiter::session::{Action, Event, RedialReason, Session};
 use crate::arbiter::{ArbiterListener, FromArbiter, ToArbiter};
+use crate::backend::Csn;
 
-/// Login and renewal timeouts. A later response is of little use, since the lease counts from the send time.
-const LOGIN_TIMEOUT: Duration = Duration::from_secs(3);
+/// A later response to a renewal is of little use, since the lease counts from the send time.
 const RENEW_TIMEOUT: Duration = Duration::from_secs(4);
 /// Renewal timeout with a replicated global cache: fail over to the next member well before the lease
 /// expires.
@@ -40,8 +39,12 @@ pub(super) struct SessionTask {
     pub listener: Arc<dyn ArbiterListener>,
     pub identity: LocalIdentity,
     pub security: Security,
-    storages: Vec<message::Storage>,
-    session: RefCell<Session>,
+    pub storages: Vec<message::Storage>,
+    pub session: RefCell<Session>,
+    /// Whether the global cache checks storages and reads login options, which release 0.1.0 does not.
+    pub checks_storage: Cell<bool>,
+    /// The number of this provider's last mark, locked while one is written.
+    pub last_mark: tokio::sync::Mutex<Csn>,
     pub conn: RefCell<Option<Conn>>,
     /// Messages received but not yet delivered.
     pub heard: RefCell<Vec<FromArbiter>>,
@@ -90,6 +93,8 @@ impl SessionTask {
             security,
             storages: storages.into_iter().map(storage).collect(),
             session: RefCell::default(),
+            checks_storage: Cell::new(false),
+            last_mark: tokio::sync::Mutex::default(),
             conn: RefCell::default(),
             heard: RefCell::default(),
             unanswered: Cell::new(0),
@@ -171,6 +176,11 @@ impl SessionTask {
 
     async fn bye(&self) {
         let Some(Conn { link, .. }) = self.conn.borrow().clone() else { return };
+        let guard = self.shared.guard.get().filter(|_| self.checks_storage.get());
+        if let Some(guard) = guard.filter(|guard| guard.state.borrow().is_admitted()) {
+            let written = guard.written.lock().clone();
+            storage_check::report(&link, written.as_ref()).await;
+        }
         if let Err(error) = link.call::<message::Done>(cache::BYE, &message::Done {}, BYE_TIMEOUT).await {
             tracing::warn!(%error, "failed to log out of the global cache; it will evict the session when the lease expires");
         }
@@ -255,7 +265,7 @@ impl SessionTask {
     }
 
     /// Marks the current connection as logged in. Messages are sent from now on.
-    fn inside(&self, how: &'static str, fence: Fence, until: Mono) {
+    fn inside(self: &Rc<Self>, how: &'static str, fence: Fence, until: Mono) {
         count(how);
         let link = self.conn.borrow().as_ref().map(|conn| conn.link.clone());
         if std::mem::replace(&mut *self.shared.inside.write(), link).is_none() {
@@ -263,15 +273,21 @@ impl SessionTask {
         }
         *self.shared.refused.lock() = None;
         *self.shared.shown.lock() = (Some(fence), until);
+        self.check_storage();
     }
 
     pub fn outside(&self) {
+        if let Some(guard) = self.shared.guard.get() {
+            guard.state.send_modify(|state| (state.can_check, state.error) = (false, None));
+        }
         if self.shared.inside.write().take().is_some() {
             metrics::gauge!("linkstead_tables_arbiter_connected").decrement(1.0);
         }
     }
 
     fn redial(&self, after: Span, why: RedialReason) {
+        // The next login requests the eviction.
+        let after = if why == RedialReason::Kept && self.checks_storage.get() { Span::ZERO } else { after };
         match why {
             RedialReason::Refused(number) => {
                 *self.shared.refused.lock() = Some(number);
@@ -298,7 +314,7 @@ impl SessionTask {
 
     /// Makes a call on the current connection and feeds the result to the state machine, unless the
     /// connection has closed by then.
-    fn ask<F: Future<Output = Option<Event>> + 'static>(
+    pub fn ask<F: Future<Output = Option<Event>> + 'static>(
         self: &Rc<Self>,
         call: impl FnOnce(Rc<Self>, Link, Mono) -> F,
     ) {
@@ -316,35 +332,6 @@ impl SessionTask {
                 task.deliver();
             }
         });
-    }
-
-    async fn login(self: Rc<Self>, link: Link, sent: Mono) -> Option<Event> {
-        let login = message::Login { storages: self.storages.clone() };
-        Some(match link.call::<message::Welcome>(cache::LOGIN, &login, LOGIN_TIMEOUT).await {
-            Ok(welcome) => {
-                let ms = |ms: u32| Span::millis(ms.into());
-                let terms = Terms {
-                    renew: ms(welcome.renew_ms),
-                    self_release: ms(welcome.self_release_ms),
-                    flush: ms(welcome.flush_ms),
-                    eviction: ms(welcome.eviction_ms),
-                };
-                let fence = Fence::new(Epoch(welcome.epoch), welcome.session);
-                let opens_after = ms(welcome.opens_after_ms);
-                tracing::info!(arbiter = %link.peer.node, %fence, fresh = welcome.fresh, %opens_after, "logged in to the global cache");
-                Event::Welcome(Welcome { sent, fence, terms })
-            }
-            Err(CallError::Refused(refusal)) => {
-                tracing::error!(arbiter = %link.peer.node, code = Code::find(refusal.code).map_or("UNKNOWN", |code| code.name), "failed to log in to the global cache: {}", refusal.text);
-                Event::Refused { code: refusal.code }
-            }
-            // The connection loop reports this.
-            Err(CallError::Broken) => return None,
-            Err(error) => {
-                tracing::error!(arbiter = %link.peer.node, %error, "failed to log in to the global cache; reconnecting");
-                Event::Closed
-            }
-        })
     }
 
     async fn renew(self: Rc<Self>, link: Link, sent: Mono) -> Option<Event> {

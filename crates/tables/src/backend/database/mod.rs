@@ -25,9 +25,11 @@ pub(crate) mod transfer;
 mod work;
 
 use std::ops::Bound;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use base::{Fence, NodeId};
+use base::{Epoch, Fence, NodeId};
 use bytes::Bytes;
 use store::StoreId;
 use tokio::sync::mpsc::error::TrySendError;
@@ -56,6 +58,7 @@ pub struct Database {
     id: StoreId,
     reads: mpsc::Sender<Request>,
     writes: mpsc::Sender<work::Write>,
+    write_connections: Arc<AtomicU64>,
 }
 
 impl std::fmt::Debug for Database {
@@ -90,6 +93,8 @@ impl Database {
         let (writes, written) = mpsc::channel(WRITES_MAX);
         let (opened, opening) = oneshot::channel();
         let connections = settings.connections.max(1);
+        let write_connections = Arc::new(AtomicU64::new(0));
+        let written = (written, write_connections.clone());
         let thread = move || match tokio::runtime::Builder::new_current_thread().enable_all().build() {
             Ok(runtime) => {
                 let all = tokio::task::LocalSet::new();
@@ -102,7 +107,7 @@ impl Database {
             |error: std::io::Error| other(format!("failed to spawn the database thread: {error}"));
         std::thread::Builder::new().name(D::NAME.into()).spawn(thread).map_err(no_thread)?;
         let id = opening.await.unwrap_or_else(|_| Err(ended()))?;
-        Ok(Self { name: D::NAME, id, reads, writes })
+        Ok(Self { name: D::NAME, id, reads, writes, write_connections })
     }
 
     fn ask<T: Send + 'static>(&self, ask: impl FnOnce(work::Reply<T>) -> Request) -> Answer<'_, T> {
@@ -199,6 +204,18 @@ impl Backend for Database {
             let mut found = found.await?.into_iter();
             Ok(found.find(|writer| writer.node.as_ref() == Some(&node)).and_then(|writer| writer.durable))
         })
+    }
+
+    fn newest_epoch(&self) -> Answer<'_, Option<Epoch>> {
+        Box::pin(async {
+            let newest =
+                |writer: &Writer| writer.durable.map_or(writer.below, |(fence, _)| fence.max(writer.below));
+            Ok(Some(self.writers().await?.iter().map(newest).max().unwrap_or_default().epoch))
+        })
+    }
+
+    fn write_connections(&self) -> u64 {
+        self.write_connections.load(Ordering::Acquire)
     }
 
     fn schema(&self) -> Answer<'_, (u64, Bytes)> {

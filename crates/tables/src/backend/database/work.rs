@@ -5,6 +5,8 @@ use std::cell::{Cell, RefCell};
 use std::ops::Bound;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use base::{Fence, NodeId};
@@ -70,7 +72,7 @@ pub(super) async fn run<D: Driver>(
     driver: D,
     connections: usize,
     asked: mpsc::Receiver<Request>,
-    mut written: mpsc::Receiver<Write>,
+    (mut written, write_connections): (mpsc::Receiver<Write>, Arc<AtomicU64>),
     opened: oneshot::Sender<Result<StoreId, BackendError>>,
 ) {
     let first = match driver.connect().await {
@@ -82,7 +84,7 @@ pub(super) async fn run<D: Driver>(
     if opened.send(Ok(id)).is_err() {
         return;
     }
-    let connection = |session| Connection { driver: driver.clone(), id, session, failed: None };
+    let connection = |session| Connection { driver: driver.clone(), id, session, failed: None, opened: 0 };
     let idle = Rc::new(Idle::default());
     let mut readers = tokio::task::JoinSet::new();
     let mut first = Some(first);
@@ -93,6 +95,7 @@ pub(super) async fn run<D: Driver>(
     let mut writer = connection(None);
     while let Some(Write { batch, reply }) = written.recv().await {
         let applied = writer.ask(async |session| apply(session, &batch).await).await;
+        write_connections.store(writer.opened, Ordering::Release);
         // A caller that stopped waiting resends the batch.
         let _ = reply.send(applied);
     }
@@ -105,6 +108,8 @@ struct Connection<D: Driver> {
     id: StoreId,
     session: Option<D::Session>,
     failed: Option<(Instant, BackendError)>,
+    /// How often it has connected.
+    opened: u64,
 }
 
 impl<D: Driver> Connection<D> {
@@ -162,6 +167,7 @@ impl<D: Driver> Connection<D> {
         });
         match &connected {
             Ok(_) => {
+                self.opened += 1;
                 if self.failed.take().is_some() {
                     tracing::info!("reconnected to the database");
                 }
