@@ -34,7 +34,8 @@ impl Router {
             let never = self.registered.as_ref().is_some_and(|registered| !registered.contains(&module));
             return Err(if never { &code::UNKNOWN_MODULE } else { &code::NO_PROVIDER });
         };
-        let view = View { router: self, player, module, purpose };
+        let mut view = View { router: self, player, module, purpose, needs_records: false };
+        view.needs_records = view.has_healthy_provider();
         let chosen = match (key, module.choice) {
             (Some(key), _) => view.by_hash(key),
             (None, Choice::HashAccount) => view.by_hash(player.account_hash),
@@ -60,14 +61,25 @@ struct View<'a> {
     player: Player,
     module: &'a Module,
     purpose: ChoicePurpose,
+    /// Excludes providers that cannot use their records. Off if none can, so that handlers without records work.
+    needs_records: bool,
 }
 
 impl<'a> View<'a> {
+    /// Whether the provider could serve this player, whatever its load.
+    fn offers(&self, provider: &Provider) -> bool {
+        provider.announced && !provider.disabled && self.player.app_version.matches(provider.app_version)
+    }
+
+    fn has_healthy_provider(&self) -> bool {
+        let healthy = |p: &Provider| !p.health.unavailable && self.offers(p);
+        self.module.providers.iter().any(|&p| self.router.providers.get(p).is_some_and(healthy))
+    }
+
     fn admits(&self, provider: &Provider) -> bool {
-        provider.announced
-            && !provider.disabled
+        self.offers(provider)
+            && !(self.needs_records && provider.health.unavailable)
             && provider.load.overload < OVERLOAD
-            && self.player.app_version.matches(provider.app_version)
             && (self.purpose == ChoicePurpose::Request || provider.takes_logins())
     }
 

@@ -14,7 +14,7 @@ use wire::{Frame, Level};
 
 use super::choice::ChoicePurpose;
 use super::in_flight::Request;
-use super::provider::{OVERLOAD, ProviderRef};
+use super::provider::{OVERLOAD, Provider, ProviderRef};
 use super::rate::Taken;
 use super::{Action, Loss, Router};
 
@@ -178,7 +178,14 @@ impl Router {
             return self.choose_and_send(now, frame, Some(key), ChoicePurpose::Request, actions);
         }
         if let Some(to) = session.bound(module) {
-            let overloaded = self.providers.get(to).is_none_or(|p| p.load.overload >= OVERLOAD);
+            let state = |p: &Provider| (p.load.overload >= OVERLOAD, p.health.unavailable);
+            let (overloaded, unavailable) = self.providers.get(to).map_or((true, false), state);
+            if unavailable
+                && !spared
+                && let Some(healthy) = self.rebind(now, frame.sid, (module, to), actions)
+            {
+                return self.dispatch(now, frame, healthy, false, actions);
+            }
             if overloaded && frame.level != Level::CriticalPlus {
                 return self.not_routed(now, frame, &code::PROVIDER_BUSY, Loss::Overloaded, actions);
             }
@@ -215,7 +222,7 @@ impl Router {
     }
 
     /// Binds all static modules of the chosen provider that are not bound yet; existing binds win.
-    fn bind_static(&mut self, sid: LinkSid, to: ProviderRef) {
+    pub(super) fn bind_static(&mut self, sid: LinkSid, to: ProviderRef) {
         let Some(provider) = self.providers.get_mut(to) else { return };
         provider.bound_since_load = provider.bound_since_load.saturating_add(1);
         let Some(session) = self.sessions.get_mut(sid) else { return };

@@ -4,7 +4,7 @@
 //! no I/O, reads no clock, and derives its random choices from a seed.
 //!
 //! Reading order: [`Event`] and [`Action`] here, then `client` (inbound frames), `choice` (provider
-//! selection), `provider` (announce, bind), `clash`, `load`, `push` (outbound frames), `rate` and `guard`
+//! selection), `provider` (announce, bind), `clash`, `load`, `health`, `push` (outbound frames), `rate` and `guard`
 //! (rate limits and load shedding), `session`, `in_flight`, `module` and `allowlist` (state), `hot` and `show`
 //! (status for operators).
 
@@ -14,6 +14,7 @@ mod choice;
 mod clash;
 mod client;
 mod guard;
+mod health;
 mod hot;
 mod in_flight;
 mod load;

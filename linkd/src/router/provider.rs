@@ -6,6 +6,7 @@ use wire::code::{self, Code};
 use wire::link::{BIND_SIDS_MAX, MODULES_MAX, message};
 use wire::report::From;
 
+use super::health::Health;
 use super::module::Module;
 use super::rate::Bucket;
 use super::{Action, Answer, Loss, Request, RequestKey, Router, SessionSelector};
@@ -76,6 +77,7 @@ pub struct Provider {
     /// The prefix of the group it belongs to.
     pub group: String,
     pub disabled: bool,
+    pub health: Health,
     /// Whether it authenticates logins.
     pub authenticator: bool,
     pub load: Load,
@@ -136,6 +138,7 @@ impl Providers {
             region: String::new(),
             group: String::new(),
             disabled: true,
+            health: Health::default(),
             authenticator: false,
             load: Load::default(),
             bound_since_load: 0,

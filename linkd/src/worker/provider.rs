@@ -11,6 +11,7 @@ use prost::Message;
 use tokio::io::{AsyncRead, AsyncWrite};
 use wire::code;
 use wire::frame::{self, BadFrame, Decoded, PAYLOAD_BYTES_CEILING};
+use wire::link::message::LoadOptions;
 use wire::link::{
     ANNOUNCE, BIND, BROADCAST, CHECK, DISABLE, KICK, LOAD, SEND, SUBSCRIBE, UNBIND, USER_STATE, UserState,
     broadcast_version,
@@ -72,6 +73,7 @@ where
 
 async fn serve<R: AsyncRead + Unpin>(worker: Rc<Worker>, link: Link, mut read: R) {
     let (node, epoch, conn) = (link.peer.node.clone(), link.peer.epoch, link.generation);
+    link.probe_path();
     let now = worker.now();
     worker.with(|state| {
         state.step(now, Event::ProviderOpened { conn, node: node.clone(), epoch }, &[]);
@@ -121,8 +123,11 @@ impl Handler for Inbound {
                 self.worker.with(|state| state.step(now, Event::UserState { conn, sid, role }, &[]));
             }
             LOAD => {
-                let load = decode(frame)?;
-                self.worker.with(|state| state.step(now, Event::Loaded { conn, load }, &[]));
+                let (load, LoadOptions { records_unavailable }) = (decode(frame)?, decode(frame)?);
+                self.worker.with(|state| {
+                    state.router.set_records_unavailable(now, conn, records_unavailable);
+                    state.step(now, Event::Loaded { conn, load }, &[]);
+                });
             }
             kind => {
                 let (call, request) = (frame.meta.call, request(kind, frame)?);

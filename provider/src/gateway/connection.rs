@@ -6,9 +6,9 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use base::{LinkSid, Span, TypeId};
 use net::link::Link;
 use parking_lot::{Mutex, MutexGuard};
+use prost::Message;
 use wire::code;
 use wire::link::{self, message};
-use wire::node::Meta;
 
 use super::dial_plan::Key;
 use super::job::{self, Job};
@@ -252,9 +252,10 @@ impl Conn {
             max_online_new: config.max_online_new,
             overload: report.overload,
         };
-        if self.link.push_message(&Meta::notice(link::LOAD), &load).is_ok() {
-            self.link.outbox.wake();
-        }
+        // The borrow orders concurrent reports, so that the last one has the current state.
+        let unavailable = self.gateways.records_unavailable.borrow();
+        let options = message::LoadOptions { records_unavailable: unavailable.is_some() };
+        let _ = self.link.notice(link::LOAD, &[], &[load.encode_to_vec(), options.encode_to_vec()].concat());
     }
 }
 

@@ -35,7 +35,9 @@ pub(crate) struct Gateways {
     pub superseded: CancellationToken,
     /// The last load report.
     pub report: watch::Sender<Report>,
-    /// Counts connections that became ready or ended.
+    /// Why this provider cannot use its records. Linkds then prefer other providers.
+    pub records_unavailable: watch::Sender<Option<String>>,
+    /// Counts connections that became ready or ended, and changes of `records_unavailable`.
     pub changed: watch::Sender<u64>,
 }
 
@@ -52,6 +54,7 @@ impl Gateways {
             goodbye: CancellationToken::new(),
             superseded: CancellationToken::new(),
             report: watch::Sender::default(),
+            records_unavailable: watch::Sender::default(),
             changed: watch::Sender::default(),
             common,
         })

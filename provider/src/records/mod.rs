@@ -1,8 +1,10 @@
 //! Opens and closes the provider's database, as configured in `[provider.records]`.
 
 use std::sync::Arc;
+use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
+use base::Epoch;
 use node::config::BadSetting;
 use tables::arbiter::client::{self, Addresses, Client};
 use tables::outbox::OutboxStatus;
@@ -42,7 +44,8 @@ impl Records {
             ..Settings::new(identity.node.clone())
         };
         if config.arbiter == Arbiter::Embedded {
-            let db = Db::embedded(settings, backend, identity.epoch).map_err(no_thread)?;
+            let epoch = epoch_above_stored(&*backend, identity.epoch);
+            let db = Db::embedded(settings, backend, epoch).map_err(no_thread)?;
             return Ok(Self { db, client: None, metrics: Metrics::new() });
         }
         let Some(directory) = &common.directory else {
@@ -60,6 +63,7 @@ impl Records {
             place: Addresses::Watched(discovery::arbiters(directory)),
         };
         let client = Arc::new(Client::new(env).with_groups(client::groups(directory)));
+        let backend = client.guard_storage(backend, directory);
         let opening = Db::with(settings, backend, client.clone(), common.clock).map_err(no_thread)?;
         client.start(opening.listener()).map_err(StartError::from)?;
         Ok(Self { db: opening.done(), client: Some(client), metrics: Metrics::new() })
@@ -87,6 +91,23 @@ impl Records {
             tables::Error::Schema(words) => StartError::Schema(words),
             _ => StartError::Stopped,
         })
+    }
+
+    /// Returns why handlers cannot currently use records, or `None` if they can.
+    pub fn unavailable(&self) -> Option<String> {
+        self.db.unavailable().or_else(|| self.client.as_ref()?.unavailable())
+    }
+
+    /// Waits until the storage is found to be a diverged copy, and returns the error to exit with.
+    pub async fn diverged(&self) -> BadSetting {
+        let Some(client) = &self.client else { return std::future::pending().await };
+        let why = format!(
+            "this storage is a diverged copy of the cluster's: {}; configure the storage that the cluster uses, or, \
+             to restore this copy deliberately, stop all providers and then restart all global caches",
+            client.diverged().await
+        );
+        let key = if matches!(self.db.status().storage, "postgres" | "mysql") { "url" } else { "data_dir" };
+        BadSetting::new("provider", &format!("records.{key}"), why)
     }
 
     /// Flushes commits and releases all records.
@@ -135,6 +156,7 @@ impl Records {
             "flush_lag_ms": status.flush_lag.as_millis(),
             "write_errors": status.write_errors,
             "failing": status.failing,
+            "unavailable": self.unavailable(),
             "asked": status.asked,
             "reduced": status.reduced,
             "loads": status.loads,
@@ -154,6 +176,16 @@ impl Records {
                 "left": status.removals.left,
             },
         })
+    }
+}
+
+/// Returns an epoch for the embedded global cache that the storage accepts. The node's own is too low if the
+/// service manager has lost its data and its clock is behind. No other process has a local storage open, and a
+/// local storage responds at once.
+fn epoch_above_stored(backend: &dyn Backend, epoch: Epoch) -> Epoch {
+    match backend.newest_epoch().as_mut().poll(&mut Context::from_waker(Waker::noop())) {
+        Poll::Ready(Ok(Some(stored))) => epoch.max(stored.next()),
+        _ => epoch,
     }
 }
 

@@ -1,7 +1,7 @@
 //! The providers of a module and the groups they own. Providers with the same service list compute the same
 //! owners.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use base::ring::Ring;
 use base::{NodeId, ServerId, hash};
@@ -22,6 +22,7 @@ pub struct Offer {
 pub struct Members {
     ring: Ring<NodeId>,
     servers: BTreeMap<ServerId, NodeId>,
+    avoided: BTreeSet<NodeId>,
 }
 
 impl Members {
@@ -29,13 +30,19 @@ impl Members {
     pub fn new(offers: Vec<Offer>) -> Self {
         let named = offers.iter().map(|offer| (offer.node.to_string(), offer.node.clone()));
         let servers = offers.iter().map(|offer| (offer.server, offer.node.clone())).collect();
-        Self { ring: Ring::new(named), servers }
+        Self { ring: Ring::new(named), servers, avoided: BTreeSet::new() }
+    }
+
+    /// Gives the groups of these providers to others, unless there are no others.
+    #[must_use]
+    pub fn avoiding(self, avoided: BTreeSet<NodeId>) -> Self {
+        Self { avoided, ..self }
     }
 
     /// Returns the owner of a group, or `None` if no provider offers the module.
     pub fn owner(&self, GroupId { module, groups, group }: GroupId) -> Option<&NodeId> {
         let key = hash::parts([&module.to_le_bytes()[..], &groups.to_le_bytes(), &group.to_le_bytes()]);
-        self.ring.owner(key, |_| true)
+        self.ring.owner(key, |node| !self.avoided.contains(node)).or_else(|| self.ring.owner(key, |_| true))
     }
 
     /// Returns the provider with this server id.
@@ -55,6 +62,20 @@ mod tests {
 
     fn place(group: u32) -> GroupId {
         GroupId { module: 7, groups: 1_024, group }
+    }
+
+    #[test]
+    fn avoided_providers_own_groups_only_as_a_last_resort() {
+        let members = |count| Members::new((1..=count).map(offer).collect());
+        let avoiding =
+            |numbers: &[u32]| members(3).avoiding(numbers.iter().map(|n| offer(*n).node).collect());
+        let (two, three, without_third, without_any) =
+            (members(2), members(3), avoiding(&[3]), avoiding(&[1, 2, 3]));
+        for group in (0..1_024).map(place) {
+            assert_eq!(without_third.owner(group), two.owner(group));
+            assert_eq!(without_any.owner(group), three.owner(group));
+        }
+        assert_eq!(without_third.server(ServerId(3)), Some(&offer(3).node));
     }
 
     /// Holds: Z-36.

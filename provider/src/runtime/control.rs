@@ -6,12 +6,13 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use node::{Directory, Pass, Shutdown};
+use node::{Directory, Pass, Service, Shutdown};
 use tokio::sync::{mpsc, watch};
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
 use super::dial::Target;
+use super::health;
 use super::parts::Parts;
 use crate::gateway::dial_plan::{self, Key, Linkd, Linkds};
 use crate::gateway::load::{self, Load};
@@ -29,6 +30,8 @@ const DISABLE: Duration = Duration::from_millis(500);
 /// The state of the control thread.
 pub(crate) struct Control {
     pub parts: Arc<Parts>,
+    /// The provider's entries at the service manager.
+    pub services: Vec<Service>,
     pub linkds: watch::Receiver<Arc<Vec<Linkd>>>,
     pub workers: Vec<mpsc::Sender<Target>>,
     pub ended: mpsc::Receiver<Key>,
@@ -45,8 +48,19 @@ pub(crate) struct Control {
 
 /// Runs until the provider has stopped.
 pub(crate) async fn control(control: Control) -> Result<(), node::shutdown::StopError> {
-    let Control { parts, linkds, workers, ended, wanted, shutdown, pass, directory, settle, cancel } =
-        control;
+    let Control {
+        parts,
+        services,
+        linkds,
+        workers,
+        ended,
+        wanted,
+        shutdown,
+        pass,
+        directory,
+        settle,
+        cancel,
+    } = control;
     let stop_dialling = CancellationToken::new();
     let following = tokio::task::spawn_local(follow(
         parts.gateways.clone(),
@@ -57,6 +71,8 @@ pub(crate) async fn control(control: Control) -> Result<(), node::shutdown::Stop
         stop_dialling.clone(),
     ));
     let measuring = tokio::task::spawn_local(measure(parts.clone(), directory.clone()));
+    // Ends when the shutdown begins.
+    tokio::task::spawn_local(health::watch(parts.clone(), services, shutdown.clone()));
     let hurrying = tokio::task::spawn_local(hurry(shutdown.clone(), cancel));
     let ending = tokio::task::spawn_local(stop_when_superseded(
         parts.gateways.clone(),

@@ -1,6 +1,6 @@
 //! The lifecycle of a connection to a linkd: preface, TLS, hello, registration, requests, goodbye, reconnect.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,6 +12,7 @@ use net::link::{Closed, Link};
 use net::tls::Secured;
 use net::{NetIo, Peer, preface};
 use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use wire::Code;
 use wire::link::{self, message};
@@ -33,6 +34,11 @@ const REFUSED_FIRST: Duration = Duration::from_millis(250);
 const REFUSED_MAX: Duration = Duration::from_secs(8);
 /// How long a linkd has to close after our goodbye.
 const GOODBYE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Backoff while connections keep stalling. One that lasts for `STABLE` ends the series.
+const STALLED_FIRST: Duration = Duration::from_secs(4);
+const STALLED_MAX: Duration = Duration::from_secs(30);
+const STABLE: Duration = Duration::from_secs(60);
 
 /// A linkd worker and its address.
 pub(crate) struct Target {
@@ -56,21 +62,45 @@ pub(crate) async fn keep<N: NetIo>(
         tracing::error!(linkd = %target.key.node, %address, %error, "linkd address is not allowed; not connecting to it");
         return redial.cancelled().await;
     }
-    let target = &target;
-    net::dial::keep(net, address, backoff, redial, |stream, _| {
+    let (target, stalls) = (&target, &RefCell::new(None));
+    net::dial::keep(net, address, backoff, redial, |stream, redial| {
         let (gateways, table, scratch) = (gateways.clone(), table.clone(), scratch.clone());
-        async move { connection::<N>(stream, target, gateways, table, scratch).await }
+        async move {
+            let began = Instant::now();
+            let closed = connection::<N>(stream, target, gateways, table, scratch).await;
+            let stalled = matches!(closed, Some(Closed::Silent)) && began.elapsed() < STABLE;
+            let wait = after_stall(&mut stalls.borrow_mut(), stalled, target);
+            if let Some(wait) = wait {
+                redial.run_until_cancelled(tokio::time::sleep(wait)).await;
+            }
+        }
     })
     .await;
 }
 
+/// Returns the additional delay before the next dial, from the second stalled connection in a row on.
+fn after_stall(stalls: &mut Option<Backoff>, stalled: bool, target: &Target) -> Option<Duration> {
+    let Some(backoff) = stalls.as_mut().filter(|_| stalled) else {
+        *stalls = stalled.then(|| Backoff::new(STALLED_FIRST, STALLED_MAX, target.key.worker.into()));
+        return None;
+    };
+    let wait = backoff.wait();
+    tracing::warn!(
+        linkd = %target.key.node, address = %target.address, ?wait,
+        "connections to the linkd keep stalling after the handshake; backing off; check whether the network drops \
+         large packets (MTU)"
+    );
+    Some(wait)
+}
+
+/// Runs one connection. Returns why it ended, or `None` if the handshake failed.
 async fn connection<N: NetIo>(
     stream: N::Stream,
     target: &Target,
     gateways: Arc<Gateways>,
     table: Arc<Table>,
     mut scratch: SharedScratch,
-) {
+) -> Option<Closed> {
     let Key { node, epoch, worker } = &target.key;
     let offered = handshake(stream, target, &gateways.common).await;
     let (stream, peer) = match offered {
@@ -78,16 +108,18 @@ async fn connection<N: NetIo>(
         Ok((_, peer)) => {
             let address = &target.address;
             tracing::warn!(%address, %node, %epoch, found = %peer.node, found_epoch = %peer.epoch, "a different node or epoch answered at the linkd's address; retrying");
-            return;
+            return None;
         }
         Err(error) => {
             tracing::warn!(linkd = %node, address = %target.address, %error, "failed to connect to the linkd; retrying");
-            return;
+            return None;
         }
     };
     let (read, write) = tokio::io::split(stream);
     let link = Link::new(peer, gateways.common.next_generation(), write);
+    link.probe_path();
     let conn = Conn::new(link.clone(), *worker, gateways.clone(), table.clone());
+    let opened = Instant::now();
     let introduction = tokio::task::spawn_local(introduce(conn.clone(), table.clone()));
     gateways.conns.insert(conn.clone());
     gateways.common.metrics.links.increment(1.0);
@@ -108,6 +140,9 @@ async fn connection<N: NetIo>(
         gateways.superseded.cancel();
     }
     tracing::info!(linkd = %node, %worker, why = %closed, "connection to the linkd closed");
+    // A connection that never completed its registration has stalled too, whichever side noticed first.
+    let stalled = !conn.is_announced() && opened.elapsed() >= STEP;
+    Some(if stalled { Closed::Silent } else { closed })
 }
 
 /// Sends the worker index, then the hello. Everything after the preface is inside TLS.
@@ -170,6 +205,9 @@ async fn introduce(conn: Arc<Conn>, table: Arc<Table>) {
         conn.link.outbox.close();
         return;
     }
+    // Before the modules, so that no player is routed here while the records are unavailable.
+    let report = *gateways.report.borrow();
+    conn.report(&report);
     if !call_until_accepted(&conn, &mut backoff, "Bind", link::BIND, || bind.clone()).await {
         return;
     }

@@ -1,9 +1,9 @@
 //! Service discovery: registers each module with the service manager, and finds linkds and other providers.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use base::ServerId;
+use base::{NodeId, ServerId};
 use node::{Directory, Instance, Service, Services};
 use tokio::sync::watch;
 
@@ -20,6 +20,9 @@ const EXTRA_WORKERS: &str = "workers";
 
 /// Metadata key for a provider's server id.
 const EXTRA_SERVER: &str = "server_id";
+
+/// Metadata key of a provider that cannot use its records.
+pub(super) const EXTRA_UNAVAILABLE: &str = "records_unavailable";
 
 /// One service per module: prefix and module id.
 pub(crate) fn services(config: &Config, modules: &[Descriptor]) -> Vec<Service> {
@@ -43,20 +46,29 @@ pub(crate) fn follow_members(redirects: &Arc<Redirects>, module: &'static Descri
         return redirects.executor.set_members(module.id, Members::new(us.into_iter().collect()));
     };
     let mut services = directory.subscribe(&format!("{}{}", redirects.common.config.prefix, module.id));
-    let first = offers(&services.borrow_and_update(), us.as_ref());
-    redirects.executor.set_members(module.id, Members::new(first.clone()));
+    let read = move |services: &Services| (offers(services, us.as_ref()), unavailable(services));
+    let members = |(offers, unavailable)| Members::new(offers).avoiding(unavailable);
+    let first = read(&services.borrow_and_update());
+    redirects.executor.set_members(module.id, members(first.clone()));
     let (redirects, mut last) = (Arc::downgrade(redirects), first);
     let Some(pool) = redirects.upgrade().map(|redirects| redirects.common.pool().clone()) else { return };
     pool.spawn(async move {
         while services.changed().await.is_ok() {
-            let now = offers(&services.borrow_and_update(), us.as_ref());
+            let now = read(&services.borrow_and_update());
             let Some(redirects) = redirects.upgrade() else { return };
             if now != last {
-                redirects.executor.set_members(module.id, Members::new(now.clone()));
+                redirects.executor.set_members(module.id, members(now.clone()));
                 last = now;
             }
         }
     });
+}
+
+/// Returns the providers that cannot use their records. This provider's own state is also taken from the list, so
+/// that all providers compute the same owners.
+fn unavailable(services: &Services) -> BTreeSet<NodeId> {
+    let flagged = services.values().filter(|instance| instance.service.extra.contains_key(EXTRA_UNAVAILABLE));
+    flagged.map(|instance| instance.node.clone()).collect()
 }
 
 /// Returns the offers sorted by node, so that all providers have the same order.

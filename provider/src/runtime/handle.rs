@@ -76,6 +76,18 @@ impl Running {
         self.waits_for().is_none()
     }
 
+    /// Waits until handlers can use records: the provider has a lease, the global cache is past its grace period,
+    /// and the storage responds and is the cluster's. Returns at once for a game without records.
+    pub async fn records_available(&self) {
+        // The sender lives as long as this handle.
+        let _ = self.parts.gateways.records_unavailable.subscribe().wait_for(Option::is_none).await;
+    }
+
+    /// Returns why handlers cannot currently use records, or `None` if they can.
+    pub fn records_unavailable(&self) -> Option<String> {
+        self.parts.gateways.records_unavailable.borrow().clone()
+    }
+
     /// Describes for operators why the provider is not ready; `None` if it is.
     pub(crate) fn waits_for(&self) -> Option<String> {
         let wanted = self.wanted.borrow();
@@ -90,7 +102,7 @@ impl Running {
     }
 
     /// Changes whenever a connection becomes ready or ends, and so whenever [`is_ready`](Self::is_ready)
-    /// changes.
+    /// changes. Also changes with [`records_unavailable`](Self::records_unavailable).
     pub fn changes(&self) -> watch::Receiver<u64> {
         self.parts.gateways.changed.subscribe()
     }
@@ -145,6 +157,9 @@ impl Running {
             Ok(outcome) => outcome.clone(),
             Err(_) => return Err(Error::framework(&wire::code::EXCEPTION, "the control thread panicked")),
         };
+        if let Some(setting) = self.parts.fatal.get() {
+            return Err(Error::Start(setting.clone().into()));
+        }
         if self.parts.gateways.superseded.is_cancelled() {
             let text = "stopped because a newer process with this node id was admitted";
             return Err(Error::framework(&wire::code::STALE_EPOCH, text));

@@ -6,6 +6,7 @@ pub(crate) mod control;
 pub(crate) mod dial;
 pub(crate) mod discovery;
 pub(crate) mod handle;
+pub(crate) mod health;
 pub(crate) mod js_types;
 pub(crate) mod leaderboard;
 pub(crate) mod outbox;

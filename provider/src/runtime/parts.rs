@@ -2,6 +2,8 @@
 
 use std::sync::{Arc, OnceLock};
 
+use node::config::BadSetting;
+
 use crate::gateway::auth::AuthHandler;
 use crate::gateway::state::Gateways;
 use crate::records::Records;
@@ -15,6 +17,8 @@ pub(crate) struct Parts {
     pub redirects: Arc<Redirects>,
     /// Set when a module first requests a table.
     pub records: OnceLock<Arc<Records>>,
+    /// The setting that stopped the provider after it had started.
+    pub fatal: OnceLock<BadSetting>,
     /// Named services of the mesh.
     #[cfg(feature = "cluster")]
     pub offered: super::cluster::Offered,
@@ -28,6 +32,7 @@ impl Parts {
             redirects: Redirects::new(gateways.clone()),
             gateways,
             records: OnceLock::new(),
+            fatal: OnceLock::new(),
             #[cfg(feature = "cluster")]
             offered: super::cluster::Offered::default(),
         })

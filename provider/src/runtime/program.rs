@@ -221,23 +221,28 @@ async fn follow(node: &NodeId, running: &Running, readiness: &ops::Readiness) {
     let patience = tokio::time::sleep(LINKDS_EXPECTED);
     tokio::pin!(patience);
     loop {
-        match running.waits_for() {
-            None => {
-                readiness.met("linkds");
-                if !std::mem::replace(&mut printed, true) {
-                    // A closed standard output is no reason not to serve.
-                    let _ = print_line(&format!("{node} ready"));
-                }
+        let conditions = [("records", running.records_unavailable()), ("linkds", running.waits_for())];
+        for (name, unmet) in &conditions {
+            match unmet {
+                Some(why) => readiness.unmet(name, why),
+                None => readiness.met(name),
             }
-            Some(why) => readiness.unmet("linkds", why),
+        }
+        if conditions.iter().all(|(_, unmet)| unmet.is_none()) && !std::mem::replace(&mut printed, true) {
+            // A closed standard output is no reason not to serve.
+            let _ = print_line(&format!("{node} ready"));
         }
         tokio::select! {
             biased;
             changed = changes.changed() => if changed.is_err() { return std::future::pending().await },
             () = &mut patience, if !printed && !warned => {
                 warned = true;
-                let why = running.waits_for().unwrap_or_default();
-                tracing::warn!(%node, %why, "waiting for linkds; no player can reach this provider until one is connected");
+                if let Some(why) = running.waits_for() {
+                    tracing::warn!(%node, %why, "waiting for linkds; no player can reach this provider until one is connected");
+                }
+                if let Some(why) = running.records_unavailable() {
+                    tracing::info!(%node, %why, "waiting until records are available");
+                }
             }
         }
     }

@@ -9,7 +9,7 @@ use net::dial::Backoff;
 use net::{NetIo, Security};
 use node::directory::JoinError;
 use node::lifecycle::Budgets;
-use node::{Clock, Directory, Placement, Shutdown};
+use node::{Clock, Directory, Placement, Service, Shutdown};
 use tables::Backend;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
@@ -17,6 +17,7 @@ use tokio_util::sync::CancellationToken;
 use super::control::{self, Control};
 use super::discovery;
 use super::handle::Running;
+use super::health;
 use super::parts::Parts;
 use super::setup::Setup;
 use super::threads::{self, Io, Pool};
@@ -215,7 +216,8 @@ impl Builder {
                 return Err(error);
             }
         };
-        let linkds = list(&parts, &table, directory.as_ref(), linkds);
+        let services = discovery::services(&parts.common.config, &table.modules);
+        let linkds = list(&services, directory.as_ref(), linkds);
         let (ended, ended_receiver) = mpsc::channel(ENDED_MAX);
         let io =
             Io { net, gateways: parts.gateways.clone(), table: table.clone(), backoff: reconnect, ended };
@@ -228,6 +230,7 @@ impl Builder {
         let (stopped, stopped_receiver) = watch::channel(None);
         let control = Control {
             parts: parts.clone(),
+            services,
             linkds,
             workers,
             ended: ended_receiver,
@@ -263,6 +266,7 @@ async fn prepare<N: NetIo>(
     let table = build(makes, parts, storage)?;
     if let Some(records) = parts.records.get() {
         records.registered(cancel).await?;
+        health::publish(parts, records.unavailable());
     }
     #[cfg(feature = "cluster")]
     if let Err(error) = super::cluster::join(net, home, parts).await {
@@ -277,9 +281,9 @@ async fn prepare<N: NetIo>(
 }
 
 /// Registers with the service manager, if there is one, and returns the linkds to dial.
-fn list(parts: &Parts, table: &Table, directory: Option<&Directory>, fixed: Option<LinkdList>) -> LinkdList {
+fn list(services: &[Service], directory: Option<&Directory>, fixed: Option<LinkdList>) -> LinkdList {
     if let Some(directory) = directory {
-        directory.register(discovery::services(&parts.common.config, &table.modules));
+        directory.register(services.to_vec());
         return discovery::linkds(directory);
     }
     fixed.unwrap_or_else(|| watch::channel(Arc::default()).1)

@@ -206,6 +206,7 @@ impl Cluster {
             error => Failed::Running(anyhow::Error::from(error).context("failed to start a provider")),
         })?;
         within(&name, running.ready()).await?;
+        within(&name, running.records_available()).await?;
         let shutdown = running.shutdown().clone();
         let operator = linkstead::Operator { status: running.reader(), directory };
         part.serve_ops(listener, shutdown, operator)?;

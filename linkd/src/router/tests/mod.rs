@@ -10,6 +10,7 @@ mod clients;
 mod delivery;
 mod groups;
 mod guards;
+mod health;
 mod properties;
 mod providers;
 
@@ -249,6 +250,10 @@ impl World {
             ["check", node, ref clients @ ..] => {
                 let link_sids = clients.iter().map(|c| self.sid(c).0).collect();
                 self.call(node, Request::Check(message::Check { link_sids }))
+            }
+            ["records", node, state] => {
+                self.router.set_records_unavailable(self.now, self.conns[node], state == "unavailable");
+                Vec::new()
             }
             ["enable", node] => self.call(node, Request::Disable(message::Disable { disabled: false })),
             _ => panic!("no such line: {words:?}"),

@@ -1,0 +1,166 @@
+//! Core: providers that cannot use their records.
+
+use expect_test::expect;
+
+use super::check;
+
+#[test]
+fn new_sessions_and_routing_keys_avoid_it() {
+    check(
+        "up game-1 7 8/keyed
+         up game-2 7 8/keyed
+         records game-1 unavailable
+         login ann
+         req ann 7:1
+         req ann 8:1 guild
+         records game-1 available
+         records game-2 unavailable
+         login bob
+         req bob 7:1
+         req bob 8:1 guild",
+        expect![[r#"
+            > up game-1 7 8/keyed
+            > up game-2 7 8/keyed
+            > records game-1 unavailable
+            > login ann
+            authed ann
+            > req ann 7:1
+            opened game-2 ann
+            dispatch game-2 ann 7:1
+            > req ann 8:1 guild
+            dispatch game-2 ann 8:1
+            > records game-1 available
+            > records game-2 unavailable
+            > login bob
+            authed bob
+            > req bob 7:1
+            opened game-1 bob
+            dispatch game-1 bob 7:1
+            > req bob 8:1 guild
+            dispatch game-1 bob 8:1
+        "#]],
+    );
+}
+
+/// Module 8 has no other provider, and the game has bound module 9 itself.
+#[test]
+fn static_binds_move_after_two_seconds() {
+    check(
+        "up game-1 6 7 8 9/dynamic
+         login ann
+         req ann 7:1
+         bindto game-1 9/dynamic ann
+         up game-2 6 7 9/dynamic
+         records game-1 unavailable
+         wait 1999
+         req ann 7:1
+         wait 1
+         req ann 9:1
+         answer ann 7:1
+         req ann 7:1
+         records game-1 available
+         req ann 6:1
+         req ann 8:1",
+        expect![[r#"
+            > up game-1 6 7 8 9/dynamic
+            > login ann
+            authed ann
+            > req ann 7:1
+            opened game-1 ann
+            dispatch game-1 ann 7:1
+            > bindto game-1 9/dynamic ann
+            bound, refused []
+            > up game-2 6 7 9/dynamic
+            > records game-1 unavailable
+            > wait 1999
+            > req ann 7:1
+            dispatch game-1 ann 7:1
+            > wait 1
+            > req ann 9:1
+            dispatch game-1 ann 9:1
+            > answer ann 7:1
+            dispatch game-1 ann 7:1
+            > req ann 7:1
+            report ann Link 4 PROVIDER_BROKEN
+            opened game-2 ann
+            dispatch game-2 ann 7:1
+            > records game-1 available
+            > req ann 6:1
+            dispatch game-2 ann 6:1
+            > req ann 8:1
+            dispatch game-1 ann 8:1
+        "#]],
+    );
+}
+
+/// The providers fail and recover a second apart, as in an outage of the database.
+#[test]
+fn outage_of_all_providers_moves_no_session() {
+    check(
+        "up game-1 7
+         login ann
+         req ann 7:1
+         up game-2 7
+         records game-1 unavailable
+         wait 1000
+         req ann 7:1
+         records game-2 unavailable
+         wait 9000
+         req ann 7:1
+         login bob
+         req bob 7:1
+         records game-2 available
+         wait 1000
+         req ann 7:1",
+        expect![[r#"
+            > up game-1 7
+            > login ann
+            authed ann
+            > req ann 7:1
+            opened game-1 ann
+            dispatch game-1 ann 7:1
+            > up game-2 7
+            > records game-1 unavailable
+            > wait 1000
+            > req ann 7:1
+            dispatch game-1 ann 7:1
+            > records game-2 unavailable
+            > wait 9000
+            > req ann 7:1
+            dispatch game-1 ann 7:1
+            > login bob
+            authed bob
+            > req bob 7:1
+            opened game-2 bob
+            dispatch game-2 bob 7:1
+            > records game-2 available
+            > wait 1000
+            > req ann 7:1
+            dispatch game-1 ann 7:1
+        "#]],
+    );
+}
+
+#[test]
+fn drained_provider_is_no_alternative() {
+    check(
+        "up game-1 7
+         up game-2 7
+         disable game-2
+         records game-1 unavailable
+         login ann
+         req ann 7:1",
+        expect![[r#"
+            > up game-1 7
+            > up game-2 7
+            > disable game-2
+            done
+            > records game-1 unavailable
+            > login ann
+            authed ann
+            > req ann 7:1
+            opened game-1 ann
+            dispatch game-1 ann 7:1
+        "#]],
+    );
+}
