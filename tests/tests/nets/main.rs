@@ -9,6 +9,7 @@ mod frozen;
 mod killed;
 mod net;
 mod one_way;
+mod players;
 mod process;
 mod restarted;
 mod versions;

@@ -99,6 +99,12 @@ impl Net {
         self.drop_at(to, &[("input", &format!("ip saddr {}", from.address))]);
     }
 
+    /// Drops the packets that a machine sends to a port, or receives from it, and that match an nftables expression.
+    pub fn drop_on_port(&self, host: &Host, port: u16, (sent, received): (&str, &str)) {
+        let (sent, received) = (format!("tcp dport {port} {sent}"), format!("tcp sport {port} {received}"));
+        self.drop_at(host, &[("output", &sent), ("input", &received)]);
+    }
+
     fn drop_at(&self, host: &Host, what: &[(&str, &str)]) {
         let chain = |(hook, of): &(&str, &str)| {
             format!(

@@ -13,13 +13,13 @@ use crate::process::{Process, WAIT_MAX};
 
 const CLUSTER: &str = "nets";
 /// The machine of the service manager, global cache and database.
-const CENTRE: Host = Host { name: "centre", address: "10.77.0.1" };
+pub const CENTRE: Host = Host { name: "centre", address: "10.77.0.1" };
 pub const A: Host = Host { name: "a", address: "10.77.0.11" };
 pub const B: Host = Host { name: "b", address: "10.77.0.12" };
 pub const C: Host = Host { name: "c", address: "10.77.0.13" };
 const PROVIDERS: [Host; 3] = [A, B, C];
-const DIRECTORY: &str = "10.77.0.1:7720";
-const OPS_PORT: u16 = 7703;
+pub const DIRECTORY: &str = "10.77.0.1:7720";
+pub const OPS_PORT: u16 = 7703;
 
 /// Failure detection time: three missed heartbeats of one second each.
 const SILENT_MAX: Duration = Duration::from_secs(3);
@@ -218,7 +218,7 @@ pub fn flags(sets: &[String]) -> impl Iterator<Item = &str> {
     sets.iter().flat_map(|set| ["--set", set])
 }
 
-/// Creates certificates with the CLI for `centres` service managers and global caches, and for these
+/// Creates certificates with the CLI for `centres` service managers and global caches, a linkd, and these
 /// providers.
 pub fn certificates(centres: usize, providers: &[Host]) -> tempfile::TempDir {
     let dir = tempfile::tempdir().unwrap();
@@ -231,6 +231,7 @@ pub fn certificates(centres: usize, providers: &[Host]) -> tempfile::TempDir {
         make(&["cert", "issue", "--role", "directory", "--node", &format!("service-manager-{number}")]);
         make(&["cert", "issue", "--role", "arbiter", "--node", &format!("global-cache-{number}")]);
     }
+    make(&["cert", "issue", "--role", "linkd", "--node", "linkd-1"]);
     for host in providers {
         make(&["cert", "issue", "--role", "provider", "--node", &node(host)]);
     }

@@ -1,5 +1,6 @@
 //! Processes whose wall clock is ten years behind, using Debian's `faketime`.
 
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use base::Account;
@@ -16,11 +17,16 @@ const WARNING: &str = "the system clock is earlier than this program's build tim
 /// killed.
 const FAKETIME: &str = "/usr/$LIB/faketime/libfaketime.so.1";
 
-/// Starts a role ten years in the past. As on a real machine, the monotonic clock stays correct.
-fn ten_years_ago(role: &str, sets: &[String]) -> Process {
-    let mut command = linkstead(&[role, "--profile", "dev"]);
-    command.env("LD_PRELOAD", FAKETIME).env("FAKETIME", "-10y");
+/// Shifts a command's wall clock. As on a real machine, the monotonic clock stays correct.
+pub fn with_clock_offset(mut command: Command, offset: &str) -> Command {
+    command.env("LD_PRELOAD", FAKETIME).env("FAKETIME", offset);
     command.env("FAKETIME_DONT_FAKE_MONOTONIC", "1").env("NO_FAKE_STAT", "1");
+    command
+}
+
+/// Starts a role ten years in the past.
+fn ten_years_ago(role: &str, sets: &[String]) -> Process {
+    let mut command = with_clock_offset(linkstead(&[role, "--profile", "dev"]), "-10y");
     let always = ["node.insecure=true", "node.cluster=test", "node.ops=127.0.0.1:0"].map(str::to_owned);
     for set in always.iter().chain(sets) {
         command.args(["--set", set]);

@@ -2,7 +2,6 @@
 //! Bots trade across providers, and providers are killed while parcels are in transit.
 
 use std::ops::Bound;
-use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
@@ -22,8 +21,8 @@ use tables::{Key, Record};
 use tokio::sync::Notify;
 use wire::Rpc;
 
-use super::world::game;
-use crate::process::{PATIENCE, Process, free_addr, linkstead, output};
+use super::deployment::{Deployment, Node};
+use crate::process::{PATIENCE, output};
 
 /// Pairs of accounts that send each other parcels.
 const PAIRS: usize = 3;
@@ -33,80 +32,29 @@ const OPEN: usize = 4;
 const APPLE: &str = "apple";
 
 /// The bazaar's processes.
-pub struct Market {
+struct Market {
     url: String,
-    directory: String,
-    /// Where players come in.
-    pub players: String,
-    others: Vec<Process>,
-    pub games: Vec<Process>,
+    cluster: Deployment,
+    _services: [Node; 3],
+    games: Vec<Node>,
 }
 
 impl Market {
-    /// Over a database of this server.
-    pub fn open(server: &Server) -> Self {
-        let url = server.create("bazaar").unwrap();
-        let (directory, players) = (free_addr(), free_addr());
-        let mut market = Self { url, directory, players, others: Vec::new(), games: Vec::new() };
-        market.others = vec![
-            market.start(
-                linkstead(&["service-manager"]),
-                "service-manager ready",
-                &["service_manager.listen={directory}"],
-            ),
-            market.start(
-                linkstead(&["global-cache"]),
-                "global-cache ready",
-                &["global_cache.listen=127.0.0.1:0"],
-            ),
-            market.start(
-                linkstead(&["linkd"]),
-                "linkd ready",
-                &[
-                    "linkd.listen={players}",
-                    "linkd.ws_listen=127.0.0.1:0",
-                    "linkd.provider_listen=127.0.0.1:0",
-                ],
-            ),
-        ];
-        market.games = (1..=2).map(|number| market.game(number)).collect();
-        market
-    }
-
-    fn start(&self, mut command: Command, ready: &str, sets: &[&str]) -> Process {
-        let always = ["node.directory=[\"{directory}\"]", "node.ops=127.0.0.1:0", "node.insecure=true"];
-        command.args(["--profile", "dev"]);
-        for set in always.iter().chain(sets) {
-            let set = set.replace("{directory}", &self.directory).replace("{players}", &self.players);
-            command.args(["--set", &set.replace("{url}", &self.url)]);
-        }
-        let mut process = Process::spawn_with_log(command);
-        process.wait_for(ready);
-        process
-    }
-
-    /// Starts a provider.
-    pub fn game(&self, number: usize) -> Process {
-        let kind = self.url.split(':').next().unwrap();
-        let sets = [
-            format!("node.id=game-{number}"),
-            format!("provider.server_id={number}"),
-            format!("provider.records.backend={kind}"),
-            "provider.records.url={url}".to_owned(),
-            "provider.records.arbiter=directory".to_owned(),
-            "provider.max_online_new=10000".to_owned(),
-        ];
-        let sets: Vec<_> = sets.iter().map(String::as_str).collect();
-        self.start(Command::new(game("bazaar")), &format!("game-{number} ready"), &sets)
+    /// Starts them on a new database of this server.
+    fn open(server: &Server) -> Self {
+        let (url, cluster) = (server.create("bazaar").unwrap(), Deployment::new());
+        let _services = [cluster.service_manager(), cluster.global_cache(&[]), cluster.linkd()];
+        let games = (1..=2).map(|number| cluster.provider(number, &url).ready()).collect();
+        Self { url, cluster, _services, games }
     }
 
     /// Stops the providers and audits the records.
-    pub async fn close(mut self) -> Audit {
+    async fn close(mut self) -> Audit {
         for game in &mut self.games {
-            game.signal("TERM");
+            game.process.signal("TERM");
         }
         for game in &mut self.games {
-            assert!(game.end().success(), "{:#?}", game.seen);
+            assert!(game.process.end().success(), "{:#?}", game.process.seen);
         }
         audit(&self.database().await).await.unwrap()
     }
@@ -128,8 +76,9 @@ async fn bots_trade(kind: Kind) {
     let server = Server::start(kind).unwrap();
     let market = Market::open(&server);
     let plan = ["--bots", "30", "--seconds", "3", "--json"];
-    let (code, out, err) =
-        output(&[&["bot", "run", "--game", "bazaar", "--addrs", &market.players][..], &plan].concat());
+    let (code, out, err) = output(
+        &[&["bot", "run", "--game", "bazaar", "--addrs", &market.cluster.players][..], &plan].concat(),
+    );
     assert_eq!(code, 0, "{out}{err}");
     let summary: serde_json::Value = serde_json::from_str(&out).unwrap();
     assert!(summary["requests"].as_u64().unwrap() > 100 && summary["errors"] == 0, "{summary}");
@@ -274,7 +223,7 @@ async fn parcels_survive_kills_between_their_steps() {
     let progress = Arc::new(Progress::default());
     let mut playing = Vec::new();
     for index in 0..PAIRS {
-        let pair = Pair::new(&market.players, index).await;
+        let pair = Pair::new(&market.cluster.players, index).await;
         playing.push(tokio::spawn(pair.play(progress.clone())));
     }
     let mut owed = 0;
@@ -288,11 +237,9 @@ async fn parcels_survive_kills_between_their_steps() {
         };
         tokio::time::timeout(PATIENCE, ended).await.expect("parcels end no more");
         let number = 1 + kill % 2;
-        let game = &mut market.games[number - 1];
-        game.signal("KILL");
-        game.end();
+        market.games[number - 1].kill();
         owed += market.owed(number).await;
-        market.games[number - 1] = market.game(number);
+        market.games[number - 1] = market.cluster.provider(number, &market.url).ready();
     }
     assert!(owed > 0, "no kill came between two steps");
     progress.stop.store(true, Ordering::SeqCst);

@@ -1,12 +1,15 @@
 //! The deployment of `examples/configs` as processes: in every order of starting, with kills under load, to the end.
 
 mod arbiter;
+mod availability;
 mod bazaar;
 mod configs;
+mod deployment;
 mod discovery;
 mod market;
 mod order;
 mod players;
 mod restarts;
+mod restores;
 mod stop;
 mod world;
