@@ -9,16 +9,15 @@ use anyhow::{Context, Result, bail};
 use node::Clock;
 use node::admin::Client;
 use node::directory::Claim;
-use serde_json::{Value, json};
+use serde_json::json;
 use tables::{Db, Settings, Table};
-use tempfile::TempDir;
 use tokio::task::JoinSet;
 
 use super::super::acquire_load::client;
-use super::super::process::{self, Part};
 use super::super::records::{Purse, Storage, change};
 use super::super::report::{self, Target};
-use super::group::Member;
+use super::recovery;
+use super::services::{ARBITER, DIRECTORY, FURTHER, Group, WAIT_MAX};
 
 const BENCH: &str = "failover";
 /// Tasks of the background load. Each waits `PACE` between requests.
@@ -31,8 +30,8 @@ const P95_MAX_S: f64 = 2.0;
 const WORST_MAX_S: f64 = 3.5;
 /// Target for an acquire during a slot migration.
 const MOVE_MAX_S: f64 = 1.0;
-/// Timeout for every wait.
-const WAIT_MAX: Duration = Duration::from_secs(30);
+/// Target for the workloads of `recovery`.
+const RECOVERY_MAX_S: f64 = 3.0;
 
 /// How to measure.
 #[derive(Debug, Clone, clap::Args)]
@@ -40,124 +39,12 @@ pub struct Options {
     /// How often each leader is killed.
     #[arg(long, default_value_t = 50)]
     pub rounds: u32,
-    /// Only this workload: `grants`, `claims` or `moves`.
+    /// Only this workload: `grants`, `claims` or `moves`. `outage` and `crash` are slow, and run only if named.
     #[arg(long)]
     pub workload: Option<String>,
     /// One JSON object a line.
     #[arg(long)]
     pub json: bool,
-}
-
-/// One member: the command that operators run, and its process while it lives.
-struct Node {
-    name: String,
-    args: Vec<String>,
-    ops: String,
-    process: Option<Part>,
-}
-
-/// The service that a Raft group runs.
-struct Role {
-    /// The prefix of its node names.
-    name: &'static str,
-    command: &'static str,
-    /// Its configuration section. `several` holds the settings that enable replication.
-    section: &'static str,
-    several: &'static [&'static str],
-}
-
-const DIRECTORY: Role = Role {
-    name: "directory",
-    command: "service-manager",
-    section: "service_manager",
-    several: &["store=raft"],
-};
-const ARBITER: Role =
-    Role { name: "arbiter", command: "global-cache", section: "global_cache", several: &["mode=raft"] };
-/// A second global cache shard.
-const FURTHER: Role = Role { name: "b", several: &["mode=raft", "group=b"], ..ARBITER };
-
-struct Group {
-    nodes: Vec<Node>,
-    /// Where they serve.
-    addrs: Vec<String>,
-    _dir: TempDir,
-}
-
-impl Group {
-    async fn start(role: &Role, directories: &[String]) -> Result<Self> {
-        let dir = tempfile::tempdir().context("failed to create a directory for the members")?;
-        let (mut nodes, mut addrs) = (Vec::new(), Vec::new());
-        for member in Member::three(dir.path())? {
-            let section = role.section;
-            let [addr, ops] =
-                [process::free_port()?, process::free_port()?].map(|port| format!("127.0.0.1:{port}"));
-            let quoted = |texts: &[String]| {
-                texts.iter().map(|text| format!("\"{text}\"")).collect::<Vec<_>>().join(",")
-            };
-            let name = format!("{}-{}", role.name, member.node);
-            let members: Vec<String> =
-                member.members.iter().map(|place| format!("{}-{place}", role.name)).collect();
-            let mut sets = vec![
-                format!("node.id={name}"),
-                format!("node.ops={ops}"),
-                "node.insecure=true".to_owned(),
-                "node.log.level=error".to_owned(),
-                format!("node.directory=[{}]", quoted(directories)),
-                format!("{section}.listen={addr}"),
-                format!("{section}.raft.listen={}", member.raft_listen),
-                format!("{section}.raft.data_dir={}", member.data_dir.display()),
-                format!("{section}.raft.members=[{}]", quoted(&members)),
-            ];
-            sets.extend(role.several.iter().map(|set| format!("{section}.{set}")));
-            let mut args = vec![role.command.to_owned()];
-            args.extend(sets.into_iter().flat_map(|set| ["--set".to_owned(), set]));
-            addrs.push(addr);
-            nodes.push(Node { name, args, ops, process: None });
-        }
-        for node in &mut nodes {
-            node.start().await?;
-        }
-        Ok(Self { nodes, addrs, _dir: dir })
-    }
-
-    /// Waits for a leader with caught-up followers, so that any member may fail.
-    async fn leader(&self) -> Result<usize> {
-        let leads = async {
-            loop {
-                for (at, node) in self.nodes.iter().enumerate() {
-                    if node.status().await.is_some_and(|raft| is_whole(&raft)) {
-                        return at;
-                    }
-                }
-                tokio::time::sleep(Duration::from_millis(50)).await;
-            }
-        };
-        tokio::time::timeout(WAIT_MAX, leads)
-            .await
-            .context("timed out waiting for a leader with caught-up followers")
-    }
-}
-
-/// Returns whether this member is the leader and all followers have caught up.
-fn is_whole(raft: &Value) -> bool {
-    let Some(applied) = raft["applied"].as_u64().filter(|_| raft["part"] == "leader") else { return false };
-    // Under load the others are always a little behind.
-    let near = |member: &Value| member["matched"].as_u64().is_some_and(|matched| matched + 1_000 >= applied);
-    raft["members"].as_array().is_some_and(|members| members.len() == 3 && members.iter().all(near))
-}
-
-impl Node {
-    async fn start(&mut self) -> Result<()> {
-        let args: Vec<&str> = self.args.iter().map(String::as_str).collect();
-        self.process = Some(process::start_silent(process::ourselves(&args, false)?, &self.ops).await?);
-        Ok(())
-    }
-
-    async fn status(&self) -> Option<Value> {
-        let mut client = Client::connect(&self.ops).await.ok()?;
-        Some(client.status().await.ok()?["raft"].take())
-    }
 }
 
 /// A provider whose tasks acquire fresh records and claim fresh keys.
@@ -228,6 +115,16 @@ impl Asked {
 /// Measures and prints; fails when something could not be measured.
 pub async fn run(options: &Options) -> Result<()> {
     let mut directories = Group::start(&DIRECTORY, &[]).await?;
+    if let Some(workload @ ("outage" | "crash")) = options.workload.as_deref() {
+        for (name, seconds) in recovery::run(workload, options.rounds, &directories.addrs).await? {
+            let measured = print_rounds(name, seconds, None, options.json).1;
+            if name != recovery::CRASH_BASELINE {
+                let target = Target { figure: "worst_s", least: false, measured, target: RECOVERY_MAX_S };
+                report::target(BENCH, name, &target, options.json);
+            }
+        }
+        return Ok(());
+    }
     let mut arbiters = Group::start(&ARBITER, &directories.addrs).await?;
     let provider = Arc::new(Provider::join(&directories.addrs, &arbiters.addrs).await?);
     // No record is granted until the initial grace period ends.
@@ -313,29 +210,34 @@ async fn round(group: &mut Group, asked: Asked, provider: &Provider) -> Result<f
 }
 
 /// Reports the results. `losses` counts how often the provider released all its records, which must be zero.
-fn say(workload: &str, mut seconds: Vec<f64>, losses: u64, as_json: bool) {
-    seconds.sort_by(f64::total_cmp);
-    let at = |share: f64| {
-        let rank = (seconds.len() as f64 * share).ceil() as usize;
-        seconds.get(rank.clamp(1, seconds.len().max(1)) - 1).copied().unwrap_or(f64::NAN)
-    };
-    let (p50, p95, worst) = (at(0.5), at(0.95), at(1.0));
-    if as_json {
-        let rounds = seconds.len();
-        println!(
-            "{}",
-            json!({ "bench": BENCH, "workload": workload, "rounds": rounds, "p50_s": p50, "p95_s": p95, "worst_s": worst, "self_released": losses })
-        );
-    } else {
-        println!(
-            "{BENCH:<10} {workload:<16} {} rounds: p50 {p50:.2} s  p95 {p95:.2} s  worst {worst:.2} s; gave up what it held {losses} times",
-            seconds.len()
-        );
-    }
+fn say(workload: &str, seconds: Vec<f64>, losses: u64, as_json: bool) {
+    let (p95, worst) = print_rounds(workload, seconds, Some(losses), as_json);
     let worst_max = if workload == "moves" { MOVE_MAX_S } else { WORST_MAX_S };
     for (figure, measured, target) in
         [("p95_s", p95, P95_MAX_S), ("worst_s", worst, worst_max), ("self_released", losses as f64, 0.0)]
     {
         report::target(BENCH, workload, &Target { figure, least: false, measured, target }, as_json);
     }
+}
+
+/// Prints the distribution of the rounds, and returns its p95 and maximum.
+fn print_rounds(workload: &str, mut seconds: Vec<f64>, losses: Option<u64>, as_json: bool) -> (f64, f64) {
+    seconds.sort_by(f64::total_cmp);
+    let at = |share: f64| {
+        let rank = (seconds.len() as f64 * share).ceil() as usize;
+        seconds.get(rank.clamp(1, seconds.len().max(1)) - 1).copied().unwrap_or(f64::NAN)
+    };
+    let (rounds, p50, p95, worst) = (seconds.len(), at(0.5), at(0.95), at(1.0));
+    if as_json {
+        println!(
+            "{}",
+            json!({ "bench": BENCH, "workload": workload, "rounds": rounds, "p50_s": p50, "p95_s": p95, "worst_s": worst, "self_released": losses })
+        );
+    } else {
+        let losses = losses.map(|losses| format!("; {losses} lost leases")).unwrap_or_default();
+        println!(
+            "{BENCH:<10} {workload:<16} {rounds} rounds: p50 {p50:.2} s  p95 {p95:.2} s  worst {worst:.2} s{losses}"
+        );
+    }
+    (p95, worst)
 }

@@ -5,6 +5,8 @@ pub mod failover;
 pub mod grants;
 pub mod group;
 pub mod member;
+mod recovery;
+mod services;
 
 use anyhow::{Result, bail};
 
