@@ -34,7 +34,7 @@ impl Operate for Operator {
             "records": status.keys,
             "waited_for": status.waited_for,
             "warming": status.warming,
-            "opens_after_ms": self.server.opens_after().as_millis(),
+            "opens_after_ms": if status.warming { self.server.opens_after().as_millis() } else { 0 },
             "raft": self.server.group().map(Group::json),
             "slots": self.server.slots().borrow().as_ref().map(ToString::to_string),
             "counts": {

@@ -3,6 +3,7 @@
 
 mod evictions;
 mod login;
+mod lookup;
 mod moving;
 
 use std::cell::{Cell, RefCell};
@@ -20,7 +21,6 @@ use wire::code::{self, Code};
 use wire::node::Meta;
 
 use super::pending::{PENDING_MAX, PendingBatch, PendingItem};
-use super::query::{Lock, Record};
 use super::storage_check::StorageChecks;
 use crate::arbiter::{
     AcquireRequest, Action, Arbiter, Denied, Event, Evicted, Grant, Key, SessionId, SlotTransfer, Status,
@@ -177,22 +177,6 @@ impl Hub {
         if inner.step(now, Event::Acquire { session, ask }) {
             inner.hot.contended(now, key);
         }
-    }
-
-    /// The most contended records.
-    pub fn locks(&self, most: usize) -> Vec<Lock> {
-        let mut inner = self.inner.borrow_mut();
-        let hottest = inner.hot.top(self.clock.now(), most);
-        let arbiter = &inner.arbiter;
-        let lock = |one: crate::hot::Hottest| {
-            let record = Record::of(arbiter, Key(cache::record(&one.key)), Lock::NAMES_MAX);
-            Lock { key: one.key, per_second: one.per_second, record }
-        };
-        hottest.into_iter().map(lock).collect()
-    }
-
-    pub fn record(&self, key: &[u8]) -> Record {
-        Record::of(&self.inner.borrow().arbiter, Key(cache::record(key)), Record::NAMES_MAX)
     }
 
     /// Handles an event that is a call and needs a response.

@@ -66,7 +66,7 @@ struct View<'a> {
 }
 
 impl<'a> View<'a> {
-    /// Whether the provider could serve this player, whatever its load.
+    /// Whether the provider could serve this player, regardless of its load.
     fn offers(&self, provider: &Provider) -> bool {
         provider.announced && !provider.disabled && self.player.app_version.matches(provider.app_version)
     }

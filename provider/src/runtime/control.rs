@@ -101,32 +101,37 @@ pub(crate) async fn control(control: Control) -> Result<(), node::shutdown::Stop
         parts.gateways.goodbye.cancel();
         // Ends when the last connection has.
         let _ = following.await;
-        // Sessions that ended with their connections still have hooks to run. Handlers that outlasted the
-        // drain may never end, and the service manager must be notified in any case.
-        if tokio::time::timeout(settle, parts.common.settled()).await.is_err() {
-            tracing::warn!(
-                in_flight = parts.gateways.in_flight(),
-                "timed out waiting for handlers at shutdown; aborting them"
-            );
-        }
-        #[cfg(feature = "cluster")]
-        if let Some(mesh) = parts.offered.mesh() {
-            mesh.stop().await;
-        }
-        if let Some(records) = parts.records.get()
-            && tokio::time::timeout(settle, records.end()).await.is_err()
-        {
-            tracing::error!(records = %records.json(), "timed out writing committed records at shutdown; they are lost");
-        }
-        if let Some(directory) = &directory {
-            directory.leave().await;
-        }
+        close_parts(&parts, directory.as_ref(), settle).await;
         Ok(())
     };
     let stopped = shutdown.run(close, save).await;
     hurrying.abort();
     ending.abort();
     stopped
+}
+
+/// Waits for the last handlers, closes the mesh and the records, and leaves the service manager.
+async fn close_parts(parts: &Parts, directory: Option<&Directory>, settle: Duration) {
+    // Sessions that ended with their connections still have hooks to run. Handlers that outlasted the
+    // drain may never end, and the service manager must be notified in any case.
+    if tokio::time::timeout(settle, parts.common.settled()).await.is_err() {
+        tracing::warn!(
+            in_flight = parts.gateways.in_flight(),
+            "timed out waiting for handlers at shutdown; aborting them"
+        );
+    }
+    #[cfg(feature = "cluster")]
+    if let Some(mesh) = parts.offered.mesh() {
+        mesh.stop().await;
+    }
+    if let Some(records) = parts.records.get()
+        && tokio::time::timeout(settle, records.end()).await.is_err()
+    {
+        tracing::error!(records = %records.json(), "timed out writing committed records at shutdown; they are lost");
+    }
+    if let Some(directory) = directory {
+        directory.leave().await;
+    }
 }
 
 /// Stops the provider once a newer incarnation of its node is admitted. Linkds reject the old epoch, so

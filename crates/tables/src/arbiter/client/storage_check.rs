@@ -60,6 +60,9 @@ impl StorageCheck {
 
     /// Checks the storage when needed and reports writes, until the session must end.
     pub async fn run(self) {
+        if self.guard.newest_epoch() > self.fence.epoch {
+            return self.outdated(self.guard.newest_epoch());
+        }
         let can_check = self.task.checks_storage.get();
         self.guard.state.send_modify(|state| state.can_check = can_check);
         let mut reported = None;
@@ -74,7 +77,7 @@ impl StorageCheck {
                         self.guard.saw_error(&error);
                         return self.task.step(Event::Abandon { fence: self.fence });
                     }
-                    Err(Interrupted::Epoch(epoch)) => return self.outdated(epoch).await,
+                    Err(Interrupted::Epoch(epoch)) => return self.outdated(epoch),
                     Err(Interrupted::Storage(error)) => {
                         self.guard.state.send_modify(|state| state.error = Some(error));
                         tokio::time::sleep(RETRY_DELAY).await;
@@ -93,20 +96,21 @@ impl StorageCheck {
                 reported = Some(written);
             }
             let delay = if warming.load(Ordering::Acquire) { RETRY_DELAY } else { REPORT_INTERVAL };
-            // Either way, the next turn decides what is due.
+            // A timeout and a notification are handled alike.
             let _ = tokio::time::timeout(delay, self.guard.wanted.notified()).await;
         }
     }
 
     /// Ends the session, so that the next login reports the storage's epoch.
-    async fn outdated(&self, stored: Epoch) {
+    fn outdated(&self, stored: Epoch) {
         let epoch = self.fence.epoch;
         tracing::warn!(%epoch, %stored, "the global cache's epoch is lower than the storage's; requesting a higher one");
-        if !self.guard.saw_epoch(stored) {
-            // The last request had no effect.
-            tokio::time::sleep(REPORT_INTERVAL).await;
-        }
+        let is_news = self.guard.saw_epoch(stored);
         self.task.step(Event::Abandon { fence: self.fence });
+        if !is_news {
+            // The last request had no effect.
+            self.task.redial_delay.set(REPORT_INTERVAL.into());
+        }
     }
 
     /// Runs one check and publishes its verdict.
