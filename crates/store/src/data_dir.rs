@@ -6,9 +6,10 @@ use std::ops::{Bound, ControlFlow};
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use base::fault::panic_text;
+use crossbeam::channel::RecvTimeoutError;
 
 use crate::{Store, StoreError, redb, sled};
 
@@ -16,6 +17,8 @@ use crate::{Store, StoreError, redb, sled};
 const FORMAT: u32 = 1;
 const LABEL: &str = "STORE";
 const LOCK: &str = "LOCK";
+/// Interval of the log lines while a store is opening.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 
 /// An on-disk storage engine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -89,14 +92,15 @@ impl std::fmt::Display for StoreId {
 pub struct Options {
     /// Cache size in bytes.
     pub cache_bytes: u64,
-    /// Time limit for opening the store.
+    /// Time limit for opening the store. Recovery after a crash takes time in proportion to the store's size,
+    /// and starts over if it is interrupted.
     pub open_timeout: Duration,
 }
 
 impl Default for Options {
-    /// 64 MiB and a minute.
+    /// 64 MiB and no time limit.
     fn default() -> Self {
-        Self { cache_bytes: 64 << 20, open_timeout: Duration::from_secs(60) }
+        Self { cache_bytes: 64 << 20, open_timeout: Duration::MAX }
     }
 }
 
@@ -129,12 +133,17 @@ pub fn open(dir: &Path, kind: Kind, options: &Options) -> Result<Opened, StoreEr
     }
     check_files(dir, kind, label.is_some())?;
     let (path, options) = (dir.to_owned(), *options);
-    let store = with_timeout(dir, options.open_timeout, move || -> Result<Arc<dyn Store>, StoreError> {
-        Ok(match kind {
-            Kind::Sled => Arc::new(sled::Sled::open(&path, lock, &options)?),
-            Kind::Redb => Arc::new(redb::Redb::open(&path, lock, &options)?),
-        })
-    })?;
+    let store = with_timeout(
+        dir,
+        options.open_timeout,
+        PROGRESS_INTERVAL,
+        move || -> Result<Arc<dyn Store>, StoreError> {
+            Ok(match kind {
+                Kind::Sled => Arc::new(sled::Sled::open(&path, lock, &options)?),
+                Kind::Redb => Arc::new(redb::Redb::open(&path, lock, &options)?),
+            })
+        },
+    )?;
     let fresh = label.is_none();
     if fresh && !is_empty(&*store)? {
         return Err(StoreError::damaged(&dir.join(LABEL), "the file is missing, but the store has records"));
@@ -189,11 +198,12 @@ fn lock(dir: &Path) -> Result<File, StoreError> {
     }
 }
 
-/// Runs `open` on its own thread, so that a hung recovery cannot block startup and a panic on corruption
-/// cannot end the process.
+/// Runs `open` on its own thread, so that a panic on corruption cannot end the process. Logs every `interval`
+/// until it has finished.
 fn with_timeout<T: Send + 'static>(
     dir: &Path,
     timeout: Duration,
+    interval: Duration,
     open: impl FnOnce() -> Result<T, StoreError> + Send + 'static,
 ) -> Result<T, StoreError> {
     let (sender, receiver) = crossbeam::channel::bounded(1);
@@ -202,17 +212,26 @@ fn with_timeout<T: Send + 'static>(
         let _ = sender.send(open());
     });
     let thread = thread.map_err(|error| StoreError::io(dir, &error))?;
-    match receiver.recv_timeout(timeout) {
-        Ok(opened) => opened,
-        Err(crossbeam::channel::RecvTimeoutError::Timeout) => {
-            Err(StoreError::Slow { path: dir.to_owned(), timeout_s: timeout.as_secs() })
-        }
-        Err(crossbeam::channel::RecvTimeoutError::Disconnected) => {
-            let panic = thread.join().err();
-            Err(StoreError::damaged(
-                dir,
-                panic.as_deref().and_then(panic_text).unwrap_or("the opening thread exited unexpectedly"),
-            ))
+    let began = Instant::now();
+    loop {
+        match receiver.recv_timeout(interval.min(timeout.saturating_sub(began.elapsed()))) {
+            Ok(opened) => return opened,
+            Err(RecvTimeoutError::Timeout) if began.elapsed() >= timeout => {
+                return Err(StoreError::Slow { path: dir.to_owned(), timeout_s: timeout.as_secs() });
+            }
+            Err(RecvTimeoutError::Timeout) => tracing::warn!(
+                dir = %dir.display(),
+                elapsed_s = began.elapsed().as_secs(),
+                "still opening the store; recovery after a crash reads all of it, and a restart begins it again"
+            ),
+            Err(RecvTimeoutError::Disconnected) => {
+                let panic = thread.join().err();
+                let what = panic.as_deref().and_then(panic_text);
+                return Err(StoreError::damaged(
+                    dir,
+                    what.unwrap_or("the opening thread exited unexpectedly"),
+                ));
+            }
         }
     }
 }
@@ -331,17 +350,31 @@ mod tests {
         assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 2, "a temporary file is left");
     }
 
+    /// Recovery starts over after each failed start, so any default limit would lock a large store forever.
+    #[test]
+    fn slow_recovery_is_awaited_by_default() {
+        let timeout = Options::default().open_timeout;
+        assert_eq!(timeout, Duration::MAX);
+        let opened = with_timeout(Path::new("/d"), timeout, Duration::from_millis(1), || {
+            // Sleep: the recovery lasts for many progress intervals.
+            std::thread::sleep(Duration::from_millis(50));
+            Ok(7)
+        });
+        assert_eq!(opened, Ok(7));
+    }
+
     #[test]
     fn open_that_hangs_or_panics_is_an_error() {
         let dir = Path::new("/d");
         let (_hold, held) = crossbeam::channel::bounded::<()>(0);
-        let hangs = with_timeout(dir, Duration::from_millis(10), move || {
+        let hangs = with_timeout(dir, Duration::from_millis(10), PROGRESS_INTERVAL, move || {
             let _ = held.recv();
             Ok(())
         });
         assert!(matches!(hangs, Err(StoreError::Slow { .. })), "{hangs:?}");
-        let panics =
-            with_timeout(dir, Duration::from_secs(60), || -> Result<(), StoreError> { panic!("bad page") });
+        let panics = with_timeout(dir, Duration::MAX, PROGRESS_INTERVAL, || -> Result<(), StoreError> {
+            panic!("bad page")
+        });
         assert_eq!(panics, Err(StoreError::damaged(dir, "bad page")));
     }
 }

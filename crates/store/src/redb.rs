@@ -31,7 +31,17 @@ impl Redb {
     pub(crate) fn open(dir: &Path, lock: File, options: &Options) -> Result<Self, StoreError> {
         let path = dir.join("records.redb");
         let cache_bytes = usize::try_from(options.cache_bytes).unwrap_or(usize::MAX);
-        let opened = Database::builder().set_cache_size(cache_bytes).create(&path);
+        let mut builder = Database::builder();
+        builder.set_cache_size(cache_bytes);
+        // redb also runs its repair on a new file, which is not worth a log line.
+        if let Ok(bytes @ 1..) = std::fs::metadata(&path).map(|file| file.len()) {
+            let file = path.display().to_string();
+            builder.set_repair_callback(move |repair| {
+                let percent = (repair.progress() * 100.0).round();
+                tracing::info!(%file, bytes, percent, "repairing the store after a crash");
+            });
+        }
+        let opened = builder.create(&path);
         let db = opened.map_err(|error| map_error(&path, error))?;
         Ok(Self { db, guard: Guard::new(path), _lock: lock })
     }

@@ -40,6 +40,8 @@ const JOURNAL: &str = "JOURNAL";
 
 /// Retry interval while sled still holds its file lock.
 const LOCK_RETRY: Duration = Duration::from_millis(5);
+/// Maximum wait for that lock. It does not limit recovery, which begins once the lock is taken.
+const LOCK_WAIT_MAX: Duration = Duration::from_secs(60);
 
 /// A [`Store`] backed by one sled tree. Callers separate their keys by prefix.
 #[derive(Debug)]
@@ -76,8 +78,8 @@ impl Sled {
         let io = |error| StoreError::io(dir, &error);
         files::remove_drafts(&path).map_err(io)?;
         // The caller catches panics.
-        let db =
-            open_when_unlocked(&config, options.open_timeout).map_err(|error| map_error(&path, error))?;
+        let db = open_when_unlocked(&config, options.open_timeout.min(LOCK_WAIT_MAX))
+            .map_err(|error| map_error(&path, error))?;
         let files = Files::open(&path).map_err(io)?;
         let (flushed, least) = Flushed::open(&dir.join(FLUSHED))?;
         let (journal, lap) = Journal::open(&dir.join(JOURNAL)).map_err(io)?;
