@@ -4,6 +4,7 @@
 //! The types define which keys exist; the `linkstead` binary composes the root from each crate's section. A
 //! field with `#[schemars(extend("x-alias" = "NAME"))]` is also accepted under `NAME`.
 
+mod mask;
 mod problem;
 mod raft;
 mod reference;
@@ -18,6 +19,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_path_to_error::Segment;
 
+pub use mask::mask_passwords;
 #[deprecated(note = "renamed to `Origin`")]
 #[doc(hidden)]
 pub use problem::Origin as Place;

@@ -4,6 +4,8 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use super::mask_passwords;
+
 /// Where a value came from.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Origin {
@@ -25,7 +27,7 @@ impl fmt::Display for Origin {
             Self::File { path, line: 0 } => write!(f, "{}", path.display()),
             Self::File { path, line } => write!(f, "{}:{line}", path.display()),
             Self::Env(name) => write!(f, "environment {name}"),
-            Self::Flag(text) => write!(f, "--set {text}"),
+            Self::Flag(text) => write!(f, "--set {}", mask_passwords(text)),
             Self::Profile(name) => write!(f, "built-in profile {name}"),
             Self::Default => f.write_str("default"),
         }
@@ -37,11 +39,11 @@ impl fmt::Display for Origin {
 pub enum Problem {
     #[error("{}: {why}", path.display())]
     File { path: PathBuf, why: String },
-    #[error("{place}: {why}")]
+    #[error("{place}: {}", mask_passwords(why))]
     Syntax { place: Origin, why: String },
-    #[error("{place}: {key}: unknown key{}", nearest.as_ref().map(|near| format!("; did you mean {near}?")).unwrap_or_default())]
+    #[error("{place}: {}: unknown key{}", mask_passwords(key), nearest.as_ref().map(|near| format!("; did you mean {near}?")).unwrap_or_default())]
     UnknownKey { place: Origin, key: String, nearest: Option<String> },
-    #[error("{place}: {key}: {why}")]
+    #[error("{place}: {key}: {}", mask_passwords(why))]
     BadValue { place: Origin, key: String, why: String },
     #[error("{place}: node.profile: unknown profile {name:?}; known profiles: {known}")]
     UnknownProfile { place: Origin, name: String, known: String },
