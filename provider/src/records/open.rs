@@ -1,12 +1,11 @@
 //! Opens the storage of a provider's records.
 
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 use node::config::BadSetting;
 use tables::Backend;
-use tables::backend::{self, BackendError, Database, DatabaseSettings, FailureKind, LocalKind};
+use tables::backend::{self, BackendError, Database, FailureKind, LocalKind};
 
 use crate::shared::records_config::{BackendKind, RecordsConfig};
 use crate::shared::start_error::StartError;
@@ -44,16 +43,10 @@ pub(crate) async fn shared(
     given: Option<Arc<dyn Backend>>,
     config: &RecordsConfig,
 ) -> Result<Option<Arc<dyn Backend>>, StartError> {
-    if given.is_some() || !matches!(config.backend, BackendKind::Postgres | BackendKind::Mysql) {
+    if given.is_some() {
         return Ok(given);
     }
-    let settings = DatabaseSettings {
-        url: config.url.clone(),
-        password: secret("password_file", &config.password_file)?.map(|text| text.trim_end().to_owned()),
-        ca: secret("ca_file", &config.ca_file)?.map(String::into_bytes),
-        connections: config.connections,
-        timeout: config.statement_timeout.span().into(),
-    };
+    let Some(settings) = config.database()? else { return Ok(None) };
     let mut warned = false;
     loop {
         let error = match Database::open(&settings).await {
@@ -73,12 +66,4 @@ pub(crate) async fn shared(
         }
         tokio::time::sleep(RETRY_DELAY).await;
     }
-}
-
-fn secret(key: &str, path: &Path) -> Result<Option<String>, StartError> {
-    if path.as_os_str().is_empty() {
-        return Ok(None);
-    }
-    let read = std::fs::read_to_string(path);
-    Ok(Some(read.map_err(|error| bad(key, format!("{}: {error}", path.display())))?))
 }

@@ -117,6 +117,10 @@ impl Builder {
                     let node = NodeId::new(&root.node.id).map_err(StartError::from)?;
                     node::tls::secure(&root.node, Role::Provider, &node).map_err(StartError::from)?;
                 }
+                if let Err(error) = root.provider.records.check_database() {
+                    eprintln!("{error}");
+                    std::process::exit(2)
+                }
                 print_line("the configuration is valid")
             }
             Command::PrintConfig => {
@@ -127,7 +131,7 @@ impl Builder {
                 let root = load(&cli.sources);
                 match self.serve(root).await {
                     // Exit code 2, as for a configuration error: the provider was never advertised.
-                    Err(error @ Error::Start(StartError::Schema(_))) => {
+                    Err(error @ Error::Start(StartError::Schema(_) | StartError::Setting(_))) => {
                         eprintln!("{error}");
                         std::process::exit(2)
                     }

@@ -1,27 +1,32 @@
 //! The `[provider.records]` section.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-use node::config::{BadSetting, Size, Time};
+use node::config::{BadSetting, Size, Time, mask_passwords};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
-use tables::backend::DatabaseKind;
+use serde::{Deserialize, Serialize, Serializer};
+use tables::backend::{BackendError, DatabaseKind, DatabaseSettings};
+
+/// Maximum size of the password file and of the CA file.
+const FILE_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 /// Where records are stored, and which global cache coordinates access to them.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct RecordsConfig {
     /// Storage backend: `memory` (lost when the process exits), `sled` or `redb` (local disk, for the
     /// providers of one process), `postgres` or `mysql` (a server shared by all providers; use `mysql` for
     /// MariaDB).
     pub backend: BackendKind,
-    /// URL of the `postgres` or `mysql` server: `postgres://USER@HOST:PORT/DATABASE`. Of several
-    /// comma-separated hosts, the first writable one is used.
+    /// URL of the `postgres` or `mysql` server: `postgres://USER@HOST:PORT/DATABASE`, optionally with a
+    /// password and parameters such as `sslmode`. Of several comma-separated hosts, the first writable one is
+    /// used. The password is printed as `***`.
+    #[serde(serialize_with = "masked")]
     pub url: String,
-    /// File with the database user's password. Empty means no password.
+    /// File with the database user's password. It overrides a password in the URL.
     pub password_file: PathBuf,
-    /// PEM file with the CA certificates that verify the database server. Empty means an unencrypted
-    /// connection.
+    /// PEM file with the CA certificates that verify the database server. It makes TLS mandatory. If empty,
+    /// the URL's `sslmode` applies, which defaults to `prefer`.
     pub ca_file: PathBuf,
     /// Number of read connections to the database, at most 64. One more connection writes.
     pub connections: usize,
@@ -85,7 +90,55 @@ impl Default for RecordsConfig {
     }
 }
 
+fn masked<S: Serializer>(url: &str, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_str(&mask_passwords(url))
+}
+
+impl std::fmt::Debug for RecordsConfig {
+    /// Masks the password in the URL.
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("RecordsConfig")
+            .field("backend", &self.backend)
+            .field("url", &mask_passwords(&self.url))
+            .field("password_file", &self.password_file)
+            .field("ca_file", &self.ca_file)
+            .field("connections", &self.connections)
+            .field("statement_timeout", &self.statement_timeout)
+            .field("data_dir", &self.data_dir)
+            .field("arbiter", &self.arbiter)
+            .field("cache_max", &self.cache_max)
+            .field("flush_interval", &self.flush_interval)
+            .finish()
+    }
+}
+
 impl RecordsConfig {
+    /// Validates the database settings as far as that is possible without connecting: the URL and its
+    /// parameters, the password file, and the certificates. Does nothing for a local backend.
+    ///
+    /// # Errors
+    ///
+    /// Returns the setting that would fail the start.
+    pub fn check_database(&self) -> Result<(), BadSetting> {
+        self.database().map(drop)
+    }
+
+    /// Reads and validates the settings of the database server. Returns `None` for a local backend.
+    pub(crate) fn database(&self) -> Result<Option<DatabaseSettings>, BadSetting> {
+        if !matches!(self.backend, BackendKind::Postgres | BackendKind::Mysql) {
+            return Ok(None);
+        }
+        let settings = DatabaseSettings {
+            url: self.url.clone(),
+            password: read_text("password_file", &self.password_file)?.map(|text| text.trim_end().to_owned()),
+            ca: read_text("ca_file", &self.ca_file)?.map(String::into_bytes),
+            connections: self.connections,
+            timeout: self.statement_timeout.span().into(),
+        };
+        settings.check().map_err(bad_url)?;
+        Ok(Some(settings))
+    }
+
     pub(crate) fn check(&self) -> Result<(), BadSetting> {
         let bad = |key: &str, why: &str| Err(BadSetting::new("provider", &format!("records.{key}"), why));
         if self.flush_interval.span() > base::Span::millis(50) {
@@ -114,16 +167,9 @@ impl RecordsConfig {
         if DatabaseKind::of_url(&self.url) != Some(kind) {
             return bad("url", format!("must have the form {name}://USER@HOST:PORT/DATABASE"));
         }
-        let authority = self.url.split("://").nth(1).and_then(|rest| rest.split('/').next());
-        if authority
-            .and_then(|authority| authority.rsplit_once('@'))
-            .is_some_and(|(user, _)| user.contains(':'))
-        {
-            return bad(
-                "url",
-                "must not contain a password; put it in the file named by password_file".to_owned(),
-            );
-        }
+        // This check reads no file, and the URL's validity depends only on whether there is a CA.
+        let ca = (!self.ca_file.as_os_str().is_empty()).then(Vec::new);
+        DatabaseSettings { ca, ..DatabaseSettings::new(&self.url) }.check_url().map_err(bad_url)?;
         if self.arbiter == Arbiter::Embedded {
             let why = format!(
                 "{name} is shared between providers and needs the cluster's global cache; set this to \
@@ -139,6 +185,27 @@ impl RecordsConfig {
         }
         Ok(())
     }
+}
+
+fn bad_url(error: BackendError) -> BadSetting {
+    let why = match error {
+        BackendError::Database { text, .. } => text,
+        other => other.to_string(),
+    };
+    BadSetting::new("provider", "records.url", why)
+}
+
+/// Reads a file without its byte order mark. Returns `None` if the path is empty.
+fn read_text(key: &str, path: &Path) -> Result<Option<String>, BadSetting> {
+    if path.as_os_str().is_empty() {
+        return Ok(None);
+    }
+    let bad = |why: String| {
+        BadSetting::new("provider", &format!("records.{key}"), format!("{} {why}", path.display()))
+    };
+    let bytes = node::files::read_any(path, FILE_BYTES_MAX).map_err(|error| bad(error.to_string()))?;
+    let text = String::from_utf8(bytes).map_err(|_| bad("is not UTF-8 text".to_owned()))?;
+    Ok(Some(text.trim_start_matches('\u{feff}').to_owned()))
 }
 
 #[cfg(test)]
@@ -168,6 +235,39 @@ mod tests {
         }
     }
 
+    fn server(url: &str) -> RecordsConfig {
+        read(&format!("backend = \"postgres\"\narbiter = \"directory\"\nurl = {url:?}")).unwrap()
+    }
+
+    #[test]
+    fn password_in_the_url_is_accepted_and_masked() {
+        for url in ["postgres://game:a/plum@db/game", "postgres://game@db/game?password=plum"] {
+            let config = server(url);
+            assert_eq!(config.database().unwrap().unwrap().url, url);
+            let (toml, json) = (toml::to_string(&config).unwrap(), serde_json::to_string(&config).unwrap());
+            for text in [toml, json, format!("{config:?}")] {
+                assert!(text.contains("***") && !text.contains("plum"), "{text}");
+            }
+        }
+    }
+
+    #[test]
+    fn unusable_files_fail_the_database_check() {
+        let good = server("postgres://game@db/game");
+        assert_eq!(good.check_database(), Ok(()));
+        let not_pem = Path::new(env!("CARGO_MANIFEST_DIR")).join("Cargo.toml");
+        let cases = [
+            (RecordsConfig { password_file: "not-there".into(), ..good.clone() }, "password_file: not-there"),
+            (RecordsConfig { ca_file: "not-there".into(), ..good.clone() }, "ca_file: not-there"),
+            (RecordsConfig { ca_file: not_pem, ..good }, "ca_file contains no certificate"),
+            (server("postgres://game@db/game?sslrootcert=not-there"), "sslrootcert not-there"),
+        ];
+        for (config, words) in cases {
+            let error = config.check_database().unwrap_err().to_string();
+            assert!(error.contains(words), "{error}");
+        }
+    }
+
     /// Holds: A33, A47.
     #[test]
     fn invalid_settings_are_rejected_with_a_remedy() {
@@ -182,8 +282,8 @@ mod tests {
             ("backend = \"postgres\"", "postgres://USER@HOST:PORT/DATABASE"),
             ("backend = \"mysql\"\nurl = \"postgres://game@db/game\"", "mysql://USER@HOST:PORT/DATABASE"),
             (
-                "backend = \"postgres\"\nurl = \"postgres://game:secret@db/game\"",
-                "must not contain a password",
+                "backend = \"postgres\"\nurl = \"postgres://game:secret@db/game?colour=blue\"",
+                "parameter `colour` is not supported",
             ),
             (server, "needs the cluster's global cache; set this to service_manager"),
             (&format!("{server}arbiter = \"directory\"\nconnections = 0"), "1 to 64"),

@@ -45,7 +45,11 @@ fn judge(sources: &Sources) {
         ..Sources::default()
     };
     match config::load::<Root>(&printed) {
-        Ok(again) => assert_eq!(again.config, *root),
+        Ok(again) => {
+            let mut masked = root.clone();
+            masked.provider.records.url = config::mask_passwords(&root.provider.records.url);
+            assert_eq!(again.config, masked);
+        }
         // A profile's settings are printed in their sections, without the profile's table.
         Err(problems) if matches!(problems[..], [Problem::UnknownProfile { .. }]) => {}
         Err(problems) => panic!("failed to load the printed configuration: {problems:?}"),

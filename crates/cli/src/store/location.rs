@@ -1,15 +1,16 @@
 //! The location of a store, and database credentials.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
 use clap::Args;
-use tables::backend::{DatabaseKind, DatabaseSettings};
+use node::config::mask_passwords;
+use tables::backend::DatabaseSettings;
 
 use crate::Failed;
 
 /// A local directory or a database.
-#[derive(Debug, Clone)]
+#[derive(Clone)]
 pub enum Location {
     Dir(PathBuf),
     /// By its URL.
@@ -19,13 +20,32 @@ pub enum Location {
 impl FromStr for Location {
     type Err = String;
 
+    /// Never fails, because clap would print the argument with its password. An invalid URL is reported later.
     fn from_str(text: &str) -> Result<Self, String> {
-        match DatabaseKind::of_url(text) {
-            Some(_) => Ok(Self::Database(text.to_owned())),
-            None if text.contains("://") => Err("a database begins with postgres:// or mysql://".to_owned()),
-            None => Ok(Self::Dir(text.into())),
+        Ok(if is_connection_string(text) { Self::Database(text.to_owned()) } else { Self::Dir(text.into()) })
+    }
+}
+
+impl std::fmt::Debug for Location {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Dir(dir) => f.debug_tuple("Dir").field(dir).finish(),
+            Self::Database(url) => f.debug_tuple("Database").field(&mask_passwords(url)).finish(),
         }
     }
+}
+
+fn is_connection_string(text: &str) -> bool {
+    text.contains("://") || mask_passwords(text) != text && !Path::new(text).exists()
+}
+
+/// Rejects a database URL in place of a path, before any message prints it.
+pub(super) fn check_path(path: &Path) -> Result<(), Failed> {
+    let text = path.to_string_lossy();
+    if is_connection_string(&text) {
+        return Err(Failed::Usage(format!("expected a path, not the database {}", mask_passwords(&text))));
+    }
+    Ok(())
 }
 
 /// Database credentials.
@@ -34,7 +54,7 @@ pub struct Access {
     /// A file containing the database password.
     #[arg(long, value_name = "FILE")]
     pub password_file: Option<PathBuf>,
-    /// A file of CA certificates for verifying the database. Without it, the connection is unencrypted.
+    /// A file of CA certificates for verifying the database. Without it, the URL's sslmode applies.
     #[arg(long, value_name = "FILE")]
     pub ca_file: Option<PathBuf>,
 }
@@ -48,7 +68,7 @@ impl Access {
         let password = self.password_file.as_ref().map(read).transpose()?;
         let ca = self.ca_file.as_ref().map(read).transpose()?;
         Ok(DatabaseSettings {
-            password: password.map(|text| text.trim_end().to_owned()),
+            password: password.map(|text| text.trim_start_matches('\u{feff}').trim_end().to_owned()),
             ca: ca.map(String::into_bytes),
             ..DatabaseSettings::new(&url)
         })

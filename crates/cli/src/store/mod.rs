@@ -65,6 +65,10 @@ pub struct Import {
 }
 
 pub fn run(command: Command) -> Result<(), Failed> {
+    let (Command::Verify(Verify { path: file, .. })
+    | Command::Export(Export { file, .. })
+    | Command::Import(Import { file, .. })) = &command;
+    location::check_path(file)?;
     match command {
         Command::Verify(Verify { path, json }) if path.is_dir() => {
             let opened = open(&path)?;

@@ -1,4 +1,11 @@
 //! Applies a batch as one database transaction, retrying on conflict.
+//!
+//! A result that is only found in the database may not be durable: a server that restarts shows the commits
+//! that were still waiting for its synchronous standby. Each such result is [confirmed](Session::confirm)
+//! with a write before it is returned.
+
+use base::{Fence, NodeId};
+use bytes::Bytes;
 
 use super::driver::{Fault, Session};
 use crate::backend::error::FailureKind;
@@ -34,11 +41,47 @@ pub(super) async fn apply<S: Session>(session: &mut S, batch: &Batch) -> Result<
         }
         let writers = session.writers(Some(&batch.node)).await?;
         match check_writer_rows(batch, &writers)? {
-            Some(Applied::Before) => return Ok(Applied::Before),
+            Some(Applied::Before) => {
+                session.confirm(Some(&batch.node)).await?;
+                return Ok(Applied::Before);
+            }
             // Lost a race, or a record has a new holder that was not visible before.
             Some(Applied::Now) => {}
             None => session.ensure(&batch.node).await?,
         }
     }
     Err(Fault::new(FailureKind::Slow, format!("batch conflicted with other writers {TRIES} times"), false))
+}
+
+/// Raises a fence. If it is already raised, the statement writes nothing. The confirmation also covers the
+/// evicted node's last batch, which other nodes are about to read.
+pub(super) async fn raise<S: Session>(
+    session: &mut S,
+    node: Option<&NodeId>,
+    below: Fence,
+) -> Result<(), Fault> {
+    session.raise(node, below).await?;
+    session.confirm(node).await
+}
+
+/// Reads the schema. A provider that finds its tables in it does not register them again.
+pub(super) async fn schema<S: Session>(session: &mut S, confirmed: bool) -> Result<(u64, Bytes), Fault> {
+    let (revision, schema) = session.schema().await?;
+    if confirmed && revision > 0 {
+        session.confirm(None).await?;
+    }
+    Ok((revision, schema))
+}
+
+/// Registers a schema. A retry after a lost response finds its own revision and writes nothing.
+pub(super) async fn register<S: Session>(
+    session: &mut S,
+    before: u64,
+    schema: &Bytes,
+) -> Result<bool, Fault> {
+    let registered = session.register(before, schema).await?;
+    if !registered {
+        session.confirm(None).await?;
+    }
+    Ok(registered)
 }

@@ -49,6 +49,10 @@ pub(super) trait Session {
     /// Raises the fence of `node`, or of all nodes if `None`.
     async fn raise(&mut self, node: Option<&NodeId>, below: Fence) -> Result<(), Fault>;
 
+    /// Commits a write that changes nothing, to the row of `node` or to the global row. The server logs and
+    /// replicates commits in order, so everything that was visible before is durable when this returns.
+    async fn confirm(&mut self, node: Option<&NodeId>) -> Result<(), Fault>;
+
     /// Lists the nodes that have written or were fenced. The entry without a node is the global fence.
     async fn writers(&mut self, only: Option<&NodeId>) -> Answers<Writer>;
 
@@ -133,6 +137,12 @@ pub(super) fn identity(id: &[u8], format: i32) -> Result<StoreId, Fault> {
     let id =
         <[u8; 16]>::try_from(id).map_err(|_| BackendError::Damaged { what: "invalid storage id".into() })?;
     Ok(StoreId(u128::from_be_bytes(id)))
+}
+
+/// Checks that a [confirmation](Session::confirm) has written a row.
+pub(super) fn confirmed(rows: u64) -> Result<(), Fault> {
+    let what = "a row of linkstead_writer is missing".to_owned();
+    if rows > 0 { Ok(()) } else { Err(BackendError::Damaged { what }.into()) }
 }
 
 /// Converts to the signed integers that SQL columns use.

@@ -3,9 +3,11 @@
 //! | module | purpose |
 //! |---|---|
 //! | [`settings`] | connection settings |
+//! | `url`, `tls` | the parts of a URL, and its TLS parameters |
+//! | `hosts` | failover between the hosts of a URL |
 //! | [`driver`] | the interface that each database implements |
 //! | [`transfer`] | export and import |
-//! | [`apply`] | applying a batch, with retries on conflict |
+//! | [`apply`] | applying a batch, and confirming results that are found in the database |
 //! | [`work`] | the connection pool, with reconnects |
 //! | `postgres`, `mysql` | the drivers |
 //!
@@ -16,12 +18,18 @@
 
 mod apply;
 pub(crate) mod driver;
+#[cfg(any(feature = "postgres", feature = "mysql"))]
+mod hosts;
 #[cfg(feature = "mysql")]
 mod mysql;
 #[cfg(feature = "postgres")]
 mod postgres;
 pub(crate) mod settings;
+#[cfg(any(feature = "postgres", feature = "mysql"))]
+mod tls;
 pub(crate) mod transfer;
+#[cfg(any(feature = "postgres", feature = "mysql"))]
+mod url;
 mod work;
 
 use std::ops::Bound;
@@ -81,10 +89,7 @@ impl Database {
             #[cfg(feature = "mysql")]
             DatabaseKind::Mysql => Self::over(mysql::Mysql::new(settings)?, settings).await,
             #[cfg(not(all(feature = "postgres", feature = "mysql")))]
-            other => {
-                let why = format!("this program was built without the feature `{}`", other.as_str());
-                Err(settings::bad(&settings.url, why))
-            }
+            other => Err(settings.not_built(other)),
         }
     }
 
@@ -219,7 +224,7 @@ impl Backend for Database {
     }
 
     fn schema(&self) -> Answer<'_, (u64, Bytes)> {
-        self.ask(|reply| Request::Schema { reply })
+        self.ask(|reply| Request::Schema { confirmed: true, reply })
     }
 
     fn register(&self, before: u64, schema: Bytes) -> Answer<'_, bool> {

@@ -8,6 +8,7 @@ use bytes::Bytes;
 
 use super::Database;
 use super::driver::Writer;
+use super::work::Request;
 use crate::backend::error::FailureKind;
 use crate::backend::{Backend, BackendError, Batch, Change, Csn, TableId, UNFINISHED, layout};
 
@@ -35,7 +36,8 @@ impl Database {
                 each(&layout::watermark(node), &layout::write_watermark(fence, csn))?;
             }
         }
-        let (revision, schema) = self.schema().await?;
+        // An export writes nothing, so it needs neither write privileges nor a standby.
+        let (revision, schema) = self.ask(|reply| Request::Schema { confirmed: false, reply }).await?;
         if revision > 0 {
             each(layout::SCHEMA, &layout::write_schema(revision, &schema))?;
         }

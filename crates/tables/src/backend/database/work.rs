@@ -15,7 +15,7 @@ use store::StoreId;
 use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::time::Instant;
 
-use super::apply::apply;
+use super::apply::{self, apply};
 use super::driver::{Answers, Driver, Fault, Session, Writer};
 use crate::backend::error::FailureKind;
 use crate::backend::{Applied, BackendError, Batch, Stored, TableId, Then};
@@ -56,7 +56,7 @@ pub(super) enum Request {
     Raise { node: Option<NodeId>, below: Fence, reply: Reply<()> },
     Writers { only: Option<NodeId>, reply: Reply<Vec<Writer>> },
     Scan { table: TableId, from: Bound<Bytes>, count: usize, reply: Reply<Vec<(Bytes, Stored)>> },
-    Schema { reply: Reply<(u64, Bytes)> },
+    Schema { confirmed: bool, reply: Reply<(u64, Bytes)> },
     Register { before: u64, schema: Bytes, reply: Reply<bool> },
     Tables { reply: Reply<Vec<TableId>> },
 }
@@ -274,7 +274,8 @@ async fn one<D: Driver>(connection: &mut Connection<D>, ask: Request) {
     match ask {
         Request::Load { table, key, then } => load(connection, &[(table, key)], vec![then]).await,
         Request::Raise { node, below, reply } => {
-            let raised = connection.ask(async |session| session.raise(node.as_ref(), below).await).await;
+            let raised =
+                connection.ask(async |session| apply::raise(session, node.as_ref(), below).await).await;
             let _ = reply.send(raised);
         }
         Request::Writers { only, reply } => {
@@ -288,12 +289,13 @@ async fn one<D: Driver>(connection: &mut Connection<D>, ask: Request) {
                 .await;
             let _ = reply.send(found);
         }
-        Request::Schema { reply } => {
-            let found = connection.ask(async |session| session.schema().await).await;
+        Request::Schema { confirmed, reply } => {
+            let found = connection.ask(async |session| apply::schema(session, confirmed).await).await;
             let _ = reply.send(found);
         }
         Request::Register { before, schema, reply } => {
-            let registered = connection.ask(async |session| session.register(before, &schema).await).await;
+            let registered =
+                connection.ask(async |session| apply::register(session, before, &schema).await).await;
             let _ = reply.send(registered);
         }
         Request::Tables { reply } => {

@@ -8,7 +8,7 @@ use mysql_async::{Error, Params};
 use super::super::apply::Outcome;
 use super::super::driver::{Fault, signed, within};
 use super::errors::OUT_OF_RANGE;
-use super::rows::{chunks, grants, joined, list, records};
+use super::rows::{check_fits, chunks, grants, joined, list, payload, records, typed};
 use super::session::MysqlSession;
 use crate::backend::error::FailureKind;
 use crate::backend::{BackendError, Batch, Change, Granted, TableId};
@@ -44,14 +44,16 @@ impl MysqlSession {
         if !self.guard(batch).await? {
             return Ok(Outcome::Guarded);
         }
-        for rows in chunks(puts) {
+        let largest = puts.iter().chain(removes).map(|change| payload(change)).max();
+        check_fits(largest.unwrap_or(0), self.packet_bytes_max)?;
+        for rows in chunks(puts, self.packet_bytes_max) {
             if !self.put(rows).await? {
                 // This transaction can see the newer grant.
                 let newer = self.newer(rows).await?;
                 return Ok(newer.map_or(Outcome::Guarded, Outcome::Superseded));
             }
         }
-        for rows in chunks(removes) {
+        for rows in chunks(removes, self.packet_bytes_max) {
             let remove = format!(
                 "delete r from linkstead_record r join {} c on r.tbl = c.tbl and r.`key` = c.`key`
                  where (r.epoch, r.seq) <= (c.epoch, c.seq)",
@@ -114,8 +116,8 @@ impl MysqlSession {
              join {} c on r.tbl = c.tbl and r.`key` = c.`key` where (r.epoch, r.seq) > (c.epoch, c.seq) limit 1",
             joined(rows.len())
         );
-        let asked = self.conn.exec_first(newer, Params::Positional(grants(rows)?));
-        let found: Option<(u32, u64, u64, u64, u64)> = within(self.timeout, asked).await?;
+        let asked = self.conn.exec(newer, Params::Positional(grants(rows)?));
+        let found: Option<(u32, u64, u64, u64, u64)> = typed(within(self.timeout, asked).await?)?.pop();
         Ok(found.map(|(table, epoch, seq, epoch_there, seq_there)| {
             let granted = |epoch, seq| Granted { epoch: Epoch(epoch), seq };
             let (granted, stored) = (granted(epoch, seq), granted(epoch_there, seq_there));

@@ -1,21 +1,30 @@
 //! Connects to a writable server and creates missing tables.
 
+use std::net::IpAddr;
+use std::sync::Once;
 use std::time::Duration;
 
 use mysql_async::prelude::Queryable;
-use mysql_async::{Conn, Error, Opts, OptsBuilder, SslOpts};
+use mysql_async::{Conn, Error, Opts, OptsBuilder};
 use store::StoreId;
 
 use super::super::driver::{Driver, FORMAT, Fault, within};
-use super::super::settings::{DatabaseSettings, bad, roots};
-use super::super::{LOCK_WAIT_MAX, fresh_id};
-use super::errors::NO_TABLE;
+use super::super::fresh_id;
+use super::super::hosts::Hosts;
+use super::super::settings::{DatabaseSettings, bad};
+use super::super::tls::Mode;
+use super::super::url::Host;
+use super::errors::{NO_TABLE, is_rejected_login, is_tls_failure};
+use super::options::{Options, PACKET_BYTES_MAX, ssl_opts};
+use super::rows::{PACKET_BYTES_NEEDED, typed};
 use super::session::MysqlSession;
 use crate::backend::BackendError;
 use crate::backend::error::FailureKind;
 
-/// Size of the prepared-statement cache per connection.
-const PREPARED_MAX: usize = 64;
+/// Unlike `select @@name`, this omits a variable that the server does not have, and returns only text. An
+/// Aurora reader sets `innodb_read_only` alone.
+const VARIABLES: &str =
+    "show global variables where variable_name in ('read_only', 'innodb_read_only', 'max_allowed_packet')";
 
 /// `seq` is unsigned on purpose: a write under an older grant sets it to -1, which the server rejects.
 const TABLES: [&str; 6] = [
@@ -37,52 +46,37 @@ const TABLES: [&str; 6] = [
 /// The MySQL driver and its connection options.
 #[derive(Clone)]
 pub(in super::super) struct Mysql {
-    /// Tried in order.
-    hosts: Vec<Opts>,
+    hosts: Hosts,
+    mode: Mode,
+    plaintext: Opts,
+    encrypted: Opts,
+    packet_bytes_max: usize,
     timeout: Duration,
 }
 
 impl Mysql {
-    /// Parses the settings. Fails if they are invalid.
+    /// Parses the settings and reads the files that they name. Fails if they are invalid.
     pub fn new(settings: &DatabaseSettings) -> Result<Self, BackendError> {
-        let setup = [
-            "set session sql_mode = 'STRICT_ALL_TABLES'".to_owned(),
-            "set session transaction isolation level read committed".to_owned(),
-            format!("set session innodb_lock_wait_timeout = {}", LOCK_WAIT_MAX.as_secs()),
-        ];
-        if let Some(ca) = &settings.ca {
-            // Validate now: the driver parses it on each connect, with less helpful errors.
-            roots(ca).map_err(|why| bad(&settings.url, why))?;
-        }
-        let one = |url: String| {
-            // The driver's error may quote the URL, including its password.
-            let parsed = Opts::from_url(&url);
-            let parsed = parsed.map_err(|_| bad(&settings.url, "not a valid server URL"))?;
-            let password = settings.password.clone().or_else(|| parsed.pass().map(str::to_owned));
-            let tls = settings.ca.clone().map(|ca| {
-                SslOpts::default().with_root_certs(vec![ca.into()]).with_disable_built_in_roots(true)
-            });
-            let options = OptsBuilder::from_opts(parsed)
-                .pass(password)
-                .ssl_opts(tls)
-                .prefer_socket(false)
-                .tcp_nodelay(true)
-                .tcp_keepalive(Some(Duration::from_secs(10)))
-                .stmt_cache_size(PREPARED_MAX)
-                .client_found_rows(false)
-                .setup(setup.to_vec());
-            Ok::<_, BackendError>(Opts::from(options))
-        };
-        let hosts = hosts(&settings.url).map(one).collect::<Result<_, _>>()?;
-        Ok(Self { hosts, timeout: settings.timeout })
+        let wrong = |why: String| bad(&settings.url, why);
+        let Options { base, hosts, tls, packet_bytes_max } = Options::parse(settings).map_err(wrong)?;
+        let tls = tls.load(settings.ca.as_deref()).map_err(wrong)?;
+        let mode = tls.mode;
+        let encrypted = OptsBuilder::from_opts(base.clone()).ssl_opts(ssl_opts(tls)).into();
+        Ok(Self { hosts, mode, plaintext: base, encrypted, packet_bytes_max, timeout: settings.timeout })
     }
 
-    async fn dial(&self, host: Opts) -> Result<MysqlSession, Fault> {
-        let mut conn = within(self.timeout, Conn::new(host)).await?;
-        let read_only: Option<bool> =
-            within(self.timeout, conn.query_first("select @@global.read_only")).await?;
-        if read_only == Some(true) {
-            return Err(Fault::new(FailureKind::ReadOnly, "read_only is set", true));
+    async fn dial(&self, host: &Host, address: Option<IpAddr>) -> Result<MysqlSession, Fault> {
+        let mut conn = within(self.hosts.deadline, self.negotiate(host, address)).await?;
+        let variables = typed(within(self.timeout, conn.query(VARIABLES)).await?)?;
+        let packet_bytes_max = check_variables(&variables)?.min(self.packet_bytes_max);
+        if packet_bytes_max < PACKET_BYTES_NEEDED {
+            static WARNING: Once = Once::new();
+            WARNING.call_once(|| {
+                tracing::warn!(
+                    max_allowed_packet = packet_bytes_max,
+                    "max_allowed_packet is too small for the largest records; raise it to at least 2M"
+                );
+            });
         }
         let id = match identity(&mut conn, self.timeout).await? {
             Some(id) => id,
@@ -93,22 +87,49 @@ impl Mysql {
                 })?
             }
         };
-        Ok(MysqlSession { id, conn, timeout: self.timeout })
+        Ok(MysqlSession { id, conn, packet_bytes_max, timeout: self.timeout })
+    }
+
+    /// Logs in, over the other transport if the mode allows both and the first fails. A Unix socket never uses
+    /// TLS.
+    async fn negotiate(&self, host: &Host, address: Option<IpAddr>) -> Result<Conn, Error> {
+        let Some(address) = address else {
+            return Conn::new(OptsBuilder::from_opts(self.plaintext.clone()).socket(Some(&host.name))).await;
+        };
+        let log_in = |opts: &Opts| {
+            let opts = OptsBuilder::from_opts(opts.clone()).ip_or_hostname(&host.name).tcp_port(host.port);
+            Conn::new(opts.resolved_ips(Some(vec![address])))
+        };
+        match self.mode {
+            Mode::Disable => log_in(&self.plaintext).await,
+            Mode::Allow => match log_in(&self.plaintext).await {
+                Err(error) if is_rejected_login(&error) => {
+                    let retried = log_in(&self.encrypted).await;
+                    retried.map_err(|again| if is_tls_failure(&again) { error } else { again })
+                }
+                first => first,
+            },
+            Mode::Prefer => match log_in(&self.encrypted).await {
+                Err(error) if is_tls_failure(&error) => log_in(&self.plaintext).await,
+                first => first,
+            },
+            Mode::Require | Mode::VerifyCa | Mode::VerifyFull => log_in(&self.encrypted).await,
+        }
     }
 }
 
-/// Splits a multi-host URL into one URL per host.
-fn hosts(url: &str) -> impl Iterator<Item = String> {
-    let (scheme, rest) = url.split_once("://").unwrap_or(("mysql", url));
-    let end = rest.find('/').unwrap_or(rest.len());
-    let (authority, path) = rest.split_at(end);
-    let (user, hosts) =
-        authority.rsplit_once('@').map_or((None, authority), |(user, hosts)| (Some(user), hosts));
-    let scheme = if scheme == "mariadb" { "mysql" } else { scheme };
-    hosts.split(',').map(move |host| match user {
-        Some(user) => format!("{scheme}://{user}@{host}{path}"),
-        None => format!("{scheme}://{host}{path}"),
-    })
+/// Rejects a read-only server, and returns its `max_allowed_packet`. In MariaDB 12, `read_only` is one of
+/// `OFF`, `ON`, `NO_LOCK` and `NO_LOCK_NO_ADMIN`.
+fn check_variables(variables: &[(String, String)]) -> Result<usize, Fault> {
+    let mut packet_bytes_max = PACKET_BYTES_MAX;
+    for (name, value) in variables {
+        if name.eq_ignore_ascii_case("max_allowed_packet") {
+            packet_bytes_max = value.parse().unwrap_or(PACKET_BYTES_MAX);
+        } else if !value.eq_ignore_ascii_case("off") && value != "0" {
+            return Err(Fault::new(FailureKind::ReadOnly, format!("{name} is {value}"), true));
+        }
+    }
+    Ok(packet_bytes_max)
 }
 
 impl Driver for Mysql {
@@ -117,26 +138,19 @@ impl Driver for Mysql {
     const NAME: &'static str = "mysql";
 
     async fn connect(&self) -> Result<MysqlSession, Fault> {
-        let mut last = None;
-        for host in &self.hosts {
-            match self.dial(host.clone()).await {
-                Ok(session) => return Ok(session),
-                Err(fault) => last = Some(fault),
-            }
-        }
-        Err(last.unwrap_or_else(|| Fault::new(FailureKind::Setting, "the URL has no host", true)))
+        self.hosts.connect(async |host, address| Box::pin(self.dial(host, address)).await).await
     }
 }
 
 /// Reads the storage id. Returns `None` if the tables do not exist yet.
 async fn identity(conn: &mut Conn, timeout: Duration) -> Result<Option<StoreId>, Fault> {
-    let asked = conn.query_first::<(Vec<u8>, i32), _>("select id, format from linkstead_storage");
+    let asked = conn.query("select id, format from linkstead_storage");
     let found = match tokio::time::timeout(timeout, asked).await {
         Ok(Err(Error::Server(reported))) if reported.code == NO_TABLE => return Ok(None),
         Ok(found) => found?,
         Err(_) => return Err(Fault::new(FailureKind::Slow, "timed out reading the storage id", true)),
     };
-    let Some((id, format)) = found else { return Ok(None) };
+    let Some((id, format)) = typed::<(Vec<u8>, i32)>(found)?.pop() else { return Ok(None) };
     super::super::driver::identity(&id, format).map(Some)
 }
 
@@ -155,14 +169,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn multi_host_url_is_split() {
-        let cases = [
-            ("mysql://game:pw@a:1,b:2/d?x=1", vec!["mysql://game:pw@a:1/d?x=1", "mysql://game:pw@b:2/d?x=1"]),
-            ("mariadb://db/d", vec!["mysql://db/d"]),
-            ("mysql://db", vec!["mysql://db"]),
-        ];
-        for (url, wanted) in cases {
-            assert_eq!(hosts(url).collect::<Vec<_>>(), wanted);
+    fn every_form_of_read_only_is_recognized() {
+        let check = |name: &str, value: &str| check_variables(&[(name.to_owned(), value.to_owned())]);
+        for name in ["read_only", "innodb_read_only"] {
+            assert!(check(name, "OFF").is_ok() && check(name, "0").is_ok());
+            for value in ["ON", "1", "NO_LOCK", "NO_LOCK_NO_ADMIN"] {
+                let error = check(name, value).unwrap_err().error;
+                assert!(
+                    matches!(error, BackendError::Database { trouble: FailureKind::ReadOnly, .. }),
+                    "{error}"
+                );
+            }
         }
     }
 }

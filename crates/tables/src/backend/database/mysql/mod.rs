@@ -2,6 +2,7 @@
 //!
 //! | module | purpose |
 //! |---|---|
+//! | [`options`] | the URL's parameters |
 //! | [`connect`] | connecting and creating tables |
 //! | [`session`] | queries |
 //! | [`apply`] | applying a batch as one transaction |
@@ -11,7 +12,9 @@
 mod apply;
 mod connect;
 mod errors;
+mod options;
 mod rows;
 mod session;
 
 pub(super) use connect::Mysql;
+pub(super) use options::Options;

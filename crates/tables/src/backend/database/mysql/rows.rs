@@ -1,22 +1,33 @@
 //! Multi-row statements. Each row count needs its own prepared statement, so only a few counts are used.
 
-use mysql_async::Value;
+use mysql_async::prelude::FromRow;
+use mysql_async::{Row, Value};
 
-use super::super::driver::signed;
-use crate::backend::{BackendError, Change};
+use super::super::driver::{Fault, signed};
+use crate::backend::error::FailureKind;
+use crate::backend::{BackendError, Change, KEY_BYTES_MAX, VALUE_BYTES_MAX};
 
 /// The allowed row counts. Other counts are split into several statements.
 const SIZES: [usize; 5] = [256, 64, 16, 4, 1];
-/// Maximum size of a statement's values. A single row may exceed it.
+/// Maximum size of a statement, if the server allows that much.
 const BYTES_MAX: usize = 4 * 1024 * 1024;
+/// Upper bounds on the bytes that a statement and each of its rows need in addition to keys and values.
+const STATEMENT_OVERHEAD: usize = 512;
+const ROW_OVERHEAD: usize = 80;
+/// The `max_allowed_packet` that any record fits in.
+pub(super) const PACKET_BYTES_NEEDED: usize =
+    STATEMENT_OVERHEAD + ROW_OVERHEAD + KEY_BYTES_MAX + VALUE_BYTES_MAX;
 
-/// Splits changes into statement-sized chunks.
-pub(super) fn chunks<'a, 'c>(mut rows: &'c [&'a Change]) -> impl Iterator<Item = &'c [&'a Change]> {
+/// Splits changes into chunks whose statements fit in a packet. A single row may exceed it.
+pub(super) fn chunks<'a, 'c>(
+    mut rows: &'c [&'a Change],
+    packet_bytes_max: usize,
+) -> impl Iterator<Item = &'c [&'a Change]> {
     std::iter::from_fn(move || {
-        let mut bytes = 0;
+        let mut bytes = STATEMENT_OVERHEAD;
         let fits = |change: &&&Change| {
-            bytes += change.value.as_ref().map_or(0, |value| value.len());
-            bytes <= BYTES_MAX
+            bytes += ROW_OVERHEAD + payload(change);
+            bytes <= BYTES_MAX.min(packet_bytes_max)
         };
         let most = rows.iter().take(SIZES[0]).take_while(fits).count().max(1);
         let size = SIZES.into_iter().find(|size| *size <= most.min(rows.len()))?;
@@ -24,6 +35,39 @@ pub(super) fn chunks<'a, 'c>(mut rows: &'c [&'a Change]) -> impl Iterator<Item =
         rows = later;
         Some(now)
     })
+}
+
+/// Returns the size of a change's key and value.
+pub(super) fn payload(change: &Change) -> usize {
+    change.key.len() + change.value.as_ref().map_or(0, |value| value.len())
+}
+
+/// Returns how many keys of this size one load may have, so that it fits in a packet after [padding](padded).
+pub(super) fn keys_per_load(key_bytes: usize, packet_bytes_max: usize) -> usize {
+    let count = packet_bytes_max.saturating_sub(STATEMENT_OVERHEAD) / (ROW_OVERHEAD + key_bytes);
+    1 << count.max(1).ilog2()
+}
+
+/// Checks that a single row fits in a packet; the server would close the connection without naming the cause.
+/// The failure discards the connection, because only a new one sees a raised limit.
+pub(super) fn check_fits(bytes: usize, packet_bytes_max: usize) -> Result<(), Fault> {
+    let needed = STATEMENT_OVERHEAD + ROW_OVERHEAD + bytes;
+    if needed <= packet_bytes_max {
+        return Ok(());
+    }
+    let text = format!(
+        "failed to write a row of {bytes} bytes: max_allowed_packet is {packet_bytes_max}; raise it to at \
+         least {}",
+        needed.max(PACKET_BYTES_NEEDED).next_power_of_two()
+    );
+    Err(Fault::new(FailureKind::Setting, text, true))
+}
+
+/// Converts result rows. The driver's own conversion panics on an unexpected column type.
+pub(super) fn typed<T: FromRow>(rows: Vec<Row>) -> Result<Vec<T>, Fault> {
+    let unexpected =
+        |_| Fault::new(FailureKind::Other, "the server returned a column of an unexpected type", true);
+    rows.into_iter().map(|row| T::from_row_opt(row).map_err(unexpected)).collect()
 }
 
 /// Rounds a list length up to a prepared size. The caller pads by repeating the last value.
@@ -83,7 +127,7 @@ mod tests {
         let sizes = |bytes: &[usize]| {
             let changes: Vec<_> = bytes.iter().map(|bytes| change(*bytes)).collect();
             let all: Vec<_> = changes.iter().collect();
-            chunks(&all).map(<[_]>::len).collect::<Vec<_>>()
+            chunks(&all, usize::MAX).map(<[_]>::len).collect::<Vec<_>>()
         };
         assert_eq!(sizes(&[]), Vec::<usize>::new());
         assert_eq!(sizes(&[1; 300]), [256, 16, 16, 4, 4, 4]);

@@ -12,8 +12,8 @@ use store::StoreId;
 
 use super::super::IDLE_MAX;
 use super::super::apply::{Outcome, parted};
-use super::super::driver::{Answers, Fault, Session, Writer, signed, stored, table_of, within};
-use super::rows::{list, padded};
+use super::super::driver::{Answers, Fault, Session, Writer, confirmed, signed, stored, table_of, within};
+use super::rows::{check_fits, keys_per_load, list, padded, typed};
 use crate::backend::{BackendError, Batch, Change, Stored, TableId};
 
 /// Server-side idle timeout outside a transaction, in seconds.
@@ -26,6 +26,8 @@ type Row = (Vec<u8>, i64, i64, i64, Vec<u8>);
 pub(in super::super) struct MysqlSession {
     pub id: StoreId,
     pub conn: Conn,
+    /// The server's `max_allowed_packet`.
+    pub packet_bytes_max: usize,
     pub timeout: Duration,
 }
 
@@ -101,7 +103,7 @@ impl MysqlSession {
         params.push(table.0.into());
         params.extend(keys.iter().map(|key| Value::Bytes(key.to_vec())));
         params.resize(count + 1, last);
-        within(self.timeout, self.conn.exec(statement, Params::Positional(params))).await
+        typed(within(self.timeout, self.conn.exec(statement, Params::Positional(params))).await?)
     }
 }
 
@@ -119,8 +121,11 @@ impl Session for MysqlSession {
         }
         let mut found = HashMap::new();
         for (table, keys) in tables {
-            for (key, epoch, seq, version, value) in self.load_of(table, &keys).await? {
-                found.insert((table, Bytes::from(key)), stored(epoch, seq, version, value));
+            let longest = keys.iter().map(|key| key.len()).max().unwrap_or(0);
+            for keys in keys.chunks(keys_per_load(longest, self.packet_bytes_max)) {
+                for (key, epoch, seq, version, value) in self.load_of(table, keys).await? {
+                    found.insert((table, Bytes::from(key)), stored(epoch, seq, version, value));
+                }
             }
         }
         // A duplicate key gets a duplicate result.
@@ -156,12 +161,27 @@ impl Session for MysqlSession {
         Ok(())
     }
 
+    /// An update that changes no value is not written to the binary log, so this changes one and restores it.
+    async fn confirm(&mut self, node: Option<&NodeId>) -> Result<(), Fault> {
+        let flip = "update linkstead_writer set csn = -1 - csn where node = ?";
+        let node = node.map_or("", NodeId::as_str);
+        self.begin().await?;
+        let flipped = async {
+            self.run(flip, (node,)).await?;
+            confirmed(self.run(flip, (node,)).await?)
+        };
+        match flipped.await {
+            Ok(()) => self.commit().await,
+            Err(fault) => self.roll_back(Err(fault)).await,
+        }
+    }
+
     async fn writers(&mut self, only: Option<&NodeId>) -> Answers<Writer> {
         let statement = "select node, below_epoch, below_session, epoch, session, csn from linkstead_writer
             where ? is null or node = ? or node = '' order by node";
         let only = only.map(NodeId::as_str);
         let asked = self.conn.exec(statement, (only, only));
-        let rows: Vec<(Vec<u8>, i64, i64, i64, i64, i64)> = within(self.timeout, asked).await?;
+        let rows: Vec<(Vec<u8>, i64, i64, i64, i64, i64)> = typed(within(self.timeout, asked).await?)?;
         let of = |(node, a, b, c, d, e): (Vec<u8>, i64, i64, i64, i64, i64)| {
             let text = |_| BackendError::Damaged { what: "a node name is not valid UTF-8".to_owned() };
             let node = String::from_utf8(node).map_err(text)?;
@@ -182,14 +202,14 @@ impl Session for MysqlSession {
         );
         let count = u64::try_from(count).unwrap_or(u64::MAX);
         let asked = self.conn.exec(statement, (table.0, key, count));
-        let rows: Vec<Row> = within(self.timeout, asked).await?;
+        let rows: Vec<Row> = typed(within(self.timeout, asked).await?)?;
         let of = |(key, epoch, seq, version, value): Row| (key.into(), stored(epoch, seq, version, value));
         Ok(rows.into_iter().map(of).collect())
     }
 
     async fn schema(&mut self) -> Result<(u64, Bytes), Fault> {
-        let asked = self.conn.query_first("select revision, tables from linkstead_schema");
-        let found: Option<(u64, Vec<u8>)> = within(self.timeout, asked).await?;
+        let asked = self.conn.query("select revision, tables from linkstead_schema");
+        let found: Option<(u64, Vec<u8>)> = typed(within(self.timeout, asked).await?)?.pop();
         let none = || BackendError::Damaged { what: "linkstead_schema is empty".to_owned() };
         let (revision, tables) = found.ok_or_else(none)?;
         Ok((revision, tables.into()))
@@ -198,13 +218,14 @@ impl Session for MysqlSession {
     async fn register(&mut self, before: u64, schema: &Bytes) -> Result<bool, Fault> {
         let register = "update linkstead_schema set revision = ? + 1, tables = ? where revision = ?";
         let before = signed(before)?;
+        check_fits(schema.len(), self.packet_bytes_max)?;
         Ok(self.run(register, (before, schema.as_ref(), before)).await? > 0)
     }
 
     async fn tables(&mut self) -> Answers<TableId> {
         // One index lookup per table.
         let asked = self.conn.query("select distinct tbl from linkstead_record order by tbl");
-        let numbers: Vec<i64> = within(self.timeout, asked).await?;
+        let numbers: Vec<i64> = typed(within(self.timeout, asked).await?)?;
         Ok(numbers.into_iter().filter_map(table_of).collect())
     }
 }

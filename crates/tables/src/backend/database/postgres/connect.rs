@@ -1,28 +1,32 @@
 //! Connects to a writable server and creates missing tables.
 
-use std::sync::Arc;
+use std::cell::Cell;
+use std::future::poll_fn;
+use std::net::IpAddr;
+use std::rc::Rc;
 use std::time::Duration;
 
 use store::StoreId;
-use tokio_postgres::config::{SslMode, TargetSessionAttrs};
+use tokio_postgres::config::SslMode;
 use tokio_postgres::error::SqlState;
-use tokio_postgres::{Client, Config, NoTls};
+use tokio_postgres::{AsyncMessage, Client, Config, SimpleQueryMessage};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
 use super::super::driver::{Driver, FORMAT, Fault, within};
-use super::super::settings::{DatabaseSettings, bad, roots};
-use super::super::{IDLE_MAX, LOCK_WAIT_MAX};
+use super::super::hosts::Hosts;
+use super::super::settings::{DatabaseSettings, bad};
+use super::super::tls::Mode;
+use super::super::url::Host;
+use super::errors::{is_tls_failure, is_unreplicated, of_setup};
+use super::options::Options;
 use super::session::{PostgresSession, Statements};
+use super::verifier::connector;
 use crate::backend::BackendError;
 use crate::backend::error::FailureKind;
 
 /// Advisory lock that serializes table creation. The server releases it when the transaction ends, even if
 /// the client dies.
 const MAKING: i64 = 0x6c69_6e6b_7374_6431;
-
-/// Forces key lookups regardless of table statistics, and plans each statement once.
-const PLANS: &str =
-    "-c plan_cache_mode=force_generic_plan -c jit=off -c enable_hashjoin=off -c enable_mergejoin=off";
 
 /// `tbl` is a `bigint` because table ids do not fit a signed 32-bit integer.
 const TABLES: &str = "
@@ -43,79 +47,38 @@ insert into linkstead_schema values (1, 0, '') on conflict do nothing;";
 #[derive(Clone)]
 pub(in super::super) struct Postgres {
     config: Config,
-    tls: Option<MakeRustlsConnect>,
+    hosts: Hosts,
+    mode: Mode,
+    tls: MakeRustlsConnect,
+    setup: String,
     timeout: Duration,
 }
 
+/// A logged-in client, and its [`PostgresSession::unreplicated`] flag.
+type Login = (Client, Rc<Cell<bool>>);
+
 impl Postgres {
-    /// Parses the settings. Fails if they are invalid.
+    /// Parses the settings and reads the files that they name. Fails if they are invalid.
     pub fn new(settings: &DatabaseSettings) -> Result<Self, BackendError> {
         let wrong = |why: String| bad(&settings.url, why);
-        let parsed = settings.url.parse::<Config>();
-        // The driver's error may quote the URL, including its password.
-        let mut config = parsed.map_err(|_| wrong("not a valid server URL".to_owned()))?;
-        if let Some(password) = &settings.password {
-            config.password(password);
-        }
-        let tls = settings.ca.as_deref().map(tls).transpose().map_err(wrong)?;
-        config.ssl_mode(if tls.is_some() { SslMode::Require } else { SslMode::Disable });
-        config.target_session_attrs(TargetSessionAttrs::ReadWrite);
-        config.application_name("linkstead");
-        config.connect_timeout(settings.timeout);
-        config.tcp_user_timeout(settings.timeout * 2);
-        config.keepalives_idle(Duration::from_secs(10));
-        let millis = |span: Duration| span.as_millis();
-        let options = format!(
-            "-c statement_timeout={} -c lock_timeout={} -c idle_in_transaction_session_timeout={} \
-             -c default_transaction_isolation=read\\ committed {PLANS} {}",
-            millis(settings.timeout),
-            millis(LOCK_WAIT_MAX),
-            millis(IDLE_MAX),
-            config.get_options().unwrap_or_default()
-        );
-        config.options(options);
-        Ok(Self { config, tls, timeout: settings.timeout })
+        let Options { config, hosts, tls, setup } = Options::parse(settings).map_err(wrong)?;
+        let tls = tls.load(settings.ca.as_deref()).map_err(wrong)?;
+        let (mode, tls) = (tls.mode, connector(&tls, &config).map_err(wrong)?);
+        Ok(Self { config, hosts, mode, tls, setup: setup.join("; "), timeout: settings.timeout })
     }
 
-    async fn dial(&self) -> Result<Client, Fault> {
-        // The task ends with the connection; the client notices on its next query.
-        macro_rules! driven {
-            ($tls:expr) => {{
-                let (client, connection) = within(self.timeout * 2, self.config.connect($tls)).await?;
-                tokio::spawn(async move {
-                    if let Err(error) = connection.await {
-                        tracing::debug!(%error, "database connection closed");
-                    }
-                });
-                Ok(client)
-            }};
+    async fn dial(&self, host: &Host, address: Option<IpAddr>) -> Result<PostgresSession, Fault> {
+        let (client, unreplicated) = within(self.hosts.deadline, self.negotiate(host, address)).await?;
+        let setup = format!("{}; show transaction_read_only", self.setup);
+        let results =
+            within(self.timeout, async { client.simple_query(&setup).await.map_err(of_setup) }).await?;
+        let read_only = results.iter().rev().find_map(|result| match result {
+            SimpleQueryMessage::Row(row) => Some(matches!(row.try_get(0), Ok(Some("on")))),
+            _ => None,
+        });
+        if read_only == Some(true) {
+            return Err(Fault::new(FailureKind::ReadOnly, "transaction_read_only is on", true));
         }
-        match self.tls.clone() {
-            Some(tls) => driven!(tls),
-            None => driven!(NoTls),
-        }
-    }
-}
-
-fn tls(ca: &[u8]) -> Result<MakeRustlsConnect, String> {
-    let roots = roots(ca)?;
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let builder = rustls::ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
-    let builder = builder.map_err(|error| error.to_string())?;
-    Ok(MakeRustlsConnect::new(builder.with_root_certificates(roots).with_no_client_auth()))
-}
-
-impl Driver for Postgres {
-    type Session = PostgresSession;
-
-    const NAME: &'static str = "postgres";
-
-    async fn connect(&self) -> Result<PostgresSession, Fault> {
-        let client = self.dial().await?;
-        // An acknowledged commit must survive a server crash.
-        let setting = "select set_config('synchronous_commit', 'on', false) \
-                       where current_setting('synchronous_commit') = 'off'";
-        within(self.timeout, client.batch_execute(setting)).await?;
         let id = match identity(&client, self.timeout).await? {
             Some(id) => id,
             None => {
@@ -127,7 +90,72 @@ impl Driver for Postgres {
         };
         // Boxed: preparing all statements at once makes a large future.
         let statements = Box::pin(within(self.timeout, Statements::prepare(&client))).await?;
-        Ok(PostgresSession { id, client, statements, timeout: self.timeout })
+        Ok(PostgresSession { id, client, statements, unreplicated, timeout: self.timeout })
+    }
+
+    /// Logs in. Like libpq, `allow` and `prefer` try the other transport if the server rejects the first, and a
+    /// Unix socket never uses TLS.
+    async fn negotiate(&self, host: &Host, address: Option<IpAddr>) -> Result<Login, tokio_postgres::Error> {
+        let (first, second) = match self.mode {
+            _ if address.is_none() => (SslMode::Disable, None),
+            Mode::Disable => (SslMode::Disable, None),
+            Mode::Allow => (SslMode::Disable, Some(SslMode::Require)),
+            Mode::Prefer => (SslMode::Prefer, Some(SslMode::Disable)),
+            Mode::Require | Mode::VerifyCa | Mode::VerifyFull => (SslMode::Require, None),
+        };
+        let error = match self.log_in(host, address, first).await {
+            Ok(login) => return Ok(login),
+            Err(error) => error,
+        };
+        let rejected = [SqlState::INVALID_AUTHORIZATION_SPECIFICATION, SqlState::PROTOCOL_VIOLATION];
+        let rejected = error.code().is_some_and(|code| rejected.contains(code));
+        let Some(second) = second.filter(|_| rejected || is_tls_failure(&error)) else { return Err(error) };
+        let retried = self.log_in(host, address, second).await;
+        // The more specific of the two errors is reported.
+        let vague = |again: &tokio_postgres::Error| is_tls_failure(again) || again.code() == error.code();
+        match retried {
+            Err(again) if vague(&again) => Err(error),
+            retried => retried,
+        }
+    }
+
+    async fn log_in(
+        &self,
+        host: &Host,
+        address: Option<IpAddr>,
+        mode: SslMode,
+    ) -> Result<Login, tokio_postgres::Error> {
+        let mut config = self.config.clone();
+        config.host(&host.name).port(host.port).ssl_mode(mode);
+        if let Some(address) = address {
+            config.hostaddr(address);
+        }
+        let (client, mut connection) = Box::pin(config.connect(self.tls.clone())).await?;
+        let unreplicated = Rc::new(Cell::new(false));
+        let flag = unreplicated.clone();
+        // The task ends with the connection; the client notices on its next query. It receives a warning before
+        // it passes on the response that follows.
+        tokio::task::spawn_local(async move {
+            while let Some(message) = poll_fn(|context| connection.poll_message(context)).await {
+                match message {
+                    Ok(AsyncMessage::Notice(notice)) if is_unreplicated(&notice) => flag.set(true),
+                    Ok(AsyncMessage::Notice(notice)) => tracing::debug!(%notice, "database notice"),
+                    Ok(_) => {}
+                    Err(error) => return tracing::debug!(%error, "database connection closed"),
+                }
+            }
+        });
+        Ok((client, unreplicated))
+    }
+}
+
+impl Driver for Postgres {
+    type Session = PostgresSession;
+
+    const NAME: &'static str = "postgres";
+
+    async fn connect(&self) -> Result<PostgresSession, Fault> {
+        self.hosts.connect(async |host, address| Box::pin(self.dial(host, address)).await).await
     }
 }
 

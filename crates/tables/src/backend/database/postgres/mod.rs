@@ -2,6 +2,8 @@
 //!
 //! | module | purpose |
 //! |---|---|
+//! | [`options`] | the URL's parameters and the session settings |
+//! | [`verifier`] | certificate verification |
 //! | [`connect`] | connecting and creating tables |
 //! | [`session`] | queries |
 //! | [`apply`] | applying a batch as one transaction |
@@ -10,6 +12,9 @@
 mod apply;
 mod connect;
 mod errors;
+mod options;
 mod session;
+mod verifier;
 
 pub(super) use connect::Postgres;
+pub(super) use options::Options;

@@ -1,6 +1,8 @@
 //! Prepared queries on one PostgreSQL connection.
 
+use std::cell::Cell;
 use std::ops::Bound;
+use std::rc::Rc;
 use std::time::Duration;
 
 use base::{Fence, NodeId};
@@ -10,8 +12,9 @@ use tokio_postgres::types::ToSql;
 use tokio_postgres::{Client, Row, Statement};
 
 use super::super::apply::Outcome;
-use super::super::driver::{Answers, Fault, Session, Writer, signed, stored, table_of, within};
+use super::super::driver::{Answers, Fault, Session, Writer, confirmed, signed, stored, table_of, within};
 use super::apply::Prepared;
+use crate::backend::error::FailureKind;
 use crate::backend::{BackendError, Batch, Stored, TableId};
 
 const LOAD: &str = "select c.n, r.epoch, r.seq, r.version, r.value
@@ -54,6 +57,8 @@ const NEWER: &str = "select c.tbl, c.epoch, c.seq, r.epoch, r.seq
 const GUARD: &str = "update linkstead_writer set epoch = $2, session = $3, csn = $5
     where node = $1 and (below_epoch, below_session) <= ($2, $3)
     and ((epoch, session) < ($2, $3) or (epoch, session) = ($2, $3) and csn = $4::bigint - 1)";
+/// Writes a new row version even though no value changes, so its commit waits for the standby.
+const CONFIRM: &str = "update linkstead_writer set csn = csn where node = $1";
 
 const SCHEMA: &str = "select revision, tables from linkstead_schema";
 const REGISTER: &str =
@@ -131,6 +136,9 @@ pub(in super::super) struct PostgresSession {
     pub id: StoreId,
     pub client: Client,
     pub(super) statements: Statements,
+    /// Set when the server warns that it stopped waiting for its standby. It then reports the commit as
+    /// successful.
+    pub unreplicated: Rc<Cell<bool>>,
     pub timeout: Duration,
 }
 
@@ -144,12 +152,21 @@ impl PostgresSession {
 
     /// Executes a statement and returns the number of affected rows.
     pub(super) async fn run(&self, statement: &Statement, params: &Params<'_>) -> Result<u64, Fault> {
-        within(self.timeout, self.client.execute(statement, params)).await
+        self.replicated(within(self.timeout, self.client.execute(statement, params)).await)
     }
 
     /// Executes several statements, by default as one implicit transaction.
     pub(super) async fn execute_batch(&self, statements: &str) -> Result<(), Fault> {
-        within(self.timeout, self.client.batch_execute(statements)).await
+        self.replicated(within(self.timeout, self.client.batch_execute(statements)).await)
+    }
+
+    /// Fails a statement whose commit did not wait for the standby.
+    fn replicated<T>(&self, done: Result<T, Fault>) -> Result<T, Fault> {
+        if self.unreplicated.take() && done.is_ok() {
+            let text = "the wait for the synchronous standby was cancelled; check the standby";
+            return Err(Fault::new(FailureKind::Slow, text, false));
+        }
+        done
     }
 
     /// Raises every node's fence, waiting for all open transactions. A node added concurrently starts at the
@@ -214,6 +231,12 @@ impl Session for PostgresSession {
         // A new node starts at the global fence, which may be higher.
         self.ensure(node).await?;
         self.run(&self.statements.raise, &[&node.as_str(), &epoch, &session]).await.map(drop)
+    }
+
+    async fn confirm(&mut self, node: Option<&NodeId>) -> Result<(), Fault> {
+        let node = node.map_or("", NodeId::as_str);
+        let written = within(self.timeout, self.client.execute(CONFIRM, &[&node])).await;
+        confirmed(self.replicated(written)?)
     }
 
     async fn writers(&mut self, only: Option<&NodeId>) -> Answers<Writer> {
