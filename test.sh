@@ -9,7 +9,7 @@ usage="usage: ./test.sh [quick | release | long | PACKAGE [FILTER...]]
   (nothing)  format, lints, all tests, doctests, the commands of the docs, the browser test
   quick      the same without the script lints, the docs and the browser
   PACKAGE    the tests of one package, such as linkd or provider, whose names contain a FILTER
-  release    the release build, every benchmark, other feature sets, the install checks
+  release    the release build, every benchmark, MySQL 8 and PgBouncer, other feature sets, the install checks
   long       many rounds of kills, power cuts, full disks and seeds; fuzzing; mutation testing"
 
 # rustup and Debian put programs where a bare PATH does not look.
@@ -25,6 +25,9 @@ test_packages=(nodejs:node npm:npm chromium:chromium faketime:faketime iproute2:
     e2fsprogs:mkfs.ext4 xfsprogs:xfs_io)
 # The baselines of the benchmarks, and the instruction counter.
 bench_packages=(haproxy:haproxy redis-server:redis-server nats-server:nats-server etcd-server:etcd valgrind:valgrind)
+
+# The connection pooler that the backend tests also run through.
+pooler_packages=(pgbouncer:pgbouncer)
 
 # The name of a test that needs root ends with one of these.
 declare -A needs_root=(
@@ -157,12 +160,40 @@ feature_sets() {
         no_warnings
 }
 
+# Runs the backend tests whose names contain one of the arguments, with the executable of the default lane.
+backend_tests() {
+    local filters=("$@")
+    [[ $(id -u) -eq 0 ]] || filters+=(--skip _needs_mount)
+    cargo_linted test -p linkstead-tables -p linkstead-workspace-hack --test backends -- "${filters[@]}"
+}
+
+# The backend tests with MySQL 8 in place of MariaDB. Debian has no MySQL, so it comes from conda-forge.
+mysql_8() {
+    # Not in the target directory, which the server's user may be unable to reach.
+    local prefix="${TMPDIR:-/tmp}/linkstead-mysql-8-$UID"
+    local mysqld="${LINKSTEAD_TEST_MYSQLD:-$prefix/bin/mysqld}"
+    if [[ -z ${LINKSTEAD_TEST_MYSQLD:-} && ! -x $mysqld ]]; then
+        if ! command -v micromamba > /dev/null; then
+            echo "MySQL 8 is missing: install micromamba, or set LINKSTEAD_TEST_MYSQLD to its mysqld" >&2
+            return 1
+        fi
+        micromamba create -qy -p "$prefix" -c conda-forge mysql-server=8 || return
+    fi
+    LINKSTEAD_TEST_MYSQLD="$mysqld" backend_tests --skip postgres --skip local:: --skip faults::
+}
+
+through_pgbouncer() {
+    LINKSTEAD_TEST_PGBOUNCER=1 backend_tests --skip mariadb --skip local:: --skip faults:: --skip tls::
+}
+
 release_lane() {
-    stage packages install_packages "${common_packages[@]}" "${bench_packages[@]}"
+    stage packages install_packages "${common_packages[@]}" "${bench_packages[@]}" "${pooler_packages[@]}"
     stage build cargo build --release -p linkstead-cli -p linkstead-bench
     stage up cargo run --release -- up --base-port 0 --bots 200 --seconds 10 --json
     stage bench benchmarks
     stage callgrind "$target/release/linkstead" bench txn --callgrind --json
+    stage mysql mysql_8
+    stage pgbouncer through_pgbouncer
     stage features feature_sets
     stage install tests/scripts/install.sh
 }

@@ -45,6 +45,12 @@ fn make(kind: Kind, dir: &std::path::Path) -> Result<Command> {
             initdb.args(options).args(["--wal-segsize=2", "--no-sync", "-D", dir]);
             initdb
         }
+        Kind::Mariadb if crate::variant::mysqld().is_some() => {
+            let mut mysqld = command(kind, kind.program())?;
+            mysqld.args(["--no-defaults", "--initialize-insecure", "--innodb-redo-log-capacity=16M"]);
+            mysqld.arg(format!("--datadir={dir}"));
+            mysqld
+        }
         Kind::Mariadb => {
             let mut install = command(kind, "mariadb-install-db")?;
             install.args(["--no-defaults", "--auth-root-authentication-method=normal", "--skip-test-db"]);

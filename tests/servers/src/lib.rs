@@ -6,6 +6,7 @@
 //! | [`server`] | a running server |
 //! | [`install`] | the template data directory |
 //! | [`program`] | the packages' programs and users |
+//! | [`variant`] | MySQL 8 and PgBouncer in place of the usual servers |
 //! | [`proxy`] | a fault-injecting TCP proxy |
 //! | [`ours`] | programs of this workspace |
 
@@ -14,6 +15,7 @@ pub mod ours;
 pub mod program;
 pub mod proxy;
 pub mod server;
+pub mod variant;
 
 pub use proxy::Proxy;
 pub use server::{Kind, Server};

@@ -1,12 +1,18 @@
 //! Finds the packages' programs and runs them as the package's user, since database servers refuse to run as
 //! root.
 
+use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Child, Command, Stdio};
+use std::sync::mpsc;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 
 use crate::Kind;
+
+/// Startup timeout, long enough for a busy machine.
+const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Finds a package's program.
 ///
@@ -14,6 +20,11 @@ use crate::Kind;
 ///
 /// Fails if it is not installed.
 pub fn find(name: &str) -> Result<PathBuf> {
+    if name == Kind::Mariadb.program()
+        && let Some(mysqld) = crate::variant::mysqld()
+    {
+        return Ok(mysqld);
+    }
     let path = std::env::var_os("PATH").unwrap_or_default();
     let mut dirs: Vec<PathBuf> = std::env::split_paths(&path).collect();
     dirs.push("/usr/sbin".into());
@@ -50,6 +61,34 @@ pub fn give(kind: Kind, dir: &Path) -> Result<()> {
         run(Command::new("chown").arg("-R").arg(kind.user()).arg(dir))?;
     }
     Ok(())
+}
+
+/// Starts a program and waits until it logs `ready`.
+pub(crate) fn start(command: &mut Command, ready: &str) -> Result<Child> {
+    let mut child = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped()).spawn()?;
+    let lines = child.stderr.take().context("the program has no stderr")?;
+    let (sender, logged) = mpsc::sync_channel(10_000);
+    std::thread::spawn(move || {
+        for line in BufReader::new(lines).lines().map_while(Result::ok) {
+            // The receiver is dropped after startup, but the log must still be drained.
+            let _ = sender.try_send(line);
+        }
+    });
+    let (until, mut all) = (Instant::now() + PATIENCE, String::new());
+    while let Ok(line) = logged.recv_timeout(until.saturating_duration_since(Instant::now())) {
+        if line.contains(ready) {
+            return Ok(child);
+        }
+        all = format!("{all}{line}\n");
+    }
+    end(child);
+    bail!("{command:?} does not start:\n{all}")
+}
+
+/// Kills a program, which may have ended already.
+pub(crate) fn end(mut child: Child) {
+    let _ = child.kill();
+    let _ = child.wait();
 }
 
 /// Runs a program to completion.

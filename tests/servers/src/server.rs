@@ -1,18 +1,12 @@
 //! A running database server with its own port and directory.
 
-use std::io::{BufRead, BufReader};
-use std::process::{Child, Command, Stdio};
-use std::sync::mpsc;
-use std::time::{Duration, Instant};
+use std::process::{Child, Command};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result};
 use tempfile::TempDir;
 
-use crate::install;
-use crate::program::{command, find, give, run};
-
-/// Startup timeout, long enough for a busy machine.
-const PATIENCE: Duration = Duration::from_secs(60);
+use crate::program::{command, end, find, give, run, start};
+use crate::{install, variant};
 
 /// A kind of server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -60,7 +54,11 @@ impl Kind {
 #[derive(Debug)]
 pub struct Server {
     pub kind: Kind,
+    /// The port for clients, which is that of PgBouncer if there is one.
     pub port: u16,
+    own_port: u16,
+    /// Further arguments of the server.
+    arguments: Vec<String>,
     dir: TempDir,
     /// Whether it serves TLS.
     proven: bool,
@@ -69,6 +67,7 @@ pub struct Server {
     /// The network namespace that it runs in, and its address there; `None`: the machine's own, on loopback.
     place: Option<(String, String)>,
     child: Option<Child>,
+    pooler: Option<Child>,
 }
 
 impl Server {
@@ -96,7 +95,7 @@ impl Server {
             let rules = "hostssl all all 127.0.0.1/32 trust\n";
             std::fs::write(server.data().join("pg_hba.conf"), rules)?;
         }
-        server.proven = true;
+        (server.proven, server.port) = (true, server.own_port);
         server.run()?;
         Ok(server)
     }
@@ -107,6 +106,7 @@ impl Server {
         let mut server = Self::reserved(Kind::Postgres, None)?;
         run(Command::new("cp").arg("-a").arg(install::template(server.kind)?).arg(server.data()))?;
         std::fs::write(server.data().join("pg_hba.conf"), "host all all samenet trust\n")?;
+        server.port = server.own_port;
         server.place = Some((namespace.to_owned(), address.to_owned()));
         server.run()?;
         Ok(server)
@@ -132,8 +132,12 @@ impl Server {
     /// Reserves an empty directory and a port.
     fn reserved(kind: Kind, disk_mib: Option<u32>) -> Result<Self> {
         let dir = tempfile::Builder::new().prefix(&format!("linkstead-{}-", kind.name())).tempdir()?;
-        let port = net::port::reserve()?.port();
-        let server = Self { kind, port, dir, proven: false, disk_mib, place: None, child: None };
+        let own_port = net::port::reserve()?.port();
+        let pooled = kind == Kind::Postgres && variant::pgbouncer();
+        let port = if pooled { net::port::reserve()?.port() } else { own_port };
+        let (arguments, place, child, pooler) = (Vec::new(), None, None, None);
+        let server =
+            Self { kind, port, own_port, arguments, dir, proven: false, disk_mib, place, child, pooler };
         // The server's user must be able to traverse it.
         run(Command::new("chmod").arg("755").arg(server.dir.path()))?;
         Ok(server)
@@ -147,19 +151,8 @@ impl Server {
         run(Command::new("chmod").arg("700").arg(standby.data()))?;
         give(self.kind, standby.dir.path())?;
         let mut copy = command(self.kind, "pg_basebackup")?;
-        copy.args([
-            "-h",
-            "127.0.0.1",
-            "-p",
-            &self.port.to_string(),
-            "-U",
-            "linkstead",
-            "-X",
-            "stream",
-            "-c",
-            "fast",
-            "-R",
-        ]);
+        copy.args(["-h", "127.0.0.1", "-p", &self.own_port.to_string(), "-U", "linkstead"]);
+        copy.args(["-X", "stream", "-c", "fast", "-R"]);
         run(copy.arg("-D").arg(standby.data()).current_dir("/"))?;
         standby.run()?;
         self.sql("postgres", "alter system set synchronous_standby_names = '*'")?;
@@ -178,25 +171,45 @@ impl Server {
 
     /// Restarts the server after [`kill`](Self::kill).
     pub fn run(&mut self) -> Result<()> {
-        let mut child =
-            self.command()?.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped()).spawn()?;
-        let (ready, lines) = (self.kind.ready(), child.stderr.take().context("the server has no stderr")?);
-        let (sender, said) = mpsc::sync_channel(10_000);
-        std::thread::spawn(move || {
-            for line in BufReader::new(lines).lines().map_while(Result::ok) {
-                // The receiver is dropped after startup, but the log must still be drained.
-                let _ = sender.try_send(line);
-            }
-        });
-        self.child = Some(child);
-        let (until, mut all) = (Instant::now() + PATIENCE, String::new());
-        loop {
-            match said.recv_timeout(until.saturating_duration_since(Instant::now())) {
-                Ok(line) if line.contains(ready) => return Ok(()),
-                Ok(line) => all = format!("{all}{line}\n"),
-                Err(_) => bail!("{} does not start:\n{all}", self.kind.name()),
-            }
+        self.child = Some(start(self.command()?.args(&self.arguments), self.kind.ready())?);
+        if self.port != self.own_port && self.pooler.is_none() {
+            let mut pgbouncer = variant::pgbouncer_command(self.dir.path(), self.port, self.own_port)?;
+            self.pooler = Some(start(&mut pgbouncer, "process up")?);
         }
+        Ok(())
+    }
+
+    /// Kills the server and starts it with these further arguments, separated by spaces.
+    pub fn restart_with(&mut self, arguments: &str) -> Result<()> {
+        self.kill();
+        self.arguments = arguments.split_whitespace().map(str::to_owned).collect();
+        self.run()
+    }
+
+    /// Stops the server cleanly.
+    pub fn shut_down(&mut self) -> Result<()> {
+        let mut child = self.child.take().context("it does not run")?;
+        // On SIGTERM, PostgreSQL would wait for its clients.
+        let signal = if self.kind == Kind::Postgres { "INT" } else { "TERM" };
+        run(Command::new("kill").args(["-s", signal, &child.id().to_string()]))?;
+        child.wait()?;
+        Ok(())
+    }
+
+    /// Adds a user with a password and access to `database`. Clients then bypass any PgBouncer.
+    pub fn add_user(&mut self, database: &str, user: &str, password: &str) -> Result<()> {
+        if self.kind == Kind::Mariadb {
+            let create = format!("create user {user} identified by '{password}'");
+            return self.sql(database, &format!("{create}; grant all on {database}.* to {user}")).map(drop);
+        }
+        self.sql(database, &format!("create user {user} superuser password '{password}'"))?;
+        let file = self.data().join("pg_hba.conf");
+        let rules =
+            format!("host all {user} 127.0.0.1/32 scram-sha-256\n{}", std::fs::read_to_string(&file)?);
+        std::fs::write(file, rules)?;
+        self.port = self.own_port;
+        self.shut_down()?;
+        self.run()
     }
 
     fn command(&self) -> Result<Command> {
@@ -208,7 +221,7 @@ impl Server {
         match self.kind {
             Kind::Postgres => {
                 give(self.kind, &self.data())?;
-                let port = self.port.to_string();
+                let port = self.own_port.to_string();
                 let listen = format!("listen_addresses={}", self.address());
                 server.args(["-D", data, "-p", &port, "-c", &listen]);
                 server.args(["-c", "unix_socket_directories=", "-c", "shared_buffers=64MB"]);
@@ -223,15 +236,20 @@ impl Server {
             }
             Kind::Mariadb => {
                 give(self.kind, self.dir.path())?;
-                server.args([
-                    "--no-defaults",
-                    "--bind-address=127.0.0.1",
-                    "--skip-name-resolve",
-                    "--skip-log-bin",
-                ]);
-                server.arg(format!("--datadir={data}")).arg(format!("--port={}", self.port));
+                server.args(["--no-defaults", "--bind-address=127.0.0.1", "--innodb-buffer-pool-size=64M"]);
+                if self.arguments.is_empty() {
+                    server.arg("--skip-log-bin");
+                }
+                server.arg(format!("--datadir={data}")).arg(format!("--port={}", self.own_port));
                 server.arg(format!("--socket={dir}/socket")).arg(format!("--pid-file={dir}/pid"));
-                server.args(["--innodb-buffer-pool-size=64M", "--innodb-log-file-size=16M"]);
+                match variant::mysqld() {
+                    Some(_) => server.args([
+                        "--mysqlx=0",
+                        "--performance-schema=0",
+                        "--innodb-redo-log-capacity=16M",
+                    ]),
+                    None => server.args(["--skip-name-resolve", "--innodb-log-file-size=16M"]),
+                };
             }
         }
         if self.proven {
@@ -313,7 +331,7 @@ impl Server {
 
     /// Runs statements with the server's own client and returns the rows, tab-separated.
     pub fn sql(&self, database: &str, statements: &str) -> Result<String> {
-        let port = self.port.to_string();
+        let port = self.own_port.to_string();
         let mut client = match self.kind {
             Kind::Postgres => {
                 let mut psql = Command::new(find("psql")?);
@@ -336,12 +354,10 @@ impl Server {
 
     /// `kill -9` of all of it.
     pub fn kill(&mut self) {
-        let Some(mut child) = self.child.take() else { return };
+        let Some(child) = self.child.take() else { return };
         // Its children first, as far as there are any; they would end by themselves a little later.
         let _ = Command::new("pkill").args(["-KILL", "-P", &child.id().to_string()]).status();
-        // It may have ended already.
-        let _ = child.kill();
-        let _ = child.wait();
+        end(child);
     }
 
     /// Pins the server and its future children to the first core, for latency benchmarks.
@@ -364,5 +380,8 @@ impl Server {
 impl Drop for Server {
     fn drop(&mut self) {
         self.kill();
+        if let Some(pooler) = self.pooler.take() {
+            end(pooler);
+        }
     }
 }

@@ -83,10 +83,14 @@ async fn records_go_from_one_storage_to_the_next() {
 fn invalid_store_location_is_explained() {
     let dir = tempfile::tempdir().unwrap();
     let path = |name: &str| dir.path().join(name).to_str().unwrap().to_owned();
-    let cases: [(&[&str], i32, &str); 5] = [
+    let cases: [(&[&str], i32, &str); 9] = [
         (&["export", "http://db/game"], 2, "a database begins with postgres:// or mysql://"),
         (&["export", "postgres://game@127.0.0.1:1/game"], 1, "is unreachable"),
         (&["export", "mysql://game@127.0.0.1:1/game"], 1, "is unreachable"),
+        (&["export", "http://game:plum@db/game"], 2, "cannot use http://game@db/game"),
+        (&["export", "host=db password=plum"], 2, "a database begins with"),
+        (&["export", "mysql://game:a/plum@db/game?colour=blue"], 2, "parameter `colour`"),
+        (&["import", "postgres://game:plum@db/game"], 2, "expected a path"),
         (&["export", &path("nothing")], 2, "holds no store"),
         (&["export", "postgres://g@127.0.0.1:1/g", "--password-file", "/nowhere"], 2, "/nowhere"),
     ];
@@ -95,6 +99,6 @@ fn invalid_store_location_is_explained() {
         let all = [&["store"][..], args, &[&file]].concat();
         let (code, text) = said(&all);
         assert!(code == wanted && text.contains(words), "{args:?}: {code}: {text}");
-        assert!(!Path::new(&file).exists());
+        assert!(!Path::new(&file).exists() && !text.contains("plum"), "{text}");
     }
 }

@@ -3,6 +3,7 @@
 // A failed unwrap is a failed test.
 #![allow(clippy::unwrap_used)]
 
+mod connect;
 mod contract;
 mod faults;
 mod game;
@@ -10,6 +11,7 @@ mod local;
 mod outage;
 mod scenarios;
 mod servers;
+mod standby;
 mod tls;
 mod transfer;
 mod world;

@@ -4,6 +4,7 @@ mod arbiter;
 mod availability;
 mod bazaar;
 mod configs;
+mod database;
 mod deployment;
 mod discovery;
 mod market;
