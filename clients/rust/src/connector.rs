@@ -35,7 +35,7 @@ impl<N: NetIo> Connector<N> {
         let mut tries = self.shared.options.addrs.len();
         loop {
             tries -= 1;
-            match self.dial().await {
+            match self.resolve_and_dial().await {
                 Ok(connection) => return Ok(connection),
                 Err(error) if tries == 0 || is_final(&error) => return Err(error),
                 Err(error) => {
@@ -123,6 +123,15 @@ impl<N: NetIo> Connector<N> {
 
     fn next_addr(&mut self) {
         self.addr = (self.addr + 1) % self.shared.options.addrs.len();
+    }
+
+    /// Waits for the name lookup before the connect timeout starts. A reconnect does not need to, because its
+    /// next attempt finds the lookup's result.
+    async fn resolve_and_dial(&self) -> Result<Connection<Secured<N::Stream>>, Error> {
+        let addr = &self.shared.options.addrs[self.addr];
+        let resolved = self.io.resolve(addr).await;
+        resolved.map_err(|error| Error::Unreachable { addr: addr.clone(), reason: error.to_string() })?;
+        self.dial().await
     }
 
     /// Dials, handshakes and logs in once. The client's requests then use the new connection.

@@ -31,7 +31,8 @@ pub struct Options {
     pub app_version: String,
     /// The token from a login queue; usually empty.
     pub queue_token: Secret,
-    /// How long dial, handshake and login may take in all, per address.
+    /// How long dial, handshake and login may take in all, per address. The first connection may wait up to
+    /// 15 s more for a name lookup.
     pub connect_timeout: Duration,
     /// The deadline of [`Client::request`](crate::Client::request).
     pub deadline: Duration,

@@ -2,7 +2,7 @@
 //! out. Their log lines are rate-limited too, because any peer can cause thousands of rejections.
 
 use std::collections::HashMap;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -27,14 +27,26 @@ struct Counts {
     per_address: PerAddress,
 }
 
-/// Connection counts per address. A connection must leave with the address it entered with.
+/// Returns the key under which an address is counted: an IPv4 address, or the /64 network of an IPv6 address,
+/// because one subscriber has a whole /64.
+pub fn network(address: IpAddr) -> IpAddr {
+    /// 64:ff9b::/96, under which a NAT64 translator presents all IPv4 clients.
+    const TRANSLATED: u128 = 0x0064_ff9b << 64;
+    match address.to_canonical() {
+        IpAddr::V6(v6) if v6.to_bits() >> 32 == TRANSLATED => Ipv4Addr::from_bits(v6.to_bits() as u32).into(),
+        IpAddr::V6(v6) => IpAddr::V6((v6.to_bits() >> 64 << 64).into()),
+        v4 @ IpAddr::V4(_) => v4,
+    }
+}
+
+/// Connection counts per [`network`]. A connection must leave with the address it entered with.
 #[derive(Debug, Default)]
 pub struct PerAddress(HashMap<IpAddr, usize>);
 
 impl PerAddress {
     /// Counts a connection from `address`, or returns false if there are already `max`.
     pub fn enter(&mut self, address: IpAddr, max: usize) -> bool {
-        let address = address.to_canonical();
+        let address = network(address);
         let current = self.0.get(&address).copied().unwrap_or_default();
         let room = current < max;
         if room {
@@ -44,7 +56,7 @@ impl PerAddress {
     }
 
     pub fn leave(&mut self, address: IpAddr) {
-        let address = address.to_canonical();
+        let address = network(address);
         if let Some(count) = self.0.get_mut(&address) {
             *count -= 1;
             if *count == 0 {
@@ -175,5 +187,16 @@ mod tests {
         tokio::time::advance(LOG_INTERVAL).await;
         assert_eq!(limiter.turn(), Some(2));
         assert_eq!(limiter.turn(), None);
+    }
+
+    #[test]
+    fn ipv6_is_counted_per_64() {
+        let mut counts = PerAddress::default();
+        let mut enter = |address: &str| counts.enter(address.parse().unwrap(), 1);
+        assert!(enter("2001:db8::1") && !enter("2001:db8::ffff:2") && enter("2001:db8:0:1::1"));
+        assert!(enter("::ffff:192.0.2.1") && enter("::ffff:192.0.2.2") && !enter("192.0.2.1"));
+        assert!(enter("64:ff9b::192.0.2.3") && enter("64:ff9b::192.0.2.4") && !enter("192.0.2.3"));
+        counts.leave("2001:db8::1".parse().unwrap());
+        assert!(counts.enter("2001:db8::2".parse().unwrap(), 1));
     }
 }

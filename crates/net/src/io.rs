@@ -5,8 +5,12 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use futures_util::stream::{FuturesUnordered, StreamExt};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
+
+pub use crate::resolve::RESOLVE_TIMEOUT;
+use crate::resolve::{Resolver, SYSTEM};
 
 /// A network: real TCP in production, a simulated one in tests. Futures must be cancel-safe.
 pub trait NetIo: Clone + Send + Sync + 'static {
@@ -25,10 +29,21 @@ pub trait NetIo: Clone + Send + Sync + 'static {
     fn connect(&self, addr: &str) -> impl Future<Output = io::Result<Self::Stream>> + Send;
     fn detach(&self, stream: Self::Stream) -> io::Result<Self::Detached>;
     fn attach(&self, stream: Self::Detached) -> io::Result<Self::Stream>;
+
+    /// Resolves the name in `addr` ahead of [`connect`](Self::connect), for a caller that has a short timeout
+    /// and does not retry.
+    fn resolve(&self, _addr: &str) -> impl Future<Output = io::Result<()>> + Send {
+        async { Ok(()) }
+    }
+
+    /// Keeps the kernel's send queue of `stream` short, so that writes follow the peer's reads closely.
+    fn limit_unsent(&self, _stream: &Self::Stream) {}
 }
 
-/// How long a dial may take.
+/// How long the connection attempt to one address may take.
 pub const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
+/// The head start of one address of a name before the next is dialled too, as in RFC 8305.
+const ATTEMPT_DELAY: Duration = Duration::from_millis(250);
 /// Length of the kernel's accept queue.
 const BACKLOG: u32 = 4_096;
 
@@ -48,15 +63,43 @@ impl Tcp {
         bind().map_err(|error| io::Error::new(error.kind(), format!("failed to listen on {addr}: {error}")))
     }
 
-    /// Dials `host:port` within [`DIAL_TIMEOUT`].
+    /// Dials `host:port`. The name lookup may take [`RESOLVE_TIMEOUT`], and each of the name's addresses
+    /// [`DIAL_TIMEOUT`].
     pub async fn dial(addr: &str) -> io::Result<TcpStream> {
-        let timed_out = || io::Error::new(io::ErrorKind::TimedOut, "timed out after 2 s");
-        let dialled = tokio::time::timeout(DIAL_TIMEOUT, TcpStream::connect(addr)).await;
-        let stream = dialled
-            .unwrap_or_else(|_| Err(timed_out()))
-            .map_err(|error| io::Error::new(error.kind(), format!("failed to connect to {addr}: {error}")))?;
+        let dialled = Box::pin(race(&SYSTEM, addr, TcpStream::connect)).await;
+        let stream = dialled.map_err(|error| dial_failed(addr, &error))?;
         stream.set_nodelay(true)?;
         Ok(stream)
+    }
+}
+
+fn dial_failed(addr: &str, error: &io::Error) -> io::Error {
+    io::Error::new(error.kind(), format!("failed to connect to {addr}: {error}"))
+}
+
+/// Dials the addresses of `name` in overlapping attempts. Returns the first connection, or the last error.
+async fn race<S, F>(resolver: &Resolver, name: &str, connect: impl Fn(SocketAddr) -> F) -> io::Result<S>
+where
+    F: Future<Output = io::Result<S>>,
+{
+    let mut addresses = resolver.resolve(name).await?.into_iter();
+    let mut attempts = FuturesUnordered::new();
+    let mut last = io::Error::new(io::ErrorKind::NotFound, "the name has no address");
+    loop {
+        if let Some(address) = addresses.next() {
+            resolver.dialled(name, address);
+            attempts.push(tokio::time::timeout(DIAL_TIMEOUT, connect(address)));
+        }
+        tokio::select! {
+            biased;
+            finished = attempts.next() => match finished {
+                Some(Ok(Ok(stream))) => return Ok(stream),
+                Some(Ok(Err(error))) => last = error,
+                Some(Err(_)) => last = io::Error::new(io::ErrorKind::TimedOut, "timed out after 2 s"),
+                None => return Err(last),
+            },
+            () = tokio::time::sleep(ATTEMPT_DELAY), if addresses.len() > 0 => {}
+        }
     }
 }
 
@@ -90,6 +133,18 @@ impl NetIo for Tcp {
     fn attach(&self, stream: std::net::TcpStream) -> io::Result<TcpStream> {
         TcpStream::from_std(stream)
     }
+
+    async fn resolve(&self, addr: &str) -> io::Result<()> {
+        SYSTEM.resolve(addr).await.map(drop).map_err(|error| dial_failed(addr, &error))
+    }
+
+    /// By default, Linux queues up to 4 MiB and accepts more only after a third of that has left.
+    #[cfg(target_os = "linux")]
+    fn limit_unsent(&self, stream: &TcpStream) {
+        const UNSENT_BYTES_MAX: u32 = 128 * 1024;
+        // Without the option, the peer's progress is only seen in larger steps.
+        let _ = socket2::SockRef::from(stream).set_tcp_notsent_lowat(UNSENT_BYTES_MAX);
+    }
 }
 
 /// Returns whether an accept error is transient: a reset connection, or no file descriptors left. Any other
@@ -99,4 +154,49 @@ pub fn is_transient(error: &io::Error) -> bool {
     let out_of_files = matches!(error.raw_os_error(), Some(23 | 24 | 105));
     matches!(error.kind(), ConnectionAborted | ConnectionReset | Interrupted | OutOfMemory | WouldBlock)
         || out_of_files
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A name whose addresses have these ports, resolved before time is paused.
+    async fn name(ports: &'static [u16]) -> Resolver {
+        let resolver =
+            Resolver::new(|_| Ok(ports.iter().map(|&port| ([192, 0, 2, 1], port).into()).collect()));
+        resolver.resolve("a:1").await.unwrap();
+        tokio::time::pause();
+        resolver
+    }
+
+    /// Ports below 10 never respond, port 10 refuses, and higher ports accept.
+    async fn connect(address: SocketAddr) -> io::Result<u16> {
+        match address.port() {
+            ..10 => std::future::pending().await,
+            10 => Err(io::ErrorKind::ConnectionRefused.into()),
+            port => Ok(port),
+        }
+    }
+
+    #[tokio::test]
+    async fn unresponsive_addresses_do_not_hide_a_later_one() {
+        let resolver = name(&[1, 10, 2, 11]).await;
+        let dialled = tokio::time::timeout(ATTEMPT_DELAY * 3, race(&resolver, "a:1", connect)).await;
+        assert_eq!(dialled.unwrap().unwrap(), 11);
+    }
+
+    /// The first dial is cancelled before it gets to the working addresses.
+    #[tokio::test]
+    async fn retries_continue_with_the_next_address() {
+        let resolver = name(&[1, 2, 3, 4, 11, 12]).await;
+        let dial = || tokio::time::timeout(ATTEMPT_DELAY * 7 / 2, race(&resolver, "a:1", connect));
+        assert!(dial().await.is_err());
+        assert_eq!((dial().await.unwrap().unwrap(), dial().await.unwrap().unwrap()), (11, 12));
+    }
+
+    #[tokio::test]
+    async fn dial_fails_once_every_address_has_failed() {
+        let resolver = name(&[10, 1]).await;
+        assert_eq!(race(&resolver, "a:1", connect).await.unwrap_err().kind(), io::ErrorKind::TimedOut);
+    }
 }

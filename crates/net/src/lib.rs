@@ -8,6 +8,7 @@
 //! | [`outbox`] | the send buffer: batches frames, bounded in bytes |
 //! | [`inbox`] | the receive buffer, from which frames are decoded in place |
 //! | [`tls`] | plaintext or TLS streams, and certificate identities |
+//! | [`pem`] | key files in the forms that editors and tools write |
 //! | [`preface`] | a provider's choice of linkd worker |
 //! | [`admission`] | limits on unauthenticated connections |
 //! | [`hello`] | identifying the peer: [`Peer`] |
@@ -25,9 +26,11 @@ pub mod inbox;
 pub mod io;
 pub mod link;
 pub mod outbox;
+pub mod pem;
 pub mod port;
 pub mod preface;
 pub mod proxy;
+mod resolve;
 pub mod tls;
 pub mod ws;
 

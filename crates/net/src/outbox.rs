@@ -6,6 +6,7 @@
 
 mod turn;
 
+use std::collections::VecDeque;
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -16,6 +17,7 @@ use bytes::BytesMut;
 use parking_lot::Mutex;
 use tokio::io::AsyncWrite;
 use tokio::sync::Notify;
+use tokio::time::Instant;
 
 /// A frame was not queued: the bound would be exceeded, or the connection is closing. Nothing was written of it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -47,12 +49,21 @@ struct Shared {
     keep_bytes: usize,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Pending {
     buf: BytesMut,
+    /// Full buffers that precede `buf`, and their total length. Only [`Outbox::push_beyond`] adds any.
+    sealed: VecDeque<BytesMut>,
+    sealed_bytes: usize,
     /// Bytes the writer has taken and not yet written.
     in_flight: usize,
     closing: bool,
+}
+
+impl Pending {
+    fn queued(&self) -> usize {
+        self.buf.len() + self.sealed_bytes + self.in_flight
+    }
 }
 
 struct Writer {
@@ -66,6 +77,8 @@ struct Writer {
     /// The socket is full and the drive task is waiting for it. Polling it from elsewhere would replace that
     /// task's waker.
     blocked: bool,
+    /// When the socket first refused bytes after it last accepted some.
+    stalled_since: Option<Instant>,
 }
 
 impl std::fmt::Debug for Writer {
@@ -83,7 +96,7 @@ impl Writer {
 impl Outbox {
     /// Queues at most `bytes_max` bytes. A drained buffer keeps `keep_bytes` of capacity.
     pub fn new(io: impl AsyncWrite + Send + Unpin + 'static, bytes_max: usize, keep_bytes: usize) -> Self {
-        let pending = Pending { buf: BytesMut::new(), in_flight: 0, closing: false };
+        let pending = Pending::default();
         let writer = Writer {
             io: Some(Box::new(io)),
             buf: BytesMut::new(),
@@ -91,6 +104,7 @@ impl Outbox {
             moved: 0,
             unflushed: false,
             blocked: false,
+            stalled_since: None,
         };
         let (pending, writer) = (Mutex::new(pending), Mutex::new(writer));
         Self(Arc::new(Shared {
@@ -120,9 +134,25 @@ impl Outbox {
         if pending.closing {
             return Err(NotQueued::Closed);
         }
-        let queued = pending.buf.len() + pending.in_flight;
+        let queued = pending.queued();
         if queued != 0 && queued + len > bytes_max {
             return Err(NotQueued::Full { queued, bytes_max });
+        }
+        write(&mut pending.buf);
+        Ok(())
+    }
+
+    /// Appends a frame regardless of the limit; the caller bounds the total. The backlog is kept in parts of
+    /// whole frames within the limit, so it is freed as it leaves, and no WebSocket message grows with it.
+    pub fn push_beyond(&self, len: usize, write: impl FnOnce(&mut BytesMut)) -> Result<(), NotQueued> {
+        let mut pending = self.0.pending.lock();
+        if pending.closing {
+            return Err(NotQueued::Closed);
+        }
+        if !pending.buf.is_empty() && pending.buf.len() + len > self.0.bytes_max {
+            let full = std::mem::take(&mut pending.buf);
+            pending.sealed_bytes += full.len();
+            pending.sealed.push_back(full);
         }
         write(&mut pending.buf);
         Ok(())
@@ -151,8 +181,17 @@ impl Outbox {
 
     /// Returns the number of queued bytes.
     pub fn queued(&self) -> usize {
-        let pending = self.0.pending.lock();
-        pending.buf.len() + pending.in_flight
+        self.0.pending.lock().queued()
+    }
+
+    /// Returns the number of bytes written so far.
+    pub fn written(&self) -> u64 {
+        self.0.writer.lock().moved
+    }
+
+    /// Returns how long the peer has accepted no byte although some are queued.
+    pub fn stalled_for(&self) -> Duration {
+        self.0.writer.lock().stalled_since.map_or(Duration::ZERO, |since| since.elapsed())
     }
 
     /// Waits until fewer than `bytes` are queued or the connection is closing. A reader that feeds this
@@ -222,12 +261,15 @@ impl Outbox {
                 {
                     writer.unflushed = true;
                     writer.blocked = flushed.is_pending();
+                    writer.stalled_since.get_or_insert_with(Instant::now);
                     return flushed;
                 }
+                writer.stalled_since = None;
                 self.0.drained.notify_waiters();
                 return Poll::Ready(Ok(()));
             }
-            let Writer { io: Some(io), buf, written, moved, unflushed, blocked } = writer else {
+            let Writer { io: Some(io), buf, written, moved, unflushed, blocked, stalled_since } = writer
+            else {
                 return Poll::Ready(Err(io::ErrorKind::NotConnected.into()));
             };
             match Pin::new(io).poll_write(cx, &buf[*written..]) {
@@ -235,12 +277,13 @@ impl Outbox {
                 Poll::Ready(Ok(n)) => {
                     *written += n;
                     *moved += n as u64;
-                    *unflushed = true;
+                    (*unflushed, *stalled_since) = (true, None);
                     self.0.pending.lock().in_flight = writer.left();
                 }
                 Poll::Ready(Err(error)) => return Poll::Ready(Err(error)),
                 Poll::Pending => {
                     *blocked = true;
+                    stalled_since.get_or_insert_with(Instant::now);
                     return Poll::Pending;
                 }
             }
@@ -256,7 +299,12 @@ impl Outbox {
             writer.buf = BytesMut::new();
         }
         let mut pending = self.0.pending.lock();
-        std::mem::swap(&mut pending.buf, &mut writer.buf);
+        match pending.sealed.pop_front() {
+            Some(sealed) => {
+                (pending.sealed_bytes, writer.buf) = (pending.sealed_bytes - sealed.len(), sealed)
+            }
+            None => std::mem::swap(&mut pending.buf, &mut writer.buf),
+        }
         pending.in_flight = writer.buf.len();
         pending.in_flight != 0
     }
@@ -272,10 +320,9 @@ impl Outbox {
     /// Like `write_all`, but fails if no byte is written within `stall`.
     async fn write_moving(&self, stall: Duration) -> io::Result<()> {
         loop {
-            let before = self.0.writer.lock().moved;
-            match tokio::time::timeout(stall, self.write_all()).await {
+            match tokio::time::timeout(stall.saturating_sub(self.stalled_for()), self.write_all()).await {
                 Ok(written) => return written,
-                Err(_) if self.0.writer.lock().moved != before => {}
+                Err(_) if self.stalled_for() < stall => {}
                 Err(_) => return Err(io::ErrorKind::TimedOut.into()),
             }
         }
@@ -283,7 +330,7 @@ impl Outbox {
 
     fn is_drained_for_good(&self) -> bool {
         let pending = self.0.pending.lock();
-        pending.closing && pending.buf.is_empty()
+        pending.closing && pending.buf.is_empty() && pending.sealed.is_empty()
     }
 
     async fn shutdown(&self) -> io::Result<()> {
@@ -297,9 +344,8 @@ impl Outbox {
     /// Marks the connection dead: queued bytes are dropped and pushes fail. Returns the number dropped.
     pub fn abandon(&self) -> usize {
         let mut pending = self.0.pending.lock();
-        let dropped = pending.buf.len() + pending.in_flight;
-        pending.buf = BytesMut::new();
-        pending.closing = true;
+        let dropped = pending.queued();
+        *pending = Pending { in_flight: pending.in_flight, closing: true, ..Pending::default() };
         drop(pending);
         if let Some(mut writer) = self.0.writer.try_lock() {
             writer.io = None;
@@ -399,7 +445,7 @@ mod tests {
         }
         let error = driver.await.unwrap().unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::TimedOut);
-        assert!(started.elapsed() < Duration::from_secs(55), "{:?}", started.elapsed());
+        assert_eq!(started.elapsed().as_secs(), 4 * 8 + 10);
         assert_eq!(push(&outbox, &[0; 1]), Err(NotQueued::Closed));
     }
 

@@ -1,5 +1,5 @@
-//! Size-limited reads of small files: settings, certificates, keys. A secret is read only if no other user
-//! can access it.
+//! Size-limited reads of small files: settings, certificates, keys. A secret is read only if no user outside
+//! its group can access it.
 
 use std::fs::{File, Metadata};
 use std::io::{self, Read};
@@ -8,8 +8,9 @@ use std::path::{Path, PathBuf};
 
 use base::Secret;
 
-/// The widest mode of a secret file: read and write for its owner.
-const SECRET_MODE: u32 = 0o600;
+/// The widest mode of a secret file: read and write for its owner, and read for its group. Kubernetes and
+/// systemd pass secrets to an unprivileged process with mode 0440.
+const SECRET_MODE: u32 = 0o640;
 
 /// The reason a file is unusable. The message is meant to follow the file's name.
 #[derive(Debug, thiserror::Error)]
@@ -23,7 +24,7 @@ pub enum FileError {
     NotPlain,
     #[error("is larger than {bytes_max} bytes")]
     TooLarge { bytes_max: usize },
-    #[error("has mode {mode:04o}, so others can use it; make it 0600: chmod 600 {}", path.display())]
+    #[error("has mode {mode:04o}, so others can use it; make it 0600, or 0440 for a group: chmod 600 {}", path.display())]
     NotSecret { mode: u32, path: PathBuf },
 }
 
@@ -42,7 +43,7 @@ pub fn read_any(path: &Path, bytes_max: usize) -> Result<Vec<u8>, FileError> {
     whole(File::open(path)?, bytes_max)
 }
 
-/// Reads a file that only its owner may access.
+/// Reads a file that only its owner may write, and only its owner and group may read.
 pub fn read_secret(path: &Path, bytes_max: usize) -> Result<Secret, FileError> {
     plain(&std::fs::metadata(path)?)?;
     let file = File::open(path)?;
@@ -75,7 +76,7 @@ mod tests {
 
     /// Holds: BI-108, BI-115.
     #[test]
-    fn reads_are_bounded_and_secrets_need_mode_0600() {
+    fn reads_are_bounded_and_secrets_are_private() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("key");
         fs::write(&path, b"12345").unwrap();
@@ -86,7 +87,9 @@ mod tests {
         assert!(matches!(read_any(Path::new("/dev/zero"), 4), Err(FileError::TooLarge { .. })));
         assert!(matches!(read_any(dir.path(), 4), Err(FileError::Directory)));
         assert!(matches!(read(&dir.path().join("none"), 4), Err(FileError::Io(_))));
-        for (mode, good) in [(0o600, true), (0o400, true), (0o640, false), (0o604, false), (0o700, false)] {
+        let modes = [0o600, 0o400, 0o440, 0o640].map(|mode| (mode, true)).into_iter();
+        let modes = modes.chain([0o660, 0o604, 0o444, 0o700].map(|mode| (mode, false)));
+        for (mode, good) in modes {
             fs::set_permissions(&path, Permissions::from_mode(mode)).unwrap();
             let read = read_secret(&path, 5);
             assert_eq!(read.is_ok(), good, "{mode:o}: {read:?}");

@@ -146,7 +146,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Raw<S> {
 
     async fn handshake(self, security: Security, slot: HandshakeSlot) -> HandshakeResult<S> {
         let Raw { stream, addr, silence_max, place } = self;
-        let result = security.accept(stream, addr, HANDSHAKE_TIMEOUT).await;
+        let result = security.for_grpc().accept(stream, addr, HANDSHAKE_TIMEOUT).await;
         drop(slot);
         let (stream, proof) = result.map_err(|error| (addr, error))?;
         Ok(Held::new(stream, Caller { addr, proof }, silence_max, place))

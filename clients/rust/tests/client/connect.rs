@@ -29,6 +29,15 @@ async fn a_client_answers_the_greeting_and_logs_in_behind_it() {
     assert_eq!(client.unwrap().account(), "alice");
 }
 
+#[tokio::test(start_paused = true)]
+async fn slow_name_lookup_is_outside_the_connect_timeout() {
+    let started = tokio::time::Instant::now();
+    let client = connect!(Options::new("slow-name:1", "alice"), |server| {
+        server.admit().await;
+    });
+    assert!(client.is_ok() && started.elapsed() > alice().connect_timeout);
+}
+
 /// The connection works however the bytes are fragmented.
 /// Holds: BI-046.
 #[tokio::test]

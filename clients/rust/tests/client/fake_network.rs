@@ -65,6 +65,14 @@ impl NetIo for Double {
         Err(io::ErrorKind::Unsupported.into())
     }
 
+    async fn resolve(&self, addr: &str) -> io::Result<()> {
+        if addr.starts_with("slow-name") {
+            // Sleep: it stands for a dead name server; time is paused.
+            tokio::time::sleep(std::time::Duration::from_secs(10)).await;
+        }
+        Ok(())
+    }
+
     async fn connect(&self, addr: &str) -> io::Result<DuplexStream> {
         if addr.starts_with("down") {
             return Err(io::Error::other("connection refused"));

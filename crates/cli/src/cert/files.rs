@@ -47,15 +47,22 @@ pub fn write(dir: &Path, name: &str, cert: &str, key: &str, replace: bool) -> Re
     Ok([cert_path, key_path])
 }
 
-/// Reads a certificate and its key, which only the owner may be able to read.
+/// Reads a certificate and its key, which only the owner and group may be able to read.
 pub fn read(dir: &Path, name: &str) -> Result<(String, String)> {
     let [cert, key] = paths(dir, name);
-    let text = |bytes: Vec<u8>| String::from_utf8(bytes).context("not PEM text");
     let named = |path: &Path| format!("failed to read {}", path.display());
     let certificate = node::files::read(&cert, FILE_BYTES_MAX).with_context(|| named(&cert))?;
     let secret = node::files::read_secret(&key, FILE_BYTES_MAX).with_context(|| named(&key))?;
-    let secret = text(secret.expose().to_vec()).with_context(|| named(&key))?;
-    Ok((text(certificate).with_context(|| named(&cert))?, secret))
+    for (path, bytes, expected) in
+        [(&cert, &certificate[..], "a certificate"), (&key, secret.expose(), "a private key")]
+    {
+        let found = net::pem::describe(bytes).unwrap_or("no PEM");
+        // A certificate's file may hold its key too.
+        let present =
+            found == expected || path == &cert && net::pem::text(bytes).contains("BEGIN CERTIFICATE-");
+        anyhow::ensure!(present, "{}: it holds {found}, not {expected}", named(path));
+    }
+    Ok((net::pem::normalize(&certificate), net::pem::normalize(secret.expose())))
 }
 
 /// Writes a file atomically, creating it with its final mode.

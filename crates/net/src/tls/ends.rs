@@ -9,17 +9,33 @@ use arc_swap::ArcSwap;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::ServerName;
 use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
-use rustls::version::TLS13;
-use rustls::{ClientConfig, ConfigBuilder, ServerConfig, WantsVerifier};
+use rustls::version::{TLS12, TLS13};
+use rustls::{
+    ClientConfig, ConfigBuilder, RootCertStore, ServerConfig, SupportedProtocolVersion, WantsVerifier,
+};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use super::material::{self, Material, MaterialError};
 use super::{Cause, NODE_NAME, Secured, TlsError};
 
-/// The server side. Clones share their settings.
+type Versions = &'static [&'static SupportedProtocolVersion];
+
+const ONLY_TLS13: Versions = &[&TLS13];
+const FROM_TLS12: Versions = &[&TLS13, &TLS12];
+
+/// The server side. Clones share their certificate.
 #[derive(Clone)]
-pub struct ServerTls(Arc<ArcSwap<ServerConfig>>);
+pub struct ServerTls {
+    configs: Arc<ArcSwap<ServerConfigs>>,
+    tls13_only: bool,
+}
+
+/// The settings for one certificate. rustls fixes the versions when it builds them.
+struct ServerConfigs {
+    default: Arc<ServerConfig>,
+    tls13_only: Arc<ServerConfig>,
+}
 
 /// The client side. Clones share their settings.
 #[derive(Clone)]
@@ -41,19 +57,27 @@ impl fmt::Debug for ClientTls {
 }
 
 impl ServerTls {
-    /// A players' port: TLS 1.3, no client certificates, no early data.
+    /// A players' port: TLS 1.2 and 1.3, no client certificates, no early data.
     pub fn players(material: &Material) -> Result<Self, MaterialError> {
-        Ok(Self(Arc::new(ArcSwap::new(players(material)?))))
+        Ok(Self { configs: Arc::new(ArcSwap::new(players(material)?)), tls13_only: false })
+    }
+
+    /// Returns a server side that rejects TLS 1.2. It follows replacements of this one's certificate.
+    pub fn tls13_only(&self) -> Self {
+        Self { configs: self.configs.clone(), tls13_only: true }
     }
 
     /// Replaces the certificate of a players' port for new handshakes. On an error the old one stays.
     pub fn replace_players(&self, material: &Material) -> Result<(), MaterialError> {
-        self.0.store(players(material)?);
+        self.configs.store(players(material)?);
         Ok(())
     }
 
-    pub(super) fn nodes(material: &Material) -> Result<Self, MaterialError> {
-        Ok(Self(Arc::new(ArcSwap::new(nodes(material)?))))
+    /// A port for nodes. `alpn` lists its application protocols, the preferred one first.
+    pub(super) fn nodes(material: &Material, alpn: &[&str]) -> Result<Self, MaterialError> {
+        let config = nodes(material, alpn)?;
+        let configs = ServerConfigs { default: config.clone(), tls13_only: config };
+        Ok(Self { configs: Arc::new(ArcSwap::from_pointee(configs)), tls13_only: true })
     }
 
     /// Performs the handshake within `deadline`. A rejected peer receives the matching TLS alert.
@@ -61,7 +85,10 @@ impl ServerTls {
     where
         S: AsyncRead + AsyncWrite + Unpin,
     {
-        let acceptor = TlsAcceptor::from(self.0.load_full());
+        let acceptor = TlsAcceptor::from(match self.tls13_only {
+            true => self.configs.load().tls13_only.clone(),
+            false => self.configs.load().default.clone(),
+        });
         let secured = within(deadline, acceptor.accept(stream)).await?;
         Ok(Secured::Tls(Box::new(secured.into())))
     }
@@ -71,19 +98,30 @@ impl ClientTls {
     /// Creates a player's side. `roots` is the trusted CA certificates as PEM, and `name` the DNS name or
     /// address in the server's certificate.
     pub fn player(roots: &[u8], name: &str) -> Result<Self, MaterialError> {
+        Self::anonymous(material::roots(roots)?, name, ONLY_TLS13)
+    }
+
+    /// Creates the client side of HTTPS, with TLS 1.2 and 1.3. Without `roots`, it trusts the root
+    /// certificates of the operating system.
+    pub fn https(roots: Option<&[u8]>, name: &str) -> Result<Self, MaterialError> {
+        Self::anonymous(roots.map_or_else(material::system_roots, material::roots)?, name, FROM_TLS12)
+    }
+
+    fn anonymous(roots: RootCertStore, name: &str, versions: Versions) -> Result<Self, MaterialError> {
         let name = ServerName::try_from(name.to_owned())
             .map_err(|_| MaterialError::Identity(format!("{name:?} is neither a DNS name nor an address")))?;
-        let config = builder(ClientConfig::builder_with_provider(provider()))?
-            .with_root_certificates(material::roots(roots)?)
+        let config = builder(ClientConfig::builder_with_provider(provider()), versions)?
+            .with_root_certificates(roots)
             .with_no_client_auth();
         Ok(Self { config: Arc::new(ArcSwap::from_pointee(config)), name })
     }
 
-    pub(super) fn node(material: &Material) -> Result<Self, MaterialError> {
-        let config = builder(ClientConfig::builder_with_provider(provider()))?
+    pub(super) fn node(material: &Material, alpn: &[&str]) -> Result<Self, MaterialError> {
+        let mut config = builder(ClientConfig::builder_with_provider(provider()), ONLY_TLS13)?
             .with_root_certificates(material.roots.clone())
             .with_client_auth_cert(material.chain.clone(), material.key.clone_key())
-            .map_err(unusable)?;
+            .map_err(mismatched)?;
+        config.alpn_protocols = protocols(alpn);
         let name = ServerName::try_from(NODE_NAME).map_err(unusable)?;
         Ok(Self { config: Arc::new(ArcSwap::from_pointee(config)), name })
     }
@@ -109,19 +147,28 @@ async fn within<T>(
     }
 }
 
-fn players(material: &Material) -> Result<Arc<ServerConfig>, MaterialError> {
-    let config = builder(ServerConfig::builder_with_provider(provider()))?
-        .with_no_client_auth()
-        .with_single_cert(material.chain.clone(), material.key.clone_key());
-    Ok(lean(config.map_err(unusable)?))
+fn players(material: &Material) -> Result<Arc<ServerConfigs>, MaterialError> {
+    let config = |versions| {
+        let config = builder(ServerConfig::builder_with_provider(provider()), versions)?
+            .with_no_client_auth()
+            .with_single_cert(material.chain.clone(), material.key.clone_key());
+        config.map(lean).map_err(mismatched)
+    };
+    Ok(Arc::new(ServerConfigs { default: config(FROM_TLS12)?, tls13_only: config(ONLY_TLS13)? }))
 }
 
-fn nodes(material: &Material) -> Result<Arc<ServerConfig>, MaterialError> {
+fn nodes(material: &Material, alpn: &[&str]) -> Result<Arc<ServerConfig>, MaterialError> {
     let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(material.roots.clone()), provider());
-    let config = builder(ServerConfig::builder_with_provider(provider()))?
+    let mut config = builder(ServerConfig::builder_with_provider(provider()), ONLY_TLS13)?
         .with_client_cert_verifier(verifier.build().map_err(unusable)?)
-        .with_single_cert(material.chain.clone(), material.key.clone_key());
-    Ok(lean(config.map_err(unusable)?))
+        .with_single_cert(material.chain.clone(), material.key.clone_key())
+        .map_err(mismatched)?;
+    config.alpn_protocols = protocols(alpn);
+    Ok(lean(config))
+}
+
+fn protocols(alpn: &[&str]) -> Vec<Vec<u8>> {
+    alpn.iter().map(|name| name.as_bytes().to_vec()).collect()
 }
 
 /// Disables resumption, so that no per-client state is kept and each connection is checked against the
@@ -134,14 +181,25 @@ fn lean(mut config: ServerConfig) -> Arc<ServerConfig> {
 
 fn builder<Side: rustls::ConfigSide>(
     builder: ConfigBuilder<Side, rustls::WantsVersions>,
+    versions: Versions,
 ) -> Result<ConfigBuilder<Side, WantsVerifier>, MaterialError> {
-    builder.with_protocol_versions(&[&TLS13]).map_err(unusable)
+    builder.with_protocol_versions(versions).map_err(unusable)
+}
+
+fn mismatched(error: rustls::Error) -> MaterialError {
+    match error {
+        rustls::Error::InconsistentKeys(_) => unusable(
+            "the key does not belong to the first certificate in the file; put its certificate before any \
+             intermediates",
+        ),
+        other => unusable(other),
+    }
 }
 
 fn unusable(error: impl fmt::Display) -> MaterialError {
     MaterialError::Unusable(error.to_string())
 }
 
-fn provider() -> Arc<CryptoProvider> {
+pub(super) fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }

@@ -21,7 +21,7 @@ pub enum Cause {
     Identity,
     /// A certificate that can't be used for another reason.
     BadCertificate,
-    /// The peer does not support TLS 1.3.
+    /// The peer supports no TLS version that this port allows.
     Version,
     /// The received bytes are not TLS.
     NotTls,

@@ -8,6 +8,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use x509_parser::prelude::{FromDer, X509Certificate};
 
 use super::Identity;
+use crate::pem;
 
 /// Unusable certificates or key. The message names the part that must be replaced.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -55,11 +56,7 @@ impl Material {
 
     fn read(roots: RootCertStore, cert: &[u8], key: &[u8]) -> Result<Self, MaterialError> {
         let chain = certificates(cert, "certificate")?;
-        let key = PrivateKeyDer::from_pem_slice(key).map_err(|error| match error {
-            rustls::pki_types::pem::Error::NoItemsFound => MaterialError::Missing { what: "private key" },
-            // The error's own text could quote the file.
-            _ => MaterialError::Unreadable { what: "private key", why: "invalid PEM".to_owned() },
-        })?;
+        let key = private_key(key)?;
         let unreadable = |why: String| MaterialError::Unreadable { what: "certificate", why };
         let first = chain.first().ok_or(MaterialError::Missing { what: "certificate" })?;
         let (_, parsed) = X509Certificate::from_der(first).map_err(|error| unreadable(error.to_string()))?;
@@ -91,8 +88,56 @@ pub(super) fn roots(pem: &[u8]) -> Result<RootCertStore, MaterialError> {
     Ok(roots)
 }
 
-fn certificates(pem: &[u8], what: &'static str) -> Result<Vec<CertificateDer<'static>>, MaterialError> {
-    let read: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
-    let read = read.map_err(|_| MaterialError::Unreadable { what, why: "invalid PEM".to_owned() })?;
-    if read.is_empty() { Err(MaterialError::Missing { what }) } else { Ok(read) }
+/// Loads the root certificates of the operating system.
+pub(super) fn system_roots() -> Result<RootCertStore, MaterialError> {
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+    if roots.is_empty() {
+        let why = "none are installed; install the package ca-certificates, or name a CA file".to_owned();
+        return Err(MaterialError::Unreadable { what: "system's root certificates", why });
+    }
+    Ok(roots)
+}
+
+fn certificates(file: &[u8], what: &'static str) -> Result<Vec<CertificateDer<'static>>, MaterialError> {
+    let read: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem::normalize(file).as_bytes()).collect();
+    match read {
+        Ok(read) if read.is_empty() => Err(absent(file, what)),
+        Ok(read) => Ok(read),
+        Err(_) => Err(malformed(file, what)),
+    }
+}
+
+fn private_key(file: &[u8]) -> Result<PrivateKeyDer<'static>, MaterialError> {
+    let what = "private key";
+    let key =
+        PrivateKeyDer::from_pem_slice(pem::normalize(file).as_bytes()).map_err(|error| match error {
+            rustls::pki_types::pem::Error::NoItemsFound => absent(file, what),
+            _ => malformed(file, what),
+        })?;
+    if super::ends::provider().key_provider.load_private_key(key.clone_key()).is_err() {
+        let why = "it is damaged or of an unsupported type; use ECDSA P-256 or P-384, Ed25519, or RSA of 2048 \
+                   to 4096 bits";
+        return Err(MaterialError::Unreadable { what, why: why.to_owned() });
+    }
+    Ok(key)
+}
+
+/// The error for a file without a section of the wanted kind.
+fn absent(file: &[u8], what: &'static str) -> MaterialError {
+    match pem::describe(file) {
+        Some(found) if !file.is_empty() => {
+            MaterialError::Unreadable { what, why: format!("the file contains {found} instead") }
+        }
+        _ => MaterialError::Missing { what },
+    }
+}
+
+/// The error for a section that does not parse. The parser's own text could quote the file.
+fn malformed(file: &[u8], what: &'static str) -> MaterialError {
+    let why = match pem::describe(file) {
+        Some(found) => format!("invalid PEM in a file that contains {found}"),
+        None => "invalid PEM".to_owned(),
+    };
+    MaterialError::Unreadable { what, why }
 }

@@ -1,8 +1,8 @@
-//! TLS 1.3 over any stream. The peer is authenticated before any application byte is read. This module opens
-//! no socket and reads no file.
+//! TLS over any stream. The peer is authenticated before any application byte is read. This module opens no
+//! socket, and reads no file but the root certificates of the operating system.
 //!
-//! *Nodes* use mutual TLS with certificates of one CA, each of which names a cluster, role and node
-//! ([`Identity`]). *Players* present no certificate and verify the server's.
+//! *Nodes* use mutual TLS 1.3 with certificates of one CA, each of which names a cluster, role and node
+//! ([`Identity`]). *Players* use TLS 1.2 or 1.3, present no certificate and verify the server's.
 //!
 //! | item | purpose |
 //! |---|---|

@@ -26,18 +26,23 @@ pub enum Security {
 
 /// A node's certificates for both directions. Clones share them, including replacements.
 #[derive(Debug, Clone)]
-pub struct NodeTls(Arc<ArcSwap<Ends>>);
+pub struct NodeTls {
+    ends: Arc<ArcSwap<Ends>>,
+    grpc: bool,
+}
 
 #[derive(Debug)]
 struct Ends {
-    server: ServerTls,
-    client: ClientTls,
+    /// The server and client sides for Linkstead's own frames.
+    frames: (ServerTls, ClientTls),
+    /// The sides that negotiate HTTP/2 by ALPN, as gRPC requires.
+    grpc: (ServerTls, ClientTls),
     identity: Identity,
 }
 
 impl NodeTls {
     pub fn new(material: &Material) -> Result<Self, MaterialError> {
-        Ok(Self(Arc::new(ArcSwap::from_pointee(Ends::new(material)?))))
+        Ok(Self { ends: Arc::new(ArcSwap::from_pointee(Ends::new(material)?)), grpc: false })
     }
 
     /// Replaces the certificates for new handshakes; existing connections continue. A certificate for another
@@ -48,24 +53,39 @@ impl NodeTls {
             let why = format!("the certificate is for {}, but this node is {now}", ends.identity);
             return Err(MaterialError::Identity(why));
         }
-        self.0.store(Arc::new(ends));
+        self.ends.store(Arc::new(ends));
         Ok(())
     }
 
     /// Returns this node's identity.
     pub fn identity(&self) -> Identity {
-        self.0.load().identity.clone()
+        self.ends.load().identity.clone()
+    }
+
+    fn sides(&self) -> (ServerTls, ClientTls) {
+        let ends = self.ends.load();
+        if self.grpc { ends.grpc.clone() } else { ends.frames.clone() }
     }
 }
 
 impl Ends {
     fn new(material: &Material) -> Result<Self, MaterialError> {
-        let (server, client) = (ServerTls::nodes(material)?, ClientTls::node(material)?);
-        Ok(Self { server, client, identity: material.identity()? })
+        let frames = (ServerTls::nodes(material, &[])?, ClientTls::node(material, &[])?);
+        // The handshake fails without a common protocol, and HTTP health checks offer only HTTP/1.1.
+        let grpc = (ServerTls::nodes(material, &["h2", "http/1.1"])?, ClientTls::node(material, &["h2"])?);
+        Ok(Self { frames, grpc, identity: material.identity()? })
     }
 }
 
 impl Security {
+    /// Returns the same security for a gRPC connection: its handshakes offer `h2` by ALPN.
+    pub fn for_grpc(&self) -> Self {
+        match self {
+            Security::Tls(tls) => Security::Tls(NodeTls { ends: tls.ends.clone(), grpc: true }),
+            other => other.clone(),
+        }
+    }
+
     /// The accepting side: returns the secured stream and the evidence of the peer's identity.
     pub async fn accept<S>(
         &self,
@@ -81,7 +101,7 @@ impl Security {
             Security::Simulated => return Ok((Secured::Plain(stream), Proof::Simulated)),
             Security::Tls(tls) => tls,
         };
-        let server = tls.0.load().server.clone();
+        let (server, _) = tls.sides();
         let secured = server.accept(stream, deadline).await?;
         let identity = secured.identity()?;
         Ok((secured, Proof::Certificate(identity)))
@@ -106,7 +126,7 @@ impl Security {
             Security::Simulated => return Ok((Secured::Plain(stream), Proof::Simulated)),
             Security::Tls(tls) => tls,
         };
-        let client = tls.0.load().client.clone();
+        let (_, client) = tls.sides();
         let secured = client.connect(stream, deadline).await?;
         let identity = secured.identity()?;
         Ok((secured, Proof::Certificate(identity)))

@@ -262,3 +262,112 @@ async fn outbox_flushes_the_tls_buffer() {
     outbox.close();
     drive.await.unwrap().unwrap();
 }
+
+/// Connects with another client's settings, and returns the negotiated application protocol.
+async fn connect_with(
+    stream: tokio::io::DuplexStream,
+    authority: &Authority,
+    version: &'static rustls::SupportedProtocolVersion,
+    alpn: &[&str],
+) -> std::io::Result<Option<Vec<u8>>> {
+    let material = authority.material(GAME, |_| {});
+    let builder = rustls::ClientConfig::builder_with_provider(ends::provider());
+    let builder = builder.with_protocol_versions(&[version]).unwrap().with_root_certificates(material.roots);
+    let mut config = builder.with_client_auth_cert(material.chain, material.key).unwrap();
+    config.alpn_protocols = alpn.iter().map(|name| name.as_bytes().to_vec()).collect();
+    let connector = tokio_rustls::TlsConnector::from(std::sync::Arc::new(config));
+    let stream = connector.connect(NODE_NAME.try_into().unwrap(), stream).await?;
+    Ok(stream.get_ref().1.alpn_protocol().map(<[u8]>::to_vec))
+}
+
+#[tokio::test]
+async fn only_players_may_use_tls_1_2() {
+    use rustls::version::{TLS12, TLS13};
+    let authority = Authority::new();
+    let default = ServerTls::players(&authority.material(LINKD, |_| {})).unwrap();
+    let strict = default.tls13_only();
+    default.replace_players(&authority.material(LINKD, |_| {})).unwrap();
+    for (server, version, accepted) in
+        [(&default, &TLS12, true), (&strict, &TLS12, false), (&strict, &TLS13, true)]
+    {
+        let (near, far) = tokio::io::duplex(8192);
+        let (_, dialled) =
+            tokio::join!(server.accept(far, SOON), connect_with(near, &authority, version, &[]));
+        assert_eq!(dialled.is_ok(), accepted, "{version:?}");
+    }
+    for node in [authority.security(LINKD), authority.security(LINKD).for_grpc()] {
+        let (near, far) = tokio::io::duplex(8192);
+        let accepting = node.accept(far, "10.1.2.3:9".parse().unwrap(), SOON);
+        let (accepted, _) = tokio::join!(accepting, connect_with(near, &authority, &TLS12, &[]));
+        assert_eq!(accepted.unwrap_err().cause, Cause::Version);
+    }
+}
+
+#[tokio::test]
+async fn grpc_port_negotiates_h2() {
+    let authority = Authority::new();
+    let frames = authority.security(LINKD);
+    let grpc = frames.for_grpc();
+    let cases: [(_, &[_], _); 3] =
+        [(&grpc, &["http/1.1", "h2"], Some(b"h2".to_vec())), (&grpc, &[], None), (&frames, &["h2"], None)];
+    for (server, offered, expected) in cases {
+        let (near, far) = tokio::io::duplex(8192);
+        let accepting = server.accept(far, "10.1.2.3:9".parse().unwrap(), SOON);
+        let (_, dialled) =
+            tokio::join!(accepting, connect_with(near, &authority, &rustls::version::TLS13, offered));
+        assert_eq!(dialled.unwrap(), expected);
+    }
+}
+
+#[test]
+fn pem_is_read_as_editors_and_tools_write_it() {
+    let authority = Authority::new();
+    let issued = authority.issue(&[LINKD], |_| {});
+    let forms: [fn(&str) -> Vec<u8>; 6] = [
+        |pem| format!("\u{feff}{pem}").into(),
+        |pem| format!("\u{feff}{}", pem.replace('\n', "\r\n")).into(),
+        |pem| format!("Bag Attributes\n    name: é\n{pem}\nissued by us").into(),
+        |pem| pem.lines().map(|line| format!("  {line} \r")).collect::<String>().into(),
+        |pem| format!("\u{feff}{pem}").encode_utf16().flat_map(u16::to_le_bytes).collect(),
+        |pem| format!("\u{feff}{pem}").encode_utf16().flat_map(u16::to_be_bytes).collect(),
+    ];
+    for form in forms {
+        let material = Material::node(&form(&authority.pem()), &form(&issued.cert), &form(&issued.key));
+        NodeTls::new(&material.unwrap()).unwrap();
+    }
+    for joint in ["", "\u{feff}", "\n\u{feff}"] {
+        let chain = format!("{}{joint}{}", issued.cert.trim_end(), authority.pem());
+        assert_eq!(Material::players(chain.as_bytes(), issued.key.as_bytes()).unwrap().chain.len(), 2);
+    }
+}
+
+#[test]
+fn wrong_kind_of_key_is_named() {
+    let authority = Authority::new();
+    let Issued { cert, key } = authority.issue(&[LINKD], |_| {});
+    let refused = |cert: &str, key: &[u8]| {
+        let server =
+            Material::players(cert.as_bytes(), key).and_then(|material| ServerTls::players(&material));
+        server.unwrap_err().to_string()
+    };
+    let pair = KeyPair::generate().unwrap();
+    let section =
+        |label: &str, head: &str| format!("-----BEGIN {label}-----\n{head}AAAA\n-----END {label}-----\n");
+    let legacy = "Proc-Type: 4,ENCRYPTED\nDEK-Info: AES-128-CBC,00\n\n";
+    let keys: [(Vec<u8>, _); 9] = [
+        (cert.clone().into(), "contains a certificate"),
+        (pair.public_key_pem().into(), "contains a public key"),
+        (section("ENCRYPTED PRIVATE KEY", "").into(), "an encrypted private key"),
+        (section("RSA PRIVATE KEY", legacy).into(), "an encrypted private key"),
+        (section("OPENSSH PRIVATE KEY", "").into(), "an OpenSSH private key"),
+        (section("PRIVATE KEY", "").into(), "unsupported type"),
+        (key.replace('\n', "\\n").into(), "line breaks"),
+        (pair.serialize_der(), "binary DER"),
+        (pair.serialize_pem().into(), "does not belong"),
+    ];
+    for (key, expected) in keys {
+        assert!(refused(&cert, &key).contains(expected), "{expected}: {}", refused(&cert, &key));
+    }
+    assert!(refused(&key, key.as_bytes()).contains("contains a private key"));
+    assert!(refused(&section("CERTIFICATE REQUEST", ""), key.as_bytes()).contains("signing request"));
+}

@@ -6,6 +6,9 @@ const HEADER_BYTES_MAX: usize = 14;
 /// Maximum payload of a control frame.
 const CONTROL_BYTES_MAX: u64 = 125;
 
+/// The close code for a protocol error.
+const PROTOCOL_ERROR: u16 = 1002;
+
 /// A client's protocol violation, which determines the close code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Violation {
@@ -29,7 +32,7 @@ impl Violation {
         match self {
             Violation::Text => 1003,
             Violation::TooLarge { .. } => 1009,
-            _ => 1002,
+            _ => PROTOCOL_ERROR,
         }
     }
 }
@@ -47,7 +50,8 @@ pub struct Found {
 /// The end of the data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum End {
-    /// The client sent a close frame, with this code if it had one.
+    /// The client sent a close frame, with this code if it had one. The code is 1002 if the frame had a code
+    /// that is not allowed on the wire, or a reason that is not UTF-8.
     Close(Option<u16>),
     Violation(Violation),
 }
@@ -207,13 +211,15 @@ impl Decoder {
                 found.ping = Some(std::mem::take(&mut self.control));
             }
             Kind::Close => {
-                let code = match self.control[..] {
-                    [high, low, ..] => Some(u16::from_be_bytes([high, low])),
-                    _ => None,
-                };
-                found.end = Some(match self.control.len() {
-                    1 => End::Violation(Violation::Control),
-                    _ => End::Close(code),
+                found.end = Some(match &self.control[..] {
+                    [] => End::Close(None),
+                    [_] => End::Violation(Violation::Control),
+                    [high, low, reason @ ..] => {
+                        let code = u16::from_be_bytes([*high, *low]);
+                        let allowed = matches!(code, 1000..=1003 | 1007..=1014 | 3000..=4999);
+                        let valid = allowed && std::str::from_utf8(reason).is_ok();
+                        End::Close(Some(if valid { code } else { PROTOCOL_ERROR }))
+                    }
                 });
             }
         }

@@ -3,6 +3,7 @@
 //! | module | purpose |
 //! |---|---|
 //! | [`upgrade`](mod@upgrade) | the HTTP upgrade request |
+//! | [`forwarded`] | the client's address behind HTTP proxies |
 //! | [`decode`] | the client's frames, decoded in place |
 //! | [`stream`] | [`WebSocket`]: reads and writes bytes |
 //!
@@ -10,6 +11,7 @@
 //! largest message per connection. Message boundaries have no meaning for the byte stream.
 
 pub mod decode;
+pub mod forwarded;
 pub mod stream;
 pub mod upgrade;
 

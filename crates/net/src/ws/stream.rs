@@ -1,10 +1,10 @@
 //! A WebSocket as a byte stream: each write is one binary message, and reads return the messages' payloads.
-//! Pings are answered here and reported through [`PingWatch`].
+//! Pings are answered here and reported through [`PingWatch`], which also sends them.
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::task::{Context, Poll, ready};
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -16,6 +16,7 @@ use super::decode::{Decoder, End, Found, Violation};
 const HEADER_BYTES_MAX: usize = 10;
 const BINARY: u8 = 0x82;
 const CLOSE: u8 = 0x88;
+const PING: u8 = 0x89;
 const PONG: u8 = 0x8a;
 /// The close code for a normal closure.
 const NORMAL: u16 = 1000;
@@ -28,12 +29,18 @@ pub struct PingWatch(Arc<ControlFrames>);
 struct ControlFrames {
     count: AtomicU32,
     bell: Notify,
+    ping_due: AtomicBool,
 }
 
 impl PingWatch {
     fn add(&self, beats: u32) {
         self.0.count.fetch_add(beats, Ordering::Relaxed);
         self.0.bell.notify_one();
+    }
+
+    /// Schedules a ping. It is sent when the stream is next polled for reading, between two data frames.
+    pub fn ping(&self) {
+        self.0.ping_due.store(true, Ordering::Relaxed);
     }
 
     /// Waits for control frames and returns how many arrived since the last call. Cancel-safe. It supports
@@ -61,7 +68,7 @@ pub struct WebSocket<S> {
     header_len: usize,
     /// Remaining payload bytes of the frame being written.
     left: usize,
-    /// A pong or close, encoded, that waits for the end of the frame being written.
+    /// A ping, pong or close, encoded, that waits for the end of the frame being written.
     control: Vec<u8>,
     control_at: usize,
     close: Close,
@@ -148,6 +155,15 @@ impl<S> WebSocket<S> {
         }
     }
 
+    /// Queues a scheduled ping once no other control frame is waiting.
+    fn queue_ping(&mut self) {
+        let due = &self.pulse.0.ping_due;
+        if due.load(Ordering::Relaxed) && self.control.is_empty() && self.close != Close::Sent {
+            due.store(false, Ordering::Relaxed);
+            self.queue(PING, &[]);
+        }
+    }
+
     fn queue_close(&mut self) {
         if let Close::Unsent(code) = self.close {
             if self.control_at == 0 {
@@ -171,10 +187,7 @@ impl<S> WebSocket<S> {
         match found.end {
             Some(End::Close(code)) => {
                 if let Close::Unsent(ours) = &mut self.close {
-                    // A code that is not allowed on the wire is not echoed.
-                    *ours = code
-                        .filter(|code| matches!(code, 1000..=1003 | 1007..=1014 | 3000..=4999))
-                        .unwrap_or(NORMAL);
+                    *ours = code.unwrap_or(NORMAL);
                 }
                 self.reading = Reading::Over;
                 self.queue_close();
@@ -259,6 +272,7 @@ impl<S: AsyncWrite + Unpin> WebSocket<S> {
 impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for WebSocket<S> {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let this = self.get_mut();
+        this.queue_ping();
         loop {
             if !this.blocked && !this.control.is_empty() {
                 // Bytes that the socket does not accept now are sent with the next read or write.

@@ -121,6 +121,54 @@ async fn a_close_of_the_client_is_returned_and_ends_the_stream() {
     assert!(next(&mut client).await.is_none());
 }
 
+#[tokio::test]
+async fn scheduled_ping_waits_for_the_end_of_a_frame() {
+    let (server, mut client) = pair(32).await;
+    let pulse = server.pulse();
+    let (outbox, mut read) = serve(server);
+    outbox.push(100, |out| out.extend_from_slice(&[1; 100])).unwrap();
+    outbox.flush();
+    pulse.ping();
+    tokio::spawn(async move { read.read_u8().await });
+    assert_eq!(next(&mut client).await, Some(Message::Binary(vec![1; 100].into())));
+    assert_eq!(next(&mut client).await, Some(Message::Ping(Bytes::new())));
+}
+
+#[tokio::test]
+async fn backlog_leaves_in_bounded_messages_of_whole_frames() {
+    let (server, mut client) = pair(32).await;
+    let outbox = Outbox::new(server, 100, 64);
+    tokio::spawn(crate::outbox::drive(outbox.clone()));
+    for len in [40, 50, 30, 250, 5] {
+        outbox.push_beyond(len, |out| out.extend_from_slice(&vec![1; len])).unwrap();
+    }
+    assert_eq!(outbox.queued(), 375);
+    outbox.close();
+    for len in [90, 30, 250, 5] {
+        assert_eq!(next(&mut client).await.unwrap().len(), len);
+    }
+    assert_eq!(outbox.queued(), 0);
+}
+
+#[tokio::test]
+async fn invalid_close_frame_gets_1002() {
+    let invalid = [0, 999, 1004, 1005, 1006, 1015, 1016, 1100, 2000, 2999, 5000, 65_535];
+    let mut cases: Vec<(u16, &[u8], u16)> = invalid.map(|code| (code, &b""[..], 1002)).into();
+    cases.extend([1000, 1001, 1003, 1007, 1011, 3000, 4999].map(|code| (code, "adiós".as_bytes(), code)));
+    cases.extend([(1000, &b"\xed\xa0\x80"[..], 1002), (1000, &b"cut \xc3"[..], 1002)]);
+    for (code, reason, expected) in cases {
+        let (ours, mut raw) = tokio::io::duplex(1_000);
+        let header = [0x88, 0x82 + reason.len() as u8, 0, 0, 0, 0];
+        raw.write_all(&[&header[..], &code.to_be_bytes(), reason].concat()).await.unwrap();
+        assert_eq!(WebSocket::new(ours, 1_000).read(&mut [0; 100]).await.unwrap(), 0);
+        assert_eq!(
+            (raw.read_u16().await.unwrap(), raw.read_u16().await.unwrap()),
+            (0x8802, expected),
+            "{code}"
+        );
+    }
+}
+
 /// Holds: BI-049.
 #[tokio::test]
 async fn data_after_a_close_is_ignored() {

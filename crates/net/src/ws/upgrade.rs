@@ -1,11 +1,14 @@
 //! The WebSocket upgrade: reads the HTTP request exactly to its end, validates it and responds.
 
 use std::io;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tungstenite::handshake::machine::TryParse;
 use tungstenite::handshake::server::{Request, Response, create_response, write_response};
+
+use super::forwarded::{self, Header};
 
 /// Maximum size of the request line and headers.
 pub const HEAD_BYTES_MAX: usize = 8 * 1024;
@@ -67,29 +70,54 @@ impl Origins {
     }
 }
 
+/// A valid upgrade request that has no response yet. [`refuse`] rejects it.
+#[derive(Debug)]
+pub struct Upgrade {
+    request: Request,
+    response: Response,
+}
+
+impl Upgrade {
+    /// Reads and validates the request, and reads no byte beyond it.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the request is invalid. The client has then received an HTTP error.
+    pub async fn read<S>(stream: &mut S, origins: &Origins) -> Result<Self, Refused>
+    where
+        S: AsyncRead + AsyncWrite + Unpin,
+    {
+        match read_head(stream).await.and_then(|head| validate(&head, origins)) {
+            Ok(upgrade) => Ok(upgrade),
+            Err(Refused::Io(error)) => Err(error.into()),
+            Err(refused) => {
+                refuse(stream, refused.status(), &refused.to_string()).await?;
+                Err(refused)
+            }
+        }
+    }
+
+    /// Returns the client's address according to the proxies' headers. Call it only if the peer itself is a
+    /// trusted proxy.
+    pub fn forwarded_for(&self, header: Header, is_trusted: impl Fn(IpAddr) -> bool) -> Option<SocketAddr> {
+        forwarded::client(self.request.headers(), header, &is_trusted)
+    }
+
+    /// Sends the response that switches to WebSocket.
+    pub async fn accept(self, stream: &mut (impl AsyncWrite + Unpin)) -> Result<(), Refused> {
+        let mut out = Vec::with_capacity(200);
+        write_response(&mut out, &self.response).map_err(|e| Refused::NotWebSocket(e.to_string()))?;
+        stream.write_all(&out).await?;
+        Ok(stream.flush().await?)
+    }
+}
+
 /// Reads the request and answers it. Nothing of what follows the request is read.
 pub async fn upgrade<S>(stream: &mut S, origins: &Origins) -> Result<(), Refused>
 where
     S: AsyncRead + AsyncWrite + Unpin,
 {
-    let validated = async {
-        let head = read_head(stream).await?;
-        validate(&head, origins)
-    };
-    match validated.await {
-        Ok(response) => {
-            let mut out = Vec::with_capacity(200);
-            write_response(&mut out, &response).map_err(|e| Refused::NotWebSocket(e.to_string()))?;
-            stream.write_all(&out).await?;
-            stream.flush().await?;
-            Ok(())
-        }
-        Err(Refused::Io(error)) => Err(error.into()),
-        Err(refused) => {
-            refuse(stream, refused.status(), &refused.to_string()).await?;
-            Err(refused)
-        }
-    }
+    Upgrade::read(stream, origins).await?.accept(stream).await
 }
 
 /// Rejects the upgrade with an HTTP error and closes.
@@ -102,14 +130,14 @@ pub async fn refuse<S: AsyncWrite + Unpin>(stream: &mut S, status: &str, why: &s
     stream.shutdown().await
 }
 
-fn validate(head: &[u8], origins: &Origins) -> Result<Response, Refused> {
+fn validate(head: &[u8], origins: &Origins) -> Result<Upgrade, Refused> {
     let not = |why: &dyn std::fmt::Display| Refused::NotWebSocket(why.to_string());
     let (_, request) = Request::try_parse(head)
         .map_err(|error| not(&error))?
         .ok_or_else(|| not(&"failed to parse the request's head"))?;
     let response = create_response(&request).map_err(|error| not(&error))?;
     origins.admit(&request)?;
-    Ok(response)
+    Ok(Upgrade { request, response })
 }
 
 /// Everything up to the empty line. A client waits for the answer before it sends more, so more is an error.

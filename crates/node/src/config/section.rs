@@ -68,8 +68,8 @@ pub struct NodeTls {
     pub ca: PathBuf,
     /// This node's certificate and any intermediate certificates, instead of ID.pem in `dir`. Empty: not set.
     pub cert: PathBuf,
-    /// The certificate's private key, instead of ID.key in `dir`. Only its owner may read the file: mode 0600. Empty:
-    /// not set.
+    /// The certificate's private key, instead of ID.key in `dir`. Only its owner and group may read the file:
+    /// mode 0600, 0640 or 0440. Empty: not set.
     pub key: PathBuf,
     /// How often the files are checked for changes. SIGHUP triggers a check immediately.
     #[serde(alias = "reload_interval")]

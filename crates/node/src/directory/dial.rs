@@ -61,7 +61,7 @@ async fn directory_channel<N: NetIo>(
 ) -> Result<Channel, tonic::transport::Error> {
     // The connector performs the TLS handshake, so tonic always sees a plain stream.
     let endpoint = Endpoint::from_shared(format!("http://{addr}"))?;
-    let (addr, security, cluster) = (addr.to_owned(), join.security.clone(), join.cluster.clone());
+    let (addr, security, cluster) = (addr.to_owned(), join.security.for_grpc(), join.cluster.clone());
     let net = net.clone();
     let connector = tower::service_fn(move |_: Uri| {
         let net = net.clone();

@@ -30,7 +30,7 @@ use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
 
 pub use claims::{CLAIMS_KEPT_MAX, CLAIMS_WAITING_MAX, Claim, ClaimError};
-pub(crate) use dial::chain;
+pub use dial::chain;
 pub use dial::channel;
 pub use error::JoinError;
 pub use ids::IdsError;

@@ -70,7 +70,9 @@ fn readable_key_is_rejected_with_name_and_mode() {
     issue(&authority(), dir.path(), LINKD, |_| {});
     assert!(secure(&config(dir.path()), Role::Linkd, &node()).unwrap().security.is_tls());
     let key = dir.path().join("linkd-1.key");
-    for (mode, good) in [(0o644, false), (0o640, false), (0o604, false), (0o400, true), (0o600, true)] {
+    for (mode, good) in
+        [(0o644, false), (0o660, false), (0o440, true), (0o604, false), (0o400, true), (0o600, true)]
+    {
         fs::set_permissions(&key, fs::Permissions::from_mode(mode)).unwrap();
         match secure(&config(dir.path()), Role::Linkd, &node()) {
             Ok(_) => assert!(good, "{mode:o}"),
