@@ -40,8 +40,16 @@ pub struct Port {
 }
 
 impl Port {
-    fn admit(&self, limits: &AdmissionControl, addr: SocketAddr) -> Result<Admission, Rejection> {
+    /// A connection from a balancer or from one of the HTTP `proxies` is counted under its client's address,
+    /// once the worker has read that.
+    fn admit(
+        &self,
+        limits: &AdmissionControl,
+        proxies: &[config::Net],
+        addr: SocketAddr,
+    ) -> Result<Admission, Rejection> {
         match &self.balancers {
+            None if proxies.iter().any(|net| net.contains(addr.ip())) => limits.admit_unknown(),
             None => limits.admit(addr.ip()),
             Some(nets) if nets.iter().any(|net| net.contains(addr.ip())) => limits.admit_unknown(),
             Some(_) => Err(Rejection::ProxyUntrusted),
@@ -57,10 +65,22 @@ pub async fn clients<N: NetIo>(
     limits: AdmissionControl,
     pool: Arc<WorkerPool<N>>,
 ) {
+    clients_behind(io, listener, port, Vec::new(), limits, pool).await;
+}
+
+/// Like [`clients`], for a port with trusted HTTP proxies.
+pub(crate) async fn clients_behind<N: NetIo>(
+    io: N,
+    listener: N::Listener,
+    port: Port,
+    proxies: Vec<config::Net>,
+    limits: AdmissionControl,
+    pool: Arc<WorkerPool<N>>,
+) {
     let refusals = Arc::new(Semaphore::new(REFUSALS_MAX));
     loop {
         let Some((stream, addr)) = accept(&io, &listener).await else { continue };
-        let admission = match port.admit(&limits, addr) {
+        let admission = match port.admit(&limits, &proxies, addr) {
             Ok(admission) => admission,
             Err(why) => {
                 limits.count_rejection(why);
@@ -71,6 +91,7 @@ pub async fn clients<N: NetIo>(
                 continue;
             }
         };
+        io.limit_unsent(&stream);
         let worker = pool.least_loaded();
         let stream = match io.detach(stream) {
             Ok(stream) => stream,

@@ -105,7 +105,7 @@ struct Occupancy {
 #[derive(Debug)]
 pub struct Admission {
     limits: AdmissionControl,
-    /// `None` until the load balancer has sent the client's address.
+    /// `None` until the load balancer or HTTP proxy has sent the client's address.
     address: Option<IpAddr>,
     authed: bool,
 }
@@ -166,6 +166,11 @@ impl Admission {
         }
         self.address = Some(address);
         Ok(())
+    }
+
+    /// Returns whether the per-address limit has been applied.
+    pub(crate) fn has_address(&self) -> bool {
+        self.address.is_some()
     }
 
     pub fn limits(&self) -> AdmissionControl {

@@ -1,4 +1,4 @@
-//! The `[linkd]` section.
+//! The `[linkd]` section: [`Config`], and further keys in [`Extra`].
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -11,6 +11,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use wire::frame::{HEADER_BYTES, PAYLOAD_BYTES_CEILING};
 
+pub use extra::{Extra, ForwardedHeader, JwtExtra, TlsExtra, WebSocketExtra};
 pub use listen::Listen;
 pub use modules::Module;
 pub use proxy::{Net, ProxyProtocol};
@@ -21,14 +22,17 @@ pub use crate::auth::config::Auth;
 use crate::auth::config::{JwtConfig, TicketConfig};
 use crate::router::Bounds;
 
+mod extra;
 mod listen;
 mod modules;
 mod proxy;
+mod warnings;
 mod websocket;
 
 /// Gateway settings.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
+#[schemars(transform = node::config::add_keys::<Extra>)]
 pub struct Config {
     /// Where clients connect.
     pub listen: SocketAddr,
@@ -79,11 +83,11 @@ pub struct Config {
     pub in_flight_max: usize,
     /// The largest payload a client may send; at most 2 MiB.
     pub frame_max: Size,
-    /// Send buffer limit per client. A client that exceeds it by reading too slowly is disconnected.
+    /// Send buffer that every client may fill. `out_burst_max` applies beyond it.
     pub out_queue_max: Size,
     /// Maximum client connections.
     pub connections_max: usize,
-    /// Maximum client connections from one address.
+    /// Maximum client connections from one address (one /64 network for IPv6).
     pub per_address_max: usize,
     /// Maximum connections that have not logged in yet.
     pub unauthed_max: usize,
@@ -120,7 +124,7 @@ pub struct Config {
     pub broadcast_max: Size,
     /// A client that sends nothing for this long is disconnected; 0s disables the timeout.
     pub idle_timeout: Time,
-    /// The certificate presented to players. If set, the client ports accept only TLS 1.3.
+    /// The certificate presented to players. If set, the client ports accept only TLS.
     pub tls: Tls,
     /// Allows plaintext client connections beyond loopback. Anyone on the network path can read and modify
     /// their traffic.
@@ -141,7 +145,7 @@ pub struct Config {
 pub struct Tls {
     /// The certificate for this gateway's public name, followed by its intermediates. Empty: no TLS.
     pub cert: PathBuf,
-    /// Its private key. Only its owner may read the file: mode 0600.
+    /// Its private key. Only its owner and group may read the file: mode 0600, 0640 or 0440.
     pub key: PathBuf,
     /// How often the files are checked for changes. SIGHUP triggers a check immediately.
     #[serde(alias = "reload_interval")]
@@ -231,6 +235,11 @@ impl Default for Config {
 impl Config {
     /// Validates the settings. The error names the key.
     pub fn check(&self) -> Result<(), BadSetting> {
+        self.check_with(&Extra::default())
+    }
+
+    /// Like [`check`](Self::check), together with the section's further keys.
+    pub fn check_with(&self, extra: &Extra) -> Result<(), BadSetting> {
         let bad = |key, why: String| Err(BadSetting::new("linkd", key, why));
         let beyond = |addr: &SocketAddr| !addr.ip().is_loopback();
         if let (Auth::Open, Some(addr)) = (self.auth, self.client_ports().find(beyond)) {
@@ -256,7 +265,7 @@ impl Config {
         if self.strangers_max == 0 || self.strangers_per_address_max == 0 {
             return bad("strangers_max", "a limit of 0 would reject every connection".into());
         }
-        self.check_auth()?;
+        self.check_auth_with(extra)?;
         if self.frame_max.0 == 0 || self.frame_max.0 > u64::from(PAYLOAD_BYTES_CEILING) {
             return bad(
                 "frame_max",

@@ -19,9 +19,9 @@ use tokio::task::JoinHandle;
 use wire::code::Code;
 
 use crate::admission::AdmissionControl;
-use crate::config::{Config, ProxyProtocol};
+use crate::config::{Config, Extra, Net, ProxyProtocol};
 use crate::counters::Totals;
-use crate::pool::{Ends, WorkerPool, start_workers};
+use crate::pool::{Ends, WorkerPool, start_workers_with};
 use crate::router::{Found, SessionSelector};
 use crate::worker::{Command, Shared, Transport};
 use crate::{acceptor, auth, export, groups};
@@ -82,9 +82,26 @@ pub struct Linkd<N: NetIo = Tcp> {
     pub(crate) shared: Shared,
 }
 
+/// Validates the settings and reads their files as a start does, but opens no connection. Returns the warnings
+/// that a start would log.
+///
+/// # Errors
+///
+/// Returns the invalid setting, or the unusable key and certificate files.
+pub fn check(config: &Config, extra: &Extra) -> Result<Vec<BadSetting>, Vec<BadSetting>> {
+    config.check_with(extra).map_err(|bad| vec![bad])?;
+    match (config.tls.load(), config.check_keys(extra)) {
+        (Ok(_), Ok(warnings)) => Ok([config.warnings(extra), warnings].concat()),
+        (tls, keys) => Err(tls.err().into_iter().chain(keys.err()).collect()),
+    }
+}
+
 /// Validates the settings, alone and against this node's security mode.
-fn validate(config: &Config, security: &Security) -> Result<(), BadSetting> {
-    config.check()?;
+fn validate(config: &Config, extra: &Extra, security: &Security) -> Result<(), BadSetting> {
+    config.check_with(extra)?;
+    for warning in config.warnings(extra) {
+        tracing::warn!("{warning}");
+    }
     if !security.may_listen(config.provider_listen) {
         let why = "providers beyond loopback must authenticate; give this node certificates";
         return Err(BadSetting::new("linkd", "provider_listen", why));
@@ -132,34 +149,47 @@ async fn open<N: NetIo>(net: &N, config: &Config) -> Result<Ports<N>, StartError
 /// Starts a linkd: validates the settings, waits for the epoch, binds the ports, starts the workers and
 /// registers.
 pub async fn start(config: &Config, env: Env) -> Result<Linkd, StartError> {
-    start_over_tcp(config, env).await
+    start_with(config, &Extra::default(), env).await
+}
+
+/// Like [`start`], with the further keys of the `[linkd]` section.
+pub async fn start_with(config: &Config, extra: &Extra, env: Env) -> Result<Linkd, StartError> {
+    start_over_tcp(config, extra, env).await
 }
 
 /// Boxed and never inlined, so that the server is compiled once, in this crate and with its optimisation level.
 #[inline(never)]
-fn start_over_tcp(
-    config: &Config,
+fn start_over_tcp<'a>(
+    config: &'a Config,
+    extra: &'a Extra,
     env: Env,
-) -> Pin<Box<dyn Future<Output = Result<Linkd, StartError>> + Send + '_>> {
-    Box::pin(begin(Tcp, Placement::Threads, config, env))
+) -> Pin<Box<dyn Future<Output = Result<Linkd, StartError>> + Send + 'a>> {
+    Box::pin(begin(Tcp, Placement::Threads, config, extra, env))
 }
 
 /// Starts a linkd without threads, in the caller's `LocalSet` on a current-thread runtime. With a simulated
 /// network, the run is deterministic.
 pub async fn start_over<N: NetIo>(net: N, config: &Config, env: Env) -> Result<Linkd<N>, StartError> {
-    begin(net, Placement::Here, config, env).await
+    begin(net, Placement::Here, config, &Extra::default(), env).await
 }
 
-async fn begin<N: NetIo>(net: N, home: Placement, config: &Config, env: Env) -> Result<Linkd<N>, StartError> {
-    validate(config, &env.security)?;
-    let gate = config.gate(&env)?;
+async fn begin<N: NetIo>(
+    net: N,
+    home: Placement,
+    config: &Config,
+    extra: &Extra,
+    mut env: Env,
+) -> Result<Linkd<N>, StartError> {
+    validate(config, extra, &env.security)?;
+    env.tls = env.tls.map(|tls| if extra.tls.require_tls13 { tls.tls13_only() } else { tls });
+    let gate = config.gate_with(extra, &env)?;
     let epoch = env.directory.epoch().await?;
     let Ports { clients, websockets, providers } = open(&net, config).await?;
     let (client_addr, provider_addr) = (clients.addr, providers.addr);
     let ws_addr = websockets.as_ref().map(|port| port.addr);
 
     let shared = Shared::new(config.worker_count(), gate);
-    let (pool, ends) = start_workers(&net, home, config, &env, &shared)?;
+    let (pool, ends) = start_workers_with(&net, home, config, extra, &env, &shared)?;
     let pool = Arc::new(pool);
     let limits = AdmissionControl::new(config.caps());
     let greeting = acceptor::Greeting {
@@ -172,7 +202,8 @@ async fn begin<N: NetIo>(net: N, home: Placement, config: &Config, env: Env) -> 
     let tls = env.tls.is_some();
     let spawn_acceptor = |Open { listener, .. }: Open<N>, transport| {
         let port = port(config, tls, transport);
-        tokio::spawn(acceptor::clients(net.clone(), listener, port, limits.clone(), pool.clone()))
+        let (proxies, limits) = (proxies(extra, transport), limits.clone());
+        tokio::spawn(acceptor::clients_behind(net.clone(), listener, port, proxies, limits, pool.clone()))
     };
     let mut accepting = vec![
         spawn_acceptor(clients, Transport::Tcp),
@@ -183,10 +214,7 @@ async fn begin<N: NetIo>(net: N, home: Placement, config: &Config, env: Env) -> 
         tokio::spawn(export::run(pool.clone(), limits.clone())),
         tokio::spawn(groups::watch(env.directory.clone(), config.module_prefixes.clone(), shared.clone())),
     ];
-    if shared.gate.has_keys() {
-        watching
-            .push(tokio::spawn(auth::reload_keys_periodically(shared.gate.clone(), config.keys_reload.0)));
-    }
+    watching.extend(reload_keys(&net, &shared.gate, config.keys_reload.0));
     env.directory.register(vec![Service {
         name: SERVICE.into(),
         version: 0,
@@ -212,6 +240,13 @@ async fn begin<N: NetIo>(net: N, home: Placement, config: &Config, env: Env) -> 
     })
 }
 
+/// Starts the tasks that reload the authentication keys.
+fn reload_keys<N: NetIo>(net: &N, gate: &Arc<auth::Authenticator>, every: Duration) -> Vec<JoinHandle<()>> {
+    let files = gate.has_keys().then(|| tokio::spawn(auth::reload_keys_periodically(gate.clone(), every)));
+    let key_set = gate.key_set().map(|key_set| tokio::spawn(key_set.run(net.clone(), every)));
+    files.into_iter().chain(key_set).collect()
+}
+
 /// Extra registration data: the worker count and the client addresses.
 fn addresses(
     directory: &Directory,
@@ -229,6 +264,14 @@ fn port(config: &Config, tls: bool, transport: Transport) -> acceptor::Port {
     let behind = config.proxy_protocol == ProxyProtocol::Required;
     let balancers = behind.then(|| config.proxy_from.clone().into());
     acceptor::Port { transport, balancers, tls }
+}
+
+/// Returns the trusted HTTP proxies of a client port.
+fn proxies(extra: &Extra, transport: Transport) -> Vec<Net> {
+    match transport {
+        Transport::Tcp => Vec::new(),
+        Transport::WebSocket => extra.websocket.trusted_proxies.clone(),
+    }
 }
 
 impl<N: NetIo> Linkd<N> {

@@ -32,7 +32,7 @@ mod status;
 pub mod worker;
 
 pub use config::Config;
-pub use gateway::{Env, Linkd, StartError, start, start_over};
+pub use gateway::{Env, Linkd, StartError, check, start, start_over, start_with};
 pub use operator::Operator;
 
 #[deprecated(note = "renamed to `pool`")]

@@ -8,12 +8,12 @@ use net::NetIo;
 use node::Placement;
 use tokio::sync::oneshot;
 
-use crate::config::{Config, Handshake, ProxyProtocol};
+use crate::config::{Config, Extra, Handshake, ProxyProtocol};
 use crate::counters::{Counters, Totals};
 use crate::gateway::{Env, StartError};
 use crate::mailbox::Mailbox;
 use crate::router::{Rate, Rules, Verifier};
-use crate::worker::{self, Command, Layers, Settings, Shared};
+use crate::worker::{self, Command, Layers, Options, Settings, Shared};
 
 /// Capacity of a worker's mailbox.
 const COMMANDS_MAX: usize = 4_096;
@@ -61,13 +61,25 @@ pub fn start_workers<N: NetIo>(
     env: &Env,
     shared: &Shared,
 ) -> Result<(WorkerPool<N>, Ends), StartError> {
+    start_workers_with(net, home, config, &Extra::default(), env, shared)
+}
+
+pub(crate) fn start_workers_with<N: NetIo>(
+    net: &N,
+    home: Placement,
+    config: &Config,
+    extra: &Extra,
+    env: &Env,
+    shared: &Shared,
+) -> Result<(WorkerPool<N>, Ends), StartError> {
     let (mut workers, mut ends) = (Vec::new(), Vec::new());
     for index in 0..config.worker_count() {
         let (mailbox, counters) = (Mailbox::new(COMMANDS_MAX), Arc::new(Counters::default()));
         let settings = settings(config, shared.gate.judge(), env, index as u8);
         let handle = WorkerHandle { mailbox: mailbox.clone(), counters: counters.clone() };
         let (net, shared, (ended, end)) = (net.clone(), shared.clone(), oneshot::channel());
-        let work = move || worker::run(net, settings, shared, counters, mailbox);
+        let options = Options::new(config, extra);
+        let work = move || worker::run_with(net, settings, options, shared, counters, mailbox);
         // The receiver is gone if the linkd was dropped without being stopped.
         let after = |()| {
             let _ = ended.send(());

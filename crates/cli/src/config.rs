@@ -23,6 +23,21 @@ pub struct Config {
     pub provider: linkstead::Config,
 }
 
+/// The keys that have no field in [`Config`].
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Extra {
+    pub linkd: linkd::config::Extra,
+}
+
+impl Extra {
+    pub fn of(loaded: &Loaded<Config>) -> Result<Self, Failed> {
+        loaded.extra().map_err(|problems| {
+            Failed::Usage(problems.iter().map(Problem::to_string).collect::<Vec<_>>().join("\n"))
+        })
+    }
+}
+
 /// The configuration sources given on the command line.
 #[derive(Debug, Clone, Default, Args)]
 pub struct ConfigSources {
@@ -62,7 +77,7 @@ impl ConfigSources {
         let all = &loaded.config;
         let mut bad = all.service_manager.check().err().unwrap_or_default();
         bad.extend(all.global_cache.check().err().unwrap_or_default());
-        bad.extend(all.linkd.check().err());
+        bad.extend(all.linkd.check_with(&Extra::of(&loaded)?.linkd).err());
         bad.extend(all.provider.check().err());
         problems.extend(bad.iter().map(|bad| loaded.problem(&bad.key, &bad.why)));
         if let Err(bad) = all.node.budgets().check() {
@@ -97,15 +112,24 @@ impl ConfigSources {
             }
             None => node::tls::check(node),
         };
-        let players = linkd.tls.load().map(|_| ());
-        let bad: Vec<_> = [certificates.err(), players.err()].into_iter().flatten().collect();
+        let mut bad = Vec::from_iter(certificates.err());
+        if role.is_none_or(|role| role == Role::Linkd) {
+            match linkd::check(linkd, &Extra::of(&loaded)?.linkd) {
+                Ok(warnings) => warnings
+                    .iter()
+                    .for_each(|odd| eprintln!("warning: {}", loaded.problem(&odd.key, &odd.why))),
+                Err(unusable) => bad.extend(unusable),
+            }
+        }
         let lines: Vec<_> = bad.iter().map(|bad| loaded.problem(&bad.key, &bad.why).to_string()).collect();
         if lines.is_empty() { Ok(()) } else { Err(Failed::Usage(lines.join("\n"))) }
     }
 
     pub fn print(&self) -> Result<(), Failed> {
         let loaded = self.load()?;
-        let text = config::print_config(&loaded.config).map_err(|error| Failed::Running(error.into()))?;
+        let extra = Extra::of(&loaded)?;
+        let text = config::print_config(&loaded.config).and_then(|text| config::print_extra(&text, &extra));
+        let text = text.map_err(|error| Failed::Running(error.into()))?;
         print!("{text}");
         Ok(())
     }

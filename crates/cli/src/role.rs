@@ -18,7 +18,7 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use crate::Failed;
-use crate::config::{ConfigSources, default_id};
+use crate::config::{ConfigSources, Extra, default_id};
 
 /// Default ops port of a linkd.
 const LINKD_OPS_PORT: u16 = 7702;
@@ -53,7 +53,8 @@ pub async fn service_manager(given: &ConfigSources) -> Result<(), Failed> {
 
 /// Runs a gateway until it is stopped.
 pub async fn linkd(given: &ConfigSources) -> Result<(), Failed> {
-    let config = given.load()?.config;
+    let loaded = given.load()?;
+    let (extra, config) = (Extra::of(&loaded)?, loaded.config);
     begin(&config.node)?;
     let node = node_id(&config.node, "linkd-1")?;
     let proven = secure(&config.node, Role::Linkd, &node)?;
@@ -81,7 +82,7 @@ pub async fn linkd(given: &ConfigSources) -> Result<(), Failed> {
     let serving = tokio::spawn(ops::serve_late(ops_listener, ops, late.clone(), cancel.clone()));
     let started = tokio::select! {
         biased;
-        started = linkd::start(&config.linkd, env) => started,
+        started = linkd::start_with(&config.linkd, &extra.linkd, env) => started,
         () = shutdown.stopping().cancelled_owned() => return Ok(()),
     };
     let linkd = Arc::new(started.map_err(not_started)?);

@@ -152,11 +152,11 @@ pub fn new_signer(kid: u16) -> Result<Signer, Failed> {
     Ok(Signer::new(kid, &secret))
 }
 
-/// A private key that only its owner may read.
+/// A private key that only its owner and group may read.
 pub fn read_signer(path: &Path) -> Result<Signer, Failed> {
     let usage = |why: &dyn std::fmt::Display| Failed::Usage(format!("{}: {why}", path.display()));
     let text = files::read_secret(path, KEY_FILE_BYTES_MAX).map_err(|error| usage(&error))?;
-    Signer::parse(&String::from_utf8_lossy(text.expose())).map_err(|error| usage(&error))
+    linkd::auth::ticket::parse_key_file(text.expose(), Signer::parse).map_err(|error| usage(&error))
 }
 
 fn issue(

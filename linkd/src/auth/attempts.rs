@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use std::net::IpAddr;
 
 use base::Mono;
+use net::admission::network;
 use parking_lot::Mutex;
 
 use crate::router::{Bucket, Rate};
@@ -58,14 +59,6 @@ impl Attempts {
     fn remembered(&self) -> usize {
         let halves = self.halves.lock();
         halves.newer.len() + halves.older.len()
-    }
-}
-
-/// The rate-limit key: an IPv4 address, or an IPv6 customer's /64 network.
-fn network(address: IpAddr) -> IpAddr {
-    match address.to_canonical() {
-        IpAddr::V6(v6) => IpAddr::V6((v6.to_bits() >> 64 << 64).into()),
-        v4 @ IpAddr::V4(_) => v4,
     }
 }
 

@@ -11,7 +11,7 @@ use super::attempts::Attempts;
 use super::jwt::Tokens;
 use super::ticket::{Replay, Tickets, Used};
 use super::{AuthMode, Authenticator};
-use crate::config::Config;
+use crate::config::{Config, Extra};
 use crate::gateway::Env;
 
 /// How clients authenticate.
@@ -79,7 +79,7 @@ pub struct JwtKey {
     pub kid: String,
     /// The one algorithm that it is used with.
     pub algorithm: Algorithm,
-    /// A public key in PEM; for HS256 the secret itself, in a file of mode 0600.
+    /// A public key in PEM; for HS256 the secret itself, in a file of mode 0600, 0640 or 0440.
     pub file: PathBuf,
 }
 
@@ -125,8 +125,15 @@ impl TicketConfig {
 
 impl JwtConfig {
     pub fn check(&self) -> Result<(), BadSetting> {
-        if self.keys.is_empty() {
-            return bad("jwt.keys", "auth = \"jwt\" needs at least one key".into());
+        self.check_with(false)
+    }
+
+    fn check_with(&self, has_jwks: bool) -> Result<(), BadSetting> {
+        if self.keys.is_empty() && !has_jwks {
+            return bad(
+                "jwt.keys",
+                "auth = \"jwt\" needs at least one key, or a key set in jwks_url or jwks_file".into(),
+            );
         }
         if self.audience.is_empty() {
             return bad(
@@ -149,9 +156,13 @@ impl JwtConfig {
 impl Config {
     /// Validates the authentication settings. The error names the key.
     pub fn check_auth(&self) -> Result<(), BadSetting> {
+        self.check_auth_with(&Extra::default())
+    }
+
+    pub(crate) fn check_auth_with(&self, extra: &Extra) -> Result<(), BadSetting> {
         self.ticket.check()?;
         if self.auth == Auth::Jwt {
-            self.jwt.check()?;
+            self.jwt.check_with(extra.jwt.has_jwks())?;
         }
         let zero = [
             ("auths_max", self.auths_max == 0),
@@ -168,39 +179,69 @@ impl Config {
 
     /// Reads the key files and builds the authenticator.
     pub fn gate(&self, env: &Env) -> Result<Authenticator, BadSetting> {
-        let attempts = Attempts::new(self.auth_failures_per_second, self.auth_failures_burst);
-        let replay = || match self.ticket.replay {
+        self.gate_with(&Extra::default(), env)
+    }
+
+    pub(crate) fn gate_with(&self, extra: &Extra, env: &Env) -> Result<Authenticator, BadSetting> {
+        let replay = match self.ticket.replay {
             ReplayConfig::Directory => {
                 Replay::Directory { directory: env.directory.clone(), node: env.node.as_str().to_owned() }
             }
             ReplayConfig::Local => Replay::Local(Arc::new(Used::new(self.ticket.replay_local_max))),
         };
+        if self.auth == Auth::Open {
+            tracing::warn!("linkd.auth is \"open\": clients are not authenticated and can claim any account");
+        }
+        let (mode, warnings) = self.auth_mode(extra, &env.cluster, &env.ticket_keys, replay)?;
+        for warning in warnings {
+            tracing::warn!("{warning}");
+        }
+        let attempts = Attempts::new(self.auth_failures_per_second, self.auth_failures_burst);
+        Ok(Authenticator::new(mode, attempts, self.auths_max))
+    }
+
+    /// Reads the key files as a start does, and returns the warnings about them.
+    pub(crate) fn check_keys(&self, extra: &Extra) -> Result<Vec<BadSetting>, BadSetting> {
+        let replay = Replay::Local(Arc::new(Used::new(0)));
+        Ok(self.auth_mode(extra, "", &[], replay)?.1)
+    }
+
+    fn auth_mode(
+        &self,
+        extra: &Extra,
+        cluster: &str,
+        ticket_keys: &[wire::ticket::Key],
+        replay: Replay,
+    ) -> Result<(AuthMode, Vec<BadSetting>), BadSetting> {
+        let mut warnings = Vec::new();
+        let of_tickets = |why: &str| BadSetting::new("linkd", "ticket.keys", why);
         let mode = match self.auth {
-            Auth::Open => {
-                tracing::warn!(
-                    "linkd.auth is \"open\": clients are not authenticated and can claim any account"
-                );
-                AuthMode::Open
-            }
-            Auth::Ticket if self.ticket.keys.is_empty() && env.ticket_keys.is_empty() => {
+            Auth::Open => AuthMode::Open,
+            Auth::Ticket if self.ticket.keys.is_empty() && ticket_keys.is_empty() => {
                 let why =
                     "auth = \"ticket\" needs at least one public key; linkstead ticket keygen makes one";
-                return Err(BadSetting::new("linkd", "ticket.keys", why));
+                return Err(of_tickets(why));
             }
             Auth::Ticket => {
-                let (paths, given) = (self.ticket.keys.clone(), env.ticket_keys.clone());
-                let tickets = Tickets::new(env.cluster.clone(), paths, given, replay());
-                AuthMode::Ticket(Arc::new(
-                    tickets.map_err(|why| BadSetting::new("linkd", "ticket.keys", why))?,
-                ))
+                let tickets =
+                    Tickets::new(cluster.into(), self.ticket.keys.clone(), ticket_keys.into(), replay);
+                let tickets = tickets.map_err(|why| of_tickets(&why))?;
+                if tickets.all_retired() {
+                    warnings.push(of_tickets(
+                        "every key is past its retire_at, so no login succeeds; add a new key",
+                    ));
+                }
+                AuthMode::Ticket(Arc::new(tickets))
             }
-            Auth::Jwt => {
-                let tokens = Tokens::new(self.jwt.clone(), replay());
-                AuthMode::Jwt(Arc::new(tokens.map_err(|why| BadSetting::new("linkd", "jwt.keys", why))?))
-            }
+            Auth::Jwt => AuthMode::Jwt(Arc::new(Tokens::with_key_set(
+                self.jwt.clone(),
+                &extra.jwt,
+                replay,
+                &mut warnings,
+            )?)),
             Auth::Module => AuthMode::Module { timeout: self.auth_call_timeout.0 },
         };
-        Ok(Authenticator::new(mode, attempts, self.auths_max))
+        Ok((mode, warnings))
     }
 }
 

@@ -130,6 +130,12 @@ impl Authenticator {
         matches!(self.mode, AuthMode::Ticket(_) | AuthMode::Jwt(_))
     }
 
+    /// Returns the JSON Web Key Set, which needs a task of its own.
+    pub(crate) fn key_set(&self) -> Option<Arc<jwt::KeySet>> {
+        let AuthMode::Jwt(tokens) = &self.mode else { return None };
+        tokens.key_set()
+    }
+
     /// Reloads the key files. If any is unreadable, all keys stay unchanged.
     pub fn reload(&self) {
         match &self.mode {

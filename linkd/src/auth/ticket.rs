@@ -12,7 +12,7 @@ use node::directory::{Claim, ClaimError};
 use node::{Directory, files};
 use parking_lot::Mutex;
 use wire::code::{self, Code};
-use wire::ticket::{Expect, Hex, KEY_FILE_BYTES_MAX, Key, Keys, Ticket};
+use wire::ticket::{BadKey, Expect, Hex, KEY_FILE_BYTES_MAX, Key, Keys, Ticket};
 
 use super::{AuthResult, AuthStep};
 use crate::router::Proof;
@@ -155,6 +155,13 @@ impl Tickets {
         }
     }
 
+    /// Returns whether every key is past its `retire_at`, so that no ticket is valid.
+    pub(super) fn all_retired(&self) -> bool {
+        let now = node::clock::unix_seconds();
+        let retired = |key: &Key| key.retire_at.is_some_and(|at| now >= at);
+        read(&self.paths).is_ok_and(|keys| keys.iter().chain(&self.given).all(retired))
+    }
+
     pub fn reload(&self) {
         match load(&self.paths, &self.given) {
             Ok(keys) if keys == **self.keys.load() => {}
@@ -169,19 +176,45 @@ impl Tickets {
 
 /// Logs and counts a failed reload.
 pub fn bad_reload(why: &str) {
-    metrics::counter!("linkstead_linkd_auth_key_reload_failures_total").increment(1);
+    count_bad_reload();
     tracing::error!(why, "failed to reload authentication keys; keeping the previous keys");
 }
 
+pub(super) fn count_bad_reload() {
+    metrics::counter!("linkstead_linkd_auth_key_reload_failures_total").increment(1);
+}
+
+/// Parses a ticket key file with `parse`, ignoring a byte order mark, text before the header and `#` comments.
+///
+/// # Errors
+///
+/// Returns the cause, which names the file's content if it is another kind of key.
+pub fn parse_key_file<K>(bytes: &[u8], parse: fn(&str) -> Result<K, BadKey>) -> Result<K, String> {
+    let (text, mut begun) = (net::pem::text(bytes), false);
+    // Ignored lines become empty, so that errors have the file's line numbers.
+    let lines = text.lines().map(str::trim).map(|line| {
+        begun |= line.starts_with("linkstead ticket ");
+        if begun && !line.starts_with('#') { line } else { "" }
+    });
+    parse(&lines.collect::<Vec<_>>().join("\n")).map_err(|error| match (&error, net::pem::describe(bytes)) {
+        (BadKey::Header(_), Some(found)) => {
+            format!("it holds {found}, but {error}; `linkstead ticket keygen` writes a private .key and a public .pub file")
+        }
+        _ => error.to_string(),
+    })
+}
+
 fn load(paths: &[PathBuf], given: &[Key]) -> Result<Keys, String> {
+    Keys::new(read(paths)?.into_iter().chain(given.iter().cloned())).map_err(|error| error.to_string())
+}
+
+fn read(paths: &[PathBuf]) -> Result<Vec<Key>, String> {
     let read = |path: &PathBuf| {
         let at = |why: &dyn std::fmt::Display| format!("{}: {why}", path.display());
         let text = files::read(path, KEY_FILE_BYTES_MAX).map_err(|error| at(&error))?;
-        Key::parse(&String::from_utf8_lossy(&text)).map_err(|error| at(&error))
+        parse_key_file(&text, Key::parse).map_err(|error| at(&error))
     };
-    let mut keys = paths.iter().map(read).collect::<Result<Vec<_>, _>>()?;
-    keys.extend(given.iter().cloned());
-    Keys::new(keys).map_err(|error| error.to_string())
+    paths.iter().map(read).collect()
 }
 
 #[cfg(test)]
@@ -196,5 +229,19 @@ mod tests {
         assert_eq!((first(100, "a"), first(100, "a")), (Ok(()), Err("TICKET_REPLAYED")));
         assert_eq!((first(101, "b"), first(101, "c")), (Ok(()), Err("BUSY")));
         assert_eq!((first(109, "a"), first(110, "c")), (Err("TICKET_REPLAYED"), Ok(())));
+    }
+
+    #[test]
+    fn key_file_may_have_a_mark_and_comments() {
+        let signer = wire::ticket::Signer::new(1, &[7; 32]);
+        let parse = |text: &str| parse_key_file(text.as_bytes(), Key::parse);
+        let public = signer.public().to_string();
+        let windows = format!("\u{feff}{}", public.replace('\n', "\r\n"));
+        for text in [windows, format!("The key of May\n{public}# from Ann\n")] {
+            assert_eq!(parse(&text), Ok(signer.public()));
+        }
+        assert!(parse(&format!("# a\n{public}retire-at 0\n")).unwrap_err().starts_with("line 5: "));
+        assert!(parse(&signer.secret_file()).unwrap_err().starts_with("it holds a private ticket key"));
+        assert!(parse("-----BEGIN PUBLIC KEY-----\n").unwrap_err().starts_with("it holds a public key"));
     }
 }

@@ -1,4 +1,4 @@
-//! PROXY protocol settings and trusted load balancer addresses.
+//! PROXY protocol settings and the addresses of trusted load balancers and proxies.
 
 use std::borrow::Cow;
 use std::net::IpAddr;
@@ -39,6 +39,11 @@ impl Net {
         };
         (ours ^ theirs).leading_zeros() >= self.bits.into()
     }
+
+    /// Returns whether this is `0.0.0.0/0` or `::/0`.
+    pub(super) fn is_everything(&self) -> bool {
+        self.bits == 0
+    }
 }
 
 impl TryFrom<String> for Net {
@@ -49,6 +54,10 @@ impl TryFrom<String> for Net {
         let Ok(addr) = addr.parse::<IpAddr>() else { return Err(BadNet(text)) };
         let whole = if addr.is_ipv4() { 32 } else { 128 };
         match bits.map_or(Ok(whole), str::parse) {
+            // Peers are compared in IPv4 form, so an IPv4-mapped network would contain none.
+            Ok(bits @ 96..=128) if addr != addr.to_canonical() => {
+                Ok(Net { addr: addr.to_canonical(), bits: bits - 96 })
+            }
             Ok(bits) if bits <= whole => Ok(Net { addr, bits }),
             _ => Err(BadNet(text)),
         }
@@ -84,6 +93,7 @@ mod tests {
         assert!(holds("192.0.2.7", "192.0.2.7") && !holds("192.0.2.7", "192.0.2.8"));
         assert!(holds("0.0.0.0/0", "8.8.8.8") && holds("2001:db8::/33", "2001:db8:7fff::1"));
         assert!(!holds("2001:db8::/33", "2001:db8:8000::1"));
+        assert!(holds("::ffff:10.0.0.0/104", "10.1.1.1") && !holds("::ffff:10.0.0.1", "10.0.0.2"));
         for bad in ["", "10.0.0.0/33", "ten/8", "10.0.0.0/", "::/129"] {
             assert!(Net::try_from(bad.to_string()).is_err(), "{bad}");
         }

@@ -3,6 +3,7 @@
 use std::io;
 use std::net::SocketAddr;
 use std::rc::Rc;
+use std::task::Poll;
 use std::time::Duration;
 
 use base::{LinkSid, Mono};
@@ -12,7 +13,7 @@ use net::outbox;
 use net::ws::PingWatch;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::Notify;
-use tokio::time::Instant;
+use tokio::time::{Instant, Interval, MissedTickBehavior};
 use wire::Frame;
 use wire::code::{self, Code};
 use wire::frame::{self, BadFrame, Decoded};
@@ -152,9 +153,14 @@ async fn receive(
     let mut inbox = Inbox::default();
     let mut scratch = worker.scratch.clone();
     let mut partial_since: Option<Instant> = None;
+    let mut pings = pulse.as_ref().and(worker.options.ping_every).map(|every| {
+        let mut pings = tokio::time::interval_at(Instant::now() + every, every);
+        pings.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        pings
+    });
     loop {
         let next = inbox.receive(read, &mut scratch, |bytes| decode(worker, sid, bytes));
-        let heard = next_input(next, pulse.as_ref());
+        let heard = next_input(next, pulse.as_ref(), pings.as_mut());
         let heard = match partial_since {
             None => heard.await,
             Some(since) => {
@@ -203,10 +209,23 @@ enum Input {
     Beats(u32),
 }
 
-async fn next_input(next: impl Future<Output = Read>, pulse: Option<&PingWatch>) -> Input {
+/// Waits for input, and pings a WebSocket meanwhile. A browser responds even if it throttles the page's timers.
+async fn next_input(
+    next: impl Future<Output = Read>,
+    pulse: Option<&PingWatch>,
+    mut pings: Option<&mut Interval>,
+) -> Input {
     let Some(pulse) = pulse else { return Input::Bytes(next.await) };
+    // It never finishes, and comes first because polling the read sends the ping.
+    let pinging = std::future::poll_fn(|cx| {
+        while pings.as_mut().is_some_and(|pings| pings.poll_tick(cx).is_ready()) {
+            pulse.ping();
+        }
+        Poll::Pending
+    });
     tokio::select! {
         biased;
+        never = pinging => never,
         read = next => Input::Bytes(read),
         beats = pulse.beats() => Input::Beats(beats),
     }

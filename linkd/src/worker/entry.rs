@@ -6,6 +6,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use net::proxy::{self, BadHeader};
+use net::ws::upgrade::Upgrade;
 use net::{Secured, ws};
 use tokio::io::{AsyncRead, AsyncWrite};
 
@@ -65,7 +66,9 @@ async fn handshake<S: Stream>(
         if let Some(client) = named {
             arrival.addr = client;
         }
-        if let Err(why) = arrival.admission.comes_from(arrival.addr.ip()) {
+        let forwarded =
+            arrival.transport == Transport::WebSocket && worker.options.is_trusted_proxy(arrival.addr.ip());
+        if !forwarded && let Err(why) = arrival.admission.comes_from(arrival.addr.ip()) {
             // No plaintext refusal can be sent on a TLS port.
             if let Some(code) = why.code().filter(|_| worker.settings.tls.is_none()) {
                 let told = acceptor::send_refusal(&mut stream, arrival.transport, code);
@@ -87,19 +90,47 @@ async fn handshake<S: Stream>(
     match arrival.transport {
         Transport::Tcp => client::open(worker, stream, arrival),
         Transport::WebSocket => {
-            let accepted = ws::accept(stream, &layers.origins, layers.message_bytes_max).await;
-            let stream = accepted.map_err(|refused| match refused {
-                ws::Refused::Io(_) => Rejection::Left,
-                refused => {
-                    tracing::debug!(%addr, %refused, "WebSocket upgrade failed");
-                    Rejection::Upgrade
-                }
-            })?;
+            let stream = upgrade(worker, stream, &mut arrival).await?;
             arrival.pulse = Some(stream.pulse());
             client::open(worker, stream, arrival);
         }
     }
     Ok(())
+}
+
+/// Runs the WebSocket upgrade. Behind a trusted HTTP proxy, the request has the client's address.
+async fn upgrade<S: Stream>(
+    worker: &Worker,
+    mut stream: S,
+    arrival: &mut Arrival,
+) -> Result<ws::WebSocket<S>, Rejection> {
+    let (layers, options, addr) = (&worker.settings.layers, &worker.options, arrival.addr);
+    let failed = |refused| match refused {
+        ws::Refused::Io(_) => Rejection::Left,
+        refused => {
+            tracing::debug!(%addr, %refused, "WebSocket upgrade failed");
+            Rejection::Upgrade
+        }
+    };
+    let request = Upgrade::read(&mut stream, &layers.origins).await.map_err(failed)?;
+    if options.is_trusted_proxy(addr.ip()) {
+        match request.forwarded_for(options.forwarded_header, |hop| options.is_trusted_proxy(hop)) {
+            Some(client) => arrival.addr = client,
+            None => {
+                tracing::debug!(%addr, "no usable client address in a trusted proxy's request; using the proxy's")
+            }
+        }
+    }
+    if !arrival.admission.has_address()
+        && let Err(why) = arrival.admission.comes_from(arrival.addr.ip())
+    {
+        let name = why.code().map_or("", |code| code.name);
+        let refusal = ws::upgrade::refuse(&mut stream, "503 Service Unavailable", name);
+        let _ = tokio::time::timeout(REFUSAL_TIMEOUT, refusal).await;
+        return Err(why);
+    }
+    request.accept(&mut stream).await.map_err(failed)?;
+    Ok(ws::WebSocket::new(stream, layers.message_bytes_max))
 }
 
 fn proxy_failed(error: &BadHeader) -> Rejection {

@@ -1,6 +1,7 @@
 //! One worker: a thread with its own runtime, sessions and router. Its tasks read and decode without awaiting in
 //! between, so they share the worker's state through a `RefCell`.
 
+mod bursts;
 mod client;
 mod entry;
 mod perform;
@@ -8,7 +9,7 @@ mod provider;
 mod state;
 
 use std::collections::BTreeSet;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,7 +18,7 @@ use arc_swap::{ArcSwap, ArcSwapOption};
 use base::{Generation, ModuleId};
 use net::admission::HandshakeSlot;
 use net::hello::LocalIdentity;
-use net::ws::Origins;
+use net::ws::{Origins, forwarded};
 use net::{NetIo, Security, ServerTls};
 use node::Directory;
 use tokio::sync::oneshot;
@@ -26,6 +27,7 @@ use wire::code::Code;
 
 use crate::admission::{Admission, Rejection};
 use crate::auth::Authenticator;
+use crate::config::{Config, Extra, Net};
 use crate::counters::Counters;
 use crate::mailbox::Mailbox;
 use crate::router::{Bounds, Event, Found, Rules, SessionSelector, Summary};
@@ -126,6 +128,33 @@ pub struct Settings {
     pub tls: Option<ServerTls>,
 }
 
+/// A worker's settings from [`Extra`].
+#[derive(Debug, Clone)]
+pub(crate) struct Options {
+    out_burst_bytes_max: usize,
+    /// This worker's share.
+    out_burst_total_bytes_max: usize,
+    trusted_proxies: Vec<Net>,
+    forwarded_header: forwarded::Header,
+    ping_every: Option<Duration>,
+}
+
+impl Options {
+    pub(crate) fn new(config: &Config, extra: &Extra) -> Self {
+        Self {
+            out_burst_bytes_max: extra.out_burst_max.bytes(),
+            out_burst_total_bytes_max: extra.out_burst_total_max.bytes() / config.worker_count(),
+            trusted_proxies: extra.websocket.trusted_proxies.clone(),
+            forwarded_header: extra.websocket.forwarded_header.into(),
+            ping_every: extra.websocket.ping_every(config),
+        }
+    }
+
+    fn is_trusted_proxy(&self, address: IpAddr) -> bool {
+        self.trusted_proxies.iter().any(|net| net.contains(address))
+    }
+}
+
 /// State shared by all workers of a linkd.
 #[derive(Debug, Clone)]
 pub struct Shared {
@@ -152,7 +181,19 @@ pub async fn run<N: NetIo>(
     counters: Arc<Counters>,
     mailbox: Mailbox<Command<N>>,
 ) {
-    let worker = Worker::new(settings, counters, shared.gate.clone());
+    let options = Options::new(&Config::default(), &Extra::default());
+    run_with(io, settings, options, shared, counters, mailbox).await;
+}
+
+pub(crate) async fn run_with<N: NetIo>(
+    io: N,
+    settings: Settings,
+    options: Options,
+    shared: Shared,
+    counters: Arc<Counters>,
+    mailbox: Mailbox<Command<N>>,
+) {
+    let worker = Worker::new(settings, options, counters, shared.gate.clone());
     receive(io, worker, shared, mailbox).await;
 }
 

@@ -187,13 +187,22 @@ impl State {
             self.counters.dropped(Loss::SessionGone);
             return false;
         };
-        match client.outbox.push(len, write) {
-            Ok(()) if client.touched => true,
-            Ok(()) => {
-                client.touched = true;
-                self.touched_clients.push(sid);
-                true
+        // A refused push has not called the closure, so `write` is left for the second one.
+        let mut write = Some(write);
+        let mut write = |out: &mut BytesMut| write.take().into_iter().for_each(|write| write(out));
+        let (mut pushed, touched) =
+            (client.outbox.push(len, &mut write), std::mem::replace(&mut client.touched, true));
+        if let Err(NotQueued::Full { .. }) = pushed {
+            let outbox = client.outbox.clone();
+            if self.bursts.admit(sid, &outbox, len, &mut self.slow) {
+                pushed = outbox.push_beyond(len, write);
             }
+        }
+        if !touched {
+            self.touched_clients.push(sid);
+        }
+        match pushed {
+            Ok(()) => true,
             Err(NotQueued::Full { .. }) => {
                 self.slow.push(sid);
                 self.counters.dropped(Loss::SlowReader);

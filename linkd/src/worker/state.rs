@@ -15,7 +15,8 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use wire::code;
 
-use super::{Settings, Transport};
+use super::bursts::Bursts;
+use super::{Options, Settings, Transport};
 use crate::admission::Admission;
 use crate::auth::{AuthResult, Authenticator};
 use crate::counters::Counters;
@@ -26,6 +27,7 @@ use crate::router::{
 /// One worker. Its tasks hold it by `Rc` and borrow the state only between awaits.
 pub struct Worker {
     pub settings: Settings,
+    pub options: Options,
     pub scratch: SharedScratch,
     /// Cancelled when the worker stops, which aborts pending handshakes.
     pub closing: CancellationToken,
@@ -81,6 +83,7 @@ pub struct State {
     pub touched_providers: Vec<u32>,
     /// Clients whose outbox refused a frame.
     pub slow: Vec<LinkSid>,
+    pub bursts: Bursts,
     /// The frames of broadcasts in progress.
     pub kept: BTreeMap<u64, Bytes>,
     /// Notified while a broadcast has batches left.
@@ -96,12 +99,17 @@ pub struct State {
 }
 
 impl Worker {
-    pub fn new(settings: Settings, counters: Arc<Counters>, gate: Arc<Authenticator>) -> Rc<Self> {
+    pub fn new(
+        settings: Settings,
+        options: Options,
+        counters: Arc<Counters>,
+        gate: Arc<Authenticator>,
+    ) -> Rc<Self> {
         Rc::new_cyclic(|worker| {
-            let state = State::new(&settings, counters, gate, worker.clone());
+            let state = State::new(&settings, &options, counters, gate, worker.clone());
             let (scratch, zero) = (SharedScratch::default(), Instant::now());
             let (closing, entering) = (CancellationToken::new(), Cell::new(0));
-            Self { settings, scratch, closing, entering, zero, state: RefCell::new(state) }
+            Self { settings, options, scratch, closing, entering, zero, state: RefCell::new(state) }
         })
     }
 
@@ -165,6 +173,7 @@ impl Worker {
 impl State {
     fn new(
         settings: &Settings,
+        options: &Options,
         counters: Arc<Counters>,
         gate: Arc<Authenticator>,
         worker: Weak<Worker>,
@@ -178,6 +187,11 @@ impl State {
             touched_clients: Vec::new(),
             touched_providers: Vec::new(),
             slow: Vec::new(),
+            bursts: Bursts::new(
+                settings.out_bytes_max,
+                options.out_burst_bytes_max,
+                options.out_burst_total_bytes_max,
+            ),
             kept: BTreeMap::new(),
             fan: Rc::default(),
             bounds: settings.bounds,
@@ -244,6 +258,7 @@ impl State {
     /// The connection of exactly this sid is gone.
     pub fn remove_client(&mut self, sid: LinkSid) {
         self.end_client(sid);
+        self.bursts.remove(sid);
         if let Some(client) = self.ending.remove(&sid) {
             self.counters.ended(client.transport);
         }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use cli::cert::Authority;
 use futures_util::{SinkExt, StreamExt};
-use linkd::config::{Listen, ProxyProtocol};
+use linkd::config::{Extra, Listen, ProxyProtocol};
 use net::hello::Role;
 use net::tls::{ClientTls, Material, NODE_NAME, ServerTls};
 use prost::Message as _;
@@ -19,12 +19,22 @@ use wire::payload::{self, Head};
 
 use crate::bad_input::client::{Client, auth, frame as framed};
 use crate::cluster::{ANY, Directory, join, provider, within};
+use crate::identity::matrix::old_tls;
 use crate::identity::world::{SOON, authority, id};
 
 /// A gateway with these settings, and its players' certificate if there is one.
 async fn linkd(
     directory: &Directory,
     tls: Option<&Authority>,
+    change: impl FnOnce(&mut linkd::Config),
+) -> Arc<linkd::Linkd> {
+    linkd_with(directory, tls, &Extra::default(), change).await
+}
+
+pub async fn linkd_with(
+    directory: &Directory,
+    tls: Option<&Authority>,
+    extra: &Extra,
     change: impl FnOnce(&mut linkd::Config),
 ) -> Arc<linkd::Linkd> {
     let (node, joined, _) = join(directory.addr, "linkd-1", "linkd");
@@ -42,16 +52,20 @@ async fn linkd(
             .unwrap()
     });
     let env = linkd::Env { tls, ..linkd::Env::insecure("test", node, joined) };
-    Arc::new(within(linkd::start(&config, env)).await.unwrap())
+    Arc::new(within(linkd::start_with(&config, extra, env)).await.unwrap())
 }
 
 /// Returns the next frame of this type.
-async fn answer<S>(ws: &mut WebSocketStream<S>, type_id: base::TypeId) -> (Head, Vec<u8>)
+pub async fn answer<S>(ws: &mut WebSocketStream<S>, type_id: base::TypeId) -> (Head, Vec<u8>)
 where
     S: AsyncRead + AsyncWrite + Unpin,
 {
     loop {
-        let Some(Ok(Message::Binary(bytes))) = within(ws.next()).await else { panic!("no more answers") };
+        let bytes = match within(ws.next()).await {
+            Some(Ok(Message::Binary(bytes))) => bytes,
+            Some(Ok(Message::Ping(_))) => continue,
+            other => panic!("no more answers: {other:?}"),
+        };
         let Decoded::Frame(frame) = frame::decode(&bytes, 1 << 20).unwrap() else { panic!("half a frame") };
         let (head, body) = payload::decode(frame.payload).unwrap();
         if frame.type_id == type_id {
@@ -82,6 +96,19 @@ async fn a_player_comes_by_websocket_inside_tls() {
     assert_eq!(answer(&mut ws, login).await.0, Head::response(2, 0));
     let clear = net::Tcp::dial(&addr).await.unwrap();
     assert!(within(tokio_tungstenite::client_async("ws://linkd/", clear)).await.is_err());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn both_ports_accept_tls_1_2_unless_1_3_is_required() {
+    for (required, expected) in [(false, "admitted"), (true, "version")] {
+        let (directory, authority, mut extra) = (Directory::start(), authority(), Extra::default());
+        extra.tls.require_tls13 = required;
+        let linkd = linkd_with(&directory, Some(&authority), &extra, |_| {}).await;
+        for addr in [linkd.client_addr, linkd.ws_addr.unwrap()] {
+            let stream = net::Tcp::dial(&addr.to_string()).await.unwrap();
+            assert_eq!(old_tls(&authority, stream).await, expected);
+        }
+    }
 }
 
 /// The connection is closed without a response, even with a valid PROXY header.

@@ -4,6 +4,7 @@
 //! The types define which keys exist; the `linkstead` binary composes the root from each crate's section. A
 //! field with `#[schemars(extend("x-alias" = "NAME"))]` is also accepted under `NAME`.
 
+mod extra;
 mod mask;
 mod problem;
 mod raft;
@@ -19,6 +20,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_path_to_error::Segment;
 
+pub use extra::{add_keys, print_extra};
 pub use mask::mask_passwords;
 #[deprecated(note = "renamed to `Origin`")]
 #[doc(hidden)]

@@ -1,5 +1,7 @@
 //! Valid and forged tokens.
 
+mod key_sets;
+
 use std::path::Path;
 
 use base::{AppVersion, Secret};
@@ -12,6 +14,7 @@ use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair};
 use serde_json::json;
 
 use super::*;
+use crate::auth::config::{Algorithm, JwtKey};
 use crate::auth::ticket::Used;
 
 const HMAC: &[u8] = b"0123456789abcdef0123456789abcdef";
@@ -71,15 +74,18 @@ impl World {
 
     /// Signed by the Ed25519 key.
     fn eddsa(&self, claims: &Value) -> String {
-        let header = json!({ "alg": "EdDSA", "kid": "ed" });
-        let text = [header, claims.clone()].map(|part| URL_SAFE_NO_PAD.encode(part.to_string())).join(".");
-        format!("{text}.{}", URL_SAFE_NO_PAD.encode(self.ed.sign(text.as_bytes()).to_bytes()))
+        eddsa(&self.ed, json!({ "alg": "EdDSA", "kid": "ed" }), claims)
     }
 
     fn signed(&self, alg: Alg, kid: &str, key: &EncodingKey, claims: &Value) -> String {
         let header = Header { kid: Some(kid.to_owned()), ..Header::new(alg) };
         jsonwebtoken::encode(&header, claims, key).unwrap()
     }
+}
+
+fn eddsa(key: &SigningKey, header: Value, claims: &Value) -> String {
+    let text = [header, claims.clone()].map(|part| URL_SAFE_NO_PAD.encode(part.to_string())).join(".");
+    format!("{text}.{}", URL_SAFE_NO_PAD.encode(key.sign(text.as_bytes()).to_bytes()))
 }
 
 fn now() -> u64 {
@@ -171,7 +177,8 @@ fn claims_are_enforced() {
         claims.as_object_mut().unwrap().remove(missing);
         assert!(check(claims).is_err(), "{missing}");
     }
-    for name in [json!("a\u{202e}b"), json!(7), json!(""), json!("x".repeat(129))] {
+    for name in [json!("a\u{202e}b"), json!(7.5), json!(1e30), json!(true), json!(""), json!("x".repeat(129))]
+    {
         assert_eq!(check(with("sub", name)), Err("NAME_INVALID"));
     }
     let strict = JwtConfig {
@@ -223,4 +230,65 @@ fn invalid_key_files_are_rejected() {
     std::fs::write(file("ed"), "half a key").unwrap();
     tokens.reload();
     assert_eq!(judge(&tokens, &world.eddsa(&claims())), Ok("ann".into()), "the old keys stay");
+}
+
+#[test]
+fn integer_claim_names_an_account() {
+    let world = World::new();
+    let tokens = world.tokens();
+    for (id, name) in [(json!(0), "0"), (json!(-7), "-7"), (json!(u64::MAX), "18446744073709551615")] {
+        assert_eq!(judge_as(&tokens, Some(name), &world.eddsa(&with("sub", id))), Ok(name.into()));
+    }
+}
+
+#[test]
+fn nbf_must_be_a_number() {
+    let world = World::new();
+    let check = |nbf: Value| judge(&world.tokens(), &world.eddsa(&with("nbf", nbf)));
+    for nbf in [json!("1"), json!("soon"), json!(true), json!(null), json!([1]), json!({})] {
+        assert_eq!(check(nbf.clone()), Err("TICKET_INVALID"), "{nbf}");
+    }
+    assert!(check(json!(1e30)).is_err());
+    assert_eq!(check(json!(1.5)), Ok("ann".into()));
+}
+
+#[test]
+fn key_files_may_come_from_a_windows_editor() {
+    let world = World::new();
+    for name in ["ed", "rsa"] {
+        let path = world.dir.path().join(name);
+        let text = std::fs::read_to_string(&path).unwrap().replace('\n', "\r\n");
+        let text = format!("\u{feff}The key of May\r\n{text}");
+        std::fs::write(path, text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>()).unwrap();
+    }
+    let marked = [b"\xef\xbb\xbf", HMAC].concat();
+    secret(&world.dir.path().join("hs"), &[&marked[..], b"\r\n"].concat());
+    let tokens = world.tokens();
+    let hmac = |secret: &[u8]| world.signed(Alg::HS256, "hs", &EncodingKey::from_secret(secret), &claims());
+    for token in [world.eddsa(&claims()), include_str!("rsa.jwt").trim().into(), hmac(HMAC), hmac(&marked)] {
+        assert_eq!(judge(&tokens, &token), Ok("ann".into()));
+    }
+}
+
+#[test]
+fn wrong_kind_of_key_is_named() {
+    let world = World::new();
+    let key =
+        |algorithm, name: &str| JwtKey { kid: name.into(), algorithm, file: world.dir.path().join(name) };
+    let larger = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P384_SHA384).unwrap();
+    std::fs::write(world.dir.path().join("p384"), larger.public_key_pem()).unwrap();
+    std::fs::write(world.dir.path().join("private"), larger.serialize_pem()).unwrap();
+    let cases = [
+        (key(Algorithm::EdDSA, "rsa"), "set algorithm = \"RS256\""),
+        (key(Algorithm::RS256, "ec"), "set algorithm = \"ES256\""),
+        (key(Algorithm::ES256, "private"), "but a private key"),
+        (key(Algorithm::ES256, "p384"), "but a P-384 key"),
+    ];
+    for (key, expected) in cases {
+        assert!(load(&[key]).is_err_and(|why| why.contains(expected)), "{expected}");
+    }
+    let mixed = load(&[key(Algorithm::ES256, "p384"), key(Algorithm::EdDSA, "ed")]).unwrap();
+    assert!(mixed.keys.len() == 1 && mixed.warnings[0].contains("P-384"), "the other key still works");
+    secret(&world.dir.path().join("hs"), include_bytes!("rsa.pub.pem"));
+    assert!(load(&[key(Algorithm::HS256, "hs")]).unwrap().warnings[0].contains("a public key"));
 }

@@ -38,6 +38,31 @@ async fn slow_reader_is_disconnected_alone() {
     }
 }
 
+/// The largest frames and many small ones are queued for a client before it starts to read.
+#[tokio::test]
+async fn burst_beyond_the_queue_limit_is_delivered() {
+    for by in Transport::ALL {
+        let world = World::start(settings());
+        let mut provider = world.provider("game-1", false).await;
+        let mut client = world.login_by(by, "ann").await;
+        client.send(&request(1, b"")).await;
+        let sid = provider.opened().await;
+        let pushes = [2_000_000, 5, 2_000_000, 300_000, 5].map(|len| (link::SEND, sid.0, len));
+        let frames = [&pushes[..], &[(link::BROADCAST, 0, 60_000); 12]].concat();
+        for &(kind, head, len) in &frames {
+            let mut frame = BytesMut::new();
+            payload::encode_frame(&mut frame, SEVEN, Head::PROTOCOL, |out| {
+                out.extend_from_slice(&vec![1; len])
+            });
+            provider.link.notice(kind, &head.to_le_bytes(), &frame).unwrap();
+        }
+        world.until(|world| world.totals().frames_out == frames.len() as u64).await;
+        for (_, _, len) in frames {
+            assert_eq!(client.frame().await.unwrap().body.len(), len);
+        }
+    }
+}
+
 /// Little is queued, but the client's TCP window stays closed. It is disconnected on time and its provider
 /// gets the cause.
 ///

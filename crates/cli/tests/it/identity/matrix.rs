@@ -132,7 +132,7 @@ async fn shake(
     }
 }
 
-async fn old_tls(authority: &Authority, stream: tokio::net::TcpStream) -> String {
+pub async fn old_tls(authority: &Authority, stream: tokio::net::TcpStream) -> String {
     use rustls::pki_types::{CertificateDer, ServerName, pem::PemObject};
     let mut roots = rustls::RootCertStore::empty();
     roots.add(CertificateDer::from_pem_slice(authority.pem.as_bytes()).unwrap()).unwrap();
@@ -258,7 +258,7 @@ async fn raft_port_accepts_only_valid_identities() {
     group.stop().await;
 }
 
-/// The players' port asks for no certificate, shows its own, and speaks nothing older than TLS 1.3.
+/// The players' port asks for no certificate, and shows its own.
 ///
 /// Holds: BI-043, BI-005.
 #[tokio::test(flavor = "multi_thread")]
@@ -281,8 +281,6 @@ async fn players_verify_the_gateways_certificate() {
         matches!(&error, client::Error::Unproven { reason, .. } if reason.contains("wrong_name")),
         "{error}"
     );
-    let stream = Tcp::dial(&addr).await.unwrap();
-    assert_eq!(old_tls(&world.authority, stream).await, "version");
     let clear = Options { connect_timeout: Duration::from_secs(20), ..Options::new(&addr, "eve") };
     refused(clear).await;
     assert!(Options::new(&addr, "eve").tls("no PEM", NODE_NAME).is_err());

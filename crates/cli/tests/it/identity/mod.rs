@@ -1,6 +1,6 @@
 //! Peer authentication at each port, and certificate rotation under load.
 
 mod handshakes;
-mod matrix;
+pub mod matrix;
 mod rotation;
 pub mod world;

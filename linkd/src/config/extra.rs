@@ -1,0 +1,126 @@
+//! Further keys of the `[linkd]` section. Programs build [`Config`] and its parts as struct literals, so those
+//! cannot gain fields. These types mirror their tables and are read from the same sources.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use node::config::{Size, Time};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{Config, Net};
+
+/// Pings are never sent more often, because each pong counts against the client's frame rate.
+const PING_INTERVAL_MIN: Duration = Duration::from_millis(250);
+
+/// Further gateway settings. [`Loaded::extra`](node::config::Loaded::extra) reads them, and
+/// [`start_with`](crate::start_with) applies them.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Extra {
+    /// How far one client's send buffer may exceed `out_queue_max` while the client reads. It may grow by a
+    /// quarter of this without any read. Beyond either, the client is closed with SLOW_READER.
+    pub out_burst_max: Size,
+    /// How far all send buffers together may exceed `out_queue_max`, split equally among workers. Beyond it,
+    /// the clients that have read nothing for longest are closed.
+    pub out_burst_total_max: Size,
+    pub websocket: WebSocketExtra,
+    pub jwt: JwtExtra,
+    pub tls: TlsExtra,
+}
+
+/// Further keys of `[linkd.websocket]`.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct WebSocketExtra {
+    /// HTTP proxies that pass on each client's address in `X-Forwarded-For` or `Forwarded`: addresses, or
+    /// networks such as `10.0.0.0/8`. These headers are ignored from other peers.
+    pub trusted_proxies: Vec<Net>,
+    /// The header that the trusted proxies write. `auto` uses the one that is present, and neither if both
+    /// are present and disagree.
+    pub forwarded_header: ForwardedHeader,
+    /// How often each client is pinged, so that proxies keep an idle connection open. At most a third of
+    /// `linkd.idle_timeout` is used; 0s disables pings.
+    pub ping_interval: Time,
+}
+
+/// The HTTP header that holds a client's address.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum ForwardedHeader {
+    Auto,
+    #[serde(rename = "x-forwarded-for", alias = "x_forwarded_for")]
+    XForwardedFor,
+    Forwarded,
+}
+
+/// Further keys of `[linkd.jwt]`.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct JwtExtra {
+    /// A file with a JSON Web Key Set (JWKS), used in addition to `keys`. It is reloaded every
+    /// `linkd.keys_reload`, on SIGHUP, and when a token has an unknown `kid`. Empty: not set.
+    pub jwks_file: PathBuf,
+    /// The `https` or `http` URL of a JWKS, instead of `jwks_file`. It is reloaded in the same way. Empty:
+    /// not set.
+    pub jwks_url: String,
+    /// The CA certificates to trust for `jwks_url`, in PEM. Empty: those of the operating system.
+    pub jwks_ca_file: PathBuf,
+}
+
+/// Further keys of `[linkd.tls]`.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct TlsExtra {
+    /// Rejects clients that support only TLS 1.2. Connections between nodes always use TLS 1.3.
+    pub require_tls13: bool,
+}
+
+impl Default for Extra {
+    fn default() -> Self {
+        Self {
+            out_burst_max: Size::mib(32),
+            out_burst_total_max: Size::mib(512),
+            websocket: WebSocketExtra::default(),
+            jwt: JwtExtra::default(),
+            tls: TlsExtra::default(),
+        }
+    }
+}
+
+impl Default for WebSocketExtra {
+    fn default() -> Self {
+        let (trusted_proxies, forwarded_header) = (Vec::new(), ForwardedHeader::Auto);
+        Self { trusted_proxies, forwarded_header, ping_interval: Time::secs(20) }
+    }
+}
+
+impl WebSocketExtra {
+    /// Returns the ping interval in effect. A client can then miss one ping and still not be idle.
+    pub(crate) fn ping_every(&self, config: &Config) -> Option<Duration> {
+        let idle = Some(config.idle_timeout.0).filter(|idle| !idle.is_zero()).unwrap_or(Duration::MAX);
+        let interval = self.ping_interval.0;
+        (!interval.is_zero()).then(|| interval.min(idle / 3).max(PING_INTERVAL_MIN))
+    }
+}
+
+impl JwtExtra {
+    pub(crate) fn has_jwks(&self) -> bool {
+        !self.jwks_url.is_empty() || !self.jwks_file.as_os_str().is_empty()
+    }
+}
+
+impl From<ForwardedHeader> for net::ws::forwarded::Header {
+    fn from(header: ForwardedHeader) -> Self {
+        match header {
+            ForwardedHeader::Auto => Self::Either,
+            ForwardedHeader::XForwardedFor => Self::XForwardedFor,
+            ForwardedHeader::Forwarded => Self::Forwarded,
+        }
+    }
+}

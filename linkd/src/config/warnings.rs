@@ -1,0 +1,132 @@
+//! Settings that linkd starts with, but that match nothing, have no effect or defeat a protection.
+
+use base::NodeId;
+use node::config::BadSetting;
+
+use super::{Auth, Config, Extra, Net, ProxyProtocol};
+
+impl Config {
+    /// Returns the valid settings that are probably mistakes. It reads no file.
+    pub fn warnings(&self, extra: &Extra) -> Vec<BadSetting> {
+        let mut found = Vec::new();
+        let mut warn = |key: &str, why: String| found.push(BadSetting::new("linkd", key, why));
+        for origin in &self.websocket.origins {
+            if let Some(why) = unmatchable(origin) {
+                warn("websocket.origins", format!("{origin:?} matches no browser: {why}"));
+            }
+        }
+        for (name, module) in &self.modules {
+            // Completed by one character, a valid prefix is a valid id.
+            let invalid = |pattern: &&String| NodeId::new(&pattern.replace('*', "a")).is_err();
+            for pattern in module.providers.iter().filter(invalid) {
+                let why = "a node id has only letters, digits, '.', '_' and '-'";
+                warn(&format!("modules.{name}.providers"), format!("{pattern:?} matches no provider: {why}"));
+            }
+        }
+        if self.auth == Auth::Jwt {
+            let jwt = &self.jwt;
+            let texts =
+                [("audience", &jwt.audience), ("issuer", &jwt.issuer), ("account_claim", &jwt.account_claim)];
+            for (key, text) in texts.into_iter().filter(|(_, text)| text.trim() != *text) {
+                warn(&format!("jwt.{key}"), format!("{text:?} is compared exactly; remove the white space"));
+            }
+            if ["exp", "nbf", "iat", "aud", "iss"].contains(&jwt.account_claim.as_str()) {
+                warn("jwt.account_claim", format!("{:?} does not identify a player", jwt.account_claim));
+            }
+        }
+        let proxies = &extra.websocket.trusted_proxies;
+        if proxies.iter().any(Net::is_everything) {
+            warn(
+                "websocket.trusted_proxies",
+                "every client can forge its address; list only the proxies".into(),
+            );
+        }
+        let (open, balancer) = (self.auth == Auth::Open, self.proxy_protocol == ProxyProtocol::Required);
+        let unused = [
+            ("proxy_from", !self.proxy_from.is_empty() && !balancer, "proxy_protocol is \"off\""),
+            (
+                "websocket.trusted_proxies",
+                !proxies.is_empty() && self.ws_listen.addr().is_none(),
+                "ws_listen is off",
+            ),
+            ("ticket.keys", open && !self.ticket.keys.is_empty(), "auth is \"open\""),
+            ("jwt", open && (!self.jwt.keys.is_empty() || extra.jwt.has_jwks()), "auth is \"open\""),
+        ];
+        for (key, _, cause) in unused.into_iter().filter(|(_, unused, _)| *unused) {
+            warn(key, format!("has no effect, because linkd.{cause}"));
+        }
+        found
+    }
+}
+
+/// Returns why no browser sends this origin, which has the form `scheme://host[:port]`.
+fn unmatchable(origin: &str) -> Option<String> {
+    let (scheme, rest) = origin.split_once("://")?;
+    let (scheme, host) = (scheme.to_ascii_lowercase(), rest.split(['/', '?', '#']).next().unwrap_or(rest));
+    let without_default_port = match scheme.as_str() {
+        "http" => host.strip_suffix(":80"),
+        "https" => host.strip_suffix(":443"),
+        _ => None,
+    };
+    Some(if origin.contains([' ', '\t', '\n', ',']) {
+        "list each origin separately, without white space".into()
+    } else if origin.contains('*') {
+        "patterns are not supported; list each origin, or \"*\" for all".into()
+    } else if scheme == "ws" || scheme == "wss" {
+        "an origin is the address of the page, with http or https, not that of the gateway".into()
+    } else if scheme == "file" {
+        "a page from a file has the origin \"null\"".into()
+    } else if host.is_empty() || host.contains('@') || host.ends_with(':') {
+        "expected one such as \"https://game.example\"".into()
+    } else if !host.is_ascii() {
+        "write an international name in its xn-- form".into()
+    } else if let Some(host) = without_default_port {
+        format!("an origin omits the default port; use \"{scheme}://{host}\"")
+    } else if host != rest {
+        format!("an origin has no path or trailing slash; use \"{scheme}://{host}\"")
+    } else {
+        return None;
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::Module;
+
+    fn warnings(change: impl FnOnce(&mut Config, &mut Extra)) -> String {
+        let (mut config, mut extra) = (Config::default(), Extra::default());
+        change(&mut config, &mut extra);
+        config.warnings(&extra).iter().map(ToString::to_string).collect()
+    }
+
+    #[test]
+    fn origin_that_no_browser_sends_is_named() {
+        let of = |origin: &str| warnings(|config, _| config.websocket.origins = vec![origin.into()]);
+        for good in ["*", "null", "https://Game.example", "http://[::1]:8080", "capacitor://localhost"] {
+            assert_eq!(of(good), "");
+        }
+        for near in ["https://a.example/", "https://a.example/play?b", "https://a.example:443"] {
+            assert!(of(near).ends_with("use \"https://a.example\""), "{}", of(near));
+        }
+        for bad in
+            ["https://*.a.example", "wss://a.example", "https://a https://b", "https://ä.example", "https://"]
+        {
+            assert!(of(bad).starts_with("linkd.websocket.origins: "), "{bad}");
+        }
+    }
+
+    #[test]
+    fn ineffective_settings_are_named() {
+        let all = || vec![Net::try_from("0.0.0.0/0".to_owned()).unwrap()];
+        assert_eq!(warnings(|_, _| {}), "");
+        assert!(
+            warnings(|config, _| config.proxy_from = all()).starts_with("linkd.proxy_from: has no effect")
+        );
+        assert!(warnings(|_, extra| extra.websocket.trusted_proxies = all()).contains("forge"));
+        assert!(warnings(|config, _| config.ticket.keys = vec!["a".into()]).contains("\"open\""));
+        let module = Module { providers: vec!["game-*".into(), "game 2".into()] };
+        let found = warnings(|config, _| drop(config.modules.insert("Rank".into(), module)));
+        assert!(found.starts_with("linkd.modules.Rank.providers: \"game 2\""), "{found}");
+    }
+}
