@@ -357,7 +357,7 @@ mod tests {
         assert_eq!(timeout, Duration::MAX);
         let opened = with_timeout(Path::new("/d"), timeout, Duration::from_millis(1), || {
             // Sleep: the recovery lasts for many progress intervals.
-            std::thread::sleep(Duration::from_millis(50));
+            crossbeam::channel::after(Duration::from_millis(50)).recv().unwrap();
             Ok(7)
         });
         assert_eq!(opened, Ok(7));

@@ -77,8 +77,8 @@ mod tests {
             ),
             ("postgres://db:1/game?password=a@b", "postgres://db:***"),
             (
-                "postgres://g:a@db/g?SslPassword=b&pass%77ord=c",
-                "postgres://g:***@db/g?SslPassword=***&pass%77ord=***",
+                "postgres://g:a@db/g?pass%77ord=c&SslPassword=b",
+                "postgres://g:***@db/g?pass%77ord=***&SslPassword=***",
             ),
             ("host=db password = 'a b&c=d' user=game", "host=db password =***"),
             ("Server=db;Pwd=plum;", "Server=db;Pwd=***"),
