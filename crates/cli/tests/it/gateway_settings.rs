@@ -42,3 +42,21 @@ fn print_config_includes_the_extra_keys() {
         "{out}"
     );
 }
+
+#[test]
+fn commands_read_a_group_readable_key_with_a_mark() {
+    let dir = tempfile::tempdir().unwrap();
+    let (at, ticket_key) = (dir.path().to_str().unwrap(), dir.path().join("ticket-1.key"));
+    assert_eq!(output(&["cert", "init", "--dir", at]).0, 0);
+    assert_eq!(output(&["ticket", "keygen", "--kid", "1", "--dir", at]).0, 0);
+    for path in ["ca.pem", "ca.key", "ticket-1.key"].map(|name| dir.path().join(name)) {
+        let text = std::fs::read_to_string(&path).unwrap().replace('\n', "\r\n");
+        std::fs::write(&path, format!("\u{feff}{text}")).unwrap();
+        std::fs::set_permissions(&path, std::os::unix::fs::PermissionsExt::from_mode(0o440)).unwrap();
+    }
+    let ticket = ["ticket", "issue", "--key", ticket_key.to_str().unwrap(), "--account", "ann"];
+    for command in [&["cert", "issue", "--dir", at, "--role", "linkd", "--node", "linkd-1"][..], &ticket] {
+        let (code, _, err) = output(command);
+        assert_eq!(code, 0, "{err}");
+    }
+}

@@ -62,7 +62,7 @@ fn cases(ours: &Authority) -> Vec<Case> {
             says,
             expected: ["no_certificate", "no_certificate", "admitted"],
         },
-        nowhere("TLS 1.2", Shows::OldTls, "version"),
+        Case { name: "TLS 1.2", shows: Shows::OldTls, says, expected: ["version", "version", "admitted"] },
         refused(
             "another authority",
             &stranger.issue(Role::Provider, &id("game-9"), &[], 1).unwrap(),
