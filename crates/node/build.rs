@@ -1,4 +1,4 @@
-//! Generates the tonic stubs. The message types are in `wire`.
+//! Generates the tonic stubs. The message types are in `wire`, except those of the health service.
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let proto = std::env::var("DEP_LINKSTEAD_WIRE_PROTO")?;
@@ -13,5 +13,8 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
             .emit_rerun_if_changed(false)
             .compile_fds(descriptors)?;
     }
+    println!("cargo:rerun-if-changed=proto");
+    let health = protox::compile(["proto/health.proto"], ["proto"])?;
+    tonic_prost_build::configure().emit_rerun_if_changed(false).compile_fds(health)?;
     Ok(())
 }

@@ -1,6 +1,6 @@
 //! The operator API of a node, over tonic: status, topology, kick, drain, lookup, stop, locks, record, call
-//! and group. It is served on the ops port and accepts loopback callers only, because operators are not
-//! authenticated.
+//! and group. It is served on the ops port and accepts loopback callers, and others that have a certificate
+//! with the role `control`.
 
 use std::future::Future;
 use std::time::Duration;

@@ -5,7 +5,9 @@
 //! |---|---|
 //! | [`lifecycle`], [`shutdown`] | graceful stop: its stages and their timeouts |
 //! | [`config`] | files, includes, profiles, environment and flags in one typed value |
+//! | [`startup`] | the checks that a start and `check-config` share |
 //! | [`telemetry`] | logs and metrics |
+//! | [`output`] | standard output and standard error that never block |
 //! | [`ops`] | the HTTP port for probes and operators |
 //! | [`listen`] | bounded listeners for axum and tonic |
 //! | [`placement`] | the threads on which a service's tasks run |
@@ -27,9 +29,11 @@ pub mod files;
 pub mod lifecycle;
 pub mod listen;
 pub mod ops;
+pub mod output;
 pub mod placement;
 pub mod shutdown;
 pub mod signal;
+pub mod startup;
 pub mod stub;
 pub mod telemetry;
 pub mod tls;

@@ -2,10 +2,13 @@
 //! failed accept. TLS handshakes run in their own tasks, so a slow client delays no other.
 
 mod flood_guard;
+mod open_stream;
+mod ops_listener;
+mod spares;
 
 use std::io;
 use std::net::SocketAddr;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -14,8 +17,9 @@ use axum::extract::connect_info;
 use axum::serve::IncomingStream;
 use net::admission::{HandshakeLimit, HandshakeSlot};
 use net::hello::Proof;
-use net::tls::{HANDSHAKE_TIMEOUT, TlsError};
+use net::tls::{Cause, HANDSHAKE_TIMEOUT, TlsError};
 use net::{NetIo, Secured, Security, Tcp};
+use rustix::io::Errno;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -25,6 +29,8 @@ use tokio_stream::Stream;
 use tonic::transport::server::Connected;
 
 use flood_guard::FloodGuard;
+pub(crate) use open_stream::OpenStream;
+pub(crate) use ops_listener::OpsListener;
 
 /// Delay after a failed accept, for example when file descriptors run out.
 const RETRY: Duration = Duration::from_millis(50);
@@ -38,6 +44,36 @@ pub struct Bounded<N: NetIo = Tcp> {
     listener: N::Listener,
     slots: Arc<Semaphore>,
     silence_max: Duration,
+    /// The port's name in logs and metrics.
+    port: &'static str,
+    /// Whether the port uses the spare descriptors, and serves loopback without TLS.
+    is_ops: bool,
+}
+
+/// Counts and logs a failed `accept` on the listener named `port`. The caller must pause before it retries,
+/// because the error usually persists.
+pub fn accept_failed(port: &'static str, error: &io::Error) {
+    metrics::counter!("linkstead_accept_errors_total", "port" => port).increment(1);
+    if is_out_of_files(error) {
+        tracing::warn!(
+            port,
+            %error,
+            "failed to accept a connection: out of file descriptors; retrying, raise the limit (LimitNOFILE=)"
+        );
+    } else if !net::io::is_transient(error) {
+        tracing::error!(port, %error, "failed to accept a connection; retrying");
+    }
+}
+
+fn is_out_of_files(error: &io::Error) -> bool {
+    matches!(Errno::from_io_error(error), Some(Errno::MFILE | Errno::NFILE))
+}
+
+/// The resources of one connection, released after its socket is closed.
+#[derive(Debug)]
+struct Slot {
+    _refill: Option<spares::Refill>,
+    _permit: Option<OwnedSemaphorePermit>,
 }
 
 /// The peer of a connection. It is an extension of tonic's requests, and of axum's inside `ConnectInfo`.
@@ -68,16 +104,11 @@ pub struct Held<S = TcpStream> {
     /// The idle timeout, so that an idle peer cannot hold a slot.
     idle_at: Pin<Box<Sleep>>,
     flood_guard: FloodGuard,
-    _place: Option<OwnedSemaphorePermit>,
+    _place: Slot,
 }
 
 impl<S> Held<S> {
-    fn new(
-        stream: Secured<S>,
-        caller: Caller,
-        silence_max: Duration,
-        place: Option<OwnedSemaphorePermit>,
-    ) -> Self {
+    fn new(stream: Secured<S>, caller: Caller, silence_max: Duration, place: Slot) -> Self {
         let idle_at = Box::pin(tokio::time::sleep(silence_max));
         let flood_guard = FloodGuard::new(Instant::now());
         Self { stream, caller, silence_max, idle_at, flood_guard, _place: place }
@@ -95,22 +126,40 @@ impl<N: NetIo> Bounded<N> {
     /// The same over another network.
     pub fn over(net: N, listener: N::Listener, connections_max: usize, silence_max: Duration) -> Self {
         let slots = connections_max.clamp(1, Semaphore::MAX_PERMITS);
-        Self { net, listener, slots: Arc::new(Semaphore::new(slots)), silence_max }
+        Self {
+            net,
+            listener,
+            slots: Arc::new(Semaphore::new(slots)),
+            silence_max,
+            port: "http",
+            is_ops: false,
+        }
     }
 
     /// Returns the next connection, retrying failed accepts.
     async fn next(&self) -> Raw<N::Stream> {
         // The semaphore is never closed; without a permit the connection would only be uncounted.
-        let place = self.slots.clone().acquire_owned().await.ok();
+        let permit = self.slots.clone().acquire_owned().await.ok();
         loop {
-            match self.net.accept(&self.listener).await {
+            let mut accepted = self.net.accept(&self.listener).await;
+            if self.is_ops && accepted.as_ref().is_err_and(is_out_of_files) {
+                // Polled only once, so that no other port has time to take the descriptor.
+                let once =
+                    |cx: &mut Context<'_>| spares::lend(|| pin!(self.net.accept(&self.listener)).poll(cx));
+                match std::future::poll_fn(|cx| Poll::Ready(once(cx))).await {
+                    Some(Poll::Ready(again)) => accepted = again,
+                    // The kernel reports the shortage even if no connection is waiting.
+                    Some(Poll::Pending) => continue,
+                    None => {}
+                }
+            }
+            match accepted {
                 Ok((stream, addr)) => {
+                    let place = Slot { _refill: self.is_ops.then(|| spares::Refill), _permit: permit };
                     return Raw { stream, addr, silence_max: self.silence_max, place };
                 }
                 Err(error) => {
-                    if !net::io::is_transient(&error) {
-                        tracing::error!(%error, "failed to accept a connection; retrying");
-                    }
+                    accept_failed(self.port, &error);
                     tokio::time::sleep(RETRY).await;
                 }
             }
@@ -119,7 +168,10 @@ impl<N: NetIo> Bounded<N> {
 
     /// Returns the connections for tonic, each authenticated by `security`. The listener closes when the
     /// stream is dropped.
-    pub fn incoming(self, security: Security) -> Incoming<N> {
+    pub fn incoming(mut self, security: Security) -> Incoming<N> {
+        if !self.is_ops {
+            self.port = "directory";
+        }
         let (listener, handshakes) = (Arc::new(self), JoinSet::new());
         let limit = HandshakeLimit::new(HANDSHAKES_MAX, HANDSHAKES_PER_ADDRESS_MAX);
         Incoming { next: next(listener.clone()), listener, security, limit, handshakes }
@@ -132,7 +184,7 @@ struct Raw<S> {
     stream: S,
     addr: SocketAddr,
     silence_max: Duration,
-    place: Option<OwnedSemaphorePermit>,
+    place: Slot,
 }
 
 /// The result of a handshake.
@@ -168,8 +220,8 @@ fn next<N: NetIo>(listener: Arc<Bounded<N>>) -> Next<N::Stream> {
     Box::pin(async move { listener.next().await })
 }
 
-fn refused(cause: &'static str) {
-    metrics::counter!("linkstead_tls_refused_total", "port" => "directory", "cause" => cause).increment(1);
+fn refused(port: &'static str, cause: &'static str) {
+    metrics::counter!("linkstead_tls_refused_total", "port" => port, "cause" => cause).increment(1);
 }
 
 impl<N: NetIo> Incoming<N> {
@@ -178,7 +230,7 @@ impl<N: NetIo> Incoming<N> {
         match self.limit.enter(raw.addr.ip()) {
             Ok(slot) => drop(self.handshakes.spawn(raw.handshake(self.security.clone(), slot))),
             Err(full) => {
-                refused(full.label());
+                refused(self.listener.port, full.label());
                 tracing::debug!(addr = %raw.addr, %full, "rejected a connection: too many pending handshakes");
             }
         }
@@ -194,10 +246,11 @@ impl<N: NetIo> Stream for Incoming<N> {
     ) -> Poll<Option<io::Result<Held<N::Stream>>>> {
         while let Poll::Ready(raw) = self.next.as_mut().poll(cx) {
             self.next = next(self.listener.clone());
+            let is_local_operator = self.listener.is_ops && Caller::plain(raw.addr).is_loopback();
             let proof = match &self.security {
                 Security::Insecure => Some(Proof::Loopback(raw.addr)),
                 Security::Simulated => Some(Proof::Simulated),
-                Security::Tls(_) => None,
+                Security::Tls(_) => is_local_operator.then_some(Proof::Loopback(raw.addr)),
             };
             if let Some(proof) = proof {
                 return Poll::Ready(Some(Ok(raw.plain(proof))));
@@ -208,8 +261,11 @@ impl<N: NetIo> Stream for Incoming<N> {
             match result {
                 Ok(Ok(held)) => return Poll::Ready(Some(Ok(held))),
                 Ok(Err((addr, error))) => {
-                    refused(error.cause.label());
-                    if let Some(not_logged) = self.limit.log().turn() {
+                    refused(self.listener.port, error.cause.label());
+                    if error.cause == Cause::Broken {
+                        // A TCP health check connects and closes.
+                        tracing::debug!(%addr, %error, "connection closed before its TLS handshake");
+                    } else if let Some(not_logged) = self.limit.log().turn() {
                         tracing::warn!(%addr, %error, not_logged, "rejected a connection: the TLS handshake failed");
                     }
                 }
@@ -269,7 +325,12 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for Held<S> {
                 return Poll::Ready(Err(io::ErrorKind::ConnectionAborted.into()));
             }
         } else if self.idle_at.as_mut().poll(cx).is_ready() {
-            return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
+            if !OpenStream::exists(self.caller.addr) {
+                return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
+            }
+            let idle_at = Instant::now() + self.silence_max;
+            self.idle_at.as_mut().reset(idle_at);
+            cx.waker().wake_by_ref();
         }
         read
     }

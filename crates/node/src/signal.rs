@@ -28,6 +28,12 @@ pub fn take_over(shutdown: Shutdown) -> io::Result<JoinHandle<()>> {
     }))
 }
 
+/// Makes a write beyond the file size limit fail, as on a full disk. By default SIGXFSZ kills the process.
+pub(crate) fn survive_file_size_limit() {
+    // The handler stays installed after the stream is dropped. Without it the default applies.
+    let _ = signal(SignalKind::from_raw(rustix::process::Signal::XFSZ.as_raw()));
+}
+
 /// A trigger for reloading files: periodic, and on each SIGHUP. Every instance receives every signal.
 #[derive(Debug)]
 pub struct ReloadTrigger {

@@ -11,3 +11,9 @@ pub mod admin {
     #![allow(clippy::pedantic, clippy::default_trait_access, missing_docs)]
     tonic::include_proto!("linkstead.admin");
 }
+
+/// Client, server and messages of the standard `grpc.health.v1.Health`.
+pub mod health {
+    #![allow(clippy::pedantic, clippy::default_trait_access, missing_docs)]
+    tonic::include_proto!("grpc.health.v1");
+}

@@ -2,14 +2,24 @@
 //!
 //! Metric names begin with `linkstead_` and use base units. No label holds an account, a role or a node.
 
-use std::io::IsTerminal;
+pub(crate) mod filter;
+mod help;
+mod panics;
+pub(crate) mod repeats;
+
+use std::io::{self, IsTerminal};
 use std::sync::OnceLock;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use metrics_exporter_prometheus::{Matcher, PrometheusBuilder, PrometheusHandle};
-use tracing_subscriber::EnvFilter;
+use tracing_subscriber::Layer;
+use tracing_subscriber::layer::SubscriberExt;
+use tracing_subscriber::util::SubscriberInitExt;
 
 use crate::config::{Log, LogFormat};
+use crate::output;
+use repeats::RepeatLimit;
 
 /// Bounds of every `_seconds` histogram: 50 us to 10 s.
 const SECONDS: &[f64] = &[
@@ -55,34 +65,71 @@ pub struct Metrics(PrometheusHandle);
 impl Metrics {
     /// Everything recorded, in Prometheus' text form.
     pub fn render(&self) -> String {
+        // Lines can be dropped before there is a recorder, so the log keeps its own counts.
+        let (full, failed) = output::dropped();
+        let repeated = repeats::SUPPRESSED.load(Ordering::Relaxed);
+        for (cause, count) in [("queue_full", full), ("write_failed", failed), ("repeated", repeated)] {
+            ::metrics::counter!("linkstead_log_lines_dropped_total", "cause" => cause).absolute(count);
+        }
         self.0.render()
     }
 }
 
-/// Begins to log as configured. Later calls change nothing: the first node of a process decides.
+/// The rate limit of the installed subscriber.
+static REPEATS: OnceLock<RepeatLimit> = OnceLock::new();
+
+/// Begins to log as configured. Later calls change nothing: the first node of a process decides. Lines are
+/// written in the background, so call [`flush`] before the process exits.
 pub fn logs(log: &Log) -> Result<(), TelemetryError> {
-    let bad = |error: tracing_subscriber::filter::ParseError| TelemetryError::Level {
-        level: log.level.clone(),
-        why: error.to_string(),
-    };
-    let filter = EnvFilter::builder().parse(level(&log.level)).map_err(bad)?;
-    let lines = tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr);
+    let filter = filter::parse(&log.level)?.filter;
+    let lines = tracing_subscriber::fmt::layer().with_writer(|| LogWriter).log_internal_errors(false);
     // By default it uses colours unless NO_COLOR is set, even in a file.
-    let lines = if std::io::stderr().is_terminal() { lines } else { lines.with_ansi(false) };
-    // This fails only if a subscriber is already installed, and the first one wins.
-    let _ = match log.format {
-        LogFormat::Text => lines.try_init(),
-        LogFormat::Json => lines.json().flatten_event(true).try_init(),
+    let lines = if io::stderr().is_terminal() { lines } else { lines.with_ansi(false) };
+    let lines = match log.format {
+        LogFormat::Text => lines.boxed(),
+        LogFormat::Json => lines.json().flatten_event(true).boxed(),
     };
+    let limit = RepeatLimit::default();
+    // This fails only if a subscriber is already installed, and the first one wins.
+    if tracing_subscriber::registry().with(lines).with(limit.clone()).with(filter).try_init().is_ok() {
+        panics::install();
+        let limit = REPEATS.get_or_init(|| limit);
+        // Without the thread, suppressed lines are only counted, and reported at the exit.
+        let _ = std::thread::Builder::new().name("log-repeats".into()).spawn(|| {
+            loop {
+                std::thread::park_timeout(repeats::INTERVAL);
+                limit.report();
+            }
+        });
+    }
     Ok(())
 }
 
-/// Turns openraft's logs off unless the filter names it. It logs every attempt to reach a dead member, ten a
-/// second; Linkstead logs the Raft events that operators need itself.
-fn level(asked: &str) -> String {
-    match asked.contains("openraft") {
-        true => asked.to_owned(),
-        false => format!("{asked},openraft=off"),
+/// Returns a warning for each part of the level that probably does not do what was meant.
+pub fn level_warnings(log: &Log) -> Vec<String> {
+    filter::parse(&log.level).map(|filter| filter.warnings).unwrap_or_default()
+}
+
+/// Reports suppressed lines, and waits up to two seconds for queued output. Returns whether all of it left
+/// the queue.
+pub fn flush() -> bool {
+    if let Some(limit) = REPEATS.get() {
+        limit.report();
+    }
+    output::flush()
+}
+
+/// Queues log events. The formatter writes each event in one call.
+struct LogWriter;
+
+impl io::Write for LogWriter {
+    fn write(&mut self, event: &[u8]) -> io::Result<usize> {
+        output::log(event.to_vec());
+        Ok(event.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
     }
 }
 
@@ -100,6 +147,7 @@ fn install() -> Result<Metrics, TelemetryError> {
     let recorder = builder.build_recorder();
     let handle = recorder.handle();
     ::metrics::set_global_recorder(recorder).map_err(|error| refused(&error))?;
+    help::describe();
     ::metrics::gauge!("linkstead_build_info", "version" => BUILD.version, "profile" => BUILD.profile)
         .set(1.0);
     let kept = handle.clone();
@@ -128,7 +176,7 @@ mod tests {
         let text = metrics().unwrap().render();
         assert!(text.contains("linkstead_telemetry_test_total 2"), "{text}");
         assert!(text.contains("linkstead_telemetry_test_seconds_bucket{le=\"0.005\"} 1"), "{text}");
-        assert!(first.render().contains("linkstead_build_info"));
+        assert!(first.render().contains("# HELP linkstead_build_info version and profile"));
     }
 
     /// Holds: BI-109.

@@ -1,5 +1,7 @@
 //! The client of the operator API.
 
+mod secure;
+
 use std::time::Duration;
 
 use serde_json::Value;

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use axum::extract::ConnectInfo;
 use base::{Account, LinkSid, NodeId};
+use net::hello::{Proof, Role};
 use serde_json::Value;
 use tonic::{Request, Response, Status};
 use wire::admin as msg;
@@ -30,12 +31,17 @@ impl<O: Operate> Server<O> {
     }
 }
 
-/// Operators are not authenticated, so only loopback is trusted.
-fn from_loopback<T>(request: &Request<T>) -> Result<(), Status> {
-    let caller = request.extensions().get::<ConnectInfo<Caller>>();
-    match caller.is_some_and(|info| info.0.is_loopback()) {
-        true => Ok(()),
-        false => Err(Status::permission_denied(wire::code::NOT_LOOPBACK.to_string())),
+/// Accepts loopback, and the holder of a `control` certificate. The listener has verified its cluster.
+fn authorize<T>(request: &Request<T>) -> Result<(), Status> {
+    match request.extensions().get::<ConnectInfo<Caller>>().map(|info| &info.0) {
+        Some(caller) if caller.is_loopback() => Ok(()),
+        Some(Caller { proof: Proof::Certificate(peer), .. }) => match peer.role {
+            Role::Control => Ok(()),
+            _ => Err(Status::permission_denied(format!(
+                "the certificate is for {peer}; operator calls need one with the role control"
+            ))),
+        },
+        _ => Err(Status::permission_denied(wire::code::NOT_LOOPBACK.to_string())),
     }
 }
 
@@ -45,7 +51,7 @@ impl<O: Operate> Admin for Server<O> {
         &self,
         request: Request<msg::StatusRequest>,
     ) -> Result<Response<msg::StatusReply>, Status> {
-        from_loopback(&request)?;
+        authorize(&request)?;
         Ok(Response::new(msg::StatusReply { json: self.role.status().to_string() }))
     }
 
@@ -53,7 +59,7 @@ impl<O: Operate> Admin for Server<O> {
         &self,
         request: Request<msg::TopologyRequest>,
     ) -> Result<Response<msg::TopologyReply>, Status> {
-        from_loopback(&request)?;
+        authorize(&request)?;
         let json = match self.role.get() {
             Some(role) => role.topology().await.map_err(refused)?.to_string(),
             None => Value::Array(Vec::new()).to_string(),
@@ -62,14 +68,14 @@ impl<O: Operate> Admin for Server<O> {
     }
 
     async fn kick(&self, request: Request<msg::KickRequest>) -> Result<Response<msg::KickReply>, Status> {
-        from_loopback(&request)?;
+        authorize(&request)?;
         let kick = kick(request.into_inner()).map_err(Status::invalid_argument)?;
         let kicked = self.serving()?.kick(kick).await.map_err(refused)?;
         Ok(Response::new(msg::KickReply { kicked }))
     }
 
     async fn drain(&self, request: Request<msg::DrainRequest>) -> Result<Response<msg::DrainReply>, Status> {
-        from_loopback(&request)?;
+        authorize(&request)?;
         let Drained { acknowledged, failed } =
             self.serving()?.drain(request.into_inner().closed).await.map_err(refused)?;
         let failed = failed.into_iter().map(|(node, why)| msg::DrainFailure { node, why }).collect();
@@ -80,7 +86,7 @@ impl<O: Operate> Admin for Server<O> {
         &self,
         request: Request<msg::LookupRequest>,
     ) -> Result<Response<msg::LookupReply>, Status> {
-        from_loopback(&request)?;
+        authorize(&request)?;
         let target = match request.into_inner().target {
             Some(msg::lookup_request::Target::Account(account)) => account_of(&account),
             Some(msg::lookup_request::Target::LinkSid(sid)) => Ok(Target::LinkSid(LinkSid(sid))),
@@ -92,13 +98,13 @@ impl<O: Operate> Admin for Server<O> {
     }
 
     async fn stop(&self, request: Request<msg::StopRequest>) -> Result<Response<msg::StopReply>, Status> {
-        from_loopback(&request)?;
+        authorize(&request)?;
         let already = self.role.stop(request.into_inner().now);
         Ok(Response::new(msg::StopReply { already }))
     }
 
     async fn locks(&self, request: Request<msg::LocksRequest>) -> Result<Response<msg::LocksReply>, Status> {
-        from_loopback(&request)?;
+        authorize(&request)?;
         let count = usize::try_from(request.into_inner().count).unwrap_or(usize::MAX);
         let json = self.serving()?.locks(count).await.map_err(refused)?.to_string();
         Ok(Response::new(msg::LocksReply { json }))
@@ -108,7 +114,7 @@ impl<O: Operate> Admin for Server<O> {
         &self,
         request: Request<msg::RecordRequest>,
     ) -> Result<Response<msg::RecordReply>, Status> {
-        from_loopback(&request)?;
+        authorize(&request)?;
         let key = request.into_inner().key.to_vec();
         if !(1..=wire::cache::KEY_BYTES_MAX).contains(&key.len()) {
             let why = format!("a record's key must have 1 to {} bytes", wire::cache::KEY_BYTES_MAX);
@@ -119,7 +125,7 @@ impl<O: Operate> Admin for Server<O> {
     }
 
     async fn call(&self, request: Request<msg::CallRequest>) -> Result<Response<msg::CallReply>, Status> {
-        from_loopback(&request)?;
+        authorize(&request)?;
         let msg::CallRequest { service, method, json, timeout_ms } = request.into_inner();
         let timeout = Duration::from_millis(timeout_ms.into());
         let called = self.serving()?.call(Call { service, method, json, timeout }).await.map_err(refused)?;
@@ -136,14 +142,14 @@ impl<O: Operate> Admin for Server<O> {
         &self,
         request: Request<msg::MoveSlotsRequest>,
     ) -> Result<Response<msg::MoveSlotsReply>, Status> {
-        from_loopback(&request)?;
+        authorize(&request)?;
         let msg::MoveSlotsRequest { slots, group } = request.into_inner();
         let json = self.serving()?.move_slots(&slots, &group).await.map_err(refused)?.to_string();
         Ok(Response::new(msg::MoveSlotsReply { json }))
     }
 
     async fn group(&self, request: Request<msg::GroupRequest>) -> Result<Response<msg::GroupReply>, Status> {
-        from_loopback(&request)?;
+        authorize(&request)?;
         let change = change(request.into_inner()).map_err(Status::invalid_argument)?;
         let json = self.serving()?.group(change).await.map_err(refused)?.to_string();
         Ok(Response::new(msg::GroupReply { json }))
@@ -192,4 +198,25 @@ fn kick(request: msg::KickRequest) -> Result<Kick, String> {
             .ok_or_else(|| format!("{number} is not an error code; see docs/reference/errors.md"))?,
     };
     Ok(Kick { target, code, text: request.text })
+}
+
+#[cfg(test)]
+mod tests {
+    use net::tls::Identity;
+
+    use super::*;
+
+    #[test]
+    fn remote_caller_needs_a_control_certificate() {
+        let allowed = |addr: &str, role: Option<Role>| {
+            let addr = addr.parse().unwrap();
+            let identity = |role| Identity::new("isles", role, NodeId::new("ann").unwrap()).unwrap();
+            let proof = role.map_or(Proof::Loopback(addr), |role| Proof::Certificate(identity(role)));
+            let mut request = Request::new(());
+            request.extensions_mut().insert(ConnectInfo(Caller { addr, proof }));
+            authorize(&request).is_ok()
+        };
+        assert!(allowed("127.0.0.1:1", None) && allowed("192.0.2.1:1", Some(Role::Control)));
+        assert!(!allowed("192.0.2.1:1", None) && !allowed("192.0.2.1:1", Some(Role::Provider)));
+    }
 }

@@ -2,8 +2,11 @@
 //! all sources are reported together, each with its location. Unknown keys are never ignored.
 //!
 //! The types define which keys exist; the `linkstead` binary composes the root from each crate's section. A
-//! field with `#[schemars(extend("x-alias" = "NAME"))]` is also accepted under `NAME`.
+//! field with `#[schemars(extend("x-alias" = "NAME"))]` is also accepted under `NAME`. A list with
+//! `extend("format" = "peers")` holds addresses to dial.
 
+pub(crate) mod address;
+mod forms;
 mod problem;
 mod raft;
 mod reference;
@@ -12,10 +15,14 @@ mod section;
 mod source;
 mod tree;
 mod units;
+mod variables;
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
 
 use schemars::JsonSchema;
-use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use serde_path_to_error::Segment;
 
 #[deprecated(note = "renamed to `Origin`")]
@@ -34,9 +41,48 @@ pub use units::{BadUnit, Secret, Size, Time};
 pub struct Loaded<T> {
     pub config: T,
     tree: tree::Table,
+    probes: Option<SocketAddr>,
+    warnings: Vec<Problem>,
+}
+
+/// The keys that are in the schema of `[node]` but not in [`NodeConfig`].
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct Added {
+    node: AddedToNode,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct AddedToNode {
+    probes: Option<SocketAddr>,
 }
 
 impl<T> Loaded<T> {
+    /// Returns `node.probes`: the address of the read-only probe port.
+    pub fn probes(&self) -> Option<SocketAddr> {
+        self.probes
+    }
+
+    /// Returns the values that were accepted although they are ambiguous, and the variables that were ignored
+    /// although they look like settings.
+    pub fn warnings(&self) -> &[Problem] {
+        &self.warnings
+    }
+
+    /// Like [`print_config`], including `node.probes`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a number does not fit into TOML.
+    pub fn print(&self) -> Result<String, toml::ser::Error>
+    where
+        T: Serialize,
+    {
+        let probes = self.probes.map(|addr| format!("probes = \"{addr}\"\n")).unwrap_or_default();
+        Ok(print_config(&self.config)?.replacen("[node]\n", &format!("[node]\n{probes}"), 1))
+    }
+
     /// Returns where the value of a dotted key was set, or [`Origin::Default`].
     pub fn place(&self, key: &str) -> Origin {
         let path: Vec<String> = key.split('.').map(str::to_owned).collect();
@@ -62,24 +108,44 @@ where
     let keys = schema::Keys::root(&schema);
     let mut problems = Vec::new();
     let mut tree = source::gather(sources, keys, &mut problems);
+    let unread = sources.env.iter().filter(|(name, _)| source::env_path(name).is_none());
+    let mut warnings: Vec<_> =
+        unread.filter_map(|(name, value)| variables::misspelt(name, value, keys)).collect();
+    forms::normalize(&mut tree, keys, "", &mut warnings);
     schema::take_unknown(&mut tree, keys, "", &mut problems);
     let config = typed(&mut tree, &mut problems);
-    match config {
-        Some(config) if problems.is_empty() => Ok(Loaded { config, tree }),
+    let added: Option<Added> = typed(&mut tree, &mut problems);
+    match (config, added) {
+        (Some(config), Some(added)) if problems.is_empty() => {
+            Ok(Loaded { config, tree, probes: added.node.probes, warnings })
+        }
         _ => Err(problems),
     }
 }
 
-/// Deserializes the tree. Each bad value is recorded and removed, so that the next one is found too.
+/// Deserializes the tree. A rejected text is tried once more in another spelling. Each bad value is recorded
+/// and removed, so that the next one is found too.
 fn typed<T: DeserializeOwned>(tree: &mut tree::Table, problems: &mut Vec<Problem>) -> Option<T> {
+    // The errors of the values as they were written.
+    let mut respelt = BTreeMap::new();
     loop {
         let error = match serde_path_to_error::deserialize(toml::Value::Table(tree::plain(tree))) {
             Ok(config) => return Some(config),
             Err(error) => error,
         };
         let path: Vec<String> = error.path().iter().filter_map(segment).collect();
+        let leaf = tree::leaf_mut(tree, &path);
+        let why = forms::explain(error.inner().message(), leaf.as_deref());
+        let why = match (respelt.remove(&path), leaf) {
+            (Some(first), _) => first,
+            (None, Some(toml::Value::String(text))) => {
+                *text = forms::respell(text);
+                respelt.insert(path, why);
+                continue;
+            }
+            (None, _) => why,
+        };
         let place = tree::find(tree, &path).map_or(Origin::Default, |entry| entry.place.clone());
-        let why = error.inner().message().to_owned();
         problems.push(Problem::BadValue { place, key: path.join("."), why });
         if !tree::remove(tree, &path) {
             return None;

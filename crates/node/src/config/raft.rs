@@ -17,6 +17,7 @@ pub struct RaftConfig {
     pub data_dir: PathBuf,
     /// The initial members as `NODE=HOST:PORT`, identical on each of them. HOST:PORT is the address that the
     /// others dial. Empty: this member is added later with `linkstead raft add`.
+    #[schemars(extend("format" = "peers"))]
     pub members: Vec<String>,
 }
 

@@ -9,6 +9,9 @@ use serde_json::Value as Json;
 use super::problem::Problem;
 use super::tree::{Entry, Table, Value};
 
+/// Schemas may be recursive; no configuration nests deeper than this.
+const DEPTH_MAX: usize = 8;
+
 /// Returns the schema of a root type, with subschemas inlined.
 pub fn schema_of<T: JsonSchema>() -> Schema {
     let settings = SchemaSettings::draft2020_12().with(|settings| settings.inline_subschemas = true);
@@ -60,7 +63,7 @@ impl<'a> Keys<'a> {
     }
 
     /// Of an array: the schema of its items.
-    fn item(self) -> Option<Self> {
+    pub fn item(self) -> Option<Self> {
         let items = self.alternatives().iter().find_map(|at| at.get("items"))?;
         Some(Self { root: self.root, at: items })
     }
@@ -84,15 +87,55 @@ impl<'a> Keys<'a> {
 
     /// Returns whether only a string is allowed here, so that `7` on a command line means "7".
     pub fn is_text(self) -> bool {
-        let kind = |at: &&Json| at.get("type").cloned();
-        let mut kinds = Vec::new();
-        for kind in self.alternatives().iter().filter_map(kind) {
-            match kind {
-                Json::Array(several) => kinds.extend(several),
-                one => kinds.push(one),
+        self.is_only("string")
+    }
+
+    /// Returns whether a value here must have the JSON type `kind`, if it is set.
+    pub fn is_only(self, kind: &str) -> bool {
+        self.allows(kind) && self.kinds().iter().all(|other| *other == kind || *other == "null")
+    }
+
+    pub fn allows(self, kind: &str) -> bool {
+        self.kinds().contains(&kind)
+    }
+
+    fn kinds(self) -> Vec<&'a str> {
+        self.texts("type")
+    }
+
+    pub fn format(self) -> Option<&'a str> {
+        self.texts("format").first().copied()
+    }
+
+    /// Returns the variants of an enum.
+    pub fn words(self) -> Vec<&'a str> {
+        [self.texts("enum"), self.texts("const")].concat()
+    }
+
+    /// Returns the strings that any alternative has under `keyword`, alone or in a list.
+    fn texts(self, keyword: &str) -> Vec<&'a str> {
+        let values = self.alternatives().into_iter().filter_map(|at| at.get(keyword));
+        let values =
+            values.flat_map(|value| value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice));
+        values.filter_map(Json::as_str).collect()
+    }
+
+    /// Returns the dotted path of every setting below this table, also under its alias.
+    pub fn paths(self) -> Vec<String> {
+        self.paths_within(DEPTH_MAX)
+    }
+
+    fn paths_within(self, depth: usize) -> Vec<String> {
+        let mut paths = Vec::new();
+        for (name, below) in self.names().into_iter().filter_map(|name| Some((name, self.child(name)?))) {
+            match depth.checked_sub(1).map(|depth| below.paths_within(depth)).unwrap_or_default() {
+                inner if inner.is_empty() => {
+                    paths.extend([name].into_iter().chain(below.alias()).map(String::from))
+                }
+                inner => paths.extend(inner.iter().map(|rest| format!("{name}.{rest}"))),
             }
         }
-        kinds.contains(&Json::from("string")) && kinds.iter().all(|kind| kind == "string" || kind == "null")
+        paths
     }
 
     pub fn alternatives(self) -> Vec<&'a Json> {
@@ -101,9 +144,8 @@ impl<'a> Keys<'a> {
         found
     }
 
-    /// Schemas may be recursive; no configuration nests deeper than the limit here.
     fn gather(self, at: &'a Json, depth: usize, found: &mut Vec<&'a Json>) {
-        if depth > 8 {
+        if depth > DEPTH_MAX {
             return;
         }
         found.push(at);
@@ -118,6 +160,11 @@ impl<'a> Keys<'a> {
             }
         }
     }
+}
+
+/// Returns a name in lower case and without separators.
+pub(super) fn canonical(name: &str) -> String {
+    name.chars().filter(|c| !matches!(c, '_' | '-' | '.' | ' ')).flat_map(char::to_lowercase).collect()
 }
 
 /// Renames the aliases in one source. This precedes merging, so a later source wins under either name.
@@ -190,7 +237,10 @@ fn nearest(key: &str, path: &str, keys: Keys<'_>) -> Option<String> {
         let below = root.child(section)?;
         below.names().contains(key).then(|| format!("{section}.{key}"))
     });
+    // Only the case or the separators differ, as in `node.log_level`.
+    let respelt = root.paths().into_iter().find(|known| canonical(known) == canonical(&full(key)));
     match best {
+        _ if respelt.is_some() => respelt,
         Some((distance, name)) if distance <= (key.len() / 3).max(1) => Some(full(name)),
         _ => elsewhere.min(),
     }

@@ -20,6 +20,7 @@ pub const PRESETS: &[Preset] = &[Preset {
 /// The identity and lifecycle of this process.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
+#[schemars(transform = add_probes)]
 pub struct NodeConfig {
     /// This node's name, unique in the cluster: 1 to 128 letters, digits, '.', '_' and '-'. Empty: the role's name and
     /// a 1, such as linkd-1.
@@ -30,7 +31,7 @@ pub struct NodeConfig {
     pub profile: String,
     /// Addresses of the service managers.
     #[serde(alias = "service_manager")]
-    #[schemars(extend("x-alias" = "service_manager"))]
+    #[schemars(extend("x-alias" = "service_manager", "format" = "peers"))]
     pub directory: Vec<String>,
     /// The host name or address that this node advertises to others.
     pub host: String,
@@ -46,10 +47,25 @@ pub struct NodeConfig {
     pub stop: Stop,
     /// Backoff between attempts to reach the service manager.
     pub reconnect: Reconnect,
-    /// Address of the ops HTTP port: probes, metrics, status. Not set: the role's default port on loopback.
+    /// Address of the ops HTTP port: probes, metrics, status. Not set: the role's default port on loopback. Any
+    /// other address needs `[node.tls]`, and callers from other machines need a certificate.
     pub ops: Option<SocketAddr>,
     /// Logging.
     pub log: Log,
+}
+
+/// Adds the key `probes`, whose value is [`Loaded::probes`](super::Loaded::probes). Programs construct
+/// `NodeConfig` field by field, so it cannot have a new field.
+fn add_probes(schema: &mut schemars::Schema) {
+    let description = "Address of a read-only port for other machines, such as `0.0.0.0:7792`. It serves `/livez`, \
+        `/readyz`, `/metrics` and the gRPC health service, in plaintext and without authentication. Not set: no such \
+        port.";
+    if let Some(serde_json::Value::Object(keys)) = schema.get_mut("properties") {
+        keys.insert(
+            "probes".to_owned(),
+            serde_json::json!({ "description": description, "type": ["string", "null"] }),
+        );
+    }
 }
 
 /// A node's certificate files, in PEM format. They are reloaded when they change.
@@ -100,7 +116,7 @@ pub struct Reconnect {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Log {
-    /// A level, or directives such as `info,linkd=debug`.
+    /// A level (`off`, `error`, `warn`, `info`, `debug` or `trace`), or directives such as `info,linkd=debug`.
     pub level: String,
     /// One line of text, or one object of JSON, for each event.
     pub format: LogFormat,
@@ -206,10 +222,16 @@ impl NodeConfig {
         })
     }
 
-    /// Returns the reason the ops port may not listen on `addr`: it does not authenticate callers.
+    /// Returns the reason the ops port may not listen on `addr`: without certificates, callers are not
+    /// authenticated.
     pub fn refuse_ops(&self, addr: SocketAddr) -> Option<String> {
-        let beyond = !addr.ip().to_canonical().is_loopback();
-        beyond.then(|| format!("{} is not a loopback address, and the ops port has no authentication; use a loopback address", addr.ip()))
+        self.refuse_beyond_loopback(addr).map(|_| {
+            format!(
+                "{} is not a loopback address, so operators must authenticate with mutual TLS; set node.tls.dir, or \
+                 use node.probes for health checks and metrics",
+                addr.ip()
+            )
+        })
     }
 
     /// Returns the reconnect backoff, with jitter seeded by this node's name.

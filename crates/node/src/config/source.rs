@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use super::problem::{Origin, Problem};
-use super::schema::{Keys, resolve_aliases};
+use super::schema::{Keys, canonical, resolve_aliases};
 use super::tree::{self, Entry, Table, Value};
 use crate::files;
 
@@ -111,6 +111,10 @@ fn under_profile(
     let Some((name, place)) = chosen(outside).or_else(|| chosen(files)) else {
         return files.clone();
     };
+    let names = || tables.keys().map(String::as_str).chain(sources.presets.iter().map(|it| it.profile));
+    let exact = names().find(|known| *known == name);
+    let respelt = exact.or_else(|| names().find(|known| canonical(known) == canonical(&name)));
+    let name = respelt.unwrap_or(name.trim()).to_owned();
     let presets = sources.presets.iter().filter(|preset| preset.profile == name);
     let mut known = tables.contains_key(&name);
     for preset in presets {
@@ -177,9 +181,9 @@ fn paths(include: Entry, path: &Path, depth: usize, problems: &mut Vec<Problem>)
         complain(include.place, "includes are circular or nested deeper than 8");
         return Vec::new();
     }
-    let Value::Array(items) = include.value else {
-        complain(include.place, "expected a list of files");
-        return Vec::new();
+    let items = match include.value {
+        Value::Array(items) => items,
+        Value::Leaf(_) | Value::Table(_) => vec![include],
     };
     let folder = path.parent().unwrap_or(Path::new(""));
     let mut found = Vec::new();
@@ -195,14 +199,28 @@ fn paths(include: Entry, path: &Path, depth: usize, problems: &mut Vec<Problem>)
 fn read(path: &Path) -> Result<String, Problem> {
     let problem = |why: String| Problem::File { path: path.to_owned(), why };
     let bytes = files::read_any(path, FILE_BYTES_MAX).map_err(|error| problem(error.to_string()))?;
-    let text = String::from_utf8(bytes).map_err(|_| problem("is not UTF-8 text".to_owned()))?;
+    let text = decode(bytes).ok_or_else(|| problem("is not UTF-8 text".to_owned()))?;
     if text.trim().is_empty() {
         return Err(problem("is empty".to_owned()));
     }
     Ok(text)
 }
 
-fn env_path(name: &str) -> Option<Vec<String>> {
+/// Decodes UTF-8, or the UTF-16 with a byte order mark that Windows PowerShell writes.
+fn decode(bytes: Vec<u8>) -> Option<String> {
+    let utf16 = |unit: fn([u8; 2]) -> u16| match bytes.as_chunks::<2>() {
+        (units, []) => String::from_utf16(&units.iter().copied().map(unit).collect::<Vec<_>>()).ok(),
+        _ => None,
+    };
+    let text = match bytes[..] {
+        [0xff, 0xfe, ..] => utf16(u16::from_le_bytes)?,
+        [0xfe, 0xff, ..] => utf16(u16::from_be_bytes)?,
+        _ => String::from_utf8(bytes).ok()?,
+    };
+    Some(text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n"))
+}
+
+pub(super) fn env_path(name: &str) -> Option<Vec<String>> {
     let key = name.strip_prefix(ENV_PREFIX)?;
     let path: Vec<String> = key.split("__").map(str::to_ascii_lowercase).collect();
     (path.len() > 1 && path.iter().all(|part| !part.is_empty())).then_some(path)
@@ -215,6 +233,14 @@ fn guess(text: &str, path: &[String], keys: Keys<'_>) -> toml::Value {
         toml::from_str::<toml::Table>(&format!("v = {text}")).ok().and_then(|mut table| table.remove("v"));
     let target = path.iter().try_fold(keys, |at, key| at.child(key));
     match parsed {
+        // In a list of texts, `1.10` must stay as it was written.
+        Some(value)
+            if !value.is_str()
+                && !value.is_array()
+                && target.and_then(Keys::item).is_some_and(Keys::is_text) =>
+        {
+            toml::Value::String(text.to_owned())
+        }
         Some(value) if value.is_str() || !target.is_some_and(Keys::is_text) => value,
         _ => toml::Value::String(text.to_owned()),
     }

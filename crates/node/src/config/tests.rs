@@ -1,5 +1,7 @@
 //! Tests of loading: files in, a typed value or the printed errors out.
 
+mod forms;
+
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 

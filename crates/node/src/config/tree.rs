@@ -29,7 +29,15 @@ pub(super) fn parse(text: &str, path: &Path) -> Result<Table, Problem> {
     let path: Arc<Path> = Arc::from(path);
     let syntax = |error: toml::de::Error| {
         let line = error.span().map_or(0, |span| line_of(text, span.start));
-        let why = error.message().to_owned();
+        let written = text.lines().nth(line.saturating_sub(1)).unwrap_or_default();
+        let why = match written.chars().find(|c| is_typographic(*c)) {
+            Some(c) => format!(
+                "{}; replace U+{:04X} in this line by a plain space or quote",
+                error.message(),
+                c as u32
+            ),
+            None => error.message().to_owned(),
+        };
         Problem::Syntax { place: Origin::File { path: path.clone(), line }, why }
     };
     // Parsed twice: once for the values, once for the spans.
@@ -39,6 +47,11 @@ pub(super) fn parse(text: &str, path: &Path) -> Result<Table, Problem> {
         path: path.clone(),
         line: line_of(text, at),
     }))
+}
+
+/// Returns whether `c` is a space or quote that comes with text copied from a document or a web page.
+fn is_typographic(c: char) -> bool {
+    (c.is_whitespace() && !c.is_ascii()) || matches!(c, '\u{200b}' | '\u{feff}' | '\u{2018}'..='\u{201f}')
 }
 
 /// Converts a table whose values all have one origin.
@@ -113,6 +126,20 @@ pub(super) fn find<'a>(table: &'a Table, path: &[String]) -> Option<&'a Entry> {
         Value::Leaf(_) => None,
     };
     Some(below.unwrap_or(entry))
+}
+
+/// The value at exactly `path`, unless it is a table or a list.
+pub(super) fn leaf_mut<'a>(table: &'a mut Table, path: &[String]) -> Option<&'a mut toml::Value> {
+    let (first, rest) = path.split_first()?;
+    let entry = rest.iter().try_fold(table.get_mut(first)?, |entry, part| match &mut entry.value {
+        Value::Table(inner) => inner.get_mut(part),
+        Value::Array(items) => items.get_mut(part.parse::<usize>().ok()?),
+        Value::Leaf(_) => None,
+    })?;
+    match &mut entry.value {
+        Value::Leaf(leaf) => Some(leaf),
+        Value::Table(_) | Value::Array(_) => None,
+    }
 }
 
 /// Removes the entry at `path`, or the closest one above it that can be removed by key.

@@ -36,6 +36,8 @@ const OPEN_TIMEOUT_FIRST: Duration = Duration::from_secs(1);
 const ELECTION: Duration = Duration::from_millis(200);
 /// A session that lasted this long resets the backoff.
 const HELD: Duration = Duration::from_secs(1);
+/// Nodes that start together wait for each other, so waiting is a warning only after this long.
+const START_EXPECTED: Duration = Duration::from_secs(5);
 /// An unchanged error is logged again only after this interval.
 const LOG_REPEAT_INTERVAL: Duration = Duration::from_secs(30);
 
@@ -99,6 +101,7 @@ pub(super) async fn maintain<N: NetIo>(net: N, directory: Directory, cancel: Can
         return;
     }
     let mut round = AddressPicker::default();
+    let mut starting_until = Some(Instant::now() + START_EXPECTED);
     loop {
         let (addr, timeout) = round.next(&shared.join.directory);
         let started = Instant::now();
@@ -129,8 +132,11 @@ pub(super) async fn maintain<N: NetIo>(net: N, directory: Directory, cancel: Can
                     backoff.reset();
                     limiter = ErrorLogLimiter::default();
                 }
+                if starting_until.take_if(|until| *until <= Instant::now()).is_some() {
+                    limiter = ErrorLogLimiter::default();
+                }
                 if limiter.due(&addr, &end.to_string(), Instant::now()) {
-                    log(shared, &addr, &end);
+                    log(shared, &addr, &end, starting_until.is_some());
                 }
                 let (all, node) = (shared.join.directory.len(), &shared.join.node);
                 round.over(was_in, &end, all, node).unwrap_or_else(|| backoff.wait())
@@ -236,10 +242,12 @@ impl ErrorLogLimiter {
     }
 }
 
-fn log(shared: &Shared, addr: &str, end: &End) {
+fn log(shared: &Shared, addr: &str, end: &End, is_starting: bool) {
     let node = &shared.join.node;
     if shared.epoch.borrow().is_given() {
         tracing::warn!(%node, directory = %addr, %end, "no session with the service manager; keeping the cached service list and retrying");
+    } else if is_starting {
+        tracing::info!(%node, directory = %addr, %end, "waiting for the service manager; this node cannot start without it");
     } else {
         tracing::warn!(%node, directory = %addr, %end, "waiting for the service manager; this node cannot start without it");
     }

@@ -36,6 +36,18 @@ impl JoinError {
         matches!(self, Self::DuplicateNode { .. }) || self.retry() == Retry::Never
     }
 
+    /// Returns whether this node's settings or certificate are the cause, so that a restart cannot help.
+    pub fn is_misconfiguration(&self) -> bool {
+        use wire::code::{BAD_HELLO, IDENTITY_MISMATCH, NOT_LOOPBACK, ROLE_VIOLATION};
+        match self {
+            Self::Refused { number, .. } => [BAD_HELLO, IDENTITY_MISMATCH, NOT_LOOPBACK, ROLE_VIOLATION]
+                .iter()
+                .any(|code| code.number == *number),
+            Self::NoDirectory { .. } => true,
+            Self::DuplicateNode { .. } | Self::Ended => false,
+        }
+    }
+
     pub fn blame(&self) -> Blame {
         match self {
             Self::Refused { number, .. } => Code::find(*number).map_or(Blame::Peer, |code| code.blame),

@@ -1,5 +1,6 @@
 //! The ops port of every process: probes, metrics and status over HTTP, and the operator API over tonic. It
-//! listens on loopback by default and carries no player traffic.
+//! listens on loopback by default and carries no player traffic. The optional probe port serves only `/livez`,
+//! `/readyz`, `/metrics` and the gRPC health service, to any peer.
 //!
 //! | path | response |
 //! |---|---|
@@ -8,7 +9,9 @@
 //! | `/healthz` | both, with the lifecycle's counters; always 200 |
 //! | `/metrics` | Prometheus text |
 //! | `/status` | the role's status as JSON |
+//! | `grpc.health.v1.Health` | the readiness, for gRPC probes |
 
+mod health;
 mod readiness;
 mod role_slot;
 
@@ -20,15 +23,17 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Json, Router};
+use net::Security;
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
 use crate::admin::{self, Operate};
 use crate::lifecycle;
-use crate::listen::{Bounded, Caller};
+use crate::listen::{Caller, OpsListener};
 use crate::shutdown::Shutdown;
 use crate::telemetry::{BUILD, Metrics};
+pub use health::{NodeHealth, health};
 pub use readiness::Readiness;
 pub use role_slot::RoleSlot;
 
@@ -70,17 +75,46 @@ pub async fn serve_late<O: Operate>(
     role: Arc<RoleSlot<O>>,
     cancel: CancellationToken,
 ) -> std::io::Result<()> {
+    serve_secured(listener, ops, role, Security::Insecure, cancel).await
+}
+
+/// As [`serve_late`]. With [`Security::Tls`], a peer beyond loopback must use mutual TLS with a certificate of
+/// this cluster, and needs the role `control` for the operator API.
+pub async fn serve_secured<O: Operate>(
+    listener: TcpListener,
+    ops: Ops,
+    role: Arc<RoleSlot<O>>,
+    security: Security,
+    cancel: CancellationToken,
+) -> std::io::Result<()> {
     let admin = admin::service(role.clone());
+    let probes = probes(ops.clone(), true);
     let router = Router::new()
-        .route("/livez", get(|| async { "alive\n" }))
-        .route("/readyz", get(readyz::<O>))
         .route("/healthz", get(healthz::<O>))
-        .route("/metrics", get(metrics::<O>))
         .route("/status", get(status::<O>))
         .with_state(Arc::new(Page { ops, role }))
-        .route_service("/linkstead.admin.Admin/{*call}", admin);
+        .route_service("/linkstead.admin.Admin/{*call}", admin)
+        .merge(probes);
+    run(OpsListener::new("ops", listener, security, CONNECTIONS_MAX, SILENCE_MAX), router, cancel).await
+}
+
+/// Serves the read-only probe port until `cancel`. It omits the warnings, which name files and settings.
+pub async fn serve_probes(listener: TcpListener, ops: Ops, cancel: CancellationToken) -> std::io::Result<()> {
+    let listener = OpsListener::new("probes", listener, Security::Insecure, CONNECTIONS_MAX, SILENCE_MAX);
+    run(listener, probes(ops, false), cancel).await
+}
+
+fn probes(ops: Ops, shows_warnings: bool) -> Router {
+    Router::new()
+        .route("/livez", get(|| async { "alive\n" }))
+        .route("/readyz", get(move |State(ops)| async move { readyz(&ops, shows_warnings) }))
+        .route("/metrics", get(metrics))
+        .route_service("/grpc.health.v1.Health/{*call}", health(ops.clone()))
+        .with_state(ops)
+}
+
+async fn run(listener: OpsListener, router: Router, cancel: CancellationToken) -> std::io::Result<()> {
     let service = router.into_make_service_with_connect_info::<Caller>();
-    let listener = Bounded::new(listener, CONNECTIONS_MAX, SILENCE_MAX);
     let serving = axum::serve(listener, service).with_graceful_shutdown(cancel.clone().cancelled_owned());
     let serving = serving.into_future();
     tokio::select! {
@@ -110,11 +144,13 @@ fn reasons(ops: &Ops) -> Vec<Value> {
     reasons
 }
 
-async fn readyz<O: Operate>(State(page): State<Arc<Page<O>>>) -> Response {
-    let reasons = reasons(&page.ops);
+fn readyz(ops: &Ops, shows_warnings: bool) -> Response {
+    let reasons = reasons(ops);
     let code = if reasons.is_empty() { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
     let mut page_json = json!({ "ready": reasons.is_empty(), "reasons": reasons });
-    with_warnings(&page.ops, &mut page_json);
+    if shows_warnings {
+        with_warnings(ops, &mut page_json);
+    }
     (code, Json(page_json)).into_response()
 }
 
@@ -136,8 +172,8 @@ fn with_warnings(ops: &Ops, page: &mut Value) {
     }
 }
 
-async fn metrics<O: Operate>(State(page): State<Arc<Page<O>>>) -> Response {
-    let text = page.ops.metrics.as_ref().map(Metrics::render).unwrap_or_default();
+async fn metrics(State(ops): State<Ops>) -> Response {
+    let text = ops.metrics.as_ref().map(Metrics::render).unwrap_or_default();
     ([(header::CONTENT_TYPE, "text/plain; version=0.0.4")], text).into_response()
 }
 

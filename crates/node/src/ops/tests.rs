@@ -9,6 +9,9 @@ use super::*;
 use crate::admin::{AdminError, Change, Client, Kick, OperateError, Target};
 use crate::clock::Clock;
 use crate::lifecycle::Budgets;
+use crate::stub::health::HealthCheckRequest;
+use crate::stub::health::health_check_response::ServingStatus;
+use crate::stub::health::health_client::HealthClient;
 
 struct Role {
     shutdown: Shutdown,
@@ -145,4 +148,69 @@ async fn slow_operator_request_survives_the_idle_timeout() {
     let (addr, _ops, _cancel) = port(&[]).await;
     let mut client = Client::connect(&addr).await.unwrap();
     assert_eq!(client.group(Change::Snapshot).await, Ok(json!("at last")));
+}
+
+/// Opens a probe port for the same node, and returns its address.
+fn probe_port(ops: &Ops) -> String {
+    let listener = net::Tcp::listen(net::port::reserve().unwrap()).unwrap();
+    let addr = listener.local_addr().unwrap().to_string();
+    tokio::spawn(serve_probes(listener, ops.clone(), CancellationToken::new()));
+    addr
+}
+
+#[tokio::test]
+async fn probe_port_is_read_only() {
+    let (_, ops, _cancel) = port(&[]).await;
+    ops.readiness.warn("node_tls", "a file's name");
+    let addr = probe_port(&ops);
+    for (path, code) in [("/livez", 200), ("/metrics", 200), ("/status", 404), ("/healthz", 404)] {
+        assert_eq!(get(&addr, path).await.0, code, "{path}");
+    }
+    assert_eq!(get(&addr, "/readyz").await, (200, "{\"ready\":true,\"reasons\":[]}".to_owned()));
+    assert!(Client::connect(&addr).await.unwrap().stop(true).await.is_err());
+    assert!(ops.shutdown.statistics().ready);
+}
+
+/// The client sends no pings, as most gRPC clients do not.
+async fn health_client(addr: String) -> HealthClient<tonic::transport::Channel> {
+    let connector = tower::service_fn(move |_| {
+        let addr = addr.clone();
+        async move { net::Tcp::dial(&addr).await.map(hyper_util::rt::TokioIo::new) }
+    });
+    let endpoint = tonic::transport::Endpoint::from_static("http://node");
+    HealthClient::new(endpoint.connect_with_connector(connector).await.unwrap())
+}
+
+fn of(service: &str) -> HealthCheckRequest {
+    HealthCheckRequest { service: service.to_owned() }
+}
+
+#[tokio::test]
+async fn health_check_follows_readiness_on_both_ports() {
+    let (addr, ops, _cancel) = port(&[]).await;
+    for addr in [addr, probe_port(&ops)] {
+        let mut client = health_client(addr).await;
+        let mut check = async |service| client.check(of(service)).await.map(|reply| reply.get_ref().status());
+        ops.readiness.unmet("epoch", "waiting");
+        assert_eq!(check("").await.unwrap(), ServingStatus::NotServing);
+        assert_eq!(check("liveness").await.unwrap(), ServingStatus::Serving);
+        ops.readiness.met("epoch");
+        assert_eq!(check("").await.unwrap(), ServingStatus::Serving);
+        assert_eq!(check("other").await.unwrap_err().code(), tonic::Code::NotFound);
+    }
+}
+
+#[tokio::test]
+async fn health_watch_outlasts_the_idle_timeout() {
+    let (_, ops, _cancel) = port(&["epoch"]).await;
+    let mut client = health_client(probe_port(&ops)).await;
+    let mut changes = client.watch(of("")).await.unwrap().into_inner();
+    let mut next = async || changes.message().await.unwrap().unwrap().status();
+    assert_eq!(next().await, ServingStatus::NotServing);
+    ops.readiness.met("epoch");
+    assert_eq!(next().await, ServingStatus::Serving);
+    // Sleep: the idle time is under test; a paused clock would outrun the real socket.
+    tokio::time::sleep(SILENCE_MAX + Duration::from_secs(1)).await;
+    ops.shutdown.stop();
+    assert_eq!(next().await, ServingStatus::NotServing);
 }

@@ -102,6 +102,13 @@ pub fn check(config: &NodeConfig) -> Result<(), BadSetting> {
     NodeTls::new(&material).map(|_| ()).map_err(|error| files.bad("cert", error))
 }
 
+/// Loads an operator's certificate, for calls to ops ports on other machines.
+pub fn operator(ca: std::path::PathBuf, pair: Pair) -> Result<Security, BadSetting> {
+    let files = Files::new("tls", Some(ca), pair);
+    let (material, _) = files.read()?;
+    NodeTls::new(&material).map(Security::Tls).map_err(|error| files.bad("cert", error))
+}
+
 /// A players' port's certificate from files. `section` is for the messages, such as `linkd.tls`.
 pub fn players(section: &'static str, pair: Pair, look: Time) -> Result<Players, BadSetting> {
     if look.0.is_zero() {

@@ -1,0 +1,52 @@
+//! Connects to an ops port on another machine, with an operator's certificate.
+
+use std::io;
+
+use hyper_util::rt::TokioIo;
+use net::hello::Proof;
+use net::tls::HANDSHAKE_TIMEOUT;
+use net::{Secured, Security};
+use tokio::net::TcpStream;
+use tonic::transport::{Endpoint, Uri};
+
+use super::{AdminClient, AdminError, Client};
+
+impl Client {
+    /// Like [`connect`](Self::connect), with mutual TLS if `addr` is not on loopback. The node accepts a
+    /// certificate of its cluster with the role `control`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the node is unreachable or the handshake fails.
+    pub async fn connect_with(addr: &str, security: &Security) -> Result<Self, AdminError> {
+        let (target, security) = (addr.to_owned(), security.clone());
+        let connector = tower::service_fn(move |_: Uri| {
+            let (addr, security) = (target.clone(), security.clone());
+            async move { dial(&addr, &security).await.map(TokioIo::new) }
+        });
+        let connecting = async {
+            // The port closes idle connections, even while a reply is pending.
+            let ping = crate::ops::SILENCE_MAX / 3;
+            let endpoint = Endpoint::from_shared(format!("http://{addr}"))?.http2_keep_alive_interval(ping);
+            endpoint.connect_with_connector(connector).await
+        };
+        let channel = connecting.await.map_err(|error| AdminError::Unreachable {
+            addr: addr.to_owned(),
+            why: crate::directory::chain(&error),
+        })?;
+        Ok(Self { addr: addr.to_owned(), stub: AdminClient::new(channel) })
+    }
+}
+
+async fn dial(addr: &str, security: &Security) -> io::Result<Secured<TcpStream>> {
+    let stream = net::Tcp::dial(addr).await?;
+    // The node decides by the source address too.
+    let is_local = stream.local_addr()?.ip().to_canonical().is_loopback();
+    let (Security::Tls(tls), false) = (security, is_local) else { return Ok(Secured::Plain(stream)) };
+    match security.dial(stream, addr, HANDSHAKE_TIMEOUT).await.map_err(io::Error::other)? {
+        (_, Proof::Certificate(node)) if node.cluster != tls.identity().cluster => {
+            Err(io::Error::other(format!("the node is {node}, which belongs to another cluster")))
+        }
+        (stream, _) => Ok(stream),
+    }
+}
