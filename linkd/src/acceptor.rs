@@ -10,7 +10,6 @@ use base::NodeId;
 use bytes::BytesMut;
 use net::admission::{HandshakeLimit, HandshakeSlot};
 use net::hello::{LocalIdentity, Role};
-use net::io::is_transient;
 use net::{NetIo, Security, preface};
 use node::Directory;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
@@ -154,15 +153,13 @@ async fn hand_over<N: NetIo>(
     }
 }
 
-/// Accepts one connection. On an error, logs it unless transient, pauses and returns `None`.
+/// Accepts one connection. On an error, counts and logs it, pauses and returns `None`.
 async fn accept<N: NetIo>(io: &N, listener: &N::Listener) -> Option<(N::Stream, SocketAddr)> {
     match io.accept(listener).await {
         Ok(accepted) => Some(accepted),
         Err(error) => {
             metrics::counter!("linkstead_linkd_accept_errors_total").increment(1);
-            if !is_transient(&error) {
-                tracing::error!(%error, "failed to accept a connection; retrying");
-            }
+            node::listen::accept_failed("linkd", &error);
             tokio::time::sleep(ACCEPT_BACKOFF).await;
             None
         }

@@ -19,6 +19,7 @@ pub struct Config {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub listen: Option<SocketAddr>,
     /// The other nodes as `host:port`. Empty: they are discovered through the service manager.
+    #[schemars(extend("format" = "peers"))]
     pub peers: Vec<String>,
     /// When to connect to another node: `eager` (as soon as it is known) or `lazy` (when it is called).
     pub dial: Dial,

@@ -20,7 +20,6 @@ use base::{Epoch, Mono, NodeId, Span};
 use consensus::{Group, KvState};
 use net::admission::HandshakeLimit;
 use net::hello::{LocalIdentity, Role};
-use net::io::is_transient;
 use net::{NetIo, Security, Tcp};
 use node::config::BadSetting;
 use node::{Clock, Directory, Placement, Service};
@@ -349,9 +348,7 @@ async fn run<N: NetIo>(net: N, config: Config, env: Env, parts: Parts) {
             accepted = net.accept(&listener) => match accepted {
                 Ok((stream, addr)) => state.take(&admission, stream, addr, group.as_ref()),
                 Err(error) => {
-                    if !is_transient(&error) {
-                        tracing::error!(%error, "failed to accept a global cache connection; retrying");
-                    }
+                    node::listen::accept_failed("arbiter", &error);
                     tokio::time::sleep(ACCEPT_BACKOFF).await;
                 }
             },

@@ -37,7 +37,9 @@ where
             Ok(greeted) => greeted,
             Err(error) => {
                 provider_refused(error.label());
-                if let Some(not_logged) = log.turn() {
+                if error.label() == "broken" {
+                    tracing::debug!(%addr, %error, "connection closed before its hello");
+                } else if let Some(not_logged) = log.turn() {
                     tracing::warn!(%addr, %error, not_logged, "provider handshake failed; closing the connection");
                 }
                 return;

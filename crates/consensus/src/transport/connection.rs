@@ -1,8 +1,8 @@
 //! Outgoing connections: one to each other member, redialled when lost.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use base::{Generation, hash};
@@ -27,6 +27,9 @@ const REDIAL: (Duration, Duration) = (Duration::from_millis(50), Duration::from_
 /// How long a connection may go without any response to pending calls before it is redialled. The address or
 /// route may have changed.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// A member that restarts is briefly unreachable, so that is a warning only after this long.
+const ABSENCE_EXPECTED: Duration = Duration::from_secs(5);
 
 /// A cloneable handle to all outgoing connections of a member.
 #[derive(Debug)]
@@ -131,7 +134,7 @@ impl<N: NetIo> PeerConnections<N> {
 }
 
 impl<N: NetIo> Shared<N> {
-    async fn session(&self, stream: N::Stream, peer_conn: &PeerConnection, cancel: CancellationToken) {
+    async fn session(&self, stream: N::Stream, peer_conn: &Arc<PeerConnection>, cancel: CancellationToken) {
         let (address, wanted) = (&peer_conn.member.address, &peer_conn.member.node);
         let greeted = hello::introduce(stream, &self.security, address, &self.ours, self.ours.role);
         let (stream, peer) = match greeted.await {
@@ -161,8 +164,17 @@ impl<N: NetIo> Shared<N> {
         link.calls.close();
         link.outbox.abandon();
         if !cancel.is_cancelled() {
-            tracing::warn!(node = %wanted, %address, %closed, "lost the connection to a Raft member; reconnecting");
+            tracing::info!(node = %wanted, %address, %closed, "lost the connection to a Raft member; reconnecting");
+            tokio::spawn(cancel.run_until_cancelled_owned(warn_if_absent(Arc::downgrade(peer_conn), closed)));
         }
+    }
+}
+
+async fn warn_if_absent(peer_conn: Weak<PeerConnection>, closed: Closed) {
+    tokio::time::sleep(ABSENCE_EXPECTED).await;
+    if let Some(absent) = peer_conn.upgrade().filter(|peer_conn| peer_conn.link.lock().is_none()) {
+        let Member { node, address } = &absent.member;
+        tracing::warn!(%node, %address, %closed, "lost the connection to a Raft member; reconnecting");
     }
 }
 

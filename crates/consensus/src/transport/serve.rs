@@ -11,7 +11,6 @@ use bytes::Bytes;
 use net::admission::{HandshakeLimit, HandshakeSlot};
 use net::hello::{self, HELLO_TIMEOUT, HelloError, LocalIdentity};
 use net::inbox::SCRATCH_BYTES;
-use net::io::is_transient;
 use net::link::{Closed, Handler, Link};
 use net::tls::HANDSHAKE_TIMEOUT;
 use net::{NetIo, Peer, Secured, Security};
@@ -129,9 +128,7 @@ impl Server {
                         Err(full) => tracing::debug!(%addr, cause = full.label(), "rejected a Raft connection"),
                     },
                     Err(error) => {
-                        if !is_transient(&error) {
-                            tracing::error!(%error, "failed to accept a Raft connection; retrying");
-                        }
+                        node::listen::accept_failed("raft", &error);
                         tokio::time::sleep(BACKOFF).await;
                     }
                 },
@@ -149,7 +146,10 @@ impl Server {
         let (stream, peer) = match greeted.await.unwrap_or(Err(HelloError::Timeout)) {
             Ok(greeted) => greeted,
             Err(error) => {
-                if let Some(not_logged) = log.turn() {
+                // A connection that just closes is a health check.
+                if error.label() == "broken" {
+                    tracing::debug!(%addr, %error, "connection closed before its hello");
+                } else if let Some(not_logged) = log.turn() {
                     tracing::warn!(%addr, %error, not_logged, "rejected a Raft peer: handshake failed");
                 }
                 return;

@@ -314,6 +314,11 @@ impl Peers {
         beat(&self.rules, now, peer, actions);
     }
 
+    /// Returns whether `address` is still dialled and its last dial failed.
+    pub(crate) fn is_failing(&self, address: &str) -> bool {
+        self.endpoints.values().any(|endpoint| endpoint.failed && endpoint.address == address)
+    }
+
     fn dial_failed(&mut self, slot: Slot, actions: &mut Vec<Action>) {
         let Some(place) = self.endpoints.get_mut(&slot) else { return };
         place.dialling = false;

@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use net::admission::{HandshakeLimit, HandshakeSlot};
 use net::hello::{self, HELLO_TIMEOUT, HelloError};
-use net::io::is_transient;
 use net::tls::HANDSHAKE_TIMEOUT;
 use net::{Peer, Secured};
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -35,9 +34,7 @@ pub(super) async fn take<S, F: Future<Output = ()> + 'static>(
         },
         Err(error) => {
             Metrics::refused("accept");
-            if !is_transient(&error) {
-                tracing::error!(%error, "failed to accept a mesh connection; retrying");
-            }
+            node::listen::accept_failed("mesh", &error);
             tokio::time::sleep(REST).await;
         }
     }
@@ -61,7 +58,10 @@ pub(super) async fn serve<S, I>(
         Ok((stream, peer)) => caller::serve(stream, peer, shell, inbound).await,
         Err(error) => {
             Metrics::refused(error.label());
-            if let Some(not_logged) = log.turn() {
+            // A connection that just closes is a health check, such as the service manager's.
+            if error.label() == "broken" {
+                tracing::debug!(%addr, %error, "connection closed before its hello");
+            } else if let Some(not_logged) = log.turn() {
                 tracing::warn!(%addr, %error, not_logged, "rejected a mesh connection");
             }
         }

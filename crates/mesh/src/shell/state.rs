@@ -21,6 +21,9 @@ use crate::snapshot::{PeerView, Snapshot, Traffic};
 /// How long the loop sleeps at most.
 const NOTHING_DUE: Span = Span::secs(60);
 
+/// A node that stops or restarts is briefly unreachable, so that is a warning only after this long.
+const ABSENCE_EXPECTED: std::time::Duration = std::time::Duration::from_secs(5);
+
 /// The state of the mesh thread.
 pub(super) struct Shell {
     pub hub: Arc<Hub>,
@@ -103,6 +106,18 @@ impl Shell {
         actions.into_iter().for_each(|action| self.perform(action));
     }
 
+    /// Logs a failed dial, and warns later if the address is still listed and unreachable.
+    fn not_reached(&self, address: String) {
+        tracing::info!(%address, "failed to reach a mesh node at this address; retrying");
+        let hub = self.hub.clone();
+        tokio::spawn(self.hub.stop.clone().run_until_cancelled_owned(async move {
+            tokio::time::sleep(ABSENCE_EXPECTED).await;
+            if hub.peers.lock().is_failing(&address) {
+                tracing::warn!(%address, "failed to reach a mesh node at this address; retrying");
+            }
+        }));
+    }
+
     fn perform(&self, action: Action) {
         match action {
             Action::Dial { slot, address } => {
@@ -139,9 +154,7 @@ impl Shell {
                 tracing::info!(%node, from = from.as_str(), to = to.as_str(), "a mesh node changed state");
             }
             Action::Offers { .. } => {}
-            Action::NotReached { address } => {
-                tracing::warn!(%address, "failed to reach a mesh node at this address; retrying");
-            }
+            Action::NotReached { address } => self.not_reached(address),
             Action::SameNode { address, node } => {
                 tracing::warn!(%address, %node, "this address belongs to an already connected node; skipping it");
             }
