@@ -149,8 +149,7 @@ impl ServiceManagerConfig {
             (Some(kind), true) => complain("data_dir", format!("store {kind} needs its own data directory")),
             (None, false) => {
                 let (dir, store) = (self.data_dir.display(), self.store.as_str());
-                let why = format!("{dir} is not used by store {store}");
-                complain("data_dir", why);
+                complain("data_dir", format!("{dir} is not used by store {store}"));
             }
             (Some(_), false) | (None, true) => {}
         }
@@ -180,10 +179,8 @@ impl ServiceManagerConfig {
             complain("probe", format!("{} must be more than 0s and at most ttl {}", self.probe, self.ttl));
         }
         if self.set_max.0 > SET_BYTES_MAX {
-            complain(
-                "set_max",
-                format!("{} exceeds the message limit of {}", self.set_max, Size(SET_BYTES_MAX)),
-            );
+            let why = format!("{} exceeds the message limit of {}", self.set_max, Size(SET_BYTES_MAX));
+            complain("set_max", why);
         }
         let counts = [
             ("sessions_max", self.sessions_max),
@@ -191,6 +188,7 @@ impl ServiceManagerConfig {
             ("services_max", self.services_max),
             ("outbox_max", self.outbox_max),
             ("name_max", self.name_max.bytes()),
+            ("set_max", self.set_max.bytes()),
             ("claims_max", self.claims_max),
             ("id_names_max", self.id_names_max),
         ];
@@ -203,6 +201,9 @@ impl ServiceManagerConfig {
                 self.outbox_max, self.subscriptions_max
             );
             complain("outbox_max", why);
+        }
+        if self.hello.0.is_zero() {
+            complain("hello", "0s would close every connection before its hello".to_owned());
         }
         if self.claim_ttl_max.0.is_zero() {
             complain("claim_ttl_max", "0s would refuse every claim".to_owned());

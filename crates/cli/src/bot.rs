@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use bazaar::audit::Audit;
 use clap::{Args, Subcommand};
 use client::bots::{Plan, Summary, Tokens};
+use node::output;
 use serde::Serialize;
 
 use crate::Failed;
@@ -102,9 +103,9 @@ struct Report<'a> {
 pub fn report(summary: &Summary, audit: Option<&Audit>, json: bool) -> Result<(), Failed> {
     if json {
         let report = Report { summary, audit };
-        println!("{}", serde_json::to_string(&report).map_err(|error| Failed::Running(error.into()))?);
+        output::print_line(&serde_json::to_string(&report).map_err(|error| Failed::Running(error.into()))?);
     } else {
-        println!(
+        output::print_line(&format!(
             "{} bots, {} logins, {} requests, {} pushes, {} errors, p50 {} us, p99 {} us",
             summary.bots,
             summary.logins,
@@ -113,13 +114,13 @@ pub fn report(summary: &Summary, audit: Option<&Audit>, json: bool) -> Result<()
             summary.errors,
             summary.p50_us,
             summary.p99_us
-        );
+        ));
     }
     if summary.passed() {
         return Ok(());
     }
     for failure in &summary.failures {
-        eprintln!("  {failure}");
+        output::error_line(&format!("  {failure}"));
     }
     Err(Failed::Running(anyhow::anyhow!(
         "{} errors, {} failed assertions",

@@ -1,16 +1,24 @@
 //! The root configuration and the flags that select its sources.
 
+use std::io::Write;
+use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use base::NodeId;
 use clap::Args;
 use net::hello::Role;
-use node::config::{self, Loaded, NodeConfig, Problem, Sources};
+use node::config::{self, BadSetting, Loaded, NodeConfig, Problem, RaftConfig, Sources};
+use node::startup::{self, Prepared};
+use node::tls::Players;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use service_manager::ServiceManagerConfig;
+use service_manager::config::StoreKind;
 
 use crate::Failed;
+
+/// Default ops ports of a linkd and a provider.
+const LINKD_OPS_PORT: u16 = 7702;
+const PROVIDER_OPS_PORT: u16 = 7703;
 
 /// Every section that a file may have.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -35,6 +43,17 @@ pub struct ConfigSources {
     /// One setting, such as `linkd.listen=127.0.0.1:7810`. Can be repeated.
     #[arg(long, value_name = "KEY=VALUE")]
     pub set: Vec<String>,
+}
+
+/// A configuration that has passed every check of one role, and the files that were loaded for them.
+pub(crate) struct Start {
+    pub config: Config,
+    pub prepared: Prepared,
+    /// A linkd's certificate for players.
+    pub players: Option<Players>,
+    pub ops: SocketAddr,
+    pub probes: Option<SocketAddr>,
+    pub warnings: Vec<Problem>,
 }
 
 impl ConfigSources {
@@ -64,18 +83,13 @@ impl ConfigSources {
         bad.extend(all.global_cache.check().err().unwrap_or_default());
         bad.extend(all.linkd.check().err());
         bad.extend(all.provider.check().err());
+        bad.extend(startup::check(&all.node));
         problems.extend(bad.iter().map(|bad| loaded.problem(&bad.key, &bad.why)));
-        if let Err(bad) = all.node.budgets().check() {
-            problems.push(loaded.problem("node.grace", bad.to_string()));
-        }
         let listens = [
             ("service_manager.listen", Some(all.service_manager.listen)),
             ("global_cache.listen", Some(all.global_cache.listen)),
             ("linkd.provider_listen", Some(all.linkd.provider_listen)),
         ];
-        if let Some(why) = all.node.ops.and_then(|addr| all.node.refuse_ops(addr)) {
-            problems.push(loaded.problem("node.ops", why));
-        }
         for (key, addr) in listens {
             if let Some(why) = addr.and_then(|addr| all.node.refuse_beyond_loopback(addr)) {
                 problems.push(loaded.problem(key, why));
@@ -84,31 +98,141 @@ impl ConfigSources {
         if problems.is_empty() { Ok(loaded) } else { Err(lines(problems)) }
     }
 
-    /// Like [`load`](Self::load), but also validates the certificates; with `role`, as that role does at
-    /// startup.
+    /// Like [`load`](Self::load), but also validates the files that the configuration names; with `role`, runs
+    /// every check of that role's start. Prints warnings to standard error.
     pub fn check(&self, role: Option<Role>) -> Result<(), Failed> {
-        let loaded = self.load()?;
-        let (node, linkd) = (&loaded.config.node, &loaded.config.linkd);
-        let certificates = match role {
-            Some(role) => {
-                let id = if node.id.is_empty() { default_id(role) } else { &node.id };
-                let id = NodeId::new(id).map_err(|error| Failed::Usage(format!("node.id: {error}")))?;
-                node::tls::secure(node, role, &id).map(|_| ())
-            }
-            None => node::tls::check(node),
+        let Some(role) = role else {
+            let loaded = self.load()?;
+            let all = &loaded.config;
+            print_warnings(&startup::warnings(&loaded, &all.node));
+            let mut bad = Vec::from_iter(node::tls::check(&all.node).err());
+            // An empty list is right for a service manager.
+            bad.extend(startup::service_managers(&all.node).err().filter(|_| !all.node.directory.is_empty()));
+            linkd_files(all, &mut bad);
+            return if bad.is_empty() { Ok(()) } else { Err(refusal(&loaded, &bad)) };
         };
-        let players = linkd.tls.load().map(|_| ());
-        let bad: Vec<_> = [certificates.err(), players.err()].into_iter().flatten().collect();
-        let lines: Vec<_> = bad.iter().map(|bad| loaded.problem(&bad.key, &bad.why).to_string()).collect();
-        if lines.is_empty() { Ok(()) } else { Err(Failed::Usage(lines.join("\n"))) }
+        // The check of the listen addresses needs a runtime, and the caller may already be inside one.
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build();
+        let runtime = runtime.map_err(|error| Failed::Running(error.into()))?;
+        let start = {
+            let _entered = runtime.enter();
+            self.prepare(role)
+        };
+        runtime.shutdown_background();
+        start.map(|start| print_warnings(&start.warnings))
     }
 
+    /// Loads the configuration and runs every check of `role` that needs no other node. A start and
+    /// `check-config --role` both use it. Needs a runtime.
+    pub(crate) fn prepare(&self, role: Role) -> Result<Start, Failed> {
+        let loaded = self.load()?;
+        let all = &loaded.config;
+        let id = if all.node.id.is_empty() { default_id(role) } else { &all.node.id };
+        let (ops_port, mut listeners) = listeners(all, role);
+        let (ops, probes) = (all.node.ops_or(ops_port), loaded.probes());
+        listeners.extend([("node.ops", Some(ops)), ("node.probes", probes)]);
+        let prepared = startup::prepare(&all.node, role, id, &listeners);
+        let mut bad = prepared.as_ref().err().cloned().unwrap_or_default();
+        if let Some((section, raft, port)) = raft(all, role) {
+            bad.extend(startup::check_raft(&all.node, section, raft, id, port));
+        }
+        let mut players = None;
+        match role {
+            Role::Linkd => players = linkd_files(all, &mut bad),
+            Role::Directory => bad.extend(check_store(&all.service_manager)),
+            Role::Provider => bad.extend(all.provider.check_start(&all.node)),
+            Role::Arbiter | Role::Control => {}
+        }
+        let warnings = startup::warnings(&loaded, &all.node);
+        match prepared {
+            Ok(prepared) if bad.is_empty() => {
+                Ok(Start { config: loaded.config, prepared, players, ops, probes, warnings })
+            }
+            _ => {
+                // An ignored variable may be the cause.
+                print_warnings(loaded.warnings());
+                Err(refusal(&loaded, &bad))
+            }
+        }
+    }
+
+    /// Prints the effective configuration, and its warnings to standard error.
     pub fn print(&self) -> Result<(), Failed> {
         let loaded = self.load()?;
-        let text = config::print_config(&loaded.config).map_err(|error| Failed::Running(error.into()))?;
-        print!("{text}");
-        Ok(())
+        print_warnings(&startup::warnings(&loaded, &loaded.config.node));
+        let text = loaded.print().map_err(|error| Failed::Running(error.into()))?;
+        match std::io::stdout().write_all(text.as_bytes()) {
+            Err(error) if error.kind() != std::io::ErrorKind::BrokenPipe => {
+                Err(Failed::Running(error.into()))
+            }
+            _ => Ok(()),
+        }
     }
+}
+
+/// Returns a role's default ops port, and the key and address of its other ports.
+fn listeners(all: &Config, role: Role) -> (u16, Vec<(&'static str, Option<SocketAddr>)>) {
+    let raft = raft(all, role).map(|(_, raft, port)| raft.listen_or(port));
+    match role {
+        Role::Directory => (
+            service_manager::config::OPS_PORT,
+            vec![
+                ("service_manager.listen", Some(all.service_manager.listen)),
+                ("service_manager.raft.listen", raft),
+            ],
+        ),
+        Role::Arbiter => (
+            global_cache::config::OPS_PORT,
+            vec![("global_cache.listen", Some(all.global_cache.listen)), ("global_cache.raft.listen", raft)],
+        ),
+        Role::Linkd => (
+            LINKD_OPS_PORT,
+            vec![
+                ("linkd.listen", Some(all.linkd.listen)),
+                ("linkd.ws_listen", all.linkd.ws_listen.addr()),
+                ("linkd.provider_listen", Some(all.linkd.provider_listen)),
+            ],
+        ),
+        Role::Provider => (PROVIDER_OPS_PORT, vec![("provider.mesh.listen", all.provider.mesh.listen)]),
+        Role::Control => (0, Vec::new()),
+    }
+}
+
+/// Returns the section, the Raft settings and the default Raft port of a role that is replicated.
+fn raft(all: &Config, role: Role) -> Option<(&'static str, &RaftConfig, u16)> {
+    match role {
+        Role::Directory if all.service_manager.store == StoreKind::Raft => {
+            Some(("service_manager", &all.service_manager.raft, service_manager::config::RAFT_PORT))
+        }
+        Role::Arbiter if all.global_cache.mode == global_cache::config::Mode::Raft => {
+            Some(("global_cache", &all.global_cache.raft, global_cache::config::RAFT_PORT))
+        }
+        _ => None,
+    }
+}
+
+/// Validates the files that `[linkd]` names, and returns the players' certificate.
+fn linkd_files(all: &Config, bad: &mut Vec<BadSetting>) -> Option<Players> {
+    all.linkd.tls.load().unwrap_or_else(|unusable| {
+        bad.push(unusable);
+        None
+    })
+}
+
+fn check_store(config: &ServiceManagerConfig) -> Option<BadSetting> {
+    let (kind, dir) = (config.store.on_disk()?, &config.data_dir);
+    let why = startup::refuse_data_dir(dir)
+        .or_else(|| Some(store::data_dir::check(dir, kind).err()?.to_string()))?;
+    Some(BadSetting::new("service_manager", "data_dir", why))
+}
+
+fn refusal(loaded: &Loaded<Config>, bad: &[BadSetting]) -> Failed {
+    let lines: Vec<_> = bad.iter().map(|bad| loaded.problem(&bad.key, &bad.why).to_string()).collect();
+    Failed::Usage(lines.join("\n"))
+}
+
+fn print_warnings(warnings: &[Problem]) {
+    warnings.iter().for_each(|warning| node::output::error_line(&format!("warning: {warning}")));
 }
 
 /// Returns a role's default node id.

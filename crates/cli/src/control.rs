@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use base::{Account, LinkSid};
 use clap::Args;
-use node::admin::{Client, Target};
+use node::admin::Target;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
@@ -76,7 +76,7 @@ async fn address(args: &OpsArgs, wanted: &str) -> Result<String, Failed> {
 /// Drains or undrains a provider. Fails if any linkd does not acknowledge it.
 pub async fn drain(drain: &Drain, closed: bool) -> Result<(), Failed> {
     let addr = address(&drain.args, &drain.node).await?;
-    let mut client = Client::connect(&addr).await.map_err(unreachable)?;
+    let mut client = drain.args.credentials.connect(&addr).await.map_err(unreachable)?;
     let told = client.drain(closed).await.map_err(unreachable)?;
     if drain.args.json {
         let failed: Vec<_> =
@@ -110,7 +110,7 @@ pub async fn lookup(lookup: &Lookup) -> Result<(), Failed> {
     };
     let mut all = Vec::new();
     for linkd in nodes(&lookup.args).await?.iter().filter(|node| text(node, "role") == "linkd") {
-        let mut client = Client::connect(text(linkd, "ops")).await.map_err(unreachable)?;
+        let mut client = lookup.args.credentials.connect(text(linkd, "ops")).await.map_err(unreachable)?;
         if let Value::Array(found) = client.lookup(target.clone()).await.map_err(unreachable)? {
             all.extend(found.into_iter().map(|mut session| {
                 session["linkd"] = linkd["node"].clone();
@@ -143,15 +143,22 @@ pub async fn lookup(lookup: &Lookup) -> Result<(), Failed> {
 pub async fn stop(stop: &Stop) -> Result<(), Failed> {
     let Some(node) = &stop.node else { return stop_all(stop).await };
     let addr = address(&stop.args, node).await?;
-    stop_at(&addr, stop.now).await?;
+    stop_at(&addr, stop).await?;
     gone(stop, &BTreeSet::from([node.clone()])).await?;
     report(stop, std::slice::from_ref(node));
     Ok(())
 }
 
 async fn stop_all(stop: &Stop) -> Result<(), Failed> {
-    let own =
-        Client::connect(&stop.args.ops).await.map_err(unreachable)?.status().await.map_err(unreachable)?;
+    let own = stop
+        .args
+        .credentials
+        .connect(&stop.args.ops)
+        .await
+        .map_err(unreachable)?
+        .status()
+        .await
+        .map_err(unreachable)?;
     if text(&own, "role") != "directory" {
         let text = format!(
             "the node at {} is not a service manager; --all needs the service manager's --ops",
@@ -164,21 +171,21 @@ async fn stop_all(stop: &Stop) -> Result<(), Failed> {
         let nodes = nodes(&stop.args).await?;
         let tier: Vec<_> = nodes.iter().filter(|node| text(node, "role") == tier).collect();
         for node in &tier {
-            stop_at(text(node, "ops"), stop.now).await?;
+            stop_at(text(node, "ops"), stop).await?;
         }
         let names: BTreeSet<_> = tier.iter().map(|node| text(node, "node").to_owned()).collect();
         gone(stop, &names).await?;
         stopped.extend(names);
     }
-    stop_at(&stop.args.ops, stop.now).await?;
+    stop_at(&stop.args.ops, stop).await?;
     stopped.push(text(&own, "node").to_owned());
     report(stop, &stopped);
     Ok(())
 }
 
-async fn stop_at(addr: &str, now: bool) -> Result<(), Failed> {
-    let mut client = Client::connect(addr).await.map_err(unreachable)?;
-    client.stop(now).await.map_err(unreachable).map(|_| ())
+async fn stop_at(addr: &str, stop: &Stop) -> Result<(), Failed> {
+    let mut client = stop.args.credentials.connect(addr).await.map_err(unreachable)?;
+    client.stop(stop.now).await.map_err(unreachable).map(|_| ())
 }
 
 /// Waits until none of these nodes is registered.

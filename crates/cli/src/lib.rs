@@ -10,6 +10,7 @@ mod call;
 pub mod cert;
 pub mod config;
 mod control;
+mod credentials;
 #[cfg(feature = "examples")]
 mod game;
 mod locks;
@@ -115,8 +116,7 @@ enum Command {
 struct Check {
     #[command(flatten)]
     given: ConfigSources,
-    /// Validate the certificates as this role does at startup: service-manager, global-cache, linkd or
-    /// provider.
+    /// Run every check that this role runs at startup: service-manager, global-cache, linkd or provider.
     #[arg(long, value_parser = cert::role)]
     role: Option<net::hello::Role>,
 }
@@ -155,19 +155,21 @@ pub fn main() -> ExitCode {
             return ExitCode::from(if error.use_stderr() { 2 } else { 0 });
         }
     };
-    match run(cli.command) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(failed) => {
-            eprintln!("{failed}");
+    let code = run(cli.command).map_or_else(
+        |failed| {
+            node::output::error_line(&failed.to_string());
             failed.exit_code()
-        }
-    }
+        },
+        |()| ExitCode::SUCCESS,
+    );
+    node::telemetry::flush();
+    code
 }
 
 fn run(command: Command) -> Result<(), Failed> {
     match command {
         Command::CheckConfig(Check { given, role }) => {
-            given.check(role).map(|()| println!("the configuration is good"))
+            given.check(role).map(|()| node::output::print_line("the configuration is good"))
         }
         Command::Cert(command) => cert::run(command),
         Command::PrintConfig(given) => given.print(),

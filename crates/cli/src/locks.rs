@@ -62,7 +62,7 @@ async fn arbiter(args: &OpsArgs) -> Result<(String, Client), Failed> {
     let mut last = Failed::Unreachable("the service manager lists no global cache".to_owned());
     for node in nodes.iter().filter(|node| text(node, "role") == "arbiter") {
         let asked = async {
-            let mut client = Client::connect(text(node, "ops")).await?;
+            let mut client = args.credentials.connect(text(node, "ops")).await?;
             let status = client.status().await?;
             Ok::<_, AdminError>((client, status))
         };

@@ -2,10 +2,11 @@
 
 use base::{Account, LinkSid};
 use clap::Args;
-use node::admin::{self, AdminError, Client, Target};
+use node::admin::{self, AdminError, Target};
 use serde_json::{Value, json};
 
 use crate::Failed;
+use crate::credentials::Credentials;
 
 /// Options shared by the commands that use an ops port.
 #[derive(Debug, Clone, Args)]
@@ -15,6 +16,8 @@ pub struct OpsArgs {
     pub ops: String,
     #[arg(long)]
     pub json: bool,
+    #[command(flatten)]
+    pub credentials: Credentials,
 }
 
 /// Options of `kick`.
@@ -39,7 +42,7 @@ pub fn unreachable(error: AdminError) -> Failed {
 
 /// Returns every node that the service manager lists.
 pub async fn nodes(args: &OpsArgs) -> Result<Vec<Value>, Failed> {
-    let mut client = Client::connect(&args.ops).await.map_err(unreachable)?;
+    let mut client = args.credentials.connect(&args.ops).await.map_err(unreachable)?;
     match client.topology().await.map_err(unreachable)? {
         Value::Array(nodes) => Ok(nodes),
         other => Err(Failed::Unreachable(format!(
@@ -63,12 +66,12 @@ fn role_name(node: &Value) -> &str {
 /// Prints each node's status, or its error if it does not respond.
 pub async fn status(args: &OpsArgs) -> Result<(), Failed> {
     let mut all = serde_json::Map::new();
-    let mut own = Client::connect(&args.ops).await.map_err(unreachable)?;
+    let mut own = args.credentials.connect(&args.ops).await.map_err(unreachable)?;
     let own = own.status().await.map_err(unreachable)?;
     let mut silent = 0;
     for node in nodes(args).await? {
         let (name, ops) = (text(&node, "node").to_string(), text(&node, "ops").to_string());
-        let answer = match Client::connect(&ops).await {
+        let answer = match args.credentials.connect(&ops).await {
             Ok(mut client) => client.status().await,
             Err(error) => Err(error),
         };
@@ -154,7 +157,7 @@ pub async fn kick(kick: &Kick) -> Result<(), Failed> {
     };
     let mut kicked = 0;
     for addr in &addrs {
-        let mut client = Client::connect(addr).await.map_err(unreachable)?;
+        let mut client = kick.args.credentials.connect(addr).await.map_err(unreachable)?;
         let order = admin::Kick { target: target.clone(), code: wire::code::KICKED, text: kick.text.clone() };
         kicked += client.kick(order).await.map_err(unreachable)?;
     }

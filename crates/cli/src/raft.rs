@@ -12,6 +12,7 @@ use node::clock;
 use serde_json::{Value, json};
 
 use crate::Failed;
+use crate::credentials::Credentials;
 use crate::operate::{text, unreachable};
 
 #[derive(Debug, Subcommand)]
@@ -41,6 +42,8 @@ pub struct OpsArgs {
     /// Print one JSON object.
     #[arg(long)]
     json: bool,
+    #[command(flatten)]
+    credentials: Credentials,
 }
 
 #[derive(Debug, Args)]
@@ -123,7 +126,7 @@ pub async fn run(command: Command) -> Result<(), Failed> {
 }
 
 async fn connect(args: &OpsArgs) -> Result<Client, Failed> {
-    Client::connect(&args.ops).await.map_err(unreachable)
+    args.credentials.connect(&args.ops).await.map_err(unreachable)
 }
 
 async fn change(args: &OpsArgs, change: Change) -> Result<Value, Failed> {

@@ -10,67 +10,67 @@ use linkd::StartError;
 use net::hello::Role;
 use net::{Security, Tcp};
 use node::config::NodeConfig;
+use node::directory::JoinError;
 use node::ops::{self, Ops, Readiness, RoleSlot};
-use node::tls::NodeSecurity;
-use node::{Clock, Directory, Join, Shutdown, descriptors, signal, telemetry};
+use node::startup::{self, Prepared};
+use node::{Clock, Directory, Join, Shutdown, descriptors, output, signal, telemetry};
+use service_manager::ServeError;
+use store::StoreError;
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use crate::Failed;
-use crate::config::{ConfigSources, default_id};
-
-/// Default ops port of a linkd.
-const LINKD_OPS_PORT: u16 = 7702;
+use crate::config::{ConfigSources, Start};
 
 /// Runs a service manager until it is stopped.
 pub async fn service_manager(given: &ConfigSources) -> Result<(), Failed> {
-    let config = given.load()?.config;
-    begin(&config.node)?;
-    let node = node_id(&config.node, "service-manager-1")?;
-    let proven = secure(&config.node, Role::Directory, &node)?;
+    let Start { config, prepared, ops, probes, warnings, .. } = begin(given, Role::Directory)?;
+    let proven = prepared.security;
+    descriptors::raise();
     let listener = listen("service_manager.listen", config.service_manager.listen)?;
-    let ops = listen("node.ops", config.node.ops_or(service_manager::config::OPS_PORT))?;
+    let ops = listen("node.ops", ops)?;
     let metrics = telemetry::metrics().context("failed to set up metrics")?;
     let mut parts = service_manager::server::Parts::new(&config.node, Some(ops), Some(metrics))
         .context("failed to start")?;
     parts.security = proven.security.clone();
     let _keeping = proven.keep(parts.readiness.clone());
     signal::take_over(parts.shutdown.clone()).context("failed to install signal handlers")?;
+    startup::show_warnings(&warnings, &parts.readiness);
+    let (shutdown, readiness, metrics) =
+        (parts.shutdown.clone(), parts.readiness.clone(), parts.metrics.clone());
+    let cancel = CancellationToken::new();
+    open_probes(probes, &Ops { shutdown, readiness, metrics }, &cancel)?;
     let (addr, readiness) = (
         listener.local_addr().context("failed to read the service manager's listen address")?,
         parts.readiness.clone(),
     );
     let saying = tokio::spawn(async move {
         readiness.ready().await;
-        println!("service-manager ready on {addr}");
+        output::print_line(&format!("service-manager ready on {addr}"));
     });
-    let ended =
-        service_manager::run(&config.service_manager, listener, parts, CancellationToken::new()).await;
+    let ended = service_manager::run(&config.service_manager, listener, parts, cancel).await;
     saying.abort();
-    Ok(ended.context("the service manager failed")?)
+    ended.map_err(service_manager_failed)
 }
 
 /// Runs a gateway until it is stopped.
 pub async fn linkd(given: &ConfigSources) -> Result<(), Failed> {
-    let config = given.load()?.config;
-    begin(&config.node)?;
-    let node = node_id(&config.node, "linkd-1")?;
-    let proven = secure(&config.node, Role::Linkd, &node)?;
-    let players = config.linkd.tls.load().map_err(|bad| Failed::Usage(bad.to_string()))?;
+    let Start { config, prepared, players, ops, probes, warnings } = begin(given, Role::Linkd)?;
+    let Prepared { node, security: proven, .. } = prepared;
     let (clock, readiness) = (Clock::start(), Readiness::new(&["epoch"]));
     readiness.unmet("epoch", "the service manager has not admitted this node yet");
     let shutdown = Shutdown::new(config.node.budgets(), clock).context("node.grace")?;
     signal::take_over(shutdown.clone()).context("failed to install signal handlers")?;
     take_descriptors("linkd.connections_max", config.linkd.connections_max, &readiness);
-    let ops_listener = listen("node.ops", config.node.ops_or(LINKD_OPS_PORT))?;
-    let ops_address = ops_listener.local_addr().context("failed to read the ops port's address")?.to_string();
+    startup::show_warnings(&warnings, &readiness);
+    let (ops_listener, ops_address) = listen_ops(&config.node, ops)?;
     let cancel = CancellationToken::new();
     let security = proven.security.clone();
     let directory = join(&config.node, &node, Role::Linkd, ops_address, security.clone(), cancel.clone());
 
     let env = linkd::Env {
-        security,
+        security: security.clone(),
         tls: players.as_ref().map(|players| players.tls.clone()),
         ..linkd::Env::insecure(&config.node.cluster, node.clone(), directory.clone())
     };
@@ -78,7 +78,8 @@ pub async fn linkd(given: &ConfigSources) -> Result<(), Failed> {
     let metrics = Some(telemetry::metrics().context("failed to set up metrics")?);
     let ops = Ops { shutdown: shutdown.clone(), readiness: readiness.clone(), metrics };
     let late = Arc::new(RoleSlot::new(node, Role::Linkd, shutdown.clone()));
-    let serving = tokio::spawn(ops::serve_late(ops_listener, ops, late.clone(), cancel.clone()));
+    open_probes(probes, &ops, &cancel)?;
+    let serving = tokio::spawn(ops::serve_secured(ops_listener, ops, late.clone(), security, cancel.clone()));
     let started = tokio::select! {
         biased;
         started = linkd::start(&config.linkd, env) => started,
@@ -93,7 +94,8 @@ pub async fn linkd(given: &ConfigSources) -> Result<(), Failed> {
     });
     let outlived = SupersededWatch::watch(&directory, &shutdown);
     let ws = linkd.ws_addr.map_or(String::new(), |addr| format!(", WebSocket on {addr}"));
-    println!("linkd ready, clients on {}{ws}, providers on {}", linkd.client_addr, linkd.provider_addr);
+    let (clients, providers) = (linkd.client_addr, linkd.provider_addr);
+    output::print_line(&format!("linkd ready, clients on {clients}{ws}, providers on {providers}"));
     let close = || async { linkd.close_port() };
     let save = || async { Ok(()) };
     if let Err(error) = shutdown.run(close, save).await {
@@ -109,17 +111,15 @@ pub async fn linkd(given: &ConfigSources) -> Result<(), Failed> {
 
 /// Runs a global cache until it is stopped.
 pub async fn global_cache(given: &ConfigSources) -> Result<(), Failed> {
-    let config = given.load()?.config;
-    begin(&config.node)?;
-    let node = node_id(&config.node, default_id(Role::Arbiter))?;
-    let proven = secure(&config.node, Role::Arbiter, &node)?;
+    let Start { config, prepared, ops, probes, warnings, .. } = begin(given, Role::Arbiter)?;
+    let Prepared { node, security: proven, .. } = prepared;
     let (clock, readiness) = (Clock::start(), Readiness::new(&["epoch"]));
     readiness.unmet("epoch", "the service manager has not admitted this node yet");
     let shutdown = Shutdown::new(config.node.budgets(), clock).context("node.grace")?;
     signal::take_over(shutdown.clone()).context("failed to install signal handlers")?;
     take_descriptors("global_cache.sessions_max", config.global_cache.sessions_max, &readiness);
-    let ops_listener = listen("node.ops", config.node.ops_or(global_cache::config::OPS_PORT))?;
-    let ops_address = ops_listener.local_addr().context("failed to read the ops port's address")?.to_string();
+    startup::show_warnings(&warnings, &readiness);
+    let (ops_listener, ops_address) = listen_ops(&config.node, ops)?;
     let cancel = CancellationToken::new();
     let security = proven.security.clone();
     let directory = join(&config.node, &node, Role::Arbiter, ops_address, security.clone(), cancel.clone());
@@ -127,10 +127,12 @@ pub async fn global_cache(given: &ConfigSources) -> Result<(), Failed> {
     let metrics = Some(telemetry::metrics().context("failed to set up metrics")?);
     let ops = Ops { shutdown: shutdown.clone(), readiness: readiness.clone(), metrics };
     let late = Arc::new(RoleSlot::new(node.clone(), Role::Arbiter, shutdown.clone()));
-    let serving = tokio::spawn(ops::serve_late(ops_listener, ops, late.clone(), cancel.clone()));
+    open_probes(probes, &ops, &cancel)?;
+    let serving =
+        tokio::spawn(ops::serve_secured(ops_listener, ops, late.clone(), security.clone(), cancel.clone()));
     let epoch = tokio::select! {
         biased;
-        epoch = directory.epoch() => epoch.context("failed to start")?,
+        epoch = directory.epoch() => epoch.map_err(not_admitted)?,
         () = shutdown.stopping().cancelled_owned() => return Ok(()),
     };
     let env = global_cache::Env { cluster: config.node.cluster.clone(), node: node.clone(), epoch, security };
@@ -146,7 +148,7 @@ pub async fn global_cache(given: &ConfigSources) -> Result<(), Failed> {
         shutdown: shutdown.clone(),
     });
     let outlived = SupersededWatch::watch(&directory, &shutdown);
-    println!("global-cache ready, providers on {}{}", server.addr, grace(&server));
+    output::print_line(&format!("global-cache ready, providers on {}{}", server.addr, grace(&server)));
     // A Raft member that cannot continue exits, so that its supervisor restarts it.
     let watching = tokio::spawn({
         let (server, shutdown) = (server.clone(), shutdown.clone());
@@ -230,14 +232,62 @@ fn listen(key: &str, addr: SocketAddr) -> Result<TcpListener, Failed> {
     Tcp::listen(addr).map_err(|error| Failed::Usage(format!("{key}: {error}")))
 }
 
+/// Opens the ops port, and returns it with the address to advertise.
+fn listen_ops(config: &NodeConfig, addr: SocketAddr) -> Result<(TcpListener, String), Failed> {
+    let listener = listen("node.ops", addr)?;
+    let addr = listener.local_addr().context("failed to read the ops port's address")?;
+    Ok((listener, startup::ops_address(config, addr)))
+}
+
+fn open_probes(addr: Option<SocketAddr>, ops: &Ops, cancel: &CancellationToken) -> Result<(), Failed> {
+    startup::open_probes(addr, ops, cancel).map_err(|bad| Failed::Usage(bad.to_string()))
+}
+
 /// Maps a start error to its exit code: 2 for a setting, 1 for anything that may be transient.
 fn not_started(error: StartError) -> Failed {
     match error {
         StartError::Setting(_) | StartError::Listen { .. } => Failed::Usage(error.to_string()),
-        StartError::Join(_) | StartError::Thread(_) => {
-            Failed::Running(anyhow::Error::new(error).context("failed to start"))
-        }
+        StartError::Join(error) => not_admitted(error),
+        StartError::Thread(_) => Failed::Running(anyhow::Error::new(error).context("failed to start")),
     }
+}
+
+/// As [`not_started`].
+fn not_admitted(error: JoinError) -> Failed {
+    match error.is_misconfiguration() {
+        true => Failed::Usage(format!("failed to start: {error}")),
+        false => Failed::Running(anyhow::Error::new(error).context("failed to start")),
+    }
+}
+
+/// As [`not_started`].
+fn service_manager_failed(error: ServeError) -> Failed {
+    match error {
+        ServeError::Config(_)
+        | ServeError::NodeId(_)
+        | ServeError::Budgets(_)
+        | ServeError::Group(_)
+        | ServeError::Store(
+            StoreError::InUse { .. }
+            | StoreError::OtherKind { .. }
+            | StoreError::OtherNode { .. }
+            | StoreError::Newer { .. },
+        ) if !is_transient(&error) => Failed::Usage(error.to_string()),
+        _ => Failed::Running(anyhow::anyhow!("the service manager failed: {error}")),
+    }
+}
+
+/// Returns whether a Raft member failed to start for a reason that a restart may remove.
+fn is_transient(error: &ServeError) -> bool {
+    use consensus::StartError::{Raft, Store, Thread};
+    matches!(
+        error,
+        ServeError::Group(
+            Thread(_)
+                | Raft(_)
+                | Store(StoreError::Full { .. } | StoreError::Slow { .. } | StoreError::Io { .. })
+        )
+    )
 }
 
 /// As [`not_started`].
@@ -253,21 +303,11 @@ fn global_cache_not_started(error: global_cache::StartError) -> Failed {
     }
 }
 
-/// Sets up logging and checks the clock.
-fn begin(node: &NodeConfig) -> Result<(), Failed> {
-    telemetry::logs(&node.log).map_err(|error| Failed::Usage(error.to_string()))?;
-    node::clock::warn_if_behind();
-    Ok(())
-}
-
-fn node_id(node: &NodeConfig, default: &str) -> Result<NodeId, Failed> {
-    let id = if node.id.is_empty() { default } else { &node.id };
-    NodeId::new(id).map_err(|error| Failed::Usage(format!("node.id: {error}")))
-}
-
-/// Loads the node's TLS credentials.
-fn secure(config: &NodeConfig, role: Role, node: &NodeId) -> Result<NodeSecurity, Failed> {
-    node::tls::secure(config, role, node).map_err(|bad| Failed::Usage(bad.to_string()))
+/// Validates the configuration for `role` and starts logging.
+fn begin(given: &ConfigSources, role: Role) -> Result<Start, Failed> {
+    let start = given.prepare(role)?;
+    startup::begin(&start.config.node, &start.warnings).map_err(|error| Failed::Usage(error.to_string()))?;
+    Ok(start)
 }
 
 /// Joins the service manager as configured.

@@ -2,9 +2,9 @@
 
 use clap::{Args, Subcommand};
 use global_cache::slots::Slots;
-use node::admin::Client;
 
 use crate::Failed;
+use crate::credentials::Credentials;
 use crate::operate::{text, unreachable};
 
 #[derive(Debug, Subcommand)]
@@ -24,6 +24,8 @@ pub struct OpsArgs {
     /// Print one JSON object.
     #[arg(long)]
     json: bool,
+    #[command(flatten)]
+    credentials: Credentials,
 }
 
 #[derive(Debug, Args)]
@@ -39,7 +41,7 @@ pub struct Move {
 pub async fn run(command: Command) -> Result<(), Failed> {
     match command {
         Command::Show(args) => {
-            let status = Client::connect(&args.ops).await.map_err(unreachable)?.status().await;
+            let status = args.credentials.connect(&args.ops).await.map_err(unreachable)?.status().await;
             let status = status.map_err(unreachable)?;
             if args.json {
                 println!(
@@ -54,7 +56,7 @@ pub async fn run(command: Command) -> Result<(), Failed> {
             }
         }
         Command::Move(Move { slots, to, args }) => {
-            let mut client = Client::connect(&args.ops).await.map_err(unreachable)?;
+            let mut client = args.credentials.connect(&args.ops).await.map_err(unreachable)?;
             let moved = client.move_slots(slots.to_string(), to.clone()).await.map_err(unreachable)?;
             match args.json {
                 true => println!("{moved}"),

@@ -171,6 +171,22 @@ fn is_empty(store: &dyn Store) -> Result<bool, StoreError> {
     Ok(empty)
 }
 
+/// Checks that `dir` has a complete store of this kind or none yet, without locking or changing it.
+///
+/// # Errors
+///
+/// As [`open`], as far as the label and the names of the files show.
+pub fn check(dir: &Path, wanted: Kind) -> Result<(), StoreError> {
+    match kind(dir)? {
+        Some(found) if found != wanted => Err(StoreError::OtherKind {
+            path: dir.to_owned(),
+            found: found.to_string(),
+            wanted: wanted.to_string(),
+        }),
+        found => check_files(dir, wanted, found.is_some()),
+    }
+}
+
 /// Returns the kind of store in `dir`, or `None` if there is none yet.
 pub fn kind(dir: &Path) -> Result<Option<Kind>, StoreError> {
     let Some(label) = Label::read(dir)? else { return Ok(None) };

@@ -2,6 +2,7 @@
 //! provider.
 
 use std::io::{self, Write};
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,8 +11,9 @@ use base::NodeId;
 use clap::{Args, Parser, Subcommand};
 use net::hello::Role;
 use node::admin::{Call, CallFailure, Drained, Operate, OperateError, topology_json};
-use node::config::{self, NodeConfig, Sources};
-use node::{Clock, Directory, Join, Shutdown, ops, signal, telemetry};
+use node::config::{self, BadSetting, Loaded, NodeConfig, Problem, Sources};
+use node::startup::{self, Prepared};
+use node::{Clock, Directory, Join, Shutdown, ops, output, signal, telemetry};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -28,6 +30,8 @@ use crate::shared::start_error::StartError;
 const OPS_PORT: u16 = 7703;
 /// If startup takes longer than this, the provider logs what it is waiting for.
 const LINKDS_EXPECTED: Duration = Duration::from_secs(1);
+/// Nodes that start together wait for each other, so waiting is a warning only after this long.
+const LINKDS_OVERDUE: Duration = Duration::from_secs(10);
 /// Sections of other roles, which a shared file may contain.
 const OTHERS: &[&str] = &["service_manager", "linkd", "global_cache", "control", "client", "up", "game"];
 
@@ -89,6 +93,14 @@ pub struct Root {
     pub provider: Config,
 }
 
+/// A configuration that has passed every check of a start.
+struct Start {
+    root: Root,
+    prepared: Prepared,
+    probes: Option<SocketAddr>,
+    warnings: Vec<Problem>,
+}
+
 impl Builder {
     /// Runs the whole program: parses the command line, loads the configuration, joins the cluster and serves
     /// until SIGTERM or SIGINT; a second signal stops immediately. Other subcommands: `check-config`,
@@ -96,68 +108,94 @@ impl Builder {
     ///
     /// # Errors
     ///
-    /// Fails if the provider cannot start or its shutdown times out.
+    /// Fails if the provider cannot start or its shutdown times out. A configuration error is printed, and
+    /// exits the process with code 2.
     pub async fn run(self) -> Result<()> {
         let cli = Cli::parse();
         match cli.command.unwrap_or(Command::Run) {
             Command::Version => print_line(&format!("{} {}", self.name, telemetry::BUILD.version)),
             Command::Protocols => print_line(&Table::lock(&self.modules).join("\n")),
             Command::Types { language: Language::Js } => {
-                // Exit code 2, as for a configuration error: nothing was started.
-                let text = self.types_js().unwrap_or_else(|error| {
-                    eprintln!("{error}");
-                    std::process::exit(2)
-                });
+                let text = self.types_js().unwrap_or_else(|error| exit(2, &error));
                 print_line(text.trim_end())
             }
             Command::CheckConfig => {
-                let mut root = load(&cli.sources);
-                self.name(&mut root);
-                if root.node.tls.is_set() {
-                    let node = NodeId::new(&root.node.id).map_err(StartError::from)?;
-                    node::tls::secure(&root.node, Role::Provider, &node).map_err(StartError::from)?;
-                }
+                print_warnings(&self.prepare(&cli.sources).unwrap_or_else(|error| exit(2, &error)).warnings);
                 print_line("the configuration is valid")
             }
             Command::PrintConfig => {
-                let printed = config::print_config(&load(&cli.sources));
-                print_line(printed.unwrap_or_else(|error| error.to_string()).trim_end())
+                let loaded = read(&cli.sources).unwrap_or_else(|error| exit(2, &error));
+                print_warnings(&startup::warnings(&loaded, &loaded.config.node));
+                print_line(loaded.print().unwrap_or_else(|error| error.to_string()).trim_end())
             }
             Command::Run => {
-                let root = load(&cli.sources);
-                match self.serve(root).await {
-                    // Exit code 2, as for a configuration error: the provider was never advertised.
-                    Err(error @ Error::Start(StartError::Schema(_))) => {
-                        eprintln!("{error}");
-                        std::process::exit(2)
-                    }
+                let start = self.prepare(&cli.sources).unwrap_or_else(|error| exit(2, &error));
+                let served = self.serve(start).await;
+                let flushed = telemetry::flush();
+                match served {
+                    Err(Error::Start(error)) if needs_a_fix(&error) => exit(2, &error),
+                    // `main` would print the error, and block on the stalled log.
+                    Err(error) if !flushed => exit(1, &error),
                     served => served,
                 }
             }
         }
     }
 
-    /// Defaults the node id to the program name and server id.
-    fn name(&self, root: &mut Root) {
-        if root.node.id.is_empty() {
-            root.node.id = format!("{}-{}", self.name, root.provider.server_id);
+    /// Loads the configuration and runs every check that needs no other node. A start and `check-config` both
+    /// use it.
+    fn prepare(&self, args: &SourceArgs) -> Result<Start, StartError> {
+        let mut loaded = read(args)?;
+        if self.modules.is_empty() {
+            return Err(StartError::NoModules);
+        }
+        let Root { node, provider } = &mut loaded.config;
+        if node.id.is_empty() {
+            node.id = format!("{}-{}", self.name, provider.server_id);
+        }
+        // The name of an environment variable has lost its case.
+        for module in &self.modules {
+            let respelt = provider
+                .modules
+                .keys()
+                .find(|key| key.eq_ignore_ascii_case(module.name) && *key != module.name);
+            if let Some(settings) = respelt.cloned().and_then(|key| provider.modules.remove(&key)) {
+                provider.modules.insert(module.name.to_owned(), settings);
+            }
+        }
+        let (Root { node, provider }, probes) = (&loaded.config, loaded.probes());
+        let listeners = [
+            ("provider.mesh.listen", provider.mesh_listen()),
+            ("node.ops", Some(node.ops_or(OPS_PORT))),
+            ("node.probes", probes),
+        ];
+        let bad = provider.check_start(node);
+        match startup::prepare(node, Role::Provider, &node.id, &listeners) {
+            Ok(prepared) if bad.is_empty() => {
+                let mut warnings = startup::warnings(&loaded, node);
+                let unknown =
+                    provider.modules.keys().filter(|key| self.modules.iter().all(|it| it.name != *key));
+                let why = "no module has this name, so its settings are ignored";
+                warnings.extend(unknown.map(|name| loaded.problem(&format!("provider.modules.{name}"), why)));
+                Ok(Start { root: loaded.config, prepared, probes, warnings })
+            }
+            prepared => {
+                // An ignored variable may be the cause.
+                print_warnings(loaded.warnings());
+                Err(refusal(&loaded, &[prepared.err().unwrap_or_default(), bad].concat()))
+            }
         }
     }
 
-    async fn serve(self, root: Root) -> Result<()> {
-        let mut root = root;
-        self.name(&mut root);
-        let Root { node: settings, provider } = root;
-        telemetry::logs(&settings.log).map_err(StartError::from)?;
+    async fn serve(self, start: Start) -> Result<()> {
+        let Start { root: Root { node: settings, provider }, prepared, probes, warnings } = start;
+        let Prepared { node, security: proven, .. } = prepared;
+        startup::begin(&settings, &warnings).map_err(StartError::from)?;
         let metrics = telemetry::metrics().map_err(StartError::from)?;
-        let node = NodeId::new(&settings.id).map_err(StartError::from)?;
-        let proven = node::tls::secure(&settings, Role::Provider, &node).map_err(StartError::from)?;
         let security = proven.security.clone();
-        let taken = |error: io::Error| {
-            StartError::from(node::config::BadSetting::new("node", "ops", error.to_string()))
-        };
+        let taken = |error: io::Error| StartError::from(BadSetting::new("node", "ops", error.to_string()));
         let listener = net::Tcp::listen(settings.ops_or(OPS_PORT)).map_err(taken)?;
-        let ops_address = listener.local_addr().map_err(StartError::from)?.to_string();
+        let ops_address = startup::ops_address(&settings, listener.local_addr().map_err(StartError::from)?);
         let shutdown = Shutdown::new(settings.budgets(), Clock::start()).map_err(StartError::from)?;
         // Installed before anything advertises the process, so that the first signal always stops it
         // gracefully.
@@ -179,14 +217,17 @@ impl Builder {
         let mut env = Env::new(&settings.cluster, node.clone(), Linkds::Directory(directory.clone()));
         env.budgets = settings.budgets();
         env.reconnect = settings.backoff(&node);
-        env.security = security;
+        env.security = security.clone();
         let readiness = ops::Readiness::new(&["linkds"]);
         readiness.unmet("linkds", "the service manager has not admitted this node yet");
         let keeping = proven.keep(readiness.clone());
         let shown =
             ops::Ops { shutdown: shutdown.clone(), readiness: readiness.clone(), metrics: Some(metrics) };
         let late = Arc::new(ops::RoleSlot::new(node.clone(), Role::Provider, shutdown.clone()));
-        let serving = tokio::spawn(ops::serve_late(listener, shown, late.clone(), cancel.clone()));
+        startup::show_warnings(&warnings, &readiness);
+        startup::open_probes(probes, &shown, &cancel).map_err(StartError::from)?;
+        let serving =
+            tokio::spawn(ops::serve_secured(listener, shown, late.clone(), security, cancel.clone()));
         let running = tokio::select! {
             biased;
             () = shutdown.stopping().cancelled_owned() => {
@@ -217,7 +258,7 @@ impl Builder {
 /// Updates the readiness condition and prints the ready line once. Never returns.
 async fn follow(node: &NodeId, running: &Running, readiness: &ops::Readiness) {
     let mut changes = running.changes();
-    let (mut printed, mut warned) = (false, false);
+    let (mut printed, mut logged) = (false, 0);
     let patience = tokio::time::sleep(LINKDS_EXPECTED);
     tokio::pin!(patience);
     loop {
@@ -225,8 +266,7 @@ async fn follow(node: &NodeId, running: &Running, readiness: &ops::Readiness) {
             None => {
                 readiness.met("linkds");
                 if !std::mem::replace(&mut printed, true) {
-                    // A closed standard output is no reason not to serve.
-                    let _ = print_line(&format!("{node} ready"));
+                    output::print_line(&format!("{node} ready"));
                 }
             }
             Some(why) => readiness.unmet("linkds", why),
@@ -234,10 +274,15 @@ async fn follow(node: &NodeId, running: &Running, readiness: &ops::Readiness) {
         tokio::select! {
             biased;
             changed = changes.changed() => if changed.is_err() { return std::future::pending().await },
-            () = &mut patience, if !printed && !warned => {
-                warned = true;
+            () = &mut patience, if !printed && logged < 2 => {
+                logged += 1;
                 let why = running.waits_for().unwrap_or_default();
-                tracing::warn!(%node, %why, "waiting for linkds; no player can reach this provider until one is connected");
+                if logged == 1 {
+                    tracing::info!(%node, %why, "waiting for linkds; no player can reach this provider until one is connected");
+                    patience.set(tokio::time::sleep(LINKDS_OVERDUE - LINKDS_EXPECTED));
+                } else {
+                    tracing::warn!(%node, %why, "waiting for linkds; no player can reach this provider until one is connected");
+                }
             }
         }
     }
@@ -281,15 +326,39 @@ impl Operate for Operator {
     }
 }
 
-/// Loads the configuration, or prints the problems and exits with code 2 (nothing was started).
-fn load(args: &SourceArgs) -> Root {
-    read(args).unwrap_or_else(|error| {
-        eprintln!("{error}");
-        std::process::exit(2)
-    })
+/// Returns whether the configuration or the game's code must change before a restart can succeed.
+fn needs_a_fix(error: &StartError) -> bool {
+    match error {
+        StartError::Join(error) => error.is_misconfiguration(),
+        StartError::Telemetry(error) => matches!(error, telemetry::TelemetryError::Level { .. }),
+        // The first module that asks for a table opens a local store, and passes its error on as text.
+        StartError::Module { why, .. } => {
+            why.contains("provider.records.") && why.contains("in use by another process")
+        }
+        #[cfg(feature = "cluster")]
+        StartError::Mesh(mesh::StartError::NoEpoch | mesh::StartError::Thread(_)) => false,
+        StartError::Stopped | StartError::Threads(_) => false,
+        _ => true,
+    }
 }
 
-fn read(args: &SourceArgs) -> Result<Root, StartError> {
+/// Prints the error and exits. Code 2 means that the provider never served.
+fn exit(code: i32, error: &dyn std::fmt::Display) -> ! {
+    output::error_line(&error.to_string());
+    output::flush();
+    std::process::exit(code)
+}
+
+fn print_warnings(warnings: &[Problem]) {
+    warnings.iter().for_each(|warning| output::error_line(&format!("warning: {warning}")));
+    output::flush();
+}
+
+fn refusal(loaded: &Loaded<Root>, bad: &[BadSetting]) -> StartError {
+    StartError::Config(bad.iter().map(|bad| loaded.problem(&bad.key, &bad.why)).collect())
+}
+
+fn read(args: &SourceArgs) -> Result<Loaded<Root>, StartError> {
     let sources = Sources {
         files: args.config.clone(),
         profile: args.profile.clone(),
@@ -299,13 +368,9 @@ fn read(args: &SourceArgs) -> Result<Root, StartError> {
         tolerated: OTHERS.iter().map(|name| (*name).to_owned()).collect(),
     };
     let loaded = config::load::<Root>(&sources).map_err(StartError::Config)?;
-    loaded.config.provider.check()?;
-    loaded.config.node.budgets().check()?;
-    let node = &loaded.config.node;
-    if let Some(why) = node.ops.and_then(|ops| node.refuse_ops(ops)) {
-        return Err(StartError::Config(vec![loaded.problem("node.ops", why)]));
-    }
-    Ok(loaded.config)
+    let mut bad = startup::check(&loaded.config.node);
+    bad.extend(loaded.config.provider.check().err());
+    if bad.is_empty() { Ok(loaded) } else { Err(refusal(&loaded, &bad)) }
 }
 
 /// Prints a subcommand's output. Does not panic if the pipe is closed early.
@@ -324,7 +389,7 @@ mod tests {
     fn loader_accepts_the_global_cache_aliases() {
         for value in ["directory", "service_manager", "service-manager"] {
             let set = vec![format!("provider.records.global_cache={value}")];
-            let root = read(&SourceArgs { config: Vec::new(), set, profile: None }).unwrap();
+            let root = read(&SourceArgs { config: Vec::new(), set, profile: None }).unwrap().config;
             assert_eq!(root.provider.records.arbiter, Arbiter::Directory);
         }
     }

@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 
 use base::{AppVersion, ServerId, Span};
-use node::config::{BadSetting, Preset, Time};
+use node::config::{BadSetting, NodeConfig, Preset, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use tables::backend::{LocalKind, check_local};
 
-use super::records_config::RecordsConfig;
+use super::records_config::{BackendKind, RecordsConfig};
 
 /// Overrides of `[provider]` in the built-in profiles: none yet.
 pub const PRESETS: &[Preset] = &[];
@@ -164,6 +165,31 @@ impl Config {
             return bad("overload.threshold", "must not be longer than overload.overload".into());
         }
         Ok(())
+    }
+
+    /// Returns the settings that pass [`check`](Self::check), but with which a provider cannot start on this
+    /// machine and with this `[node]` section. Changes no file.
+    pub fn check_start(&self, node: &NodeConfig) -> Vec<BadSetting> {
+        let dir = &self.records.data_dir;
+        let kind = match self.records.backend {
+            BackendKind::Sled => Some(LocalKind::Sled),
+            BackendKind::Redb => Some(LocalKind::Redb),
+            BackendKind::Memory | BackendKind::Postgres | BackendKind::Mysql => None,
+        };
+        let data_dir = kind.and_then(|kind| {
+            let other_store = || Some(check_local(kind, dir).err()?.to_string());
+            node::startup::refuse_data_dir(dir).or_else(other_store)
+        });
+        let mesh = self.mesh_listen().and_then(|addr| node.refuse_beyond_loopback(addr));
+        let found = [("records.data_dir", data_dir), ("mesh.listen", mesh)];
+        found.into_iter().filter_map(|(key, why)| Some(BadSetting::new("provider", key, why?))).collect()
+    }
+
+    pub(crate) fn mesh_listen(&self) -> Option<std::net::SocketAddr> {
+        #[cfg(feature = "cluster")]
+        return self.mesh.listen;
+        #[cfg(not(feature = "cluster"))]
+        None
     }
 
     /// Returns `server_id` as a typed id.

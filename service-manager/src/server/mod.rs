@@ -22,7 +22,7 @@ use net::{NetIo, Security};
 use node::config::{BadSetting, NodeConfig};
 use node::lifecycle::BadBudgets;
 use node::listen::{Bounded, Incoming};
-use node::ops::{self, Ops, Readiness};
+use node::ops::{self, Ops, Readiness, RoleSlot};
 use node::telemetry::Metrics;
 use node::{Clock, Placement, Shutdown};
 use store::StoreError;
@@ -175,14 +175,15 @@ async fn run_with<N: NetIo + std::fmt::Debug>(
     parts.readiness.met(STORE);
     let dialling = dialer::run(net.clone(), to_dial, inputs.clone());
     let operator = Operator::new(&parts, config.store, status, group.clone(), inputs.clone());
-    let operator = Arc::new(operator);
+    let operator = Arc::new(RoleSlot::there(Arc::new(operator)));
 
     let incoming = Bounded::over(net, listener, config.sessions_max, config.hello.0.max(config.ttl.0));
-    let sessions = serve(config, incoming.incoming(parts.security), inputs, over.clone());
     let ops = Ops { shutdown: parts.shutdown.clone(), readiness: parts.readiness, metrics: parts.metrics };
+    let sessions =
+        serve(config, incoming.incoming(parts.security.clone()), inputs, ops.clone(), over.clone());
     let mut ops_port = JoinSet::new();
     if let Some(listener) = parts.ops {
-        ops_port.spawn(ops::serve(listener, ops, operator, over.clone()));
+        ops_port.spawn(ops::serve_secured(listener, ops, operator, parts.security, over.clone()));
     }
     let stop = async {
         // There is nothing to drain, and everything acknowledged is already saved.
@@ -212,6 +213,7 @@ async fn serve<N: NetIo>(
     config: &ServiceManagerConfig,
     incoming: Incoming<N>,
     inputs: mpsc::Sender<Input>,
+    ops: Ops,
     over: CancellationToken,
 ) -> Result<(), ServeError> {
     let service = GrpcService(Arc::new(session::Sessions::new(
@@ -223,6 +225,7 @@ async fn serve<N: NetIo>(
         .max_concurrent_streams(STREAMS_PER_CONNECTION_MAX)
         .http2_keepalive_interval(Some(config.ttl.0))
         .add_service(service)
+        .add_service(ops::health(ops))
         .serve_with_incoming_shutdown(incoming, over.clone().cancelled_owned());
     tokio::select! {
         biased;

@@ -13,9 +13,9 @@ use anyhow::Context;
 use base::Span;
 use bazaar::audit::Audit;
 use client::bots::Summary;
-use node::config::{Log, LogFormat};
+use node::config::{Log, LogFormat, NodeConfig};
 use node::lifecycle::Budgets;
-use node::{Clock, Shutdown, descriptors, signal, telemetry};
+use node::{Clock, Shutdown, descriptors, signal, startup, telemetry};
 
 use crate::game::Game;
 use crate::ticket::TicketIssuer;
@@ -73,8 +73,9 @@ pub struct Options {
     /// Address of the tavern's web page, or `off`. Defaults to the base port +80.
     #[arg(long, value_name = "ADDR|off")]
     web: Option<Web>,
-    /// Log filter for standard error. The default hides the warning that the service manager is in-memory.
-    #[arg(long, default_value = "warn,service_manager=error")]
+    /// Log filter for standard error. The default hides the warnings that the service manager is in-memory and
+    /// that logins are open.
+    #[arg(long, default_value = "warn,service_manager=error,linkd::auth::config=error")]
     pub log: String,
 }
 
@@ -103,7 +104,7 @@ struct Progress {
 impl Progress {
     fn line(self, text: &str) {
         if !self.quiet {
-            println!("{text}");
+            node::output::print_line(text);
         }
     }
 }
@@ -111,7 +112,9 @@ impl Progress {
 /// Runs until the bots have ended or a signal comes.
 pub async fn run(options: Options) -> Result<(), Failed> {
     let log = Log { level: options.log.clone(), format: LogFormat::Text };
-    telemetry::logs(&log).map_err(|error| Failed::Usage(error.to_string()))?;
+    let config = NodeConfig { log, ..NodeConfig::default() };
+    startup::begin(&config, &[]).map_err(|error| Failed::Usage(error.to_string()))?;
+    telemetry::level_warnings(&config.log).iter().for_each(|why| tracing::warn!("--log: {why}"));
     // Players, bots and all nodes are in this process.
     descriptors::raise();
     let shutdown = Shutdown::new(STOP, Clock::start()).context("invalid shutdown budgets")?;

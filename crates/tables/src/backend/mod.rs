@@ -33,7 +33,7 @@ pub use database::settings::{DatabaseKind, DatabaseSettings};
 pub use database::transfer::Import;
 pub use error::{BackendError, FailureKind};
 pub use local::Local;
-pub use open::{LocalError, LocalKind, open};
+pub use open::{LocalError, LocalKind, check_local, open};
 #[doc(hidden)]
 pub use over::Over;
 // Needed to implement a backend.

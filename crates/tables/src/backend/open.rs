@@ -26,6 +26,19 @@ pub enum LocalError {
     System(#[from] std::io::Error),
 }
 
+/// Checks that `dir` has a store of this kind or none yet, without locking or changing it.
+///
+/// # Errors
+///
+/// As [`open`], as far as the directory's label and file names show.
+pub fn check_local(kind: LocalKind, dir: &Path) -> Result<(), LocalError> {
+    match kind {
+        LocalKind::Memory => Ok(()),
+        LocalKind::Sled => Ok(store::data_dir::check(dir, store::Kind::Sled)?),
+        LocalKind::Redb => Ok(store::data_dir::check(dir, store::Kind::Redb)?),
+    }
+}
+
 /// Opens a local storage. On-disk kinds are stored in `dir`, which one process can open at a time.
 ///
 /// # Errors
