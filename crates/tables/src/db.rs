@@ -339,6 +339,13 @@ impl Db {
         Attempt::new(self.cache_handle().clone(), options)
     }
 
+    /// Frees the records that unwritten commits keep from other providers, by dropping those commits and ending
+    /// the session at a remote global cache. Their callers get [`Error::Unknown`]. Does nothing, and returns false,
+    /// if no commit is pending or one of them has already been acknowledged.
+    pub fn abandon_unacknowledged(&self) -> bool {
+        self.shared.embedded.is_none() && self.shared.cache.abandon_unacknowledged()
+    }
+
     /// Rejects new transactions, flushes all commits and releases all records.
     pub async fn stop(&self) {
         self.shared.outboxes.close().await;

@@ -66,7 +66,7 @@ pub(crate) fn follow_members(redirects: &Arc<Redirects>, module: &'static Descri
 
 /// Returns the providers that cannot use their records. This provider's own state is also taken from the list, so
 /// that all providers compute the same owners.
-fn unavailable(services: &Services) -> BTreeSet<NodeId> {
+pub(super) fn unavailable(services: &Services) -> BTreeSet<NodeId> {
     let flagged = services.values().filter(|instance| instance.service.extra.contains_key(EXTRA_UNAVAILABLE));
     flagged.map(|instance| instance.node.clone()).collect()
 }

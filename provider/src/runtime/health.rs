@@ -7,18 +7,21 @@ use std::time::Duration;
 use node::{Service, Shutdown};
 use tokio::time::Instant;
 
-use super::discovery::EXTRA_UNAVAILABLE;
+use super::discovery::{self, EXTRA_UNAVAILABLE};
 use super::parts::Parts;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How long records must be unavailable before redirect groups move. A failover takes less.
 const MOVE_GROUPS_AFTER: Duration = Duration::from_secs(2);
+/// How long another provider must be healthy before this one gives up its unwritten records. In an outage of the
+/// whole database, the others are listed as unavailable by then.
+const RELEASE_AFTER: Duration = Duration::from_secs(4);
 
 /// Follows the state of the records, and stops the provider if its storage is a diverged copy. `services` are its
 /// entries at the service manager.
 pub(super) async fn watch(parts: Arc<Parts>, services: Vec<Service>, shutdown: Shutdown) {
     let Some(records) = parts.records.get() else { return };
-    let mut listing = Listing { services, unavailable: false };
+    let mut listing = Listing { services, unavailable: false, release: Release::NotNeeded };
     let (mut since, mut was_available) = (Instant::now(), false);
     let mut diverged = std::pin::pin!(records.diverged());
     while !parts.gateways.stopping.load(Ordering::SeqCst) {
@@ -35,6 +38,12 @@ pub(super) async fn watch(parts: Arc<Parts>, services: Vec<Service>, shutdown: S
         }
         was_available |= cause.is_none();
         listing.update(&parts, cause.is_some() && since.elapsed() >= MOVE_GROUPS_AFTER);
+        if listing.release_is_due(&parts) && records.db().abandon_unacknowledged() {
+            listing.release = Release::Done;
+            tracing::warn!(
+                "dropped unacknowledged commits, so that healthy providers can acquire their records"
+            );
+        }
         if let Ok(error) = tokio::time::timeout(POLL_INTERVAL, &mut diverged).await {
             tracing::error!(%error, "failed to join the cluster's storage; stopping");
             // Set only here.
@@ -63,9 +72,40 @@ pub(super) fn publish(parts: &Parts, cause: Option<String>) -> bool {
 struct Listing {
     services: Vec<Service>,
     unavailable: bool,
+    release: Release,
+}
+
+/// Whether the records with unwritten commits should go to other providers.
+#[derive(Clone, Copy)]
+enum Release {
+    NotNeeded,
+    At(Instant),
+    Done,
 }
 
 impl Listing {
+    fn release_is_due(&mut self, parts: &Parts) -> bool {
+        self.release = match self.release {
+            _ if !self.unavailable => Release::NotNeeded,
+            Release::Done => Release::Done,
+            _ if !self.has_healthy_peer(parts) => Release::NotNeeded,
+            Release::NotNeeded => Release::At(Instant::now() + RELEASE_AFTER),
+            at @ Release::At(_) => at,
+        };
+        matches!(self.release, Release::At(at) if at <= Instant::now())
+    }
+
+    /// Whether another provider of this one's first module can use its records.
+    fn has_healthy_peer(&self, parts: &Parts) -> bool {
+        let directory = parts.common.directory.as_ref().filter(|directory| directory.connected());
+        let Some((directory, service)) = directory.zip(self.services.first()) else { return false };
+        let listed = directory.subscribe(&service.name).borrow().clone();
+        let unavailable = discovery::unavailable(&listed);
+        listed
+            .values()
+            .any(|other| other.node != parts.common.identity.node && !unavailable.contains(&other.node))
+    }
+
     fn update(&mut self, parts: &Parts, unavailable: bool) {
         if std::mem::replace(&mut self.unavailable, unavailable) == unavailable {
             return;

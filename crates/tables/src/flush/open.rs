@@ -38,6 +38,8 @@ pub struct Open {
 #[derive(Default)]
 struct List {
     halves: [BatchBuffer; 2],
+    /// The last batch with a commit that was acknowledged without waiting for it.
+    acknowledged: u64,
 }
 
 #[derive(Default)]
@@ -113,6 +115,11 @@ impl Open {
         self.records.load(Ordering::Relaxed)
     }
 
+    /// The last batch with a commit that was acknowledged before it was durable.
+    pub(crate) fn acknowledged(&self) -> u64 {
+        self.lists.iter().map(|list| list.lock().acknowledged).max().unwrap_or(0)
+    }
+
     /// Whether commits must wait until the batch is sealed.
     pub fn is_full(&self) -> bool {
         self.records() >= RECORDS_MAX || self.bytes.load(Ordering::Relaxed) >= BYTES_MAX
@@ -161,6 +168,11 @@ impl Joined<'_> {
         half.bytes += bytes;
         self.open.bytes.fetch_add(bytes, Ordering::Relaxed);
         self.open.records.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Notes that the commit is acknowledged without waiting for this batch.
+    pub(crate) fn acknowledge(&mut self) {
+        self.list.acknowledged = self.cut;
     }
 
     /// Counts a completed commit.

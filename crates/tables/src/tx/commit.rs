@@ -254,9 +254,11 @@ impl Tx {
             tell(locked, order, set, by.take().map_or_else(By::default, |by| *by), &mut joined);
         }
         joined.count();
-        let cut = joined.cut;
+        let (cut, sync) = (joined.cut, *durability >= Durability::Sync);
+        if !sync {
+            joined.acknowledge();
+        }
         drop(joined);
-        let sync = *durability >= Durability::Sync;
         if first || sync {
             cache.flush(sync);
         }
