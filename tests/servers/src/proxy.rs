@@ -110,7 +110,8 @@ impl Shared {
     fn copy(&self, mut from: TcpStream, mut to: TcpStream, answers: bool) {
         let mut bytes = vec![0; 64 * 1024];
         while let Ok(read @ 1..) = from.read(&mut bytes) {
-            if answers && self.is(Way::Deaf) {
+            // Bytes that are read while the connections are being cut must not get through either.
+            if self.is(Way::Cut) || answers && self.is(Way::Deaf) {
                 continue;
             }
             if to.write_all(&bytes[..read]).is_err() {

@@ -132,7 +132,11 @@ impl World {
         };
         let starting = linkstead::provider("game").module(|_| Ok(Hall)).start(config, env, cancel);
         let game = within(starting).await.unwrap();
-        within(game.ready()).await;
+        // A gateway may be ready before the service manager lists it.
+        let mut changes = game.changes();
+        while !game.is_ready() || game.status()["links"].as_array().unwrap().len() < 2 {
+            within(changes.changed()).await.unwrap();
+        }
         Self { open, guarded, signer, retired, _game: game, rest: (directory, dir) }
     }
 
