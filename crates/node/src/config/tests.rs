@@ -204,7 +204,7 @@ fn dev_profile_has_no_delays_unless_overridden() {
     assert_eq!((stop("a.toml").propagation, stop("a.toml").save), (Time::secs(0), Time::secs(1)));
     assert_eq!(stop("b.toml").propagation, Time::secs(3));
     expect![[r#"
-        c.toml:2: node.profile: unknown profile "devel"; known profiles: dev, prod
+        c.toml:2: node.profile: unknown profile "devel"; known profiles: dev, low-latency, prod
     "#]]
     .assert_eq(&folder.problems(&folder.sources("c.toml")));
 }
