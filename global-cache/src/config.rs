@@ -135,6 +135,9 @@ impl Config {
         if let Err(error) = self.terms().check(self.ping.span(), SCAN.span()) {
             complain("eviction", error.to_string());
         }
+        if self.renew.0.as_millis() == 0 {
+            complain("renew", "must be at least 1ms; providers refuse a shorter interval".into());
+        }
         if self.renew.0 * 3 > self.self_release.0 {
             complain(
                 "renew",
@@ -222,6 +225,12 @@ mod tests {
     #[serde(default)]
     struct Root {
         global_cache: Config,
+    }
+
+    #[test]
+    fn zero_renew_interval_is_refused() {
+        let bad = Config { renew: Time::secs(0), ..Config::default() }.check().unwrap_err();
+        assert!(bad.iter().any(|it| it.to_string().starts_with("global_cache.renew: ")), "{bad:?}");
     }
 
     #[test]

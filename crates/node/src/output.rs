@@ -34,7 +34,7 @@ pub fn print_line(text: &str) {
     queue.push(format!("{text}\n").into_bytes());
 }
 
-/// Queues a line for standard error, whatever the log level is.
+/// Queues a line for standard error, regardless of the log level.
 pub fn error_line(text: &str) {
     log(format!("{text}\n").into_bytes());
 }

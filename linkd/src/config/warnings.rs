@@ -5,6 +5,9 @@ use node::config::BadSetting;
 
 use super::{Auth, Config, Extra, Net, ProxyProtocol};
 
+/// The size of a login with an ordinary account name and no ticket.
+const LOGIN_BYTES: u64 = 64;
+
 impl Config {
     /// Returns the valid settings that are probably mistakes. It reads no file.
     pub fn warnings(&self, extra: &Extra) -> Vec<BadSetting> {
@@ -33,6 +36,12 @@ impl Config {
             if ["exp", "nbf", "iat", "aud", "iss"].contains(&jwt.account_claim.as_str()) {
                 warn("jwt.account_claim", format!("{:?} does not identify a player", jwt.account_claim));
             }
+        }
+        if self.frame_max.0 < LOGIN_BYTES {
+            warn(
+                "frame_max",
+                format!("{} is too small for most logins; set it to 1KiB or more", self.frame_max),
+            );
         }
         let proxies = &extra.websocket.trusted_proxies;
         if proxies.iter().any(Net::is_everything) {
@@ -120,6 +129,7 @@ mod tests {
     fn ineffective_settings_are_named() {
         let all = || vec![Net::try_from("0.0.0.0/0".to_owned()).unwrap()];
         assert_eq!(warnings(|_, _| {}), "");
+        assert!(warnings(|config, _| config.frame_max.0 = 8).starts_with("linkd.frame_max: "));
         assert!(
             warnings(|config, _| config.proxy_from = all()).starts_with("linkd.proxy_from: has no effect")
         );

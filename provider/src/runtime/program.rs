@@ -177,6 +177,10 @@ impl Builder {
                     provider.modules.keys().filter(|key| self.modules.iter().all(|it| it.name != *key));
                 let why = "no module has this name, so its settings are ignored";
                 warnings.extend(unknown.map(|name| loaded.problem(&format!("provider.modules.{name}"), why)));
+                if provider.propose_max_online == 0 {
+                    let why = "linkd ignores load reports with a capacity of 0; set it to at least 1";
+                    warnings.push(loaded.problem("provider.propose_max_online", why));
+                }
                 Ok(Start { root: loaded.config, prepared, probes, warnings })
             }
             prepared => {

@@ -81,3 +81,9 @@ fn ambiguous_settings_warn_in_the_check_and_the_log() {
         assert!(running.wait_for("is not a level").contains("WARN"));
     }
 }
+
+#[test]
+fn provider_without_capacity_warns() {
+    let (code, text) = run(&World::new(), GAME, true, &["provider.propose_max_online=0"]);
+    assert!(code == Some(0) && text.contains("linkd ignores load reports"), "{text}");
+}
