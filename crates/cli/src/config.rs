@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use clap::Args;
 use net::hello::Role;
 use node::config::{self, BadSetting, Loaded, NodeConfig, Problem, RaftConfig, Sources};
-use node::startup::{self, Prepared};
+use node::startup::{self, Prepared, print_warnings};
 use node::tls::Players;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -262,10 +262,6 @@ fn check_store(config: &ServiceManagerConfig) -> Option<BadSetting> {
 fn refusal(loaded: &Loaded<Config>, bad: &[BadSetting]) -> Failed {
     let lines: Vec<_> = bad.iter().map(|bad| loaded.problem(&bad.key, &bad.why).to_string()).collect();
     Failed::Usage(lines.join("\n"))
-}
-
-fn print_warnings(warnings: &[Problem]) {
-    warnings.iter().for_each(|warning| node::output::error_line(&format!("warning: {warning}")));
 }
 
 /// Returns a role's default node id.

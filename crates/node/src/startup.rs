@@ -172,6 +172,12 @@ pub fn begin(config: &NodeConfig, warnings: &[Problem]) -> Result<(), TelemetryE
     Ok(())
 }
 
+/// Prints the configuration's `warnings` to standard error, for a command that starts no log.
+pub fn print_warnings(warnings: &[Problem]) {
+    warnings.iter().for_each(|warning| crate::output::error_line(&format!("warning: {warning}")));
+    crate::output::flush();
+}
+
 /// Shows the configuration's `warnings` on the ops port.
 pub fn show_warnings(warnings: &[Problem], readiness: &Readiness) {
     if !warnings.is_empty() {

@@ -12,7 +12,7 @@ use clap::{Args, Parser, Subcommand};
 use net::hello::Role;
 use node::admin::{Call, CallFailure, Drained, Operate, OperateError, topology_json};
 use node::config::{self, BadSetting, Loaded, NodeConfig, Problem, Sources};
-use node::startup::{self, Prepared};
+use node::startup::{self, Prepared, print_warnings};
 use node::{Clock, Directory, Join, Shutdown, ops, output, signal, telemetry};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -361,11 +361,6 @@ fn exit(code: i32, error: &dyn std::fmt::Display) -> ! {
     output::error_line(&error.to_string());
     output::flush();
     std::process::exit(code)
-}
-
-fn print_warnings(warnings: &[Problem]) {
-    warnings.iter().for_each(|warning| output::error_line(&format!("warning: {warning}")));
-    output::flush();
 }
 
 fn refusal(loaded: &Loaded<Root>, bad: &[BadSetting]) -> StartError {
