@@ -148,6 +148,15 @@ impl From<io::Error> for HelloError {
 }
 
 impl HelloError {
+    /// Returns whether the connection just closed, as that of a TCP health check does.
+    pub fn is_disconnect(&self) -> bool {
+        match self {
+            HelloError::Io(_) => true,
+            HelloError::Tls(error) => error.cause == crate::tls::Cause::Broken,
+            _ => false,
+        }
+    }
+
     /// The value of a counter's label.
     pub fn label(&self) -> &'static str {
         match self {

@@ -123,8 +123,7 @@ where
             Ok(greeted) => greeted,
             Err(error) => {
                 turned_away(error.label());
-                // A connection that closes without data is a liveness probe, such as the service manager's.
-                if error.label() == "broken" {
+                if error.is_disconnect() {
                     tracing::debug!(%addr, %error, "connection closed before its hello");
                 } else if let Some(not_logged) = log.turn() {
                     tracing::warn!(%addr, %error, not_logged, "rejected a provider: handshake failed");

@@ -38,7 +38,7 @@ where
             Ok(greeted) => greeted,
             Err(error) => {
                 provider_refused(error.label());
-                if error.label() == "broken" {
+                if error.is_disconnect() {
                     tracing::debug!(%addr, %error, "connection closed before its hello");
                 } else if let Some(not_logged) = log.turn() {
                     tracing::warn!(%addr, %error, not_logged, "provider handshake failed; closing the connection");

@@ -146,8 +146,7 @@ impl Server {
         let (stream, peer) = match greeted.await.unwrap_or(Err(HelloError::Timeout)) {
             Ok(greeted) => greeted,
             Err(error) => {
-                // A connection that just closes is a health check.
-                if error.label() == "broken" {
+                if error.is_disconnect() {
                     tracing::debug!(%addr, %error, "connection closed before its hello");
                 } else if let Some(not_logged) = log.turn() {
                     tracing::warn!(%addr, %error, not_logged, "rejected a Raft peer: handshake failed");

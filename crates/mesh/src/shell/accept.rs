@@ -58,8 +58,7 @@ pub(super) async fn serve<S, I>(
         Ok((stream, peer)) => caller::serve(stream, peer, shell, inbound).await,
         Err(error) => {
             Metrics::refused(error.label());
-            // A connection that just closes is a health check, such as the service manager's.
-            if error.label() == "broken" {
+            if error.is_disconnect() {
                 tracing::debug!(%addr, %error, "connection closed before its hello");
             } else if let Some(not_logged) = log.turn() {
                 tracing::warn!(%addr, %error, not_logged, "rejected a mesh connection");
