@@ -76,6 +76,7 @@ impl Guard {
     }
 }
 
+/// It does not implement `Over`, which would not forward [`Backend::load_then`].
 #[derive(Debug)]
 pub(super) struct GuardedBackend {
     pub inner: Arc<dyn Backend>,

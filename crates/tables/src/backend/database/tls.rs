@@ -158,15 +158,12 @@ impl Identity {
 
 fn read(name: &str, path: &str) -> Result<Vec<u8>, String> {
     let bytes = node::files::read(Path::new(path), FILE_BYTES_MAX);
-    Ok(without_bom(&bytes.map_err(|error| format!("{name} {path} {error}"))?).to_vec())
-}
-
-fn without_bom(bytes: &[u8]) -> &[u8] {
-    bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes)
+    Ok(net::pem::normalize(&bytes.map_err(|error| format!("{name} {path} {error}"))?).into_bytes())
 }
 
 fn certificates(name: &str, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, String> {
-    let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(without_bom(pem)).collect();
+    let all: Result<Vec<_>, _> =
+        CertificateDer::pem_slice_iter(net::pem::normalize(pem).as_bytes()).collect();
     let all = all.map_err(|error| format!("{name} is not valid PEM: {error}"))?;
     if all.is_empty() { Err(format!("{name} contains no certificate")) } else { Ok(all) }
 }
@@ -246,6 +243,12 @@ mod tests {
                 assert_eq!(mode_of(query, false), Ok(mode), "{query}");
             }
         }
+    }
+
+    #[test]
+    fn concatenated_ca_files_keep_every_certificate() {
+        let file = "\u{feff}-----BEGIN CERTIFICATE-----\r\nAAAA\r\n-----END CERTIFICATE-----\r\n";
+        assert_eq!(certificates("ca_file", file.repeat(2).as_bytes()).unwrap().len(), 2);
     }
 
     #[test]
