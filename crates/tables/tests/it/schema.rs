@@ -191,7 +191,8 @@ async fn a_crash_leaves_the_old_schema_or_the_new_one() {
         let _purses = first.table::<u64, Purse>().unwrap();
         first.registered().await.unwrap();
         {
-            let backend = Stopping::new(&over, at, fate);
+            let backend =
+                if at == write { Stopping::at_write(&over, fate) } else { Stopping::new(&over, at, fate) };
             let dying = alone(&(backend.clone() as Arc<dyn Backend>), 2);
             let _scores = dying.table::<(u64, String), Score>().unwrap();
             backend.met().await;

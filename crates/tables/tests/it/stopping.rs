@@ -29,6 +29,8 @@ pub struct Stopping {
     over: Arc<dyn Backend>,
     /// Which of the calls about the schema, from 0 on.
     at: AtomicUsize,
+    /// Whether reads of the schema count as calls.
+    counts_reads: bool,
     fate: Fate,
     calls: AtomicUsize,
     loads: AtomicUsize,
@@ -37,8 +39,18 @@ pub struct Stopping {
 
 impl Stopping {
     pub fn new(over: &Arc<dyn Backend>, at: usize, fate: Fate) -> Arc<Self> {
+        Self::counting(over, at, fate, true)
+    }
+
+    /// Fails the first write of the schema. The number of earlier reads varies, because the framework's tables
+    /// may be registered in a round of their own.
+    pub fn at_write(over: &Arc<dyn Backend>, fate: Fate) -> Arc<Self> {
+        Self::counting(over, 0, fate, false)
+    }
+
+    fn counting(over: &Arc<dyn Backend>, at: usize, fate: Fate, counts_reads: bool) -> Arc<Self> {
         let (at, calls, loads) = (AtomicUsize::new(at), AtomicUsize::new(0), AtomicUsize::new(0));
-        Arc::new(Self { over: over.clone(), at, fate, calls, loads, told: Notify::new() })
+        Arc::new(Self { over: over.clone(), at, counts_reads, fate, calls, loads, told: Notify::new() })
     }
 
     /// Calls are made from now on.
@@ -59,6 +71,10 @@ impl Stopping {
     async fn inject<T>(&self, call: Answer<'_, T>) -> Result<T, BackendError> {
         let (number, at) = (self.calls.fetch_add(1, Ordering::SeqCst), self.at.load(Ordering::SeqCst));
         let lost = || Err(BackendError::Storage(StoreError::Failed("planned".into())));
+        if number > at && matches!(self.fate, Fate::DiesBefore | Fate::DiesAfter) {
+            // A dead process makes no further call, not even for a concurrent registration.
+            return std::future::pending().await;
+        }
         if number < at || (number > at && self.fate != Fate::Away) {
             return call.await;
         }
@@ -91,6 +107,9 @@ impl Over for Stopping {
     }
 
     fn schema(&self) -> Answer<'_, (u64, Bytes)> {
+        if !self.counts_reads {
+            return self.over.schema();
+        }
         Box::pin(async move { self.inject(self.over.schema()).await })
     }
 
