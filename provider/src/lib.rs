@@ -75,7 +75,8 @@ pub use redirect_macros::{handler, module, on_broken, redirect_all, redirect_has
 #[cfg(feature = "cluster")]
 pub use runtime::cluster::Nodes;
 pub use runtime::handle::{Running, Status};
-pub use runtime::program::{Operator, Root};
+pub use runtime::operator::Operator;
+pub use runtime::program::Root;
 pub use runtime::setup::{OnlineHandle, Setup};
 pub use runtime::start::{Builder, Env, Linkds};
 pub use shared::config::{Choice, Config, ModuleConfig, Overload, PRESETS};
@@ -88,7 +89,7 @@ pub use shared::start_error::StartError;
 pub use tables::history;
 pub use tables::rank::{Rank, Score, Scored, Standing, Top};
 pub use tables::{AutoKey, Changed, Db, Durability, EntryId, Key, Outbox, Record, Shape, Table, TableId};
-pub use tables::{Groups, Leaderboard, LeaderboardConfig};
+pub use tables::{GameClock, Groups, Leaderboard, LeaderboardConfig};
 pub use tables::{Level as Isolation, Options as TxOptions};
 pub use tx::Tx;
 pub use types::TypesError;

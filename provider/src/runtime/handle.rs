@@ -26,7 +26,7 @@ type Outcome = Option<Result<(), StopError>>;
 /// A provider started with [`Builder::start`](crate::Builder::start). Dropping it stops the provider
 /// immediately.
 pub struct Running {
-    parts: Arc<Parts>,
+    pub(crate) parts: Arc<Parts>,
     table: Arc<Table>,
     shutdown: Shutdown,
     wanted: watch::Receiver<BTreeSet<Key>>,

@@ -3,6 +3,7 @@
 use std::sync::{Arc, OnceLock};
 
 use node::config::BadSetting;
+use parking_lot::Mutex;
 
 use crate::gateway::auth::AuthHandler;
 use crate::gateway::state::Gateways;
@@ -17,6 +18,8 @@ pub(crate) struct Parts {
     pub redirects: Arc<Redirects>,
     /// Set when a module first requests a table.
     pub records: OnceLock<Arc<Records>>,
+    /// The game's own HTTP routes.
+    pub routes: Mutex<Option<axum::Router>>,
     /// The setting that stopped the provider after it had started.
     pub fatal: OnceLock<BadSetting>,
     /// Named services of the mesh.
@@ -32,6 +35,7 @@ impl Parts {
             redirects: Redirects::new(gateways.clone()),
             gateways,
             records: OnceLock::new(),
+            routes: Mutex::new(None),
             fatal: OnceLock::new(),
             #[cfg(feature = "cluster")]
             offered: super::cluster::Offered::default(),

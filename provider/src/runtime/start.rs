@@ -19,6 +19,7 @@ use super::discovery;
 use super::handle::Running;
 use super::health;
 use super::parts::Parts;
+use super::program::ProgramParts;
 use super::setup::Setup;
 use super::threads::{self, Io, Pool};
 use crate::dispatch::module::Module;
@@ -27,7 +28,7 @@ use crate::gateway::auth::{AuthHandler, Authenticator};
 use crate::gateway::dial_plan::Linkd;
 use crate::records;
 use crate::redirect::{Owner, Owners};
-use crate::shared::common::{Common, Identity};
+use crate::shared::common::{Common, GameInputs, Identity};
 use crate::shared::config::Config;
 use crate::shared::descriptor::Descriptor;
 use crate::shared::error::{Error, Result};
@@ -98,12 +99,14 @@ impl Env {
     }
 }
 
-type Make = Box<dyn FnOnce(&Setup, &mut Table) -> Result<(), StartError> + Send>;
+pub(crate) type Make = Box<dyn FnOnce(&Setup, &mut Table) -> Result<(), StartError> + Send>;
 
 /// Builds a provider. Create it with [`provider`](crate::provider).
 pub struct Builder {
     pub(crate) name: String,
-    makes: Vec<Make>,
+    pub(crate) makes: Vec<Make>,
+    pub(crate) game: GameInputs,
+    pub(crate) program: ProgramParts,
     pub(crate) modules: Vec<Descriptor>,
     /// The message descriptors, for the `types` subcommand.
     pub(crate) descriptors: Option<&'static [u8]>,
@@ -115,6 +118,8 @@ impl Builder {
         Self {
             name: name.to_owned(),
             makes: Vec::new(),
+            game: GameInputs::default(),
+            program: ProgramParts::default(),
             modules: Vec::new(),
             descriptors: None,
             auth_handler: None,
@@ -207,7 +212,8 @@ impl Builder {
         let storage = records::shared(storage, &config.records).await?;
         let identity = Identity { cluster, node, epoch, server_id: config.server_id() };
         let pool = Pool::new(home, config.worker_count())?;
-        let common = Common::new(identity, security, directory.clone(), config, pool.handle.clone());
+        let common =
+            Common::new(identity, security, directory.clone(), config, self.game, pool.handle.clone());
         let parts = Parts::new(common, self.auth_handler);
         let table = match prepare(net.clone(), home, self.makes, &parts, storage, &cancel).await {
             Ok(table) => Arc::new(table),

@@ -8,7 +8,7 @@ use base::{Epoch, Generation, Generations, NodeId, ServerId};
 use net::{Security, hello};
 use node::{Clock, Directory};
 use parking_lot::Mutex;
-use tables::{Db, Table};
+use tables::{Db, GameClock, Table};
 use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
 use tokio_util::task::TaskTracker;
@@ -18,6 +18,7 @@ use super::config::Config;
 use super::descriptor::Descriptor;
 use super::metrics::Metrics;
 use super::overload::Gauge;
+use super::settings::GameSettings;
 use super::stored_result::Done;
 
 /// The identity of this provider.
@@ -29,6 +30,13 @@ pub(crate) struct Identity {
     pub server_id: ServerId,
 }
 
+/// The inputs of a game's rules that come from outside its modules.
+#[derive(Clone, Default)]
+pub(crate) struct GameInputs {
+    pub clock: GameClock,
+    pub settings: GameSettings,
+}
+
 /// Identity, configuration, metrics and the worker pool.
 pub(crate) struct Common {
     pub identity: Identity,
@@ -37,6 +45,7 @@ pub(crate) struct Common {
     /// The service-manager client, which is notified of the epochs of connected linkds.
     pub directory: Option<Directory>,
     pub config: Config,
+    pub game: GameInputs,
     pub clock: Clock,
     pub metrics: Metrics,
     pub gauge: Gauge,
@@ -57,6 +66,7 @@ impl Common {
         security: Security,
         directory: Option<Directory>,
         config: Config,
+        game: GameInputs,
         pool: Handle,
     ) -> Arc<Self> {
         Arc::new(Self {
@@ -65,6 +75,7 @@ impl Common {
             directory,
             gauge: Gauge::new(&config.overload),
             config,
+            game,
             clock: Clock::start(),
             metrics: Metrics::new(),
             db: OnceLock::new(),

@@ -9,6 +9,7 @@ pub(crate) mod method;
 pub(crate) mod metrics;
 pub mod overload;
 pub(crate) mod records_config;
+pub(crate) mod settings;
 pub(crate) mod start_error;
 pub(crate) mod stored_result;
 pub(crate) mod subscription;

@@ -26,8 +26,21 @@ const TABLE: &[(&str, Option<&[&str]>)] = &[
     ("tables", Some(&["base", "wire", "net", "node", "store", "global-cache", "redirect-macros", "servers"])),
     (
         "linkstead",
-        Some(&["base", "wire", "net", "node", "mesh", "tables", "redirect-macros", "client", "servers"]),
+        Some(&[
+            "base",
+            "wire",
+            "net",
+            "node",
+            "mesh",
+            "tables",
+            "redirect-macros",
+            "client",
+            "servers",
+            "dev",
+            "js-client",
+        ]),
     ),
+    ("dev", Some(&["base", "wire", "net", "node", "service-manager", "global-cache", "linkd"])),
     (
         "arena",
         Some(&["base", "wire", "net", "node", "store", "mesh", "tables", "linkstead", "redirect-macros"]),

@@ -6,6 +6,7 @@
 //! `extend("format" = "peers")` holds addresses to dial.
 
 pub(crate) mod address;
+mod dynamic;
 mod extra;
 mod forms;
 mod mask;
@@ -22,11 +23,12 @@ mod variables;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
-use schemars::JsonSchema;
+use schemars::{JsonSchema, Schema};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_path_to_error::Segment;
 
+pub use dynamic::load_with;
 pub use extra::{add_keys, print_extra};
 pub use mask::mask_passwords;
 #[deprecated(note = "renamed to `Origin`")]
@@ -100,8 +102,14 @@ pub fn load<T>(sources: &Sources) -> Result<Loaded<T>, Vec<Problem>>
 where
     T: Serialize + DeserializeOwned + Default + JsonSchema,
 {
-    let schema = schema_of::<T>();
-    let keys = schema::Keys::root(&schema);
+    load_by_schema(sources, &schema_of::<T>())
+}
+
+fn load_by_schema<T: DeserializeOwned>(
+    sources: &Sources,
+    schema: &Schema,
+) -> Result<Loaded<T>, Vec<Problem>> {
+    let keys = schema::Keys::root(schema);
     let mut problems = Vec::new();
     let mut tree = source::gather(sources, keys, &mut problems);
     let unread = sources.env.iter().filter(|(name, _)| source::env_path(name).is_none());

@@ -10,18 +10,17 @@ use std::time::Duration;
 use base::NodeId;
 use clap::{Args, Parser, Subcommand};
 use net::hello::Role;
-use node::admin::{Call, CallFailure, Drained, Operate, OperateError, topology_json};
 use node::config::{self, BadSetting, Loaded, NodeConfig, Problem, Sources};
 use node::startup::{self, Prepared, print_warnings};
-use node::{Clock, Directory, Join, Shutdown, ops, output, signal, telemetry};
+use node::{Clock, Join, Shutdown, ops, output, signal, telemetry};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 use tokio_util::sync::CancellationToken;
 
-use super::handle::{Running, Status};
-use super::start::{Builder, Env, Linkds};
 use crate::dispatch::table::Table;
+use crate::runtime::handle::Running;
+use crate::runtime::operator::Operator;
+use crate::runtime::start::{Builder, Env, Linkds};
 use crate::shared::config::{Config, PRESETS};
 use crate::shared::error::{Error, Result};
 use crate::shared::start_error::StartError;
@@ -92,6 +91,10 @@ pub struct Root {
     /// How the provider serves its modules.
     pub provider: Config,
 }
+
+/// The parts of a game that only its program uses.
+#[derive(Default)]
+pub(crate) struct ProgramParts {}
 
 /// A configuration that has passed every check of a start.
 struct Start {
@@ -299,44 +302,6 @@ fn log_wait(node: &NodeId, running: &Running, overdue: bool) {
     // The global cache's grace period is part of a healthy start.
     if let Some(why) = running.records_unavailable() {
         tracing::info!(%node, %why, "waiting until records are available");
-    }
-}
-
-/// How long linkds have to acknowledge a drain; shorter than the operator's timeout.
-const ACKNOWLEDGED: Duration = Duration::from_secs(3);
-
-/// Implements a provider's operations for its ops port.
-pub struct Operator {
-    /// The provider to operate.
-    pub status: Status,
-    /// The service-manager client, for the topology.
-    pub directory: Directory,
-}
-
-impl Operate for Operator {
-    fn status(&self) -> Value {
-        self.status.status()
-    }
-
-    async fn topology(&self) -> Result<Value, OperateError> {
-        Ok(topology_json(&self.directory.nodes().await))
-    }
-
-    async fn drain(&self, closed: bool) -> Result<Drained, OperateError> {
-        let told = self.status.set_disabled(closed, ACKNOWLEDGED).await;
-        let failed = told.failed.into_iter().map(|(node, error)| (node.to_string(), error.to_string()));
-        Ok(Drained {
-            acknowledged: u32::try_from(told.workers).unwrap_or(u32::MAX),
-            failed: failed.collect(),
-        })
-    }
-
-    async fn call(&self, call: Call) -> Result<Result<String, CallFailure>, OperateError> {
-        Ok(self.status.call(call).await)
-    }
-
-    fn stop(&self, now: bool) -> bool {
-        self.status.stop(now)
     }
 }
 

@@ -1,0 +1,1 @@
+//! Runs service managers, global caches and gateways in one process.

@@ -1,0 +1,47 @@
+//! The operations that a provider offers on its ops port.
+
+use std::time::Duration;
+
+use node::Directory;
+use node::admin::{Call, CallFailure, Drained, Operate, OperateError, topology_json};
+use serde_json::Value;
+
+use super::handle::Status;
+
+/// How long linkds have to acknowledge a drain; shorter than the operator's timeout.
+const ACKNOWLEDGED: Duration = Duration::from_secs(3);
+
+/// Implements a provider's operations for its ops port.
+pub struct Operator {
+    /// The provider to operate.
+    pub status: Status,
+    /// The service-manager client, for the topology.
+    pub directory: Directory,
+}
+
+impl Operate for Operator {
+    fn status(&self) -> Value {
+        self.status.status()
+    }
+
+    async fn topology(&self) -> Result<Value, OperateError> {
+        Ok(topology_json(&self.directory.nodes().await))
+    }
+
+    async fn drain(&self, closed: bool) -> Result<Drained, OperateError> {
+        let told = self.status.set_disabled(closed, ACKNOWLEDGED).await;
+        let failed = told.failed.into_iter().map(|(node, error)| (node.to_string(), error.to_string()));
+        Ok(Drained {
+            acknowledged: u32::try_from(told.workers).unwrap_or(u32::MAX),
+            failed: failed.collect(),
+        })
+    }
+
+    async fn call(&self, call: Call) -> Result<Result<String, CallFailure>, OperateError> {
+        Ok(self.status.call(call).await)
+    }
+
+    fn stop(&self, now: bool) -> bool {
+        self.status.stop(now)
+    }
+}
