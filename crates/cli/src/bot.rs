@@ -6,11 +6,11 @@ use bazaar::audit::Audit;
 use clap::{Args, Subcommand};
 use client::bots::{Plan, Summary, Tokens};
 use node::output;
+use node::tickets::{self, TicketIssuer};
 use serde::Serialize;
 
 use crate::Failed;
 use crate::game::Game;
-use crate::ticket::{self, TicketIssuer};
 
 #[derive(Debug, Subcommand)]
 pub enum Command {
@@ -67,8 +67,8 @@ pub async fn run(command: Command) -> Result<(), Failed> {
     let tokens = match &options.ticket_key {
         Some(key) => {
             let issuer =
-                TicketIssuer { signer: ticket::read_signer(key)?, audience: options.audience.clone() };
-            Some(issuer.tokens())
+                TicketIssuer::new(tickets::read_signer(key).map_err(Failed::Usage)?, &options.audience);
+            Some(Tokens::new(move |account| issuer.issue(account)))
         }
         None => None,
     };

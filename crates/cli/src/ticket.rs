@@ -9,11 +9,9 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, anyhow};
 use base::{Account, Secret};
 use clap::{Args, Subcommand};
-#[cfg(feature = "examples")]
-use client::bots::Tokens;
-use node::files;
+use node::tickets::{self, LIFE_SECONDS};
 use serde_json::json;
-use wire::ticket::{Hex, KEY_FILE_BYTES_MAX, Signer, Ticket};
+use wire::ticket::{Hex, Signer, Ticket};
 
 use crate::Failed;
 
@@ -65,9 +63,6 @@ pub struct Issue {
     pub json: bool,
 }
 
-/// Default validity of a ticket.
-const LIFE_SECONDS: u64 = 300;
-
 pub fn run(command: Command) -> Result<(), Failed> {
     match command {
         Command::Keygen(keygen) => make_keys(&keygen),
@@ -97,8 +92,9 @@ fn write_new(path: &Path, mode: u32, text: &str) -> Result<(), Failed> {
 
 fn sign(issue: &Issue) -> Result<(), Failed> {
     let account = Account::new(&issue.account).map_err(|error| Failed::Usage(error.to_string()))?;
-    let signer = read_signer(&issue.key)?;
-    let (ticket, text) = self::issue(&signer, account, &issue.audience, issue.seconds, issue.app_main)?;
+    let signer = tickets::read_signer(&issue.key).map_err(Failed::Usage)?;
+    let (ticket, text) = tickets::issue(&signer, account, &issue.audience, issue.seconds, issue.app_main)
+        .map_err(Failed::Usage)?;
     if issue.json {
         println!(
             "{}",
@@ -150,58 +146,4 @@ pub fn new_signer(kid: u16) -> Result<Signer, Failed> {
     let mut secret = [0; 32];
     getrandom::fill(&mut secret).map_err(|error| anyhow!("failed to get random bytes: {error}"))?;
     Ok(Signer::new(kid, &secret))
-}
-
-/// A private key that only its owner and group may read.
-pub fn read_signer(path: &Path) -> Result<Signer, Failed> {
-    let usage = |why: &dyn std::fmt::Display| Failed::Usage(format!("{}: {why}", path.display()));
-    let text = files::read_secret(path, KEY_FILE_BYTES_MAX).map_err(|error| usage(&error))?;
-    linkd::auth::ticket::parse_key_file(text.expose(), Signer::parse).map_err(|error| usage(&error))
-}
-
-fn issue(
-    signer: &Signer,
-    account: Account,
-    audience: &str,
-    seconds: u64,
-    app_main: u16,
-) -> Result<(Ticket, String), Failed> {
-    let mut id = [0; 16];
-    getrandom::fill(&mut id).map_err(|error| anyhow!("failed to get random bytes: {error}"))?;
-    let now = node::clock::unix_seconds();
-    let ticket = Ticket {
-        kid: signer.kid(),
-        issued: now,
-        not_before: now,
-        expires: now.saturating_add(seconds),
-        id,
-        app_main,
-        audience: audience.to_owned(),
-        account,
-    };
-    let text = ticket.sign(signer).map_err(|error| Failed::Usage(error.to_string()))?;
-    Ok((ticket, text))
-}
-
-/// Issues tickets with one key for one cluster.
-#[derive(Debug, Clone)]
-#[cfg(feature = "examples")]
-pub struct TicketIssuer {
-    pub signer: Signer,
-    pub audience: String,
-}
-
-#[cfg(feature = "examples")]
-impl TicketIssuer {
-    /// A new ticket for `account`, good for one login within five minutes.
-    pub fn issue(&self, account: &str) -> Result<String, String> {
-        let account = Account::new(account).map_err(|error| error.to_string())?;
-        let issued = issue(&self.signer, account, &self.audience, LIFE_SECONDS, 0);
-        issued.map(|(_, text)| text).map_err(|error| error.to_string())
-    }
-
-    /// A new ticket for each login of a bot.
-    pub fn tokens(self) -> Tokens {
-        Tokens::new(move |account| self.issue(account))
-    }
 }

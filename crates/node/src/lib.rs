@@ -13,6 +13,7 @@
 //! | [`placement`] | the threads on which a service's tasks run |
 //! | [`clock`] | the monotonic clock, and the only reader of the wall clock |
 //! | [`tls`] | certificate files: validated at start-up and reloaded when they change |
+//! | [`tickets`] | ticket key files, and signing tickets for tools and bots |
 //! | [`files`] | size-limited reads of settings, certificates and keys |
 //! | [`descriptors`] | the open-file limit |
 //! | [`signal`] | SIGTERM, SIGINT and SIGHUP |
@@ -36,6 +37,7 @@ pub mod signal;
 pub mod startup;
 pub mod stub;
 pub mod telemetry;
+pub mod tickets;
 pub mod tls;
 
 pub use clock::Clock;

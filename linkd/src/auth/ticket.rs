@@ -9,10 +9,11 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use base::LinkSid;
 use node::directory::{Claim, ClaimError};
+pub use node::tickets::parse_key_file;
 use node::{Directory, files};
 use parking_lot::Mutex;
 use wire::code::{self, Code};
-use wire::ticket::{BadKey, Expect, Hex, KEY_FILE_BYTES_MAX, Key, Keys, Ticket};
+use wire::ticket::{Expect, Hex, KEY_FILE_BYTES_MAX, Key, Keys, Ticket};
 
 use super::{AuthResult, AuthStep};
 use crate::router::Proof;
@@ -182,26 +183,6 @@ pub fn bad_reload(why: &str) {
 
 pub(super) fn count_bad_reload() {
     metrics::counter!("linkstead_linkd_auth_key_reload_failures_total").increment(1);
-}
-
-/// Parses a ticket key file with `parse`, ignoring a byte order mark, text before the header and `#` comments.
-///
-/// # Errors
-///
-/// Returns the cause, which names the file's content if it is another kind of key.
-pub fn parse_key_file<K>(bytes: &[u8], parse: fn(&str) -> Result<K, BadKey>) -> Result<K, String> {
-    let (text, mut begun) = (net::pem::text(bytes), false);
-    // Ignored lines become empty, so that errors have the file's line numbers.
-    let lines = text.lines().map(str::trim).map(|line| {
-        begun |= line.starts_with("linkstead ticket ");
-        if begun && !line.starts_with('#') { line } else { "" }
-    });
-    parse(&lines.collect::<Vec<_>>().join("\n")).map_err(|error| match (&error, net::pem::describe(bytes)) {
-        (BadKey::Header(_), Some(found)) => {
-            format!("it holds {found}, but {error}; `linkstead ticket keygen` writes a private .key and a public .pub file")
-        }
-        _ => error.to_string(),
-    })
 }
 
 fn load(paths: &[PathBuf], given: &[Key]) -> Result<Keys, String> {

@@ -30,7 +30,8 @@ use super::{AuthMode, Options, Progress, READY};
 use crate::Failed;
 use crate::game::Game;
 use crate::role;
-use crate::ticket::{self, TicketIssuer};
+use crate::ticket;
+use node::tickets::TicketIssuer;
 use service_managers::Serving;
 
 /// How long a provider's requests in flight may take to end.
@@ -234,7 +235,7 @@ impl Cluster {
     /// Returns the ticket issuer, if logins need tickets.
     pub fn issuer(&self) -> Option<TicketIssuer> {
         let audience = self.name().to_owned();
-        self.signer.clone().map(|signer| TicketIssuer { signer, audience })
+        self.signer.clone().map(|signer| TicketIssuer::new(signer, &audience))
     }
 
     /// The ops address of the first service manager.

@@ -18,7 +18,6 @@ use node::lifecycle::Budgets;
 use node::{Clock, Shutdown, descriptors, signal, startup, telemetry};
 
 use crate::game::Game;
-use crate::ticket::TicketIssuer;
 use crate::{Failed, bot};
 use cluster::Cluster;
 use ports::Ports;
@@ -209,7 +208,8 @@ async fn play(options: &Options, cluster: &Cluster) -> Summary {
     let Some(bots) = options.bots else { return std::future::pending().await };
     let (seconds, seed, json) = (options.seconds, options.seed, options.json);
     let (addrs, audience) = (cluster.client_addrs().join(","), cluster.name().to_owned());
-    let tokens = cluster.issuer().map(TicketIssuer::tokens);
+    let tokens =
+        cluster.issuer().map(|issuer| client::bots::Tokens::new(move |account| issuer.issue(account)));
     let client = client::Options::new(&addrs, "bot");
     let (ticket_key, tls_ca, tls_name) = Default::default();
     let game = options.game;

@@ -20,7 +20,7 @@ use tavern::web::FILES;
 use tokio_util::sync::CancellationToken;
 
 use crate::Failed;
-use crate::ticket::TicketIssuer;
+use node::tickets::TicketIssuer;
 
 /// Connections at once; more wait in the kernel's queue.
 const CONNECTIONS_MAX: usize = 64;
