@@ -1,6 +1,6 @@
-//! The operator API of a node, over tonic: status, topology, kick, drain, lookup, stop, locks, record, call
-//! and group. It is served on the ops port and accepts loopback callers, and others that have a certificate
-//! with the role `control`.
+//! The operator API of a node, over tonic: status, topology, kick, drain, lookup, stop, locks, record, table,
+//! call and group. It is served on the ops port and accepts loopback callers, and others that have a
+//! certificate with the role `control`.
 
 use std::future::Future;
 use std::time::Duration;
@@ -11,9 +11,11 @@ use serde_json::Value;
 use crate::directory::{self, NodeInfo};
 
 pub use client::{AdminError, Client};
+pub use records::{RecordFailure, RecordOperation, RecordRequest};
 pub(crate) use server::service;
 
 mod client;
+mod records;
 mod server;
 
 /// Which sessions a kick ends.
@@ -153,6 +155,12 @@ pub trait Operate: Send + Sync + 'static {
         _call: Call,
     ) -> impl Future<Output = Result<Result<String, CallFailure>, OperateError>> + Send {
         std::future::ready(Err(OperateError::NoServices))
+    }
+
+    /// Reads or writes the records of a table at this provider.
+    fn table(&self, _request: RecordRequest) -> impl Future<Output = Result<Value, RecordFailure>> + Send {
+        let why = "this node is not a provider; only a provider reads and writes records";
+        std::future::ready(Err(RecordFailure::Invalid(why.to_owned())))
     }
 
     /// Moves slots, such as `0-127,200`, to another global cache shard. Returns once that shard has them.

@@ -20,6 +20,7 @@ use crate::cache::Cache;
 use crate::delayed::Delayed;
 use crate::error::Error;
 use crate::flush::open::{PLACES, place};
+use crate::game_clock::GameClock;
 use crate::groups::Partitionings;
 use crate::key::Key;
 use crate::outbox::Outboxes;
@@ -222,9 +223,11 @@ impl Db {
             Delayed::new(cache_handle.clone(), node.clone(), background_interval, &registrar, given.clone());
         let outboxes = Outboxes::new(cache_handle, node, background_interval, &registrar, given.clone());
         let (cache_there, stop_there, sweeping) = (cache.clone(), stop.clone(), delayed.clone().run());
+        let following = delayed.clone().follow_game_clock();
         let run = move || {
-            // Ends with the runtime.
+            // Both end with the runtime.
             runtime.spawn(sweeping);
+            runtime.spawn(following);
             runtime.block_on(work.run(cache_there, backend, flush_interval, stop_there));
             // Cancels pending reads, which releases the storage so that it can be reopened.
             drop(runtime);
@@ -276,6 +279,22 @@ impl Db {
     /// [`Error::Stopping`].
     pub async fn registered(&self) -> Result<(), Error> {
         self.shared.registrar.registered().await
+    }
+
+    /// Sets the clock of [`Tx::now`] and of delayed removals, in place of the wall clock. Only the first call has
+    /// an effect.
+    pub fn set_game_clock(&self, clock: GameClock) {
+        self.shared.delayed.set_game_clock(clock);
+    }
+
+    /// Performs the delayed removals that are due because the game clock was advanced. They also happen in the
+    /// background; a test calls this on each provider to wait for them.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the storage or a record is unavailable.
+    pub async fn remove_due(&self) -> Result<(), Error> {
+        self.shared.delayed.remove_due().await
     }
 
     /// Returns the cluster-wide ID sequence with this name. See [`AutoKey`].
@@ -357,6 +376,8 @@ impl Db {
         {
             tracing::error!("database thread panicked");
         }
+        // They may hold references to this database.
+        self.shared.cache.effects.clear();
         if let Some((_, session)) = &self.shared.embedded {
             session.leave();
         }

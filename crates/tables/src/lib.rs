@@ -13,6 +13,7 @@
 //! | [`outbox`] | the transactional outbox |
 //! | [`groups`] | hash partitioning |
 //! | [`rank`] | leaderboards |
+//! | [`operator`] | operators' access to records, as JSON |
 //! | [`backend`] | storage backends |
 //! | [`schema`] | schema evolution across game versions |
 
@@ -28,6 +29,7 @@ mod game_clock;
 pub mod groups;
 pub mod history;
 mod key;
+pub mod operator;
 pub mod outbox;
 pub mod rank;
 mod record;

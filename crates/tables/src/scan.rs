@@ -140,19 +140,7 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
         if !(1..=SCAN_RECORDS_MAX).contains(&count) {
             return refused("a scan must request 1 to 10,000 records");
         }
-        let cache = self.cache().clone();
-        let reading = async {
-            // The semaphore is never closed.
-            let _one = cache.scans.acquire().await;
-            settled(&cache).await;
-            self.read(&cache, from, count, within).await
-        };
-        let reading = tokio::time::timeout(RUN_TIMEOUT.into(), reading);
-        tokio::select! {
-            biased;
-            () = cache.stopped() => Err(Error::Stopping),
-            read = reading => read.unwrap_or(Err(Error::Timeout(RUN_TIMEOUT))),
-        }
+        admitted(self.cache(), self.read(self.cache(), from, count, within)).await
     }
 
     async fn read(
@@ -165,9 +153,7 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
         let (mut found, mut bytes, mut next) = (Vec::new(), 0, FIRST);
         loop {
             let asked = next.min(count - found.len());
-            let (answer, rows) = oneshot::channel();
-            cache.io.scan(Page { table: V::ID, from, count: asked, answer });
-            let rows = rows.await.map_err(|_| Error::Stopping)??;
+            let rows = read_page(cache, V::ID, from, asked).await?;
             let is_last = rows.len() < asked;
             let last = rows.last().map(|(key, _)| key.to_vec());
             for (key, stored) in rows {
@@ -195,6 +181,38 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
             next = ((SCAN_BYTES_MAX - bytes) / mean).clamp(1, NEXT_MAX);
         }
     }
+}
+
+/// Reads up to `count` rows of any table, without decoding them.
+pub(crate) async fn stored_rows(
+    cache: &Cache,
+    table: TableId,
+    from: Bound<Vec<u8>>,
+    count: usize,
+) -> Result<Rows, Error> {
+    admitted(cache, read_page(cache, table, from, count)).await
+}
+
+/// Runs a scan within the limits on concurrency and time, after this provider's commits are durable.
+async fn admitted<T>(cache: &Cache, scan: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
+    let reading = async {
+        // The semaphore is never closed.
+        let _one = cache.scans.acquire().await;
+        settled(cache).await;
+        scan.await
+    };
+    let reading = tokio::time::timeout(RUN_TIMEOUT.into(), reading);
+    tokio::select! {
+        biased;
+        () = cache.stopped() => Err(Error::Stopping),
+        read = reading => read.unwrap_or(Err(Error::Timeout(RUN_TIMEOUT))),
+    }
+}
+
+async fn read_page(cache: &Cache, table: TableId, from: Bound<Vec<u8>>, count: usize) -> Result<Rows, Error> {
+    let (answer, rows) = oneshot::channel();
+    cache.io.scan(Page { table, from, count, answer });
+    Ok(rows.await.map_err(|_| Error::Stopping)??)
 }
 
 /// Waits until all current commits are durable or lost.

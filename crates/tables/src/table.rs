@@ -148,7 +148,11 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
         &self.cache
     }
 
-    fn cell(&self, tx: &mut Tx, key: &K) -> Result<CellRef, Error> {
+    pub(crate) fn erased(&self) -> &Arc<dyn ErasedTable> {
+        &self.erased
+    }
+
+    pub(crate) fn cell(&self, tx: &mut Tx, key: &K) -> Result<CellRef, Error> {
         tx.check_cache(&self.cache)?;
         if !self.inner.registration.is_open() {
             return Err(self.inner.registration.hold(tx));

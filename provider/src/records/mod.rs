@@ -46,6 +46,7 @@ impl Records {
         if config.arbiter == Arbiter::Embedded {
             let epoch = epoch_above_stored(&*backend, identity.epoch);
             let db = Db::embedded(settings, backend, epoch).map_err(no_thread)?;
+            db.set_game_clock(common.game.clock.clone());
             return Ok(Self { db, client: None, metrics: Metrics::new() });
         }
         let Some(directory) = &common.directory else {
@@ -66,7 +67,9 @@ impl Records {
         let backend = client.guard_storage(backend, directory);
         let opening = Db::with(settings, backend, client.clone(), common.clock).map_err(no_thread)?;
         client.start(opening.listener()).map_err(StartError::from)?;
-        Ok(Self { db: opening.done(), client: Some(client), metrics: Metrics::new() })
+        let db = opening.done();
+        db.set_game_clock(common.game.clock.clone());
+        Ok(Self { db, client: Some(client), metrics: Metrics::new() })
     }
 
     pub fn db(&self) -> &Db {

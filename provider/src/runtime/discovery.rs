@@ -21,6 +21,9 @@ const EXTRA_WORKERS: &str = "workers";
 /// Metadata key for a provider's server id.
 const EXTRA_SERVER: &str = "server_id";
 
+/// Metadata key for a module's name, which `topology` shows.
+const EXTRA_MODULE: &str = "module";
+
 /// Metadata key of a provider that cannot use its records.
 pub(super) const EXTRA_UNAVAILABLE: &str = "records_unavailable";
 
@@ -31,7 +34,10 @@ pub(crate) fn services(config: &Config, modules: &[Descriptor]) -> Vec<Service> 
         version: config.version().0,
         address: String::new(),
         region: config.region.clone(),
-        extra: BTreeMap::from([(EXTRA_SERVER.to_owned(), config.server_id.to_string())]),
+        extra: BTreeMap::from([
+            (EXTRA_SERVER.to_owned(), config.server_id.to_string()),
+            (EXTRA_MODULE.to_owned(), module.name.to_owned()),
+        ]),
     };
     modules.iter().map(service).collect()
 }

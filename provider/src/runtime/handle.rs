@@ -5,9 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use node::Shutdown;
-use node::admin::{Call, CallFailure};
+use node::admin::{Call, CallFailure, RecordFailure, RecordRequest};
 use node::shutdown::StopError;
 use serde_json::{Value, json};
+use tables::operator::TableInfo;
 use tokio::sync::watch;
 
 use super::parts::Parts;
@@ -199,6 +200,20 @@ impl Status {
         Err(CallFailure { code: wire::code::UNAVAILABLE.number, text })
     }
 
+    /// Returns the open tables, including the framework's.
+    pub(crate) fn tables(&self) -> Vec<TableInfo> {
+        self.parts.records.get().map(|records| records.db().tables()).unwrap_or_default()
+    }
+
+    /// Reads or writes records as an operator. [`Db::operate`](tables::Db::operate) describes the reply.
+    pub(crate) async fn record(&self, request: RecordRequest) -> Result<Value, RecordFailure> {
+        let Some(records) = self.parts.records.get() else {
+            let why = format!("failed to find table {:?}: this provider has no tables", request.table);
+            return Err(RecordFailure::Invalid(why));
+        };
+        records.db().operate(&request).await
+    }
+
     /// Returns the content of `/status`. Never waits.
     pub fn status(&self) -> Value {
         let parts = &self.parts;
@@ -229,6 +244,7 @@ impl Status {
             "disabled": parts.gateways.is_disabled(),
             "lifecycle": node::ops::lifecycle_json(statistics),
             "records": parts.records.get().map(|records| records.json()),
+            "tables": self.tables().iter().map(table).collect::<Vec<_>>(),
             "calls_here": parts.redirects.executor.len(),
             "mesh": mesh(parts),
             "counts": parts.common.metrics.json(),
@@ -245,6 +261,17 @@ fn mesh(parts: &Parts) -> Value {
 #[cfg(not(feature = "cluster"))]
 fn mesh(_: &Parts) -> Value {
     Value::Null
+}
+
+fn table(table: &TableInfo) -> Value {
+    json!({
+        "name": table.name,
+        "id": table.id.0,
+        "key": table.key,
+        "durability": format!("{:?}", table.durability).to_lowercase(),
+        "history": table.history,
+        "internal": table.internal,
+    })
 }
 
 fn link(conn: &Arc<Conn>) -> Value {

@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use node::Directory;
-use node::admin::{Call, CallFailure, Drained, Operate, OperateError, topology_json};
+use node::admin::{
+    Call, CallFailure, Drained, Operate, OperateError, RecordFailure, RecordRequest, topology_json,
+};
 use serde_json::Value;
 
 use super::handle::Status;
@@ -39,6 +41,10 @@ impl Operate for Operator {
 
     async fn call(&self, call: Call) -> Result<Result<String, CallFailure>, OperateError> {
         Ok(self.status.call(call).await)
+    }
+
+    async fn table(&self, request: RecordRequest) -> Result<Value, RecordFailure> {
+        self.status.record(request).await
     }
 
     fn stop(&self, now: bool) -> bool {

@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 use wire::{Level, Push};
 
 use crate::api::cx::Cx;
+use crate::api::links::Links;
 use crate::gateway::broadcast::{self, Audience};
 use crate::gateway::link_ref::LinkRef;
 use crate::gateway::{kick_sender, send};
@@ -30,7 +31,10 @@ pub(super) enum Effect {
 pub(super) struct Effects {
     /// The last role set; `Some(None)` is a logout.
     role: Option<Option<Role>>,
-    list: Vec<Effect>,
+    /// Each with the number of `shared` effects that precede it.
+    list: Vec<(usize, Effect)>,
+    /// The effects that were added through [`tables::Tx`], taken from it when the attempt ends.
+    shared: Vec<Box<dyn FnOnce() + Send>>,
     /// Calls of other modules' methods.
     calls: Mutex<Vec<redirect::Queued>>,
 }
@@ -53,8 +57,13 @@ fn frame<P: Push>(type_id: TypeId, push: &P) -> BytesMut {
 }
 
 impl Effects {
-    pub fn add(&mut self, effect: Effect) {
-        self.list.push(effect);
+    pub fn add(&mut self, shared_before: usize, effect: Effect) {
+        self.list.push((shared_before, effect));
+    }
+
+    /// Takes over the effects of `tx`, to send all of them in one order.
+    pub fn adopt(&mut self, tx: &mut tables::Tx) {
+        self.shared = tx.take_effects();
     }
 
     pub fn set_role(&mut self, role: Option<Role>) {
@@ -86,7 +95,7 @@ impl Effects {
     }
 
     pub fn is_empty(&self) -> bool {
-        self.role.is_none() && self.list.is_empty() && self.calls.lock().is_empty()
+        self.role.is_none() && self.list.is_empty() && self.shared.is_empty() && self.calls.lock().is_empty()
     }
 
     /// Sends the role, then redirect calls, then the other effects, each in the order queued.
@@ -101,7 +110,11 @@ impl Effects {
         for call in self.calls.into_inner() {
             call.dispatch(cx);
         }
-        for effect in self.list {
+        let mut shared = self.shared.into_iter().enumerate().peekable();
+        for (shared_before, effect) in self.list {
+            while let Some((_, earlier)) = shared.next_if(|(at, _)| *at < shared_before) {
+                earlier();
+            }
             match effect {
                 Effect::Push { links, level, frame } => drop(cx.links().send_all(&links, level, &frame)),
                 Effect::Broadcast { audience, level, frame } => {
@@ -118,5 +131,51 @@ impl Effects {
                 Effect::Task(task) => drop(gateways.common.spawn(task(cx.clone()))),
             }
         }
+        shared.for_each(|(_, effect)| effect());
+    }
+}
+
+/// Pushes from any transaction: that of a handler, of [`Db::run`](crate::Db::run) or of an outbox.
+impl Links {
+    /// Pushes to one session when `tx` commits: once however often the transaction is retried, and only after the
+    /// commit is durable if the transaction requires that. Nothing is sent if the transaction fails or its
+    /// savepoint is rolled back. A failed push is counted, as with [`push_all`](Self::push_all).
+    ///
+    /// A handler's `&mut Tx` converts to `&mut DbTx`, so one function serves both:
+    ///
+    /// ```
+    /// use linkstead::{DbTx, LinkRef, Links, Push, Result, Table};
+    /// # #[derive(Clone, PartialEq, prost::Message, linkstead::Record)]
+    /// # #[record(table = "purse", id = 1, key = String)]
+    /// # pub struct Purse { #[prost(uint64, tag = "1")] pub coins: u64 }
+    ///
+    /// struct Bank { purses: Table<String, Purse>, links: Links }
+    ///
+    /// impl Bank {
+    ///     fn pay(&self, tx: &mut DbTx, to: &String, link: &LinkRef, notice: &impl Push) -> Result<()> {
+    ///         self.purses.get_or_default(tx, to)?.coins += 10;
+    ///         self.links.push_at_commit(tx, link, notice);
+    ///         Ok(())
+    ///     }
+    /// }
+    /// ```
+    pub fn push_at_commit<P: Push>(&self, tx: &mut tables::Tx, link: &LinkRef, push: &P) {
+        self.push_all_at_commit(tx, std::slice::from_ref(link), push);
+    }
+
+    /// Like [`push_at_commit`](Self::push_at_commit), for many sessions.
+    pub fn push_all_at_commit<P: Push>(&self, tx: &mut tables::Tx, links: &[LinkRef], push: &P) {
+        let (sender, links, level, frame) = (self.clone(), links.to_vec(), P::LEVEL, frame(P::TYPE_ID, push));
+        tx.add_effect(move || {
+            sender.send_all(&links, level, &frame);
+        });
+    }
+
+    /// Like [`push_at_commit`](Self::push_at_commit), for every client of an audience.
+    pub fn broadcast_at_commit<P: Push>(&self, tx: &mut tables::Tx, audience: Audience, push: &P) {
+        let (gateways, level, frame) = (self.0.clone(), P::LEVEL, frame(P::TYPE_ID, push));
+        tx.add_effect(move || {
+            broadcast::cast(&gateways, audience, level, &frame);
+        });
     }
 }

@@ -26,8 +26,9 @@ use crate::gateway::link_ref::LinkRef;
 use effects::{Effect, Effects};
 
 /// One attempt of a transactional handler. The handler may be retried, so it must cause effects only through
-/// this type: they happen once, after the commit, in order, and before the reply. See [`tables::Tx`] for the
-/// other operations of a transaction, and [`Table`](crate::Table) for reading and writing.
+/// this type: they happen once, after the commit, in order, and before the reply. It dereferences to
+/// [`DbTx`](tables::Tx), which has the other operations of a transaction, such as `now`. See
+/// [`Table`](crate::Table) for reading and writing.
 ///
 /// ```
 /// use linkstead::{Error, Record, Result, Table, Tx, module};
@@ -116,27 +117,27 @@ impl Tx {
     /// Pushes to this session after the commit. A failed push is counted, as with [`Cx::push`].
     pub fn push<P: Push>(&mut self, push: &P) {
         let links = vec![self.cx.link()];
-        self.inner.effects.add(Effect::push(links, push));
+        self.add(Effect::push(links, push));
     }
 
     /// Sends to another session.
     pub fn push_to<P: Push>(&mut self, link: &LinkRef, push: &P) {
-        self.inner.effects.add(Effect::push(vec![link.clone()], push));
+        self.add(Effect::push(vec![link.clone()], push));
     }
 
     /// Sends to many sessions.
     pub fn push_all<P: Push>(&mut self, links: &[LinkRef], push: &P) {
-        self.inner.effects.add(Effect::push(links.to_vec(), push));
+        self.add(Effect::push(links.to_vec(), push));
     }
 
     /// Sends to every client of this audience.
     pub fn broadcast<P: Push>(&mut self, audience: Audience, push: &P) {
-        self.inner.effects.add(Effect::broadcast(audience, push));
+        self.add(Effect::broadcast(audience, push));
     }
 
     /// Ends a session, of this handler or another. See [`Links::kick`](crate::Links::kick).
     pub fn kick(&mut self, link: &LinkRef, code: i32, text: &str) {
-        self.inner.effects.add(Effect::Kick { link: link.clone(), code, text: text.to_owned() });
+        self.add(Effect::Kick { link: link.clone(), code, text: text.to_owned() });
     }
 
     /// Spawns a detached task after the commit, with the context of a non-transactional handler.
@@ -144,7 +145,12 @@ impl Tx {
     where
         F: Future<Output = ()> + Send + 'static,
     {
-        self.inner.effects.add(Effect::Task(Box::new(move |cx| Box::pin(task(cx)))));
+        self.add(Effect::Task(Box::new(move |cx| Box::pin(task(cx)))));
+    }
+
+    fn add(&mut self, effect: Effect) {
+        let shared_before = self.effect_count();
+        self.inner.effects.add(shared_before, effect);
     }
 
     /// Queues a call of another module's method.
@@ -185,7 +191,10 @@ impl DerefMut for Tx {
 impl Drop for Tx {
     /// Also runs after a panic, so that the reads can be validated to see whether a conflict caused it.
     fn drop(&mut self) {
-        let (tx, effects) = (self.inner.tx.take(), std::mem::take(&mut self.inner.effects));
+        let (mut tx, mut effects) = (self.inner.tx.take(), std::mem::take(&mut self.inner.effects));
+        if let Some(tx) = &mut tx {
+            effects.adopt(tx);
+        }
         *self.slot.lock() = Some(Inner { tx, effects });
     }
 }

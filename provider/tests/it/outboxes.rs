@@ -1,9 +1,11 @@
 //! Transactional outboxes in handlers.
 
-use linkstead::{Config, EntryId, Error, Outbox, Result, Tx, module};
+use linkstead::{Config, Cx, Db, EntryId, Error, Links, OnlineHandle, Outbox, Result, Table, Tx, module};
+use tables::Tx as DbTx;
 use tokio::sync::mpsc;
 
 use crate::linkd::pair;
+use crate::transactions::{Paid, Purse};
 
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct Letter {
@@ -49,4 +51,71 @@ async fn outbox_delivers_only_committed_entries() {
     let (one, three) = (letters.recv().await.unwrap(), letters.recv().await.unwrap());
     assert_eq!((one.1.as_str(), three.1.as_str()), ("one", "three"));
     assert_ne!(one.0, three.0);
+}
+
+#[derive(Clone)]
+pub struct Wallets {
+    purses: Table<String, Purse>,
+    online: OnlineHandle,
+    links: Links,
+}
+
+impl Wallets {
+    fn pay(&self, tx: &mut DbTx, to: &str) -> Result<()> {
+        let purse = self.purses.get_or_default(tx, &to.to_owned())?;
+        purse.coins += 1;
+        let paid = Paid { coins: purse.coins };
+        if let Some(link) = self.online.account(&linkstead::Account::new(to).unwrap()) {
+            self.links.push_at_commit(tx, &link, &paid);
+        }
+        Ok(())
+    }
+}
+
+pub struct Payroll {
+    wallets: Wallets,
+    later: Outbox<Letter>,
+    db: Db,
+}
+
+#[module(id = 10, pushes(Paid))]
+impl Payroll {
+    #[handler]
+    async fn in_handler(&self, tx: &mut Tx, to: Letter) -> Result<()> {
+        self.wallets.pay(tx, &to.text)
+    }
+
+    #[handler]
+    async fn in_run(&self, _: &Cx, to: Letter) -> Result<()> {
+        self.db.run(|tx| self.wallets.pay(tx, &to.text)).await
+    }
+
+    #[handler]
+    async fn in_outbox(&self, tx: &mut Tx, to: Letter) -> Result<()> {
+        self.later.send(tx, to)?;
+        Ok(())
+    }
+}
+
+#[tokio::test]
+async fn one_function_pushes_from_every_transaction() {
+    let builder = linkstead::provider("payroll").module(|setup| {
+        let wallets = Wallets { purses: setup.table()?, online: setup.online(), links: setup.links() };
+        let paying = wallets.clone();
+        let later = setup.outbox("wages", move |tx, _, to: &Letter| paying.pay(tx, &to.text))?;
+        Ok(Payroll { wallets, later, db: setup.db()? })
+    });
+    let (_running, _gateway, mut linkd) = pair(builder, Config::default()).await;
+    linkd.open(1, "alice", None);
+    let alice = Letter { text: "alice".to_owned() };
+    for (number, rpc) in [(1, Payroll::IN_RUN), (2, Payroll::IN_HANDLER)] {
+        linkd.request(1, rpc, number, &alice);
+        assert_eq!(linkd.sent().await.message::<Paid>().coins, number);
+        assert_eq!(linkd.sent().await.result(number), 0);
+    }
+    // The delivery races with the reply.
+    linkd.request(1, Payroll::IN_OUTBOX, 3, &alice);
+    let both = [linkd.sent().await, linkd.sent().await];
+    let push = both.iter().find(|sent| sent.type_id != Payroll::IN_OUTBOX.type_id).unwrap();
+    assert_eq!(push.message::<Paid>().coins, 3);
 }

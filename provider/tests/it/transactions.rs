@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use base::{Epoch, NodeId};
 use linkstead::{
-    Builder, Config, Durability, Env, Error, Linkds, Record, Result, Role, Table, Tx, code, module,
+    Builder, Config, Durability, Env, Error, Linkds, Links, Record, Result, Role, Table, Tx, code, module,
 };
 use tokio::sync::watch;
 use wire::link::{self, message};
@@ -46,6 +46,7 @@ pub struct Paid {
 pub struct Bank {
     purses: Table<String, Purse>,
     runs: Arc<AtomicU32>,
+    links: Links,
 }
 
 fn pay(request: u64, to: &str, coins: i64) -> Pay {
@@ -83,6 +84,24 @@ impl Bank {
         Ok(Balance { coins: self.purses.get(tx, &request.to)?.map_or(0, |purse| purse.coins) })
     }
 
+    /// Alternates between the two ways to push.
+    #[handler]
+    async fn mix(&self, tx: &mut Tx, request: Pay) -> Result<()> {
+        let link = tx.link();
+        self.links.push_at_commit(tx, &link, &Paid { coins: 1 });
+        tx.push(&Paid { coins: 2 });
+        let undone = tx.nested(|tx| {
+            self.links.push_at_commit(tx, &link, &Paid { coins: -1 });
+            Err::<(), _>(())
+        });
+        assert!(undone.is_err());
+        self.links.push_at_commit(tx, &link, &Paid { coins: 3 });
+        tx.push(&Paid { coins: 4 });
+        self.links.push_at_commit(tx, &link, &Paid { coins: 5 });
+        self.purses.get_or_default(tx, &request.to)?.coins += request.coins;
+        if request.coins < 0 { Err(Error::code(3, "negative")) } else { Ok(()) }
+    }
+
     #[handler]
     async fn fall(&self, tx: &mut Tx, request: Pay) -> Result<()> {
         self.purses.get_or_default(tx, &request.to)?.coins += 1;
@@ -98,7 +117,8 @@ fn tables_not_yet() -> tables::Error {
 fn bank() -> (Builder, Arc<AtomicU32>) {
     let runs = Arc::<AtomicU32>::default();
     let shown = runs.clone();
-    let builder = linkstead::provider("bank").module(move |setup| Ok(Bank { purses: setup.table()?, runs }));
+    let builder = linkstead::provider("bank")
+        .module(move |setup| Ok(Bank { purses: setup.table()?, runs, links: setup.links() }));
     (builder, shown)
 }
 
@@ -121,6 +141,20 @@ async fn effects_are_sent_once_and_in_order() {
     linkd.request(1, Bank::BALANCE, 43, &pay(0, "bob", 0));
     let reply = sent(&linkd.next().await);
     assert_eq!((reply.result(43), reply.message::<Balance>().coins), (0, 30));
+}
+
+/// The first attempts end with a cache miss, and the first request fails.
+#[tokio::test]
+async fn pushes_of_both_kinds_keep_their_order() {
+    let (_running, _gateway, mut linkd) = pair(bank().0, Config::default()).await;
+    linkd.open(1, "alice", None);
+    linkd.request(1, Bank::MIX, 1, &pay(0, "bob", -1));
+    assert_eq!(linkd.sent().await.result(1), (7 << 32) | 3);
+    linkd.request(1, Bank::MIX, 2, &pay(0, "carol", 1));
+    for coins in 1..=5 {
+        assert_eq!(linkd.sent().await.message::<Paid>(), Paid { coins });
+    }
+    assert_eq!(linkd.sent().await.result(2), 0);
 }
 
 /// Holds: BI-036, BI-037, BI-038.

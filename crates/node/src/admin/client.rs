@@ -9,7 +9,7 @@ use tonic::transport::Channel;
 use tonic::{Code, Request, Status};
 use wire::admin as msg;
 
-use super::{Call, CallFailure, Change, Drained, Kick, Target};
+use super::{Call, CallFailure, Change, Drained, Kick, RecordFailure, RecordRequest, Target};
 use crate::directory;
 use crate::stub::admin::admin_client::AdminClient;
 
@@ -18,6 +18,12 @@ const DEADLINE: Duration = Duration::from_secs(5);
 /// Timeout of a Raft group change, in which a new member has to catch up. The node times out first and
 /// returns the reason.
 const CHANGE_DEADLINE: Duration = Change::LEARNING_MAX.saturating_add(Duration::from_secs(60));
+
+/// Timeout of a request for records. The provider waits up to 5 s for the record and 5 s for the storage, and
+/// then returns the reason.
+const TABLE_DEADLINE: Duration = Duration::from_secs(20);
+/// Size limit of a reply with records, whose JSON can be many times as large as their encoding.
+const TABLE_REPLY_BYTES_MAX: usize = 256 * 1024 * 1024;
 
 /// Why a call to a node failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -128,6 +134,25 @@ impl Client {
         }
     }
 
+    /// Reads or writes the records of a table at a provider. Returns the provider's JSON unchanged.
+    pub async fn table(
+        &mut self,
+        request: RecordRequest,
+    ) -> Result<Result<String, RecordFailure>, AdminError> {
+        let mut asked = Request::new(request.into_message());
+        asked.set_timeout(TABLE_DEADLINE);
+        let reply = self.stub.clone().max_decoding_message_size(TABLE_REPLY_BYTES_MAX).table(asked).await;
+        match reply.map_err(|status| self.refused(&status))?.into_inner().outcome {
+            Some(msg::table_reply::Outcome::Json(json)) => Ok(Ok(json)),
+            Some(msg::table_reply::Outcome::Invalid(why)) => Ok(Err(RecordFailure::Invalid(why))),
+            Some(msg::table_reply::Outcome::Failed(why)) => Ok(Err(RecordFailure::Failed(why))),
+            None => {
+                let why = "it has neither a result nor an error".to_owned();
+                Err(AdminError::BadAnswer { addr: self.addr.clone(), why })
+            }
+        }
+    }
+
     /// Changes this node's Raft group and returns the group's status afterwards.
     pub async fn group(&mut self, change: Change) -> Result<Value, AdminError> {
         let change = match change {
@@ -164,6 +189,10 @@ impl Client {
         let (addr, why) = (self.addr.clone(), status.message().to_owned());
         match status.code() {
             Code::Unavailable => AdminError::Unreachable { addr, why },
+            Code::Unimplemented => {
+                let why = "it runs an older version that does not have this operation; upgrade it".to_owned();
+                AdminError::Refused { addr, why }
+            }
             _ => AdminError::Refused { addr, why },
         }
     }

@@ -10,7 +10,9 @@ use serde_json::Value;
 use tonic::{Request, Response, Status};
 use wire::admin as msg;
 
-use super::{Call, CallFailure, Change, Drained, Kick, Operate, OperateError, Target};
+use super::{
+    Call, CallFailure, Change, Drained, Kick, Operate, OperateError, RecordFailure, RecordRequest, Target,
+};
 use crate::listen::Caller;
 use crate::ops::RoleSlot;
 use crate::stub::admin::admin_server::{Admin, AdminServer};
@@ -42,6 +44,15 @@ fn authorize<T>(request: &Request<T>) -> Result<(), Status> {
             ))),
         },
         _ => Err(Status::permission_denied(wire::code::NOT_LOOPBACK.to_string())),
+    }
+}
+
+/// Names an authorized caller by its certificate, or else by its address.
+fn caller_name<T>(request: &Request<T>) -> String {
+    match request.extensions().get::<ConnectInfo<Caller>>().map(|info| &info.0) {
+        Some(Caller { proof: Proof::Certificate(peer), .. }) => peer.node.to_string(),
+        Some(caller) => caller.addr.ip().to_string(),
+        None => "unknown".to_owned(),
     }
 }
 
@@ -138,6 +149,19 @@ impl<O: Operate> Admin for Server<O> {
         Ok(Response::new(msg::CallReply { outcome: Some(outcome) }))
     }
 
+    async fn table(&self, request: Request<msg::TableRequest>) -> Result<Response<msg::TableReply>, Status> {
+        authorize(&request)?;
+        let operator = caller_name(&request);
+        let request =
+            RecordRequest::from_message(request.into_inner(), operator).map_err(Status::invalid_argument)?;
+        let outcome = match self.serving()?.table(request).await {
+            Ok(json) => msg::table_reply::Outcome::Json(json.to_string()),
+            Err(RecordFailure::Invalid(why)) => msg::table_reply::Outcome::Invalid(why),
+            Err(RecordFailure::Failed(why)) => msg::table_reply::Outcome::Failed(why),
+        };
+        Ok(Response::new(msg::TableReply { outcome: Some(outcome) }))
+    }
+
     async fn move_slots(
         &self,
         request: Request<msg::MoveSlotsRequest>,
@@ -205,6 +229,36 @@ mod tests {
     use net::tls::Identity;
 
     use super::*;
+
+    struct Idle;
+
+    impl Operate for Idle {
+        fn status(&self) -> Value {
+            Value::Null
+        }
+
+        fn stop(&self, _: bool) -> bool {
+            false
+        }
+    }
+
+    /// No connection is made: the caller is only described.
+    #[tokio::test]
+    async fn records_need_a_control_certificate() {
+        let server = Server { role: Arc::new(RoleSlot::there(Arc::new(Idle))) };
+        for (role, expected) in [(Role::Provider, Some(tonic::Code::PermissionDenied)), (Role::Control, None)]
+        {
+            let proof =
+                Proof::Certificate(Identity::new("isles", role, NodeId::new("ann").unwrap()).unwrap());
+            let mut request =
+                Request::new(msg::TableRequest { operation: "set".into(), ..Default::default() });
+            request
+                .extensions_mut()
+                .insert(ConnectInfo(Caller { addr: "192.0.2.1:1".parse().unwrap(), proof }));
+            assert_eq!(caller_name(&request), "ann");
+            assert_eq!(server.table(request).await.err().map(|status| status.code()), expected);
+        }
+    }
 
     #[test]
     fn remote_caller_needs_a_control_certificate() {

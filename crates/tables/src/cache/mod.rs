@@ -5,6 +5,7 @@
 //! |---|---|
 //! | [`permit`] | the state machine of one record's grant |
 //! | [`cell`] | a cached record |
+//! | [`erased`] | a table without its types |
 //! | [`index`] | the map from record id to cell |
 //! | [`lease`] | the lease deadline |
 //! | [`io`] | the I/O that the cache requests |
@@ -16,6 +17,7 @@
 
 pub mod cell;
 mod counts;
+mod erased;
 mod eviction;
 mod fence_barrier;
 mod hold;
@@ -26,8 +28,8 @@ pub mod permit;
 mod session;
 pub mod waiter;
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use base::{Mono, NodeId};
 use bytes::Bytes;
@@ -39,10 +41,11 @@ use crate::arbiter::{Arbiter, Evicted, ToArbiter};
 use crate::backend::{BackendError, Stored, TableId};
 use crate::error::Error;
 use crate::flush::pipeline::{Pipeline, SealedBatch};
+use crate::game_clock::GameClock;
 use crate::record::Durability;
 use crate::scan::SCANS_MAX;
-use crate::schema::{Graph, keep};
-use crate::tx::{Calls, Queue};
+use crate::schema::keep;
+use crate::tx::{Calls, PendingEffects, Queue};
 use cell::{Cell, CellRef, Held, Kept};
 use eviction::Evictor;
 use fence_barrier::FenceBarrier;
@@ -51,33 +54,9 @@ use lease::AtomicLease;
 use permit::{Action, Event, Facts};
 
 pub use counts::Counts;
+pub use erased::{ErasedTable, Meta};
 pub use hold::Hold;
 pub use io::{CacheIo, Load};
-
-/// A table's metadata.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Meta {
-    pub id: TableId,
-    pub name: &'static str,
-    pub durability: Durability,
-    /// Whether its changes are reported to the history.
-    pub history: bool,
-}
-
-/// A type-erased table, as seen by its cells.
-pub trait ErasedTable: Send + Sync {
-    fn meta(&self) -> &Meta;
-    /// Decodes a stored value.
-    fn decode(&self, bytes: &[u8]) -> Result<Held, prost::DecodeError>;
-    /// The compiled field layout of its records.
-    fn shape(&self) -> &Graph;
-    /// Removes an evicted cell from the table.
-    fn forget(&self, key: &[u8], cell: &CellRef);
-    /// Whether the table has change listeners.
-    fn is_listened_to(&self) -> bool;
-    /// Notifies the change listeners.
-    fn tell(&self, key: &[u8], before: &Held, after: &Held);
-}
 
 /// Number of stale reads after which a load fails.
 const STALE_MAX: u32 = 100;
@@ -98,6 +77,8 @@ pub struct Cache {
     reducing: Mutex<Vec<CellRef>>,
     evictor: Mutex<Evictor>,
     pub(crate) calls: Calls,
+    pub(crate) effects: PendingEffects,
+    pub(crate) game_clock: OnceLock<GameClock>,
     pub(crate) queue: Queue,
     /// Notified when commits are possible again: the lease is valid or the flush backlog has shrunk.
     pub(crate) changed: Notify,
@@ -137,6 +118,8 @@ impl Cache {
             reducing: Mutex::default(),
             evictor: Mutex::new(Evictor::new(bytes_max)),
             calls: Calls::default(),
+            effects: PendingEffects::default(),
+            game_clock: OnceLock::new(),
             queue: Queue::default(),
             changed: Notify::new(),
             scans: Semaphore::new(SCANS_MAX),
@@ -361,6 +344,8 @@ impl Cache {
 
     /// A batch is durable.
     pub fn applied(&self, cut: u64) {
+        // First, so that the effects precede the replies of the waiting callers.
+        self.release_effects(cut);
         self.pipeline.applied(cut);
         self.look();
     }

@@ -3,19 +3,20 @@
 //! | record | key | value |
 //! |---|---|---|
 //! | `_removals` | the record's id at the global cache | its due time |
-//! | `_removals_due` | due time and record id | its table and key |
+//! | `_removals_due` | due time and record id | its table, its key and its deadline in game time |
 //! | `_clock` | a single key | the clock that due times refer to; see [`sweeper`] |
 //!
 //! All are changed in transactions, so concurrent sweepers are serialized by the records. A database starts
 //! its sweeper when the first removal is scheduled in its process, or when it finds pending removals in the
 //! storage.
 
+mod advanced;
 mod run;
 pub mod sweeper;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use base::{NodeId, Span};
@@ -27,6 +28,7 @@ use crate::auto_key::{AutoKey, Given};
 use crate::backend::TableId;
 use crate::cache::ErasedTable;
 use crate::error::Error;
+use crate::game_clock::GameClock;
 use crate::key::Key;
 use crate::record::{Durability, Record};
 use crate::schema::registry::Registrar;
@@ -43,7 +45,8 @@ pub struct Scheduled {
     pub due: u64,
 }
 
-/// The record to remove at a due time.
+/// The record to remove at a due time. It reads and writes the rows of `_removals_due` without their deadline
+/// in game time.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(crate = "crate", table = "_removals_due", id = 0xF000_0004, key = (u64, u128))]
 pub struct Due {
@@ -51,6 +54,25 @@ pub struct Due {
     pub table: u32,
     #[prost(bytes = "vec", tag = "2")]
     pub key: Vec<u8>,
+}
+
+/// A whole row of `_removals_due`.
+#[derive(Clone, PartialEq, prost::Message, Record)]
+#[record(crate = "crate", table = "_removals_due", id = 0xF000_0004, key = (u64, u128))]
+struct DueRow {
+    #[prost(fixed32, tag = "1")]
+    table: u32,
+    #[prost(bytes = "vec", tag = "2")]
+    key: Vec<u8>,
+    /// The deadline in game time, or 0 if it is unknown. It is used only after the game clock was advanced.
+    #[prost(fixed64, tag = "3")]
+    game_unix_micros: u64,
+}
+
+impl DueRow {
+    fn is_reached(&self, game_unix_micros: u64) -> bool {
+        (1..=game_unix_micros).contains(&self.game_unix_micros)
+    }
 }
 
 /// The cluster's removal clock: milliseconds elapsed while a provider was advancing it.
@@ -76,7 +98,7 @@ pub(crate) struct Delayed {
     interval: Span,
     starts: AutoKey,
     scheduled: Table<u128, Scheduled>,
-    due: Table<(u64, u128), Due>,
+    due: Table<(u64, u128), DueRow>,
     counter: Table<u8, Counter>,
     /// The tables that are known here.
     tables: Mutex<BTreeMap<TableId, Arc<dyn ErasedTable>>>,
@@ -84,6 +106,8 @@ pub(crate) struct Delayed {
     wanted: AtomicBool,
     begin: Notify,
     totals: Mutex<Totals>,
+    game_clock_set: Notify,
+    removed_by_game_clock: AtomicU64,
 }
 
 impl Delayed {
@@ -109,6 +133,8 @@ impl Delayed {
             wanted: AtomicBool::new(false),
             begin: Notify::new(),
             totals: Mutex::default(),
+            game_clock_set: Notify::new(),
+            removed_by_game_clock: AtomicU64::new(0),
         })
     }
 
@@ -119,7 +145,13 @@ impl Delayed {
     }
 
     pub fn totals(&self) -> Totals {
-        *self.totals.lock()
+        let totals = *self.totals.lock();
+        Totals { removed: totals.removed + self.removed_by_game_clock.load(Ordering::Relaxed), ..totals }
+    }
+
+    pub fn set_game_clock(&self, clock: GameClock) {
+        self.cache_handle.game_clock.get_or_init(|| clock);
+        self.game_clock_set.notify_one();
     }
 
     /// Returns the last clock reading. Without one, the transaction waits for it and retries.
@@ -141,7 +173,7 @@ impl Delayed {
         self: &Arc<Self>,
         tx: &mut Tx,
         record: u128,
-        what: Due,
+        what: DueRow,
         delay: Duration,
     ) -> Result<(), Error> {
         let known = self.time(tx)?;
@@ -149,10 +181,7 @@ impl Delayed {
         let due = due(known, self.cache_handle.now(), self.interval, delay_ms);
         let scheduled = self.scheduled.get_or_default(tx, &record)?;
         let before = std::mem::replace(&mut scheduled.due, due);
-        if before == due {
-            return Ok(());
-        }
-        if before > 0 {
+        if before > 0 && before != due {
             self.due.remove(tx, &(before, record))?;
         }
         self.due.put(tx, &(due, record), what)
@@ -172,7 +201,8 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
     /// under that key is removed when the time comes.
     ///
     /// Removal is never early, and is late by about two ten-second intervals. Time during which no provider
-    /// ran does not count. A delay of centuries means never.
+    /// ran does not count. A delay of centuries means never. When a test advances the
+    /// [`GameClock`] past the deadline, the record is removed at once.
     ///
     /// ```
     /// # use std::time::Duration;
@@ -192,7 +222,9 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
     pub fn remove_later(&self, tx: &mut Tx, key: &K, delay: Duration) -> Result<(), Error> {
         let delayed = self.delayed(tx)?;
         let (record, bytes) = self.named(tx, key)?;
-        delayed.schedule(tx, record, Due { table: V::ID.0, key: bytes }, delay)
+        let delay_micros = u64::try_from(delay.as_micros()).unwrap_or(u64::MAX);
+        let game_unix_micros = tx.now_unix_micros().saturating_add(delay_micros);
+        delayed.schedule(tx, record, DueRow { table: V::ID.0, key: bytes, game_unix_micros }, delay)
     }
 
     /// Cancels a delayed removal. Returns whether one was scheduled.

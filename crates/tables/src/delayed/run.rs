@@ -8,14 +8,14 @@ use futures_util::stream::{self, FuturesUnordered};
 use futures_util::{FutureExt, StreamExt};
 
 use super::sweeper::{Action, Counted, Event, Row, Sweeper};
-use super::{Counter, Delayed};
+use super::{Counter, Delayed, DueRow};
 use crate::backend::TableId;
 use crate::cache::cell::CellRef;
 use crate::error::Error;
 use crate::tx::{Attempt, Options, Tx};
 
 /// Rows per scan.
-const PAGE: usize = 256;
+pub(super) const PAGE: usize = 256;
 /// Maximum number of concurrent removal transactions.
 const AT_ONCE: usize = 16;
 /// While idle, the number of intervals between polls for removals scheduled by other providers.
@@ -149,17 +149,24 @@ impl Delayed {
                 return Event::NotScanned;
             }
         };
-        let tables = self.tables.lock();
         let is_last = rows.len() < PAGE;
-        let row = |((due, record), what): ((u64, u128), Arc<super::Due>)| {
-            let table = TableId(what.table);
-            Row { due, record, table, key: what.key.clone().into(), known: tables.contains_key(&table) }
-        };
-        Event::Page { rows: rows.into_iter().map(row).collect(), is_last }
+        Event::Page { rows: rows.iter().map(|(key, what)| self.row(*key, what)).collect(), is_last }
+    }
+
+    pub(super) fn row(&self, (due, record): (u64, u128), what: &DueRow) -> Row {
+        let table = TableId(what.table);
+        Row {
+            due,
+            record,
+            table,
+            key: what.key.clone().into(),
+            known: self.tables.lock().contains_key(&table),
+        }
     }
 
     async fn remove(&self, rows: Vec<Row>) -> Event {
-        let removing = stream::iter(rows).map(|row| self.remove_one(row).boxed()).buffer_unordered(AT_ONCE);
+        let removing =
+            stream::iter(rows).map(|row| self.remove_one(row, None).boxed()).buffer_unordered(AT_ONCE);
         let (mut removed, mut failed) = (0, 0);
         for result in removing.collect::<Vec<_>>().await {
             match result {
@@ -173,14 +180,20 @@ impl Delayed {
         Event::Swept { removed, failed }
     }
 
-    /// Removes a record if it is still due. Returns whether it was.
-    async fn remove_one(&self, row: Row) -> Result<bool, Error> {
+    /// Removes a record if it is still due, by the game time if one is given. Returns whether it was.
+    pub(super) async fn remove_one(&self, row: Row, game_unix_micros: Option<u64>) -> Result<bool, Error> {
         let Some(erased) = self.tables.lock().get(&row.table).cloned() else { return Ok(false) };
         let cell: CellRef = self.cache_handle.cell(&erased, &row.key);
         self.transaction(|tx| {
             self.scheduled.prefetch_mut(tx, &[row.record])?;
             let scheduled = self.scheduled.get(tx, &row.record)?;
             let stands = scheduled.is_some_and(|scheduled| scheduled.due == row.due);
+            // A new schedule may have the same due time and a later deadline.
+            if let Some(now) = game_unix_micros
+                && !self.due.get(tx, &(row.due, row.record))?.is_some_and(|what| what.is_reached(now))
+            {
+                return Ok(false);
+            }
             self.due.remove(tx, &(row.due, row.record))?;
             if !stands {
                 return Ok(false);

@@ -1,5 +1,5 @@
 //! The change history of tables that enable it. Each transaction writes one row, in the same atomic batch as
-//! its changes.
+//! its changes. An operator's write has a row in any table.
 //!
 //! | module | purpose |
 //! |---|---|
@@ -30,7 +30,8 @@ pub struct Row {
     /// The acting account, or empty.
     #[prost(string, tag = "1")]
     pub account: String,
-    /// The handler as `Module.handler`, or empty.
+    /// The handler as `Module.handler`, or empty. An operator's write has `operator NAME set: REASON` or
+    /// `operator NAME delete: REASON`.
     #[prost(string, tag = "2")]
     pub handler: String,
     #[prost(message, repeated, tag = "3")]

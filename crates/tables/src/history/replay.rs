@@ -9,6 +9,9 @@ use crate::backend::TableId;
 
 /// The table contents after all added rows. The latest change to each record wins, regardless of row order
 /// and duplicates. Adding only the rows up to some time gives each single record's state at that time.
+///
+/// Use the result only for tables that keep a history. The rows of other tables are operators' writes, which
+/// later transactions may have overwritten.
 #[derive(Debug, Clone, Default)]
 pub struct Replay {
     records: BTreeMap<(TableId, Bytes), (Position, Option<Bytes>)>,

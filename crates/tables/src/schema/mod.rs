@@ -15,7 +15,7 @@
 pub mod check;
 pub mod groups;
 pub mod keep;
-mod pieces;
+pub(crate) mod pieces;
 pub(crate) mod registration;
 pub(crate) mod registry;
 pub mod shape;

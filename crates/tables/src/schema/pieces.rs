@@ -6,7 +6,7 @@ const GROUPS_MAX: u32 = 100;
 
 /// A protobuf wire type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Form {
+pub(crate) enum Form {
     Varint(u64),
     /// Four or eight bytes.
     Fixed,
@@ -17,7 +17,7 @@ pub(super) enum Form {
 
 /// One field.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Piece<'a> {
+pub(crate) struct Piece<'a> {
     pub tag: u32,
     pub form: Form,
     /// With its tag.
@@ -28,10 +28,10 @@ pub(super) struct Piece<'a> {
 
 /// These bytes are no message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Malformed;
+pub(crate) struct Malformed;
 
 /// All fields, in order.
-pub(super) fn pieces(bytes: &[u8]) -> Result<Vec<Piece<'_>>, Malformed> {
+pub(crate) fn pieces(bytes: &[u8]) -> Result<Vec<Piece<'_>>, Malformed> {
     let (mut rest, mut all) = (bytes, Vec::new());
     while !rest.is_empty() {
         all.push(next(&mut rest, 0)?.ok_or(Malformed)?);
@@ -40,7 +40,7 @@ pub(super) fn pieces(bytes: &[u8]) -> Result<Vec<Piece<'_>>, Malformed> {
 }
 
 /// Takes a number off the front.
-pub(super) fn varint(rest: &mut &[u8]) -> Result<u64, Malformed> {
+pub(crate) fn varint(rest: &mut &[u8]) -> Result<u64, Malformed> {
     let mut number = 0_u64;
     for at in 0..10 {
         let byte = *rest.get(at).ok_or(Malformed)?;
@@ -54,7 +54,7 @@ pub(super) fn varint(rest: &mut &[u8]) -> Result<u64, Malformed> {
 }
 
 /// Takes so many bytes off the front.
-pub(super) fn take<'a>(rest: &mut &'a [u8], count: usize) -> Result<&'a [u8], Malformed> {
+pub(crate) fn take<'a>(rest: &mut &'a [u8], count: usize) -> Result<&'a [u8], Malformed> {
     let (head, tail) = rest.split_at_checked(count).ok_or(Malformed)?;
     *rest = tail;
     Ok(head)
@@ -88,7 +88,7 @@ fn next<'a>(rest: &mut &'a [u8], groups: u32) -> Result<Option<Piece<'a>>, Malfo
 }
 
 /// Writes a number.
-pub(super) fn put_varint(mut number: u64, out: &mut Vec<u8>) {
+pub(crate) fn put_varint(mut number: u64, out: &mut Vec<u8>) {
     while number >= 0x80 {
         out.push((number & 0x7f) as u8 | 0x80);
         number >>= 7;
@@ -97,7 +97,7 @@ pub(super) fn put_varint(mut number: u64, out: &mut Vec<u8>) {
 }
 
 /// Writes a length-delimited field.
-pub(super) fn put_counted(tag: u32, body: &[u8], out: &mut Vec<u8>) {
+pub(crate) fn put_counted(tag: u32, body: &[u8], out: &mut Vec<u8>) {
     put_varint(u64::from(tag) << 3 | 2, out);
     put_varint(body.len() as u64, out);
     out.extend_from_slice(body);

@@ -17,6 +17,7 @@ use crate::backend::{Backend, BackendError, UNFINISHED};
 use crate::cache::Cache;
 use crate::error::Error;
 use crate::key::Key;
+use crate::operator::Catalog;
 use crate::record::{Durability, Record};
 use crate::shell;
 use crate::table::Table;
@@ -50,11 +51,17 @@ pub(crate) struct Registrar {
     work: Arc<shell::Shared>,
     /// The registrations of all persistent tables and partitionings.
     registrations: Arc<Mutex<Vec<Arc<Registration>>>>,
+    catalog: Arc<Catalog>,
 }
 
 impl Registrar {
     pub fn new(cache: Arc<Cache>, work: Arc<shell::Shared>) -> Self {
-        Self { cache, work, registrations: Arc::default() }
+        Self { cache, work, registrations: Arc::default(), catalog: Arc::default() }
+    }
+
+    /// Returns every table that was created.
+    pub fn catalog(&self) -> &Catalog {
+        &self.catalog
     }
 
     /// Creates a table, which is unusable until it is registered.
@@ -69,7 +76,9 @@ impl Registrar {
             let subject = Subject::Table(TableShape::of::<V>());
             self.work.register(Waiting { subject, registration: registration.clone() });
         }
-        Table::new(self.cache.clone(), registration)
+        let table = Table::new(self.cache.clone(), registration);
+        self.catalog.add(table.clone());
+        table
     }
 
     /// Registers a partitioning, which is unusable until the storage confirms its count.

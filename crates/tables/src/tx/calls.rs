@@ -94,7 +94,7 @@ impl Calls {
         call
     }
 
-    fn call(&self, call: Call) {
+    pub(super) fn call(&self, call: Call) {
         if let Err(panic) = catch_unwind(AssertUnwindSafe(call)) {
             self.panics.fetch_add(1, Ordering::Relaxed);
             let text = panic_text(&*panic).unwrap_or("no message");

@@ -85,8 +85,13 @@ impl Tx {
         };
         match finish {
             Finish::Committed(_) if !succeeded => Finish::Aborted,
-            Finish::Committed(_) if !written => {
-                self.call();
+            Finish::Committed(committed) => {
+                if !written {
+                    self.call();
+                }
+                if !self.effects.is_empty() {
+                    self.release_effects(committed);
+                }
                 finish
             }
             _ => finish,
@@ -229,7 +234,7 @@ impl Tx {
 
     /// Installs all writes and adds the persistent ones to the open batch.
     fn install(&mut self, locked: &mut [&mut Cell], order: &[usize], shared: bool) -> u64 {
-        let Self { cache, set, durability, recorded, by, .. } = self;
+        let Self { cache, set, durability, recorded, history_forced, by, .. } = self;
         let mut joined = shared.then(|| cache.pipeline.open.join());
         let mut first = false;
         for (cell, at) in locked.iter_mut().zip(order) {
@@ -251,7 +256,14 @@ impl Tx {
         }
         let Some(mut joined) = joined else { return 0 };
         if *recorded {
-            tell(locked, order, set, by.take().map_or_else(By::default, |by| *by), &mut joined);
+            tell(
+                locked,
+                order,
+                set,
+                by.take().map_or_else(By::default, |by| *by),
+                *history_forced,
+                &mut joined,
+            );
         }
         joined.count();
         let (cut, sync) = (joined.cut, *durability >= Durability::Sync);
@@ -266,12 +278,12 @@ impl Tx {
     }
 }
 
-/// Records the writes to tables that have a history.
-fn tell(locked: &[&mut Cell], order: &[usize], set: &Set, by: By, joined: &mut Joined<'_>) {
+/// Records the writes to tables that have a history, or to all stored tables if `forced`.
+fn tell(locked: &[&mut Cell], order: &[usize], set: &Set, by: By, forced: bool, joined: &mut Joined<'_>) {
     let (mut changes, mut bytes) = (Vec::new(), 0);
     for (cell, at) in locked.iter().zip(order) {
         let entry = &set.entries[*at];
-        if entry.written && !cell.own && cell.shelf.meta().history {
+        if entry.written && !cell.own && (forced || cell.shelf.meta().history) {
             bytes += cell.kept.as_ref().map_or(entry.bytes, |kept| kept.len()) + cell.key.len();
             changes.push(PendingChange::of(cell));
         }

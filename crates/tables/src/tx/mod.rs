@@ -6,6 +6,7 @@
 //! | [`savepoint`] | partial rollback |
 //! | [`commit`] | validation and atomic commit |
 //! | [`calls`] | commit and abort callbacks |
+//! | [`effects`] | closures that run once a commit may be acknowledged |
 //! | [`first`] | the synchronous first attempt |
 //! | [`run`] | the retry loop |
 //! | [`waits`] | waiting for the lease, backpressure and durability |
@@ -13,6 +14,7 @@
 
 mod calls;
 mod commit;
+mod effects;
 mod fast_path;
 mod queue;
 mod run;
@@ -20,9 +22,10 @@ mod savepoint;
 mod set;
 mod waits;
 
-use std::cell::RefCell;
+use std::cell::{OnceCell, RefCell};
 use std::pin::Pin;
 use std::sync::Arc;
+use std::time::{Duration, SystemTime};
 
 use crossbeam::utils::CachePadded;
 
@@ -36,6 +39,7 @@ use crate::record::Durability;
 
 pub use calls::Calls;
 pub use commit::{Committed, Finish};
+pub(crate) use effects::PendingEffects;
 pub(crate) use fast_path::{First, first};
 pub(crate) use queue::in_order;
 pub use queue::{Queue, Queued};
@@ -102,8 +106,13 @@ pub struct Tx {
     prerequisites: Vec<Prerequisite>,
     durability: Durability,
     calls: calls::Registered,
+    effects: Vec<calls::Call>,
+    /// The game time in Unix microseconds, read on first use.
+    now: OnceCell<u64>,
     /// Whether it may have written a table with a history; `by` then names the actor.
     recorded: bool,
+    /// Whether its history row also has the tables that keep no history.
+    history_forced: bool,
     by: Option<Box<By>>,
     /// An error that prevents the commit even if the code ignores it.
     refused: Option<Error>,
@@ -130,10 +139,24 @@ impl Tx {
             prerequisites: Vec::new(),
             durability: Durability::Memory,
             calls: calls::Registered::default(),
+            effects: Vec::new(),
+            now: OnceCell::new(),
             recorded: false,
+            history_forced: false,
             by: None,
             refused: None,
         }
+    }
+
+    /// Returns the game time: the wall clock, plus the time by which a test has advanced the
+    /// [`GameClock`](crate::GameClock). All calls in one attempt return the same time. The clocks of two providers
+    /// may differ, so a stored time can be slightly in the future.
+    pub fn now(&self) -> SystemTime {
+        SystemTime::UNIX_EPOCH + Duration::from_micros(self.now_unix_micros())
+    }
+
+    pub(crate) fn now_unix_micros(&self) -> u64 {
+        *self.now.get_or_init(|| self.cache.game_unix_micros())
     }
 
     /// Schedules a retry after `prerequisite` completes. Returns the error to propagate.
@@ -164,6 +187,11 @@ impl Tx {
         if self.recorded {
             self.by = Some(Box::new(by()));
         }
+    }
+
+    /// Records all writes to stored tables in the history.
+    pub(crate) fn force_history(&mut self, by: By) {
+        (self.recorded, self.history_forced, self.by) = (true, true, Some(Box::new(by)));
     }
 
     /// Rejects a table of another database.

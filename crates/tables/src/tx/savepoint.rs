@@ -8,19 +8,21 @@ use super::Tx;
 pub struct Savepoint {
     mark: (usize, usize),
     calls: (usize, usize),
+    effects: usize,
 }
 
 impl Tx {
     /// Creates a savepoint.
     pub fn savepoint(&mut self) -> Savepoint {
-        Savepoint { mark: self.set.mark(), calls: self.calls.mark() }
+        Savepoint { mark: self.set.mark(), calls: self.calls.mark(), effects: self.effects.len() }
     }
 
-    /// Undoes the writes and commit callbacks since the savepoint. Reads stay in the read set, and abort
-    /// callbacks registered since then run when the transaction ends.
+    /// Undoes the writes, effects and commit callbacks since the savepoint. Reads stay in the read set, and
+    /// abort callbacks registered since then run when the transaction ends.
     pub fn rollback(&mut self, to: Savepoint) {
         self.set.back(to.mark);
         self.calls.back(to.calls);
+        self.effects.truncate(to.effects);
     }
 
     /// Releases the savepoint. Its changes become part of the enclosing scope.

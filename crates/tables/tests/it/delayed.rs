@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use base::Epoch;
 use node::Clock;
 use tables::arbiter::embedded::Embedded;
-use tables::{Backend, Db, Error, Settings, Table};
+use tables::{Backend, Db, Error, GameClock, Settings, Table};
 use tokio::sync::mpsc;
 
 use crate::faulty::Faulty;
@@ -206,4 +206,49 @@ async fn unused_sweeper_writes_nothing() {
     db.run(|tx| purses.put(tx, &1, purse(1))).await.unwrap();
     db.stop().await;
     assert_eq!(faulty.written.lock().len(), 1);
+}
+
+#[tokio::test]
+async fn game_time_is_stable_within_an_attempt() {
+    let (db, clock) = (alone(&backend(), 1), GameClock::default());
+    db.set_game_clock(clock.clone());
+    let first = db.run(|tx| {
+        let now = tx.now();
+        clock.advance(MONTH);
+        assert_eq!(tx.now(), now);
+        Ok::<_, Error>(now)
+    });
+    let first = first.await.unwrap();
+    let second = db.run(|tx| Ok::<_, Error>(tx.now())).await.unwrap();
+    assert!(second >= first + MONTH && second <= clock.now());
+}
+
+/// With the default interval, the sweeper would need ten seconds. The provider that scheduled the removals is
+/// gone, and one of them was postponed.
+#[tokio::test]
+async fn advancing_the_game_clock_removes_due_records() {
+    let (backend, clock, hour) = (backend(), GameClock::default(), Duration::from_secs(3_600));
+    let start = |epoch| {
+        let db = crate::world::alone(&backend, epoch);
+        db.set_game_clock(clock.clone());
+        let (purses, removed) = purses(&db);
+        (db, purses, removed)
+    };
+    let (db, purses, _) = start(1);
+    put(&db, &purses, 1, hour).await;
+    put(&db, &purses, 2, hour).await;
+    clock.advance(hour / 2);
+    put(&db, &purses, 2, hour).await;
+    db.stop().await;
+    let (db, purses, mut removed) = start(2);
+    clock.advance(hour / 2 - Duration::from_secs(60));
+    db.remove_due().await.unwrap();
+    assert!(is_there(&db, &purses, 1).await);
+    clock.advance(Duration::from_secs(60));
+    assert_eq!(tokio::time::timeout(Duration::from_secs(5), removed.recv()).await.unwrap(), Some(1));
+    db.remove_due().await.unwrap();
+    assert!(is_there(&db, &purses, 2).await);
+    clock.advance(hour / 2);
+    db.remove_due().await.unwrap();
+    assert!(!is_there(&db, &purses, 2).await);
 }

@@ -8,6 +8,7 @@ use node::Clock;
 use prost::Message;
 use tables::arbiter::embedded::Embedded;
 use tables::backend::RECORD_BYTES_MAX;
+use tables::operator::{RecordFailure, RecordOperation, RecordRequest};
 use tables::{Backend, Db, Error, Record, Shape, Table, TableId, Tx};
 
 use crate::world::{backend, settings};
@@ -289,4 +290,22 @@ async fn record_without_unknown_fields_is_unchanged() {
     world.old.0.stop().await;
     let stored = world.backend.load(TableId(1), &7_u64.to_be_bytes()).await.unwrap().unwrap();
     assert_eq!(stored.value, Old { level: 3, ..Old::default() }.encode_to_vec());
+}
+
+/// A write that would lose a list element's newer fields is rejected.
+#[tokio::test]
+async fn operator_write_preserves_unknown_fields() {
+    let world = World::new().await;
+    world.new_(|table, tx| table.put(tx, &7, hero())).await.unwrap();
+    let mut request = RecordRequest::new(RecordOperation::Get, "hero");
+    (request.key, request.reason) = (Some("7".into()), "a test".into());
+    let mut value = world.old.0.operate(&request).await.unwrap()["value"].take();
+    value["level"] = 2.into();
+    (request.operation, request.value) = (RecordOperation::Set, value.to_string());
+    world.old.0.operate(&request).await.unwrap();
+    assert_eq!(world.seen().await, New { level: 2, ..hero() });
+    (request.value, request.merge) = (r#"{"items":[{"kind":"axe"}]}"#.into(), true);
+    let refused = world.old.0.operate(&request).await;
+    assert!(matches!(refused, Err(RecordFailure::Invalid(why)) if why.contains("newer game version")));
+    assert_eq!(world.seen().await, New { level: 2, ..hero() });
 }

@@ -1,0 +1,114 @@
+//! An operator's writes. Each is logged, has a history row even if its table keeps no history, and is durable
+//! before it returns.
+
+use serde_json::{Value, json};
+
+use super::json::Parsed;
+use super::{CatalogEntry, KeyCodec, RecordFailure, RecordOperation, RecordRequest};
+use crate::cache::cell::{CellRef, Held};
+use crate::db::Db;
+use crate::history::By;
+use crate::record::Durability;
+use crate::schema::keep;
+use crate::schema::pieces::pieces;
+use crate::tx::Tx;
+
+const REASON_BYTES_MAX: usize = 1_024;
+/// Starts the handler field of an operator's history row. A handler's name has no space.
+const OPERATOR: &str = "operator ";
+
+/// Executes `set` or `delete`.
+pub(super) async fn write(
+    db: &Db,
+    table: &CatalogEntry,
+    request: &RecordRequest,
+) -> Result<Value, RecordFailure> {
+    check(table, request)?;
+    let key = table.key(request)?;
+    let parse = || table.values().parse(&request.value).map_err(|why| bad_value(table, &why));
+    let given = (request.operation == RecordOperation::Set).then(parse).transpose()?;
+    let shown = table.key_json(&key);
+    let written = db.run(|tx| {
+        let cell = table.cell(tx, &key)?;
+        // Unlike a blind `put`, a write after a read preserves the fields of newer game versions.
+        let at = tx.read_to_write(cell.clone())?;
+        let before = tx.value(at).clone();
+        let base = if request.merge { &before } else { &None };
+        let after = given.as_ref().map_or(Ok(None), |given| new_value(table, &cell, base, given))?;
+        let reply =
+            json!({ "key": shown, "before": table.value_json(&before)?, "value": table.value_json(&after)? });
+        if before.is_some() || after.is_some() {
+            tx.begin_write(at, *table.erased.meta())?;
+            *tx.value_mut(at) = after;
+            record(tx, table, request, KeyCodec::display(&shown));
+        }
+        Ok(reply)
+    });
+    written.await
+}
+
+fn check(table: &CatalogEntry, request: &RecordRequest) -> Result<(), RecordFailure> {
+    let why = if table.info.internal {
+        "it belongs to the framework and is read-only".to_owned()
+    } else if table.info.durability == Durability::Memory {
+        "it is in memory only, so the write could be neither durable nor recorded".to_owned()
+    } else if request.reason.trim().is_empty() || request.reason.len() > REASON_BYTES_MAX {
+        format!("a write needs a reason of 1 to {REASON_BYTES_MAX} bytes")
+    } else {
+        return Ok(());
+    };
+    Err(RecordFailure::Invalid(format!("failed to write table {}: {why}", table.info.name)))
+}
+
+fn bad_value(table: &CatalogEntry, why: &str) -> RecordFailure {
+    RecordFailure::Invalid(format!("invalid value for table {}: {why}", table.info.name))
+}
+
+/// Returns `base` with the given fields replaced.
+fn new_value(
+    table: &CatalogEntry,
+    cell: &CellRef,
+    base: &Held,
+    given: &Parsed,
+) -> Result<Held, RecordFailure> {
+    let base = base.as_ref().map(|base| base.encode()).unwrap_or_default();
+    let base = pieces(&base).map_err(|_| bad_value(table, "the stored record is malformed"))?;
+    let others = base.iter().filter(|piece| !given.tags.contains(&piece.tag)).map(|piece| piece.whole);
+    let bytes = others.chain([&given.bytes[..]]).collect::<Vec<_>>().concat();
+    let value = table.erased.decode(&bytes).map_err(|error| bad_value(table, &error.to_string()))?;
+    let kept = cell.lock().kept.clone();
+    if let (Some(kept), Some(value)) = (kept, &value)
+        && keep::merged(table.erased.shape(), &kept, &value.encode()).dropped > 0
+    {
+        let why = "it would drop list elements that have fields of a newer game version; write it at a provider \
+                   of that version";
+        return Err(bad_value(table, why));
+    }
+    Ok(value)
+}
+
+/// Adds the history row and the log line to the transaction.
+fn record(tx: &mut Tx, table: &CatalogEntry, request: &RecordRequest, key: String) {
+    let (table, operation) = (table.info.name, request.operation.name());
+    let (operator, reason) = (request.operator.replace(' ', "_"), request.reason.clone());
+    tx.require(Durability::Sync);
+    tx.force_history(By {
+        account: String::new(),
+        handler: format!("{OPERATOR}{operator} {operation}: {reason}"),
+    });
+    // At the commit, because the caller may disconnect before the write is durable.
+    tx.on_commit(move || {
+        // Warnings are rate limited, so the line is one only if it would otherwise be hidden.
+        if tracing::enabled!(tracing::Level::INFO) {
+            tracing::info!(table, key, operation, operator, reason, "an operator wrote a record");
+        } else {
+            tracing::warn!(table, key, operation, operator, reason, "an operator wrote a record");
+        }
+    });
+}
+
+/// Returns the operator and the reason in the handler field of a history row.
+pub(super) fn operator_and_reason(handler: &str) -> Option<(&str, &str)> {
+    let (operator, rest) = handler.strip_prefix(OPERATOR)?.split_once(' ')?;
+    Some((operator, rest.split_once(": ")?.1))
+}
