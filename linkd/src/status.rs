@@ -19,6 +19,7 @@ impl<N: NetIo> Linkd<N> {
             all.modules.extend(one.modules.clone());
             all.groups.extend(one.groups.clone());
             all.clashes.extend(one.clashes.clone());
+            all.refused.extend(one.refused.clone());
             all.hot.add(&one.hot);
             for (node, seen) in &one.providers {
                 // A provider is disabled only once every worker has disabled it.
@@ -39,6 +40,11 @@ impl<N: NetIo> Linkd<N> {
             .iter()
             .map(|(name, nodes)| (name, nodes.iter().map(NodeId::to_string).collect()))
             .collect();
+        let refused: BTreeMap<_, _> = summary
+            .refused
+            .iter()
+            .map(|(node, (code, text))| (node.as_str(), json!({"code": code.name, "text": text})))
+            .collect();
         let hot =
             |(account, percent): (&Account, u64)| json!({"account": account.as_str(), "percent": percent});
         json!({
@@ -54,6 +60,7 @@ impl<N: NetIo> Linkd<N> {
             "providers": providers,
             "modules": modules,
             "clashes": summary.clashes,
+            "refused_providers": refused,
             "hot_accounts": summary.hot.top().into_iter().map(hot).collect::<Vec<_>>(),
             "auth_failures": self.shared.gate.failures(),
             "totals": self.totals(),

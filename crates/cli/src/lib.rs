@@ -18,6 +18,7 @@ mod locks;
 pub mod memory;
 mod operate;
 mod raft;
+mod record;
 mod regroup;
 mod role;
 mod slots;
@@ -76,6 +77,9 @@ enum Command {
     Undrain(control::Drain),
     /// Call a provider's operable method.
     Call(call::Call),
+    /// Read, write and list a game's records at a provider.
+    #[command(subcommand)]
+    Record(record::Command),
     /// Find an account's sessions or a record's holders.
     Lookup(control::Lookup),
     /// Show the records that providers contend for.
@@ -198,6 +202,7 @@ async fn run_async(command: Command) -> Result<(), Failed> {
         Command::Drain(drain) => control::drain(&drain, true).await,
         Command::Undrain(drain) => control::drain(&drain, false).await,
         Command::Call(call) => call::run(&call).await,
+        Command::Record(command) => record::run(command).await,
         Command::Lookup(lookup) => control::lookup(&lookup).await,
         Command::Locks(command) => locks::run(command).await,
         Command::Raft(command) => raft::run(command).await,

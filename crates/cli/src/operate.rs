@@ -1,5 +1,7 @@
 //! `status`, `topology` and `kick`. Nodes are discovered through an ops port and then queried directly.
 
+use std::collections::BTreeMap;
+
 use base::{Account, LinkSid};
 use clap::Args;
 use node::admin::{self, AdminError, Target};
@@ -82,6 +84,7 @@ pub async fn status(args: &OpsArgs) -> Result<(), Failed> {
         all.insert(name, status);
     }
     all.entry(text(&own, "node").to_string()).or_insert(own);
+    note_refusals(&mut all);
     if args.json {
         println!("{}", Value::Object(all));
     } else {
@@ -90,6 +93,40 @@ pub async fn status(args: &OpsArgs) -> Result<(), Failed> {
         }
     }
     if silent == 0 { Ok(()) } else { Err(Failed::Unreachable(format!("{silent} nodes did not respond"))) }
+}
+
+/// Copies the linkds' refusals into `refused_by` of each refused provider.
+fn note_refusals(all: &mut serde_json::Map<String, Value>) {
+    let mut refusals = BTreeMap::<String, Vec<Value>>::new();
+    for (linkd, status) in &*all {
+        for (provider, refusal) in status["refused_providers"].as_object().into_iter().flatten() {
+            let refusal = json!({ "linkd": linkd, "code": refusal["code"], "text": refusal["text"] });
+            refusals.entry(provider.clone()).or_default().push(refusal);
+        }
+    }
+    for (provider, refusals) in refusals {
+        all.entry(provider).or_insert_with(|| json!({ "role": "provider" }))["refused_by"] = refusals.into();
+    }
+}
+
+/// Names the linkds that route no requests to a provider. An older linkd does not report its reason.
+fn refusals(status: &Value) -> Vec<String> {
+    let mut reasons = BTreeMap::new();
+    for link in status["links"].as_array().into_iter().flatten().filter(|link| link["introduced"] == false) {
+        reasons.insert(text(link, "linkd"), None);
+    }
+    for refusal in status["refused_by"].as_array().into_iter().flatten() {
+        reasons.insert(text(refusal, "linkd"), Some((text(refusal, "code"), text(refusal, "text"))));
+    }
+    let mut linkds = BTreeMap::<_, Vec<_>>::new();
+    for (linkd, reason) in reasons {
+        linkds.entry(reason).or_default().push(linkd);
+    }
+    let describe = |(reason, linkds): (_, Vec<_>)| match reason {
+        Some((code, text)) => format!("refused by {}: {code}: {text}", linkds.join(", ")),
+        None => format!("not registered with {} (see its log)", linkds.join(", ")),
+    };
+    linkds.into_iter().map(describe).collect()
 }
 
 /// Formats a node's main health figures.
@@ -117,6 +154,7 @@ fn line(status: &Value) -> String {
     if let Some(ms) = status.get("opens_after_ms").and_then(Value::as_u64).filter(|ms| *ms > 0) {
         words.push(format!("grants in {} s", ms.div_ceil(1_000)));
     }
+    words.extend(refusals(status));
     words.join("  ")
 }
 
@@ -137,7 +175,9 @@ pub async fn topology(args: &OpsArgs) -> Result<(), Failed> {
             text(node, "host")
         );
         for service in node["services"].as_array().into_iter().flatten() {
-            println!("    {:<16} {}", text(service, "name"), text(service, "address"));
+            // A module has no address.
+            let module = service["extra"]["module"].as_str().filter(|_| text(service, "address").is_empty());
+            println!("    {:<16} {}", text(service, "name"), module.unwrap_or(text(service, "address")));
         }
     }
     Ok(())

@@ -91,6 +91,8 @@ pub struct Provider {
     pub dynamic_modules: Vec<ModuleId>,
     /// Modules that it offers but that the allowlist denies it.
     pub narrowed: Vec<ModuleId>,
+    /// The error of its last registration step, if that was refused.
+    pub refusal: Option<(&'static Code, String)>,
 }
 
 impl Provider {
@@ -148,6 +150,7 @@ impl Providers {
             static_modules: Vec::new(),
             dynamic_modules: Vec::new(),
             narrowed: Vec::new(),
+            refusal: None,
         });
     }
 
@@ -226,6 +229,10 @@ impl Router {
             self.provider_closed(conn, actions);
             return;
         }
+        let registers = match &request {
+            Request::Bind(bind) => bind.link_sids.is_empty(),
+            other => matches!(other, Request::Announce(_) | Request::Subscribe(_)),
+        };
         let outcome = match request {
             Request::Announce(announce) => self.announce(conn, announce),
             Request::Bind(bind) if bind.link_sids.is_empty() => {
@@ -241,6 +248,9 @@ impl Router {
             Request::Kick(kick) => self.provider_kick(kick, actions),
             Request::Check(check) => self.check_sessions(&check),
         };
+        if registers {
+            self.with(conn, |provider| provider.refusal = outcome.as_ref().err().cloned());
+        }
         let answer = outcome.unwrap_or_else(|(code, text)| Answer::Refused { code, text });
         actions.push(Action::Answer { conn, call, answer });
     }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
 use base::{Account, AppVersion, LinkSid, ModuleId, NodeId, Role, ServerId};
+use wire::Code;
 
 use super::hot::Hot;
 use super::module::Module;
@@ -21,6 +22,8 @@ pub struct Summary {
     pub groups: BTreeSet<String>,
     /// Unresolved module conflicts, each naming both providers.
     pub clashes: BTreeSet<String>,
+    /// The providers whose registration is refused, each with the error.
+    pub refused: BTreeMap<NodeId, (&'static Code, String)>,
     pub sessions: usize,
     pub authed: usize,
     pub hot: Hot,
@@ -73,6 +76,11 @@ impl Router {
             providers: self.providers.iter().map(|p| (p.node.clone(), seen(p))).collect(),
             groups: self.providers.iter().filter(|p| p.announced).map(|p| p.group.clone()).collect(),
             clashes: self.clashes.texts().cloned().collect(),
+            refused: self
+                .providers
+                .iter()
+                .filter_map(|p| Some((p.node.clone(), p.refusal.clone()?)))
+                .collect(),
             sessions: self.sessions.len(),
             authed: self.sessions.authed(),
             hot: self.hot.clone(),

@@ -22,6 +22,7 @@ mod process;
 mod processes;
 mod proxied;
 mod raft;
+mod record;
 mod reference;
 mod roles;
 mod run;

@@ -256,3 +256,23 @@ fn clash_is_logged_once_and_shown_until_resolved() {
         ["game-2 routes module m7 by load, game-1 by hash_account; only a higher app version may change it"]
     );
 }
+
+#[test]
+fn refusal_is_shown_until_the_step_is_accepted() {
+    let mut world = World::default();
+    let mut shown_after = |line: &str| {
+        world.run(line);
+        let refused = world.router.summary().refused;
+        refused.iter().map(|(node, (code, _))| format!("{node} {}", code.name)).collect::<Vec<_>>().join(", ")
+    };
+    for (line, shown) in [
+        ("up game-1 7", ""),
+        ("provider game-2", ""),
+        ("announce game-2 1", "game-2 DUPLICATE_SERVER_ID"),
+        ("announce game-2 2", ""),
+        ("bind game-2 7/load", "game-2 CHOICE_CLASH"),
+        ("gone game-2", ""),
+    ] {
+        assert_eq!(shown_after(line), shown, "{line}");
+    }
+}

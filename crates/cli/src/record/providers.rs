@@ -1,0 +1,203 @@
+//! Finds the tables that the cluster's providers have open, and a provider for a request.
+
+use std::time::Duration;
+
+use base::AppVersion;
+use serde_json::Value;
+use tables::operator::KeyCodec;
+use tokio::task::JoinSet;
+
+use crate::Failed;
+use crate::operate::{OpsArgs, text};
+
+/// Time that a provider has to return its status. The others are used without it.
+const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// A provider and its status.
+pub struct Provider {
+    pub node: String,
+    pub ops: String,
+    status: Result<Value, String>,
+}
+
+/// A table of a provider.
+pub struct Table {
+    pub name: String,
+    pub id: u32,
+    pub keys: KeyCodec,
+    /// The name of the key's encoding.
+    pub key_type: String,
+    internal: bool,
+    in_memory: bool,
+}
+
+/// The providers of a cluster, ordered by node id.
+pub struct Providers(Vec<Provider>);
+
+impl Provider {
+    fn tables(&self) -> impl Iterator<Item = Table> {
+        let listed = self.status.iter().filter_map(|status| status["tables"].as_array()).flatten();
+        listed.filter_map(|table| {
+            Some(Table {
+                name: text(table, "name").to_owned(),
+                id: table["id"].as_u64()?.try_into().ok()?,
+                keys: KeyCodec::new(text(table, "key")),
+                key_type: text(table, "key").to_owned(),
+                internal: table["internal"] == true,
+                in_memory: table["durability"] == "memory",
+            })
+        })
+    }
+
+    /// Returns why the provider's tables are unknown.
+    fn why_unlisted(&self) -> Option<String> {
+        match &self.status {
+            Err(why) => Some(format!("{}: {why}", self.node)),
+            Ok(status) if status["tables"].is_array() => None,
+            Ok(status) if status["records"].is_object() => {
+                Some(format!("{} runs an older version that does not list its tables; upgrade it", self.node))
+            }
+            Ok(_) => None,
+        }
+    }
+
+    /// Prefers a provider that can use its records, then the newest game version, which has the most fields.
+    fn preference(&self) -> Option<(bool, AppVersion)> {
+        let status = self.status.as_ref().ok()?;
+        let usable = status["records"]["unavailable"].is_null() && status["lifecycle"]["state"] == "running";
+        Some((usable, text(status, "app_version").parse().unwrap_or_default()))
+    }
+
+    fn has_own_storage(&self) -> bool {
+        self.status.as_ref().is_ok_and(|status| status["records"]["arbiter"].is_null())
+    }
+}
+
+impl Providers {
+    /// Requests the status of every provider among `nodes`, concurrently.
+    pub async fn query(args: &OpsArgs, nodes: &[Value]) -> Self {
+        let mut queries = JoinSet::new();
+        for node in nodes.iter().filter(|node| text(node, "role") == "provider") {
+            let (node, ops) = (text(node, "node").to_owned(), text(node, "ops").to_owned());
+            let credentials = args.credentials.clone();
+            queries.spawn(async move {
+                let status = async { credentials.connect(&ops).await?.status().await };
+                let status = match tokio::time::timeout(STATUS_TIMEOUT, status).await {
+                    Ok(status) => status.map_err(|error| error.to_string()),
+                    Err(_) => Err(format!("timed out waiting for the node at {ops}")),
+                };
+                Provider { node, ops, status }
+            });
+        }
+        let mut all = queries.join_all().await;
+        all.sort_by(|a, b| a.node.cmp(&b.node));
+        Self(all)
+    }
+
+    pub fn table_with_id(&self, id: u32) -> Option<Table> {
+        self.0.iter().flat_map(Provider::tables).find(|table| table.id == id)
+    }
+
+    /// Returns the providers that have a table with this name, or else with this id.
+    fn with_table(&self, wanted: &str) -> Vec<(&Provider, Table)> {
+        let all = || self.0.iter().flat_map(|provider| provider.tables().map(move |table| (provider, table)));
+        let named: Vec<_> = all().filter(|(_, table)| table.name == wanted).collect();
+        if named.is_empty() {
+            all().filter(|(_, table)| wanted.parse() == Ok(table.id)).collect()
+        } else {
+            named
+        }
+    }
+
+    /// Finds a table by name or id.
+    pub fn table(&self, wanted: &str) -> Result<Table, Failed> {
+        self.with_table(wanted).pop().map(|(_, table)| table).ok_or_else(|| self.unknown(wanted))
+    }
+
+    /// Returns the provider `node`, or else the best one that has the table.
+    pub fn choose(&self, wanted: &str, node: Option<&str>) -> Result<&Provider, Failed> {
+        if let Some(node) = node {
+            let names = || self.0.iter().map(|provider| &*provider.node).collect::<Vec<_>>().join(", ");
+            let found = self.0.iter().find(|provider| provider.node == node);
+            return found.ok_or_else(|| {
+                Failed::Usage(format!("no provider is called {node}; there are {}", names()))
+            });
+        }
+        let found = self.with_table(wanted);
+        let is_separate = |(provider, table): &(&Provider, Table)| {
+            table.in_memory || provider.has_own_storage() || table.id != found[0].1.id
+        };
+        if found.len() > 1 && found.iter().any(is_separate) {
+            let names: Vec<_> = found.iter().map(|(provider, _)| &*provider.node).collect();
+            let names = names.join(", ");
+            return Err(Failed::Usage(format!(
+                "{names} do not share the records of table {wanted}; select one with --node"
+            )));
+        }
+        let best =
+            found.iter().rev().map(|(provider, _)| *provider).max_by_key(|provider| provider.preference());
+        best.ok_or_else(|| self.unknown(wanted))
+    }
+
+    fn unknown(&self, wanted: &str) -> Failed {
+        let failed = format!("failed to find table {wanted:?}");
+        if self.0.is_empty() {
+            return Failed::Unreachable(format!("{failed}: the service manager lists no provider"));
+        }
+        let known = self.0.iter().flat_map(Provider::tables).filter(|table| !table.internal);
+        let mut known: Vec<_> = known.map(|table| table.name).collect();
+        known.sort();
+        known.dedup();
+        let known = if known.is_empty() { "none".to_owned() } else { known.join(", ") };
+        let unlisted: Vec<_> = self.0.iter().filter_map(Provider::why_unlisted).collect();
+        match unlisted.is_empty() {
+            true => Failed::Usage(format!("{failed}; known tables: {known}")),
+            false => Failed::Unreachable(format!("{failed}; known tables: {known}; {}", unlisted.join("; "))),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn provider(node: &str, version: &str, change: impl FnOnce(&mut Value)) -> Provider {
+        let mut status = json!({
+            "app_version": version,
+            "lifecycle": { "state": "running" },
+            "records": { "arbiter": {}, "unavailable": null },
+            "tables": [{ "name": "hero", "id": 7, "key": "text", "durability": "sync" }],
+        });
+        change(&mut status);
+        Provider { node: node.to_owned(), ops: String::new(), status: Ok(status) }
+    }
+
+    #[test]
+    fn newest_usable_provider_is_chosen() {
+        let providers = Providers(vec![
+            provider("game-1", "1.9", |_| {}),
+            provider("game-2", "1.10", |_| {}),
+            provider("game-3", "2.0", |status| status["records"]["unavailable"] = "no lease".into()),
+            provider("game-4", "3.0", |status| status["tables"] = json!([])),
+        ]);
+        assert_eq!(providers.choose("hero", None).unwrap().node, "game-2");
+        assert_eq!(providers.choose("7", Some("game-3")).unwrap().node, "game-3");
+    }
+
+    #[test]
+    fn separate_storages_need_a_node() {
+        let embedded = |node| provider(node, "1.0", |status| status["records"]["arbiter"] = Value::Null);
+        assert!(Providers(vec![embedded("game-1")]).choose("hero", None).is_ok());
+        let both = Providers(vec![embedded("game-1"), embedded("game-2")]);
+        assert!(matches!(both.choose("hero", None), Err(Failed::Usage(why)) if why.contains("--node")));
+    }
+
+    #[test]
+    fn older_provider_is_named() {
+        let providers = Providers(vec![provider("game-1", "1.0", |status| status["tables"] = Value::Null)]);
+        let Err(Failed::Unreachable(why)) = providers.choose("hero", None) else { panic!("no such error") };
+        assert!(why.contains("game-1 runs an older version"), "{why}");
+    }
+}
