@@ -159,8 +159,8 @@ export class LinksteadError extends Error {
   /**
    * @param {ErrorKind} kind
    * @param {string} message
-   * @param {{ code?: number, codeName?: string, game?: { module: number, code: number }, retry?: Retry,
-   *   retryAfterMs?: number, cause?: unknown }} [more]
+   * @param {{ code?: number, codeName?: string, game?: { module: number, code: number }, gameName?: string,
+   *   retry?: Retry, retryAfterMs?: number, cause?: unknown }} [more]
    */
   constructor(kind, message, more = {}) {
     super(message, more.cause === undefined ? undefined : { cause: more.cause });
@@ -172,20 +172,45 @@ export class LinksteadError extends Error {
     this.codeName = more.codeName ?? "";
     /** The module and its own number, when the game itself said no. */
     this.game = more.game;
+    /** The name of the game's code, such as `NO_GOLD`; empty unless its module lists it in `errors(…)`. */
+    this.gameName = more.gameName ?? "";
     /** @type {Retry} */
     this.retry = more.retry ?? "never";
     this.retryAfterMs = more.retryAfterMs ?? 0;
   }
+
+  /**
+   * Returns whether the game refused with this code of the generated module: `error.is(errors.Bank.NO_GOLD)`.
+   * @param {{ readonly module: number, readonly code: number }} code
+   */
+  is({ module, code }) {
+    return this.game?.module === module && this.game.code === code;
+  }
 }
 
-/** @param {bigint} result not 0 @returns {LinksteadError} */
-function refusal(result) {
+/** The tagged field of a refusal's body that names the game's code. */
+const NAME_FIELD = 4095;
+
+/** Returns the name in a refusal's body, or "" if there is no valid one. @param {Uint8Array} body */
+function nameIn(body) {
+  try {
+    const bytes = decodeTagged(body).get(NAME_FIELD);
+    const name = bytes instanceof Uint8Array ? text(bytes) : "";
+    return /^\w{1,64}$/.test(name) ? name : "";
+  } catch (error) {
+    if (error instanceof BadBytes) return "";
+    throw error;
+  }
+}
+
+/** @param {bigint} result not 0 @param {Uint8Array} [body] @returns {LinksteadError} */
+function refusal(result, body) {
   const module = Number(result >> 32n);
   if (module > 0) {
     const number = Number(BigInt.asIntN(32, result));
-    return new LinksteadError("refused", `module ${module} refuses with its code ${number}`, {
-      game: { module, code: number },
-    });
+    const gameName = body ? nameIn(body) : "";
+    const message = `${gameName && `${gameName}: `}module ${module} refuses with its code ${number}`;
+    return new LinksteadError("refused", message, { game: { module, code: number }, gameName });
   }
   const row = CODES.find((code) => BigInt(code.result) === result);
   if (!row) return new LinksteadError("refused", `refused with the unknown code ${result}`);
@@ -1056,6 +1081,8 @@ class Connection {
     this.inbox = new Inbox();
     /** @type {Map<bigint, Waiting>} */
     this.waiting = new Map();
+    /** The unused request numbers of this login, by module. @type {Map<number, Promise<Range>>} */
+    this.ranges = new Map();
     this.session = 0n;
     this.opened = false;
     this.over = false;
@@ -1209,7 +1236,7 @@ class Connection {
     this.waiting.delete(session);
     clearTimeout(waiting.timer);
     if (code === 0n) waiting.resolve(body);
-    else waiting.reject(refusal(code));
+    else waiting.reject(refusal(code, body));
   }
 
   /** The server asks us: only whether we live. @param {TypeId} type @param {bigint} session */
@@ -1313,6 +1340,53 @@ const notConnected = () => new LinksteadError("not_connected", "there is no conn
  * @property {Report} report
  * @property {LinksteadError} error a push that can't be read (`bad_push`), or a handler that threw (`handler`)
  */
+
+/**
+ * A request of a `once` handler with its number, from {@link Client.number}.
+ * @template [A=any]
+ * @typedef {object} Numbered
+ * @property {Rpc<any, A>} protocol
+ * @property {string} account
+ * @property {bigint} number the value that the handler sees in the request's id field
+ * @property {Uint8Array} body
+ */
+
+/**
+ * Request numbers, and the module's `once` protocols.
+ * @typedef {{ first: bigint, count: bigint, protocols: number[] }} Range
+ */
+
+/** The protocol that issues a range, in every module with a `once` handler. */
+const RANGE_PROTOCOL = -(2 ** 31) + 1;
+/** @type {MessageType<Range>} */
+const RANGE = {
+  name: "linkstead.Range",
+  fields: [
+    { tag: 1, name: "first", kind: "uint64" },
+    { tag: 2, name: "count", kind: "uint64" },
+    { tag: 3, name: "protocols", kind: "int32", repeated: true },
+  ],
+};
+/** The extra field of a request that carries its number. @type {Field} */
+const NUMBER_FIELD = { tag: 19_999, name: "number", kind: "uint64" };
+/** `requestOnce` starts no attempt after this many timeouts. */
+const TIMEOUTS_MAX = 3;
+/** A resend resolves an `EXCEPTION` whose commit has an unknown outcome. If it repeats, the handler is at fault. */
+const EXCEPTIONS_MAX = 3;
+
+/** Returns whether another request occupies the number's deduplication slot. @param {LinksteadError} error */
+const isSuperseded = (error) => error.kind === "refused" && ["RESYNC_REQUIRED", "ID_CONFLICT"].includes(error.codeName);
+
+/** Returns whether a resend would repeat this outcome of the handler. @param {LinksteadError} error */
+const isFinal = ({ kind, game }) => kind === "bad_reply" || !!game;
+
+/** @type {(protocol: Rpc, timeoutMs: number) => void} */
+function checkRequest(protocol, timeoutMs) {
+  if (!protocol?.request) throw badMessage(protocol?.name ?? "this", "is not a request; see `send` and `on`");
+  if (!Number.isInteger(timeoutMs) || timeoutMs < 1 || timeoutMs > 2 ** 31 - 1) {
+    throw badMessage(`${protocol.name}: timeoutMs`, "must be a whole number of milliseconds from 1");
+  }
+}
 
 const DEFAULTS = Object.freeze({
   ...{ token: "", version: "", reconnect: true, triesMax: 20, firstWaitMs: 200, waitMaxMs: 10_000, stableMs: 10_000 },
@@ -1482,13 +1556,120 @@ export class Client {
    * @returns {Promise<A>}
    */
   async request(protocol, message, { timeoutMs = this.#settings.timeoutMs } = {}) {
-    if (!protocol?.request) throw badMessage(protocol?.name ?? "this", "is not a request; see `send` and `on`");
-    if (!Number.isInteger(timeoutMs) || timeoutMs < 1 || timeoutMs > 2 ** 31 - 1) {
-      throw badMessage(`${protocol.name}: timeoutMs`, "must be a whole number of milliseconds from 1");
-    }
+    checkRequest(protocol, timeoutMs);
     const body = encodeMessage(protocol.request, message ?? /** @type {Input<Q>} */ ({}));
     const answer = await this.#open().request(protocol, body, timeoutMs);
     return protocol.reply ? decodeMessage(protocol.reply, answer) : /** @type {A} */ (undefined);
+  }
+
+  /**
+   * Numbers a request of a `once` handler and sends it; leave the message's id field out. After a lost reply, a lost
+   * connection or a temporary refusal, it resends the request with the same number, for up to three times
+   * `timeoutMs`. The handler's changes are committed at most once. If the error's `retry` is `unknown`, the request
+   * may have been executed, and another call would be a new request.
+   *
+   * @template Q, A
+   * @param {Rpc<Q, A>} protocol
+   * @param {Input<Q>} [message]
+   * @param {{ timeoutMs?: number }} [options]
+   * @returns {Promise<A>}
+   */
+  async requestOnce(protocol, message, { timeoutMs = this.#settings.timeoutMs } = {}) {
+    const until = performance.now() + TIMEOUTS_MAX * timeoutMs;
+    /** @type {Numbered<A> | undefined} */
+    let numbered;
+    /** The error of the last attempt that may have been executed. @type {LinksteadError | undefined} */
+    let unknown;
+    let exceptions = 0;
+    for (;;) {
+      try {
+        numbered ??= await this.number(protocol, message, { timeoutMs });
+        return await this.requestNumbered(numbered, { timeoutMs });
+      } catch (error) {
+        if (!(error instanceof LinksteadError) || isFinal(error)) throw error;
+        // A request that has never been executed may get another number.
+        if (isSuperseded(error) && !unknown) numbered = undefined;
+        else if (error.retry === "never") throw unknown ?? error;
+        else if (error.retry === "unknown" && numbered) unknown = error;
+        const waitMs = error.retryAfterMs || SOON.retryAfterMs;
+        if (error.codeName === "EXCEPTION") exceptions++;
+        if (performance.now() + waitMs >= until || exceptions >= EXCEPTIONS_MAX) throw unknown ?? error;
+        await new Promise((resolve) => setTimeout(resolve, waitMs));
+      }
+    }
+  }
+
+  /**
+   * Gives a request of a `once` handler its number, without sending it; leave the message's id field out. The first
+   * call per login and module requests a range of numbers from the provider.
+   *
+   * @template Q, A
+   * @param {Rpc<Q, A>} protocol
+   * @param {Input<Q>} [message]
+   * @param {{ timeoutMs?: number }} [options]
+   * @returns {Promise<Numbered<A>>}
+   */
+  async number(protocol, message, { timeoutMs = this.#settings.timeoutMs } = {}) {
+    checkRequest(protocol, timeoutMs);
+    const own = encodeMessage(protocol.request, message ?? /** @type {Input<Q>} */ ({}));
+    for (;;) {
+      const connection = this.#open();
+      const pending = this.#range(connection, protocol.module, timeoutMs);
+      const range = await pending;
+      if (!range.protocols.includes(protocol.protocol)) {
+        throw badMessage(protocol.name, "has no `once` handler that issues numbers; use `request`");
+      }
+      if (range.count > 0n) {
+        range.count--;
+        const number = range.first++;
+        const body = new Writer();
+        body.bytes(own);
+        body.bytes(encodeMessage({ name: protocol.name, fields: [NUMBER_FIELD] }, { number }));
+        return Object.freeze({ protocol, account: this.account, number, body: body.finish() });
+      }
+      if (connection.ranges.get(protocol.module) === pending) connection.ranges.delete(protocol.module);
+    }
+  }
+
+  /**
+   * Sends a numbered request once, also from another client of the same account. If it has been executed before, the
+   * reply is the stored one, or `RESYNC_REQUIRED` if a later request has replaced that.
+   *
+   * @template A
+   * @param {Numbered<A>} numbered
+   * @param {{ timeoutMs?: number }} [options]
+   * @returns {Promise<A>}
+   */
+  async requestNumbered({ protocol, account, body }, { timeoutMs = this.#settings.timeoutMs } = {}) {
+    checkRequest(protocol, timeoutMs);
+    if (account !== this.account) throw badMessage(protocol.name, `was numbered for the account ${account}`);
+    const connection = this.#open();
+    const reply = await connection.request(protocol, body, timeoutMs).catch((error) => {
+      if (isSuperseded(error)) connection.ranges.delete(protocol.module);
+      throw error;
+    });
+    return protocol.reply ? decodeMessage(protocol.reply, reply) : /** @type {A} */ (undefined);
+  }
+
+  /**
+   * Returns the module's range, and requests one if there is none. Concurrent callers share that request.
+   * @type {(connection: Connection, module: number, timeoutMs: number) => Promise<Range>}
+   */
+  #range(connection, module, timeoutMs) {
+    const issued = (/** @type {Uint8Array} */ body) => {
+      const range = decodeMessage(RANGE, body);
+      if (range.count === 0n) throw new LinksteadError("bad_reply", "the provider issued an empty range of numbers");
+      return range;
+    };
+    const failed = (/** @type {LinksteadError} */ error) => {
+      connection.ranges.delete(module);
+      if (error.codeName !== "UNKNOWN_PROTOCOL") throw error;
+      return { first: 0n, count: 0n, protocols: [] };
+    };
+    const request = () => connection.request({ module, protocol: RANGE_PROTOCOL }, new Uint8Array(0), timeoutMs);
+    const range = connection.ranges.get(module) ?? request().then(issued).catch(failed);
+    connection.ranges.set(module, range);
+    return range;
   }
 
   /**

@@ -56,6 +56,8 @@ pub use api::links::Links;
 pub use base::{Account, AppVersion, Epoch, LinkSid, NodeId, Role, Secret, ServerId};
 /// The Rust client and bots, so that a game's tests and load tests need no second dependency.
 pub use client;
+pub use client::{ErrorCode, GameCode};
+pub use dispatch::interceptor::{Interceptor, Outcome};
 pub use dispatch::methods::{Methods, Redirected};
 pub use dispatch::module::{Handlers, Module, Payload};
 pub use gateway::auth::{AuthRequest, Authenticator};
@@ -70,8 +72,11 @@ pub use gateway::{dial_plan as linkds, kick_tracker as kicks, load, request_queu
 pub use mesh::{Config as MeshConfig, Dial, Failure, Registration, Service, State as NodeState};
 pub use node::Directory;
 pub use node::config::BadSetting;
+pub use node::lifecycle::Budgets;
 pub use redirect::{Answer, Answers, Argument, Caller, Calls};
-pub use redirect_macros::{handler, module, on_broken, redirect_all, redirect_hash, redirect_to_server};
+pub use redirect_macros::{
+    ErrorCode, handler, module, on_broken, on_start, on_stop, redirect_all, redirect_hash, redirect_to_server,
+};
 #[cfg(feature = "cluster")]
 pub use runtime::cluster::Nodes;
 pub use runtime::handle::{Running, Status};
@@ -119,6 +124,8 @@ pub mod private {
 
     pub use crate::dispatch::table::type_id;
     pub use crate::redirect::{GROUPS, TIMEOUT, server};
+    pub use crate::shared::game_codes::overlap;
+    pub use crate::shared::request_field::{RequestField, RequestId, RouteKey};
     pub use serde;
 
     /// Returns whether `list` contains `id`.

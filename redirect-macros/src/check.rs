@@ -5,6 +5,7 @@ use quote::ToTokens;
 use syn::spanned::Spanned;
 use syn::{Error, FnArg, ImplItemFn, ReturnType, Signature, Type};
 
+use crate::fields::Field;
 use crate::parse::{Block, Handler};
 
 /// How a gateway may pick a provider.
@@ -47,6 +48,7 @@ pub fn block(block: &Block, unread: Option<Error>) -> Result<(), Error> {
     ids(block, &mut errors);
     pushes(block, &mut errors);
     hooks(block, &mut errors);
+    lifecycle(block, &mut errors);
     errors.0.map_or(Ok(()), Err)
 }
 
@@ -107,11 +109,12 @@ fn arguments(handler: &Handler, errors: &mut Errors) {
     if let Some(level) = &args.level {
         one_of(&level.as_ref().0, LEVELS, "level", level.span(), errors);
     }
-    if let Some(field) = args.route_by.as_ref().filter(|field| !(1..=FIELD_MAX).contains(&field.as_ref().0)) {
+    let is_bad_tag = |field: &Field| matches!(field, Field::Tag(tag) if !(1..=FIELD_MAX).contains(tag));
+    if let Some(field) = args.route_by.as_ref().filter(|field| is_bad_tag(field)) {
         errors.add(field.span(), "`route_by` must be the tag of a request field, 1 or more");
     }
     if let Some(field) = &args.once {
-        if !(1..=FIELD_MAX).contains(&field.as_ref().0) {
+        if is_bad_tag(field) {
             let text = "`once` must be the tag of the request id field, 1 or more";
             errors.add(field.span(), text);
         }
@@ -266,6 +269,24 @@ fn hooks(block: &Block, errors: &mut Errors) {
     }
     for second in block.broken.iter().skip(1) {
         errors.add(&second.sig.ident, "a module has one `#[on_broken]`");
+    }
+}
+
+fn lifecycle(block: &Block, errors: &mut Errors) {
+    for (index, hook) in block.lifecycle.iter().enumerate() {
+        let signature = &hook.method.sig;
+        common(signature, "hook", errors);
+        if let Some(more) = signature.inputs.iter().nth(2) {
+            errors.add(more, "a hook takes `&self` and `cx: &Cx` only");
+        }
+        if let ReturnType::Type(_, given) = &signature.output
+            && !crate::parse::result_arguments(given).next().is_some_and(is_unit)
+        {
+            errors.add(given, format!("`#[{}]` returns `Result<()>` or nothing", hook.attribute));
+        }
+        if block.lifecycle[..index].iter().any(|other| other.attribute == hook.attribute) {
+            errors.add(&signature.ident, format!("a module has one `#[{}]`", hook.attribute));
+        }
     }
 }
 

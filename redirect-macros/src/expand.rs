@@ -5,10 +5,10 @@ use proc_macro2::{Span, TokenStream};
 use quote::{format_ident, quote, quote_spanned};
 use syn::Ident;
 
-use crate::calls;
 use crate::check::CHOICES;
 use crate::lock::Lock;
 use crate::parse::{Block, Handler, bare, type_name};
+use crate::{calls, fields, lifecycle};
 
 /// A protocol of the module: a handler, push or method.
 pub struct Protocol {
@@ -24,6 +24,7 @@ pub fn all(block: &Block, lock: &Lock, asserts: TokenStream) -> TokenStream {
         constants(block),
         pushes(block),
         distinct(block),
+        distinct_errors(block),
         calls::caller(block),
         asserts,
         watch(lock),
@@ -92,6 +93,8 @@ fn module(block: &Block) -> TokenStream {
             handlers.broken(|module, cx| async move { Self::#hook(&module, &cx).await });
         }
     });
+    let (lifecycle, fields, errors) =
+        (lifecycle::registrations(block), fields::method(block), error_codes(block));
     quote! {
         impl ::linkstead::Module for #ty {
             const DESCRIPTOR: ::linkstead::Descriptor = ::linkstead::Descriptor {
@@ -108,11 +111,41 @@ fn module(block: &Block) -> TokenStream {
             fn handlers(handlers: &mut ::linkstead::Handlers<Self>) {
                 #(#calls)*
                 #broken
+                #lifecycle
             }
 
+            #errors
+            #fields
             #methods
         }
     }
+}
+
+fn error_codes(block: &Block) -> Option<TokenStream> {
+    let lists = block.args.errors.iter().map(|path| quote!(<#path as ::linkstead::ErrorCode>::CODES));
+    (!block.args.errors.is_empty())
+        .then(|| quote!(const ERROR_CODES: &'static [&'static [::linkstead::GameCode]] = &[#(#lists),*];))
+}
+
+/// Generates checks that no number is in two of the module's error enums.
+fn distinct_errors(block: &Block) -> TokenStream {
+    let (mut out, errors) = (TokenStream::new(), &block.args.errors);
+    for (index, second) in errors.iter().enumerate() {
+        for first in &errors[..index] {
+            let [a, b] = [first, second].map(|path| quote!(#path).to_string().replace(' ', ""));
+            let message = format!("`{a}` and `{b}` have an error code with the same number; change one");
+            out.extend(quote_spanned! {syn::spanned::Spanned::span(second)=>
+                const _: () = ::core::assert!(
+                    !::linkstead::private::overlap(
+                        <#first as ::linkstead::ErrorCode>::CODES,
+                        <#second as ::linkstead::ErrorCode>::CODES,
+                    ),
+                    #message,
+                );
+            });
+        }
+    }
+    out
 }
 
 fn describe(handler: &Handler, Protocol { name, id, .. }: &Protocol) -> TokenStream {
@@ -122,7 +155,7 @@ fn describe(handler: &Handler, Protocol { name, id, .. }: &Protocol) -> TokenStr
         Some("sheddable") => quote!(Sheddable),
         _ => quote!(Normal),
     };
-    let route_by = handler.args.route_by.as_ref().map_or(0, |field| field.as_ref().0 as u32);
+    let route_by = fields::tag(handler.args.route_by.as_ref());
     let (parallel, notify) = (handler.args.parallel.is_on(), handler.args.notify.is_on());
     let (request, reply) = (handler.request(), handler.reply());
     let [request, reply] = [request, reply].map(|ty| ty.map_or_else(String::new, type_name));
@@ -140,7 +173,7 @@ fn call(index: usize, handler: &Handler) -> TokenStream {
     let name = handler.ident();
     let rpc = constant(name);
     if handler.is_transaction() {
-        let once = handler.args.once.as_ref().map_or(0, |field| field.as_ref().0 as u32);
+        let once = fields::tag(handler.args.once.as_ref());
         return quote_spanned! {name.span()=>
             handlers.transaction(
                 &<Self as ::linkstead::Module>::DESCRIPTOR.protocols[#index],

@@ -7,6 +7,9 @@
 //! | `check` | validates a block |
 //! | `lock` | `protocols.lock`, which stops a rename from silently changing the wire protocol |
 //! | `expand` | generates the module's items |
+//! | `fields` | request fields of `once` and `route_by` |
+//! | `lifecycle` | `#[on_start]` and `#[on_stop]` |
+//! | `error_code` | `#[derive(ErrorCode)]` |
 //! | `redirect` | parses and validates redirect methods |
 //! | `calls` | generates their code |
 //! | `record` | `#[derive(Record)]` |
@@ -20,9 +23,12 @@ use proc_macro2::TokenStream as Tokens;
 
 mod calls;
 mod check;
+mod error_code;
 mod errors;
 mod expand;
+mod fields;
 mod former_names;
+mod lifecycle;
 mod lock;
 mod parse;
 mod prost;
@@ -41,6 +47,7 @@ mod shape;
 /// | `pushes(A, B)` | messages that it pushes to clients | none |
 /// | `sheddable(A)` | pushes that are dropped first when a gateway exceeds its egress limit | none |
 /// | `critical(B)` | pushes that are never dropped | none |
+/// | `errors(E)` | enums that derive [`macro@ErrorCode`]; clients receive the names of their codes | none |
 ///
 /// Inside the block, `#[handler]` marks a request handler: `async fn name(&self, cx: &Cx, request: Message)
 /// -> Result<Reply>`.
@@ -48,11 +55,11 @@ mod shape;
 /// | argument | meaning | default |
 /// |---|---|---|
 /// | `level = "…"` | priority for load shedding, lowest first: `sheddable`, `normal`, `critical`, `critical_plus` | `normal` |
-/// | `route_by = 1` | the tag of the request field to route by | the module's choice |
+/// | `route_by = "room"` | the name or tag of the request field to route by | the module's choice |
 /// | `parallel` | may overlap with the session's other requests | sequential |
 /// | `notify` | the client expects no reply | replies |
 /// | `id = …` | the protocol id | `hash32("Module.handler")` |
-/// | `once = 1` | the tag of the field with the per-account request id; a duplicate gets the stored reply and does not run; `&mut Tx` only | no deduplication |
+/// | `once = "request"` | the name or tag of the field with the per-account request id; a duplicate gets the stored reply and does not run; `&mut Tx` only | no deduplication |
 ///
 /// With `tx: &mut Tx` instead of `cx: &Cx` a handler is a transaction: see `linkstead::Tx`.
 ///
@@ -60,6 +67,7 @@ mod shape;
 /// providers call. They are renamed in the block and called through a generated type: `RankCalls` for `Rank`.
 ///
 /// `#[on_broken] async fn name(&self, cx: &Cx)` runs once after the last request of an ended session.
+/// [`macro@on_start`] and [`macro@on_stop`] mark the hooks of the provider's start and shutdown.
 ///
 /// If `protocols.lock` exists next to the package's `Cargo.toml`, it must list every protocol with its id;
 /// `LINKSTEAD_LOCK=off cargo run -- protocols > protocols.lock` regenerates it. A newly created file takes
@@ -102,6 +110,37 @@ pub fn record(item: TokenStream) -> TokenStream {
 #[proc_macro_derive(Shape, attributes(record, prost))]
 pub fn shape(item: TokenStream) -> TokenStream {
     shape::derived(item.into()).into()
+}
+
+/// Makes an enum the error codes of a game. Each variant has an explicit number other than 0, and its doc comment
+/// is its text. `NoGold` gets the name `NO_GOLD`. The enum converts into `linkstead::Error`; list it in
+/// `#[module(errors(…))]`, so that clients receive the names.
+///
+/// ```ignore
+/// #[derive(Debug, Clone, Copy, PartialEq, ErrorCode)]
+/// pub enum Refusal {
+///     /// The player has too little gold.
+///     NoGold = 1,
+/// }
+/// ```
+#[proc_macro_derive(ErrorCode)]
+pub fn error_code(item: TokenStream) -> TokenStream {
+    error_code::derived(item.into()).into()
+}
+
+/// Marks the hook that runs before the provider serves anything, inside a [`macro@module`] block: `async fn
+/// name(&self, cx: &Cx) -> Result<()>`. It can use records, and its error fails the start. The context has no
+/// session.
+#[proc_macro_attribute]
+pub fn on_start(_args: TokenStream, item: TokenStream) -> TokenStream {
+    misplaced("on_start", item.into()).into()
+}
+
+/// Marks the hook that runs at shutdown, after the last request and while records can still be written, inside a
+/// [`macro@module`] block: `async fn name(&self, cx: &Cx) -> Result<()>`. The context has no session.
+#[proc_macro_attribute]
+pub fn on_stop(_args: TokenStream, item: TokenStream) -> TokenStream {
+    misplaced("on_stop", item.into()).into()
 }
 
 /// Marks a request handler inside a [`macro@module`] block, which documents its arguments.

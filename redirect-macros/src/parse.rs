@@ -1,5 +1,7 @@
 //! Parses attributes and signatures. `check` validates them.
 
+use crate::fields::Field;
+use crate::lifecycle::{self, Hook};
 use crate::redirect::Redirect;
 use darling::ast::NestedMeta;
 use darling::util::{PathList, SpannedValue};
@@ -15,6 +17,7 @@ pub struct Block {
     pub name: String,
     pub handlers: Vec<Handler>,
     pub broken: Vec<ImplItemFn>,
+    pub lifecycle: Vec<Hook>,
     pub redirects: Vec<Redirect>,
 }
 
@@ -36,6 +39,8 @@ pub struct ModuleArgs {
     /// A subset of `pushes`.
     #[darling(default)]
     pub critical: PathList,
+    #[darling(default)]
+    pub errors: PathList,
 }
 
 #[derive(FromMeta, Default)]
@@ -43,7 +48,7 @@ pub struct HandlerArgs {
     #[darling(default)]
     pub level: Option<SpannedValue<Text>>,
     #[darling(default)]
-    pub route_by: Option<SpannedValue<Number>>,
+    pub route_by: Option<SpannedValue<Field>>,
     #[darling(default)]
     pub id: Option<SpannedValue<Number>>,
     #[darling(default)]
@@ -51,7 +56,7 @@ pub struct HandlerArgs {
     #[darling(default)]
     pub notify: Switch,
     #[darling(default)]
-    pub once: Option<SpannedValue<Number>>,
+    pub once: Option<SpannedValue<Field>>,
 }
 
 /// One function under `#[handler]`.
@@ -201,7 +206,7 @@ pub fn block(args: TokenStream, item: &mut ItemImpl) -> (Block, Option<syn::Erro
     let mut errors = darling::Error::accumulator();
     let args: ModuleArgs = errors.handle(attribute(args, "module")).unwrap_or_default();
     let mut handlers = Vec::new();
-    let (mut broken, mut redirects) = (Vec::new(), Vec::new());
+    let (mut broken, mut redirects, mut lifecycle) = (Vec::new(), Vec::new(), Vec::new());
     for entry in &mut item.items {
         let ImplItem::Fn(method) = entry else {
             errors.handle(no_function(entry));
@@ -216,6 +221,15 @@ pub fn block(args: TokenStream, item: &mut ItemImpl) -> (Block, Option<syn::Erro
             }
             broken.push(method.clone());
         }
+        for attribute in lifecycle::ATTRIBUTES {
+            let Some(attr) = take(&mut method.attrs, attribute) else { continue };
+            method.attrs.retain(|attr| !is(attr, attribute));
+            if !matches!(attr.meta, Meta::Path(_)) {
+                let text = format!("`#[{attribute}]` takes no arguments");
+                errors.push(darling::Error::custom(text).with_span(&attr));
+            }
+            lifecycle.push(Hook { attribute, method: method.clone() });
+        }
         redirects.extend(errors.handle(crate::redirect::take(method)).flatten());
         if let Some(attr) = handler {
             let tokens = match &attr.meta {
@@ -227,7 +241,7 @@ pub fn block(args: TokenStream, item: &mut ItemImpl) -> (Block, Option<syn::Erro
         }
     }
     let name = args.name.as_ref().map_or_else(|| type_name(&item.self_ty), |name| name.as_ref().0.clone());
-    let block = Block { item: item.clone(), args, name, handlers, broken, redirects };
+    let block = Block { item: item.clone(), args, name, handlers, broken, lifecycle, redirects };
     (block, errors.finish().err().map(syn::Error::from))
 }
 
@@ -245,7 +259,8 @@ fn no_function(entry: &mut ImplItem) -> Result<()> {
 }
 
 /// The framework's attributes for functions in the block.
-const OURS: &[&str] = &["handler", "on_broken", "redirect_hash", "redirect_all", "redirect_to_server"];
+const OURS: &[&str] =
+    &["handler", "on_broken", "on_start", "on_stop", "redirect_hash", "redirect_all", "redirect_to_server"];
 
 fn places(method: &ImplItemFn) -> Result<()> {
     let ours: Vec<_> = method.attrs.iter().filter(|attr| OURS.iter().any(|name| is(attr, name))).collect();

@@ -188,10 +188,18 @@ impl Client {
             .map_err(|error| self.not_sent(error))?;
         match timeout(within, waiting.wait()).await {
             Ok(Ok((0, body))) => Ok(body),
-            Ok(Ok((code, _))) => Err(Error::refused(code)),
+            Ok(Ok((code, body))) => Err(Error::refused(code).named(&body)),
             Ok(Err(cause)) => Err(Error::Lost(cause)),
             Err(_) => Err(Error::Timeout(within)),
         }
+    }
+
+    pub(crate) fn link(&self) -> Result<Arc<Link>, Error> {
+        self.0.shared.link()
+    }
+
+    pub(crate) fn options(&self) -> &Options {
+        &self.0.shared.options
     }
 
     /// Maps the error of a connection that has ended but is not yet marked as reconnecting.

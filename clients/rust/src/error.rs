@@ -5,7 +5,8 @@ use std::time::Duration;
 use base::{Blame, ModuleId, Retry, Span};
 use wire::code::Code;
 
-use crate::Report;
+use crate::game_code::decode_name;
+use crate::{ErrorCode, Report};
 
 /// Why a request or a connection attempt failed.
 ///
@@ -68,7 +69,7 @@ pub enum Error {
     Refused {
         /// The result code.
         code: i64,
-        /// The code's name.
+        /// The code's name. A game's code has one if its module lists it in `errors(…)`.
         name: &'static str,
     },
     /// The client is closed. Nothing was sent.
@@ -143,6 +144,27 @@ impl Error {
             None => "unknown code",
         };
         Self::Refused { code, name }
+    }
+
+    /// Takes the name of a game's code from the body of the reply.
+    pub(crate) fn named(self, body: &[u8]) -> Self {
+        match self {
+            Self::Refused { code, name } if game_code(code).is_some() => {
+                Self::Refused { code, name: decode_name(body).unwrap_or(name) }
+            }
+            other => other,
+        }
+    }
+
+    /// Returns whether the game rejected the request with this code: `error.is(Refusal::NoGold)`.
+    #[expect(clippy::needless_pass_by_value, reason = "the caller names a variant")]
+    pub fn is(&self, code: impl ErrorCode) -> bool {
+        self.game_code().is_some_and(|(_, number)| number == code.describe().code)
+    }
+
+    /// Returns the variant of `E` that the game rejected the request with.
+    pub fn game<E: ErrorCode>(&self) -> Option<E> {
+        E::from_code(self.game_code()?.1)
     }
 
     /// Returns the party at fault, as the cluster sees it: `Client` is this side, `Peer` another node or the

@@ -29,6 +29,8 @@
 //! | [`client`] | the client handle: requests, notifications, events |
 //! | [`event`] | unsolicited events |
 //! | [`error`] | errors, with blame and retry advice |
+//! | [`game_code`] | a game's error codes |
+//! | [`once`] | numbered requests, which run at most once |
 //! | `calls` | in-flight requests of one connection |
 //! | `reader` | decodes incoming frames |
 //! | `link` | the lifecycle of one connection |
@@ -43,7 +45,9 @@ pub mod client;
 mod connector;
 pub mod error;
 pub mod event;
+pub mod game_code;
 mod link;
+pub mod once;
 pub mod options;
 mod reader;
 pub mod token;
@@ -51,6 +55,8 @@ pub mod token;
 pub use client::{Client, Stats};
 pub use error::{Cause, Error};
 pub use event::{Event, Events, Push, Pushes, Report};
+pub use game_code::{ErrorCode, GameCode};
+pub use once::Numbered;
 pub use options::{Options, Reconnect};
 pub use token::Token;
 pub use wire::{Notify, Rpc, code};

@@ -20,6 +20,7 @@ use wire::payload::{self, Head};
 
 use crate::calls::{Answer, Calls};
 use crate::client::Counters;
+use crate::once::Ranges;
 use crate::reader::Reader;
 use crate::{Cause, Error, Event, Options};
 
@@ -43,6 +44,7 @@ const HEAD_BYTES_MAX: usize = 1 + 9 + 9;
 pub(crate) struct Link {
     pub outbox: Outbox,
     pub calls: Calls,
+    pub ranges: Ranges,
     since: Instant,
     /// Microseconds after `since`.
     last_sent: AtomicU64,
@@ -143,8 +145,13 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection<S> {
         let outbox = Outbox::new(write, options.outbox_bytes_max, OUTBOX_KEEP_BYTES);
         let writer = tokio::spawn(outbox::drive(outbox.clone()));
         let now = Instant::now();
-        let link =
-            Arc::new(Link { outbox, calls: Calls::default(), since: now, last_sent: AtomicU64::new(0) });
+        let link = Arc::new(Link {
+            outbox,
+            calls: Calls::default(),
+            ranges: Ranges::default(),
+            since: now,
+            last_sent: AtomicU64::new(0),
+        });
         let reader = Reader::new(link.clone(), counters);
         let (inbox, scratch) = (Inbox::default(), vec![0; READ_BYTES]);
         Self { link, read, inbox, scratch, reader, writer, last_received: now, last_keep_alive: now }

@@ -3,3 +3,4 @@
 pub(crate) mod call_context;
 pub(crate) mod cx;
 pub(crate) mod links;
+mod session_data;

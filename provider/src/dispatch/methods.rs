@@ -15,6 +15,7 @@ use crate::redirect::codec::{self, CallInfo};
 use crate::redirect::method::{Argument, Entry, Start};
 use crate::shared::error::Result;
 use crate::shared::method::Method;
+use crate::shared::metrics::HandlerIndex;
 use crate::tx::drive::{Ended, RunOptions, drive};
 use crate::tx::{Tx, once};
 
@@ -110,7 +111,7 @@ where
     });
     let durability = if info.elsewhere { Durability::Sync } else { Durability::Memory };
     let encode = |result: &A| codec::write(result).map(Vec::from);
-    let options = RunOptions { protocol: method.name, once, durability, encode };
+    let options = RunOptions { protocol: method.name, handler: HandlerIndex::NONE, once, durability, encode };
     match drive(&cx, &options, handler).await {
         Ended::Ran(result) => codec::write(&result?),
         Ended::Before(reply) => Ok(reply.into()),

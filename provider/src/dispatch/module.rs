@@ -1,20 +1,25 @@
 //! The `Module` trait and handler registration. `#[module]` generates the implementation.
 
 use std::future::Future;
+use std::pin::Pin;
 use std::sync::Arc;
 
 use base::{ModuleId, ProtocolId, TypeId};
+use client::GameCode;
 use prost::Message;
 use tables::Durability;
 use wire::Rpc;
 use wire::code;
 
+use super::interceptor::Interceptors;
 use super::methods::Methods;
 use crate::api::cx::Cx;
 use crate::gateway::job::Work;
 use crate::gateway::reply::Answer;
 use crate::shared::descriptor::{Descriptor, Protocol};
 use crate::shared::error::{Error, Result};
+use crate::shared::metrics::HandlerIndex;
+use crate::shared::request_field::{self, Purpose, RequestField};
 use crate::tx::drive::{Ended, RunOptions, drive};
 use crate::tx::{Tx, once};
 
@@ -23,11 +28,20 @@ pub trait Module: Send + Sync + Sized + 'static {
     /// The description announced to every gateway.
     const DESCRIPTOR: Descriptor;
 
+    /// The codes of each enum in `errors(…)`.
+    const ERROR_CODES: &'static [&'static [GameCode]] = &[];
+
     /// Registers the handlers.
     fn handlers(handlers: &mut Handlers<Self>);
 
     /// Registers the redirect methods.
     fn methods(_methods: &mut Methods<Self>) {}
+
+    /// Returns the request fields of `once`, and those of `route_by` that are given by name.
+    #[doc(hidden)]
+    fn request_fields() -> Vec<RequestField> {
+        Vec::new()
+    }
 }
 
 /// A request, reply or push: any type that derives `prost::Message`.
@@ -45,12 +59,16 @@ impl<M: Message + Default + 'static> Payload for M {}
 pub(crate) type Start = Box<dyn Fn(Cx, Answer, &[u8]) -> Result<Work, prost::DecodeError> + Send + Sync>;
 /// Runs when a session has ended.
 pub(crate) type Hook = Arc<dyn Fn(Cx) -> Work + Send + Sync>;
+/// Runs when the provider starts or stops.
+pub(crate) type LifecycleHook =
+    Arc<dyn Fn(Cx) -> Pin<Box<dyn Future<Output = Result<()>> + Send>> + Send + Sync>;
 
 /// One row of the dispatch table.
 pub(crate) struct Entry {
     pub type_id: TypeId,
     pub protocol: &'static Protocol,
     pub start: Start,
+    pub index: HandlerIndex,
 }
 
 /// The handlers of one module, as `#[module]` lists them.
@@ -58,14 +76,29 @@ pub struct Handlers<M> {
     pub(crate) module: Arc<M>,
     pub(crate) entries: Vec<Entry>,
     pub(crate) hook: Option<Hook>,
+    pub(crate) on_start: Option<LifecycleHook>,
+    pub(crate) on_stop: Option<LifecycleHook>,
+    pub(crate) fields: Vec<RequestField>,
+    /// The ids of the `once` protocols.
+    pub(crate) deduplicated: Vec<i32>,
+    interceptors: Option<Arc<Interceptors>>,
     /// Some handlers are transactions.
     pub(crate) transactional: bool,
 }
 
 impl<M: Module> Handlers<M> {
-    pub(crate) fn of(module: M) -> Self {
-        let mut handlers =
-            Self { module: Arc::new(module), entries: Vec::new(), hook: None, transactional: false };
+    pub(crate) fn of(module: M, interceptors: Option<Arc<Interceptors>>) -> Self {
+        let mut handlers = Self {
+            module: Arc::new(module),
+            entries: Vec::new(),
+            hook: None,
+            on_start: None,
+            on_stop: None,
+            fields: M::request_fields(),
+            deduplicated: Vec::new(),
+            interceptors,
+            transactional: false,
+        };
         M::handlers(&mut handlers);
         handlers
     }
@@ -78,20 +111,22 @@ impl<M: Module> Handlers<M> {
         F: Fn(Arc<M>, Cx, Q) -> R + Send + Sync + Copy + 'static,
         R: Future<Output = (Cx, Result<A>)> + Send + 'static,
     {
-        let type_id = TypeId::new(ModuleId(M::DESCRIPTOR.id), ProtocolId(protocol.id));
-        let module = self.module.clone();
+        let (module, interceptors) = (self.module.clone(), self.interceptors.clone());
         let start: Start = Box::new(move |cx, answer, body| {
             let request = Q::decode(body)?;
-            let module = module.clone();
+            let (module, interceptors) = (module.clone(), interceptors.clone());
             Ok(Box::pin(async move {
                 let (cx, result) = handler(module, cx, request).await;
-                if let Err(unsent) = answer.finish(cx.session(), protocol, result) {
+                if let Some(interceptors) = interceptors {
+                    interceptors.after(&cx, protocol, answer, result.as_ref().err());
+                }
+                if let Err(unsent) = answer.finish(cx.session(), protocol, M::ERROR_CODES, result) {
                     // Boxed, so that this rare path does not enlarge every request's future.
                     Box::pin(answer.wait(cx.session(), unsent)).await;
                 }
             }))
         });
-        self.entries.push(Entry { type_id, protocol, start });
+        self.add(protocol, start);
     }
 
     /// Adds a transactional handler. `field` is the tag of the request id field used for deduplication, or 0.
@@ -107,15 +142,17 @@ impl<M: Module> Handlers<M> {
         F: Fn(Arc<M>, Tx, Q) -> R + Send + Sync + Copy + 'static,
         R: Future<Output = Result<A>> + Send + 'static,
     {
-        let type_id = TypeId::new(ModuleId(M::DESCRIPTOR.id), ProtocolId(protocol.id));
-        let module = self.module.clone();
+        let field = request_field::tag_of(&self.fields, protocol.id, Purpose::Once).unwrap_or(field);
+        self.deduplicated.extend((field != 0).then_some(protocol.id));
+        let (module, interceptors) = (self.module.clone(), self.interceptors.clone());
         let start: Start = Box::new(move |cx, answer, body| {
-            let mut first = Some(Q::decode(body)?);
-            let (module, body) = (module.clone(), body.to_vec());
+            let body = once::Body::new(field, body);
+            let mut first = Some(Q::decode(body.bytes.as_slice())?);
+            let (module, interceptors) = (module.clone(), interceptors.clone());
             Ok(Box::pin(async move {
                 let run = |tx| {
                     // The first attempt reuses the request that was decoded for validation.
-                    let request = first.take().map_or_else(|| Q::decode(body.as_slice()), Ok);
+                    let request = first.take().map_or_else(|| Q::decode(body.bytes.as_slice()), Ok);
                     let request =
                         request.map_err(|error| Error::framework(&code::DECODE_ERROR, error.to_string()))?;
                     Ok(handler(module.clone(), tx, request))
@@ -124,7 +161,13 @@ impl<M: Module> Handlers<M> {
                     Ok(once) => {
                         let encode = |reply: &A| Ok(reply.encode_to_vec());
                         let durability = Durability::Memory;
-                        let options = RunOptions { protocol: protocol.name, once, durability, encode };
+                        let options = RunOptions {
+                            protocol: protocol.name,
+                            handler: answer.handler,
+                            once,
+                            durability,
+                            encode,
+                        };
                         drive(&cx, &options, run).await
                     }
                     Err(error) => Ended::Ran(Err(error)),
@@ -138,13 +181,43 @@ impl<M: Module> Handlers<M> {
                         )
                     }),
                 };
-                if let Err(unsent) = answer.finish(cx.session(), protocol, result) {
+                if let Some(interceptors) = interceptors {
+                    interceptors.after(&cx, protocol, answer, result.as_ref().err());
+                }
+                if let Err(unsent) = answer.finish(cx.session(), protocol, M::ERROR_CODES, result) {
                     Box::pin(answer.wait(cx.session(), unsent)).await;
                 }
             }))
         });
-        self.entries.push(Entry { type_id, protocol, start });
+        self.add(protocol, start);
         self.transactional = true;
+    }
+
+    fn add(&mut self, protocol: &'static Protocol, start: Start) {
+        let type_id = TypeId::new(ModuleId(M::DESCRIPTOR.id), ProtocolId(protocol.id));
+        let start = match self.interceptors.clone() {
+            Some(interceptors) => interceptors.wrap(protocol, M::ERROR_CODES, start),
+            None => start,
+        };
+        self.entries.push(Entry { type_id, protocol, start, index: HandlerIndex::NONE });
+    }
+
+    /// Adds the hook that runs before the provider serves anything.
+    pub fn on_start<R>(&mut self, hook: impl Fn(Arc<M>, Cx) -> R + Send + Sync + 'static)
+    where
+        R: Future<Output = Result<()>> + Send + 'static,
+    {
+        let module = self.module.clone();
+        self.on_start = Some(Arc::new(move |cx| Box::pin(hook(module.clone(), cx))));
+    }
+
+    /// Adds the hook that runs at shutdown, after the last request.
+    pub fn on_stop<R>(&mut self, hook: impl Fn(Arc<M>, Cx) -> R + Send + Sync + 'static)
+    where
+        R: Future<Output = Result<()>> + Send + 'static,
+    {
+        let module = self.module.clone();
+        self.on_stop = Some(Arc::new(move |cx| Box::pin(hook(module.clone(), cx))));
     }
 
     /// Adds the hook that runs after the last request of an ended session.

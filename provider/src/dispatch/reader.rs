@@ -25,8 +25,8 @@ use crate::shared::metrics::Drop;
 /// After this time a batch runs no more requests inline, because other work waits behind it.
 const INLINE_BUDGET: Span = Span::micros(200);
 
-/// Requests between two clock reads; a read costs about a tenth of a small request.
-const REQUESTS_PER_CLOCK: u32 = 8;
+/// Requests between two checks of the batch's budget and of the send buffer.
+const REQUESTS_PER_CHECK: u32 = 8;
 
 /// Why a request is not run.
 enum Rejection {
@@ -41,10 +41,13 @@ pub(crate) struct RequestReader {
     table: Arc<Table>,
     /// When the batch began; `None` between batches.
     batch: Option<Mono>,
-    /// Read before the batch, after every few requests, and after a request that waits.
+    /// Updated before the batch, after every few requests, and after a request that waits.
     now: Mono,
-    /// Requests run since the clock was read.
-    unclocked: u32,
+    /// The end of the last inline request, which is also the arrival of the next. Latency therefore costs one
+    /// clock read per request.
+    latest: Mono,
+    /// Requests run since `now` was updated.
+    unchecked: u32,
     /// Counted locally and added to the metrics at the end of the batch.
     requests: u64,
     inline: u64,
@@ -62,7 +65,7 @@ impl Handler for RequestReader {
     fn frame(&mut self, frame: Frame<'_>) -> Result<(), Closed> {
         if self.batch.is_none() {
             self.now = self.conn.gateways.common.clock.now();
-            self.batch = Some(self.now);
+            (self.batch, self.latest) = (Some(self.now), self.now);
             self.conn.batch_begin();
         }
         match frame.meta.kind {
@@ -94,7 +97,8 @@ impl RequestReader {
             table,
             batch: None,
             now: Mono::ZERO,
-            unclocked: 0,
+            latest: Mono::ZERO,
+            unchecked: 0,
             requests: 0,
             inline: 0,
             actions: Vec::new(),
@@ -116,7 +120,7 @@ impl RequestReader {
             gateways.common.metrics.dropped(Drop::BadPayload);
             return Ok(());
         };
-        let Some(answer) = Answer::to(type_id, head) else {
+        let Some(answer) = Answer::to(type_id, head, self.latest) else {
             gateways.common.metrics.dropped(Drop::Response);
             return Ok(());
         };
@@ -153,6 +157,7 @@ impl RequestReader {
         if !self.conn.gateways.common.gauge.pressure().admits(entry.protocol.level) {
             return Err(Rejection::Refused(&code::BUSY, None));
         }
+        let answer = Answer { handler: entry.index, ..answer };
         let unreadable = |_| Rejection::Refused(&code::DECODE_ERROR, Some(Drop::BadNotify));
         let work = (entry.start)(Cx::new(session.clone()), answer, body).map_err(unreadable)?;
         let parallel = entry.protocol.parallel;
@@ -183,10 +188,10 @@ impl RequestReader {
             return self.conn.hand_over(sid, job, parallel, waited);
         }
         let polled = job::poll(&mut job.work, &mut Context::from_waker(Waker::noop()));
-        self.unclocked += 1;
-        if self.unclocked >= REQUESTS_PER_CLOCK || polled.is_pending() {
-            self.unclocked = 0;
-            self.now = self.conn.gateways.common.clock.now();
+        self.latest = self.conn.gateways.common.clock.now();
+        self.unchecked += 1;
+        if self.unchecked >= REQUESTS_PER_CHECK || polled.is_pending() {
+            (self.unchecked, self.now) = (0, self.latest);
             self.count();
             self.conn.link.outbox.flush_early();
         }
@@ -196,6 +201,7 @@ impl RequestReader {
             Poll::Ready(Ok(())) => {}
             Poll::Ready(Err(text)) => self.conn.broke(sid, job.answer, &text),
         }
+        self.conn.gateways.common.metrics.replied(job.answer.handler, self.latest.since(job.answer.arrived));
         self.inline += 1;
         self.step(Event::Done { sid, parallel });
     }

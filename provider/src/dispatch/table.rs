@@ -1,11 +1,14 @@
 //! The handlers of all modules, by request type id.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use base::{ModuleId, ProtocolId, TypeId};
 
+use super::interceptor::Interceptors;
 use super::methods::Methods;
-use super::module::{Entry, Handlers, Hook, Module};
+use super::module::{Entry, Handlers, Hook, LifecycleHook, Module};
+use super::ranges;
 use crate::api::cx::Cx;
 use crate::gateway::connection::ModuleHooks;
 use crate::gateway::job;
@@ -14,7 +17,17 @@ use crate::redirect::MethodTable;
 use crate::shared::descriptor::Descriptor;
 use crate::shared::error::Result;
 use crate::shared::fast_map::FastMap;
+use crate::shared::metrics::HandlerIndex;
+use crate::shared::request_field::Purpose;
 use crate::shared::start_error::StartError;
+
+/// The `#[on_start]` and `#[on_stop]` hooks of a module that has at least one of them.
+#[derive(Clone)]
+pub(crate) struct Lifecycle {
+    pub module: &'static str,
+    pub on_start: Option<LifecycleHook>,
+    pub on_stop: Option<LifecycleHook>,
+}
 
 /// The dispatch table. Never changes after the start.
 #[derive(Default)]
@@ -22,7 +35,15 @@ pub(crate) struct Table {
     entries: FastMap<TypeId, Entry>,
     /// Session-end hooks, in module order.
     pub hooks: Vec<(&'static str, Hook)>,
+    /// In module order.
+    pub lifecycles: Vec<Lifecycle>,
     pub modules: Vec<Descriptor>,
+    /// The names of the game's handlers, by [`HandlerIndex`].
+    pub names: Vec<&'static str>,
+    /// The tags of `route_by` fields that are given by name, by module and protocol id.
+    pub route_tags: BTreeMap<(i32, i32), u32>,
+    /// They apply to the modules that are added after this is set.
+    pub interceptors: Option<Arc<Interceptors>>,
     /// Some handlers are transactions.
     pub transactional: bool,
     /// The redirect methods.
@@ -42,11 +63,29 @@ impl Table {
             let (name, id) = (descriptor.name, descriptor.id);
             return Err(StartError::DuplicateModule { name, id, other: other.name, other_id: other.id });
         }
-        let Handlers { entries, hook, transactional, module } = Handlers::of(module);
+        let Handlers {
+            entries, hook, on_start, on_stop, fields, deduplicated, transactional, module, ..
+        } = Handlers::of(module, self.interceptors.clone());
+        for field in fields {
+            let tag = field.tag.map_err(|why| StartError::Module { name: descriptor.name, why })?;
+            if field.purpose == Purpose::RouteBy {
+                self.route_tags.insert((descriptor.id, field.protocol), tag);
+            }
+        }
         self.methods.add(Methods::of(module).entries);
         self.transactional |= transactional || descriptor.methods.iter().any(|method| method.transaction);
-        for entry in entries {
+        // A handler that has the reserved id replaces this entry.
+        if !deduplicated.is_empty() {
+            let entry = ranges::entry(descriptor.id, deduplicated);
             self.entries.insert(entry.type_id, entry);
+        }
+        for entry in entries {
+            let index = HandlerIndex(self.names.len() as u32);
+            self.names.push(entry.protocol.name);
+            self.entries.insert(entry.type_id, Entry { index, ..entry });
+        }
+        if on_start.is_some() || on_stop.is_some() {
+            self.lifecycles.push(Lifecycle { module: descriptor.name, on_start, on_stop });
         }
         self.hooks.extend(hook.map(|hook| (descriptor.name, hook)));
         self.modules.push(descriptor);
@@ -62,7 +101,7 @@ impl Table {
 
     /// Returns the number of handlers.
     pub fn len(&self) -> usize {
-        self.entries.len()
+        self.names.len()
     }
 }
 
@@ -77,10 +116,15 @@ impl ModuleHooks for Table {
     }
 
     fn session_ended(self: Arc<Self>, session: Arc<Session>) {
+        let common = session.conn.gateways.common.clone();
         if self.hooks.is_empty() {
+            let data = session.data.close();
+            if !data.is_empty() {
+                // Destructors are the game's code, which may panic.
+                common.spawn(async move { drop(data) });
+            }
             return;
         }
-        let common = session.conn.gateways.common.clone();
         common.spawn(async move {
             for (module, hook) in &self.hooks {
                 if let Err(panic) = job::run(hook(Cx::new(session.clone()))).await {
@@ -88,6 +132,7 @@ impl ModuleHooks for Table {
                     tracing::error!(module, panic, "the hook of an ended session panicked");
                 }
             }
+            session.data.close();
         });
     }
 }

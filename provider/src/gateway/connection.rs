@@ -204,7 +204,9 @@ impl Conn {
             self.broke(sid, answer, &text);
         }
         let mut actions = Vec::new();
-        self.step_into(self.gateways.common.clock.now(), Event::Done { sid, parallel }, &mut actions);
+        let now = self.gateways.common.clock.now();
+        self.gateways.common.metrics.replied(answer.handler, now.since(answer.arrived));
+        self.step_into(now, Event::Done { sid, parallel }, &mut actions);
         let mut next = None;
         for action in actions {
             match action {
@@ -218,7 +220,7 @@ impl Conn {
     /// Reports a handler panic. The request still gets one reply.
     pub fn broke(self: &Arc<Self>, sid: LinkSid, answer: Answer, text: &str) {
         self.gateways.common.metrics.panics.add(1);
-        self.gateways.common.metrics.errors.add(1);
+        self.gateways.common.metrics.handled(answer.handler, true);
         let protocol = self.hooks.protocol_name(answer.type_id);
         tracing::error!(protocol, "handler panicked: {text}; replying EXCEPTION");
         answer.fail(self, sid, &code::EXCEPTION);

@@ -19,4 +19,5 @@ pub(crate) mod reply;
 pub mod request_queue;
 pub(crate) mod send;
 pub(crate) mod session;
+pub(crate) mod session_data;
 pub(crate) mod state;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use base::{LinkSid, TypeId};
+use base::{LinkSid, Mono, TypeId};
 use net::outbox::NotQueued;
 use prost::Message;
 use wire::Level;
@@ -15,8 +15,9 @@ use super::connection::Conn;
 use super::send::{self, Body, HEAD_BYTES_MAX};
 use super::session::Session;
 use crate::shared::descriptor::Protocol;
-use crate::shared::error::Result;
-use crate::shared::metrics::Drop;
+use crate::shared::error::{Error, Result};
+use crate::shared::game_codes::{self, GameCodes};
+use crate::shared::metrics::{Drop, HandlerIndex};
 
 /// The destination of a request's reply.
 #[derive(Debug, Clone, Copy)]
@@ -24,16 +25,20 @@ pub(crate) struct Answer {
     pub type_id: TypeId,
     /// The client's request id; `None` if it expects no reply.
     pub request: Option<i64>,
+    pub handler: HandlerIndex,
+    /// When the request was read.
+    pub arrived: Mono,
 }
 
 impl Answer {
     /// Returns `None` for a response frame, which has no handler.
-    pub fn to(type_id: TypeId, head: Head) -> Option<Self> {
-        match head.family {
-            Family::Request => Some(Self { type_id, request: Some(head.session) }),
-            Family::Protocol => Some(Self { type_id, request: None }),
-            Family::Response => None,
-        }
+    pub fn to(type_id: TypeId, head: Head, arrived: Mono) -> Option<Self> {
+        let request = match head.family {
+            Family::Request => Some(head.session),
+            Family::Protocol => None,
+            Family::Response => return None,
+        };
+        Some(Self { type_id, request, handler: HandlerIndex::NONE, arrived })
     }
 
     /// Sends a handler's result. If the send buffer is full, returns it for [`wait`](Self::wait).
@@ -41,15 +46,13 @@ impl Answer {
         self,
         session: Option<&Arc<Session>>,
         protocol: &'static Protocol,
+        codes: GameCodes,
         result: Result<A>,
     ) -> Result<(), Unsent<A>> {
         // Only requests of a client session are replied to here.
         let Some(session) = session else { return Ok(()) };
-        let metrics = &session.conn.gateways.common.metrics;
-        if let Err(error) = &result {
-            metrics.errors.add(1);
-            tracing::debug!(protocol = protocol.name, %error, "refused");
-        }
+        session.conn.gateways.common.metrics.handled(self.handler, result.is_err());
+        let name = result.as_ref().err().and_then(|error| log_failure(protocol, codes, error));
         let Some(request) = self.request else { return Ok(()) };
         let reply = match result {
             Ok(reply) if reply.encoded_len() + HEAD_BYTES_MAX > PAYLOAD_BYTES_CEILING as usize => {
@@ -64,7 +67,7 @@ impl Answer {
             Ok(reply) => Ok(reply),
             Err(error) => Err(error.result_in(self.type_id.module())),
         };
-        let unsent = Unsent { request, reply };
+        let unsent = Unsent { request, reply, name };
         match unsent.send(&session.conn, session.sid, self.type_id) {
             Err(NotQueued::Full { .. }) => Err(unsent),
             sent => {
@@ -92,7 +95,7 @@ impl Answer {
     /// Replies with an error code. Never waits: if the send buffer is full, a pool task retries.
     pub fn fail(self, conn: &Arc<Conn>, sid: LinkSid, code: &Code) {
         let Some(request) = self.request else { return };
-        let unsent = Unsent::<()> { request, reply: Err(code.result()) };
+        let unsent = Unsent::<()> { request, reply: Err(code.result()), name: None };
         let sent = unsent.send(conn, sid, self.type_id);
         if matches!(sent, Err(NotQueued::Full { .. })) {
             let (conn, gateways, type_id) = (conn.clone(), conn.gateways.clone(), self.type_id);
@@ -104,18 +107,35 @@ impl Answer {
     }
 }
 
+/// Logs a handler's error, and returns its name if the module lists the code.
+#[cold]
+fn log_failure(protocol: &Protocol, codes: GameCodes, error: &Error) -> Option<&'static str> {
+    let name = game_codes::name(codes, error);
+    match error {
+        // The client is referred to this log.
+        Error::Framework { code, text } if code.number == code::EXCEPTION.number => {
+            tracing::warn!(protocol = protocol.name, "handler failed: {text}; replying EXCEPTION");
+        }
+        _ => tracing::debug!(protocol = protocol.name, code = name, %error, "refused"),
+    }
+    name
+}
+
 /// A reply that is not queued yet.
 pub(crate) struct Unsent<A> {
     request: i64,
     /// The reply, or the result code to send instead.
     reply: Result<A, i64>,
+    /// The name of the game's code.
+    name: Option<&'static str>,
 }
 
 impl<A: Message> Unsent<A> {
     fn send(&self, conn: &Conn, sid: LinkSid, type_id: TypeId) -> Result<(), NotQueued> {
+        let named = self.name.and_then(client::game_code::encode_name);
         let (result, body) = match &self.reply {
             Ok(reply) => (0, Body::Message(reply)),
-            Err(result) => (*result, Body::Refusal),
+            Err(result) => (*result, named.as_deref().map_or(Body::Refusal, Body::Named)),
         };
         let head = Head::response(self.request, result);
         send::to_one(conn, sid, type_id, head, Level::Normal, body)

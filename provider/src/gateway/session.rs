@@ -9,6 +9,7 @@ use wire::code;
 use super::connection::Conn;
 use super::link_ref::LinkRef;
 use super::send;
+use super::session_data::SessionData;
 use crate::shared::error::{Error, Result};
 
 /// A session's immutable data and its current role.
@@ -21,6 +22,7 @@ pub(crate) struct Session {
     pub account: Account,
     pub client_addr: String,
     pub app_version: AppVersion,
+    pub data: SessionData,
     login: Mutex<Login>,
 }
 
@@ -46,7 +48,16 @@ impl Session {
         let generation = conn.gateways.common.next_generation();
         let Opened { sid, account, role, client_addr, app_version } = opened;
         let login = Mutex::new(Login { role, end: None });
-        let session = Arc::new(Self { conn, sid, generation, account, client_addr, app_version, login });
+        let session = Arc::new(Self {
+            conn,
+            sid,
+            generation,
+            account,
+            client_addr,
+            app_version,
+            data: SessionData::default(),
+            login,
+        });
         let gateways = &session.conn.gateways;
         gateways.online.open(session.account.clone(), generation, session.link());
         if let Some(role) = role {

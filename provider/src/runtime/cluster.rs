@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::NodeId;
-use mesh::{Interconnect, Mesh, Registration, Service};
+use mesh::{Failure, Interconnect, Mesh, Registration, Service};
 use net::NetIo;
 use net::hello::Role;
 use net::link::Link;
@@ -231,19 +231,43 @@ fn text(error: mesh::Error) -> String {
     }
 }
 
+/// The registry's numbers are in this range. A [`Failure`] has one number for both kinds of code, so a game's code
+/// in this range travels with [`GAME_CODE_OFFSET`] added.
+const REGISTRY_NUMBERS: std::ops::RangeInclusive<i32> = -9_999..=9_999;
+const GAME_CODE_OFFSET: i32 = 2_000_000_000;
+
 impl From<mesh::Error> for Error {
     fn from(error: mesh::Error) -> Self {
-        let number = error.code();
+        Failure { code: error.code(), text: text(error) }.into()
+    }
+}
+
+impl From<Failure> for Error {
+    fn from(Failure { code: number, text }: Failure) -> Self {
+        let moved = number.checked_sub(GAME_CODE_OFFSET).filter(|code| REGISTRY_NUMBERS.contains(code));
         match code::Code::find(number) {
-            Some(code) => Self::framework(code, text(error)),
-            None => Self::code(number, text(error)),
+            Some(code) => Self::framework(code, text),
+            None => Self::code(moved.unwrap_or(number), text),
+        }
+    }
+}
+
+/// Makes `?` work in a service's methods. [`Nodes::call`] returns the same error to the caller.
+impl From<Error> for Failure {
+    fn from(error: Error) -> Self {
+        match error {
+            Error::Game { code, text } if REGISTRY_NUMBERS.contains(&code) => {
+                Self { code: code + GAME_CODE_OFFSET, text }
+            }
+            Error::Game { code, text } => Self { code, text },
+            Error::Framework { code, text } => Self::of(code, text),
+            Error::Start(error) => Self::of(&code::EXCEPTION, error),
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use mesh::Failure;
     use parking_lot::Mutex;
 
     use super::*;

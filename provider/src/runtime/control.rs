@@ -12,8 +12,9 @@ use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
 use super::dial::Target;
-use super::health;
 use super::parts::Parts;
+use super::{health, lifecycle};
+use crate::dispatch::table::Lifecycle;
 use crate::gateway::dial_plan::{self, Key, Linkd, Linkds};
 use crate::gateway::load::{self, Load};
 use crate::gateway::request_queue::Event;
@@ -30,6 +31,7 @@ const DISABLE: Duration = Duration::from_millis(500);
 /// The state of the control thread.
 pub(crate) struct Control {
     pub parts: Arc<Parts>,
+    pub lifecycles: Vec<Lifecycle>,
     /// The provider's entries at the service manager.
     pub services: Vec<Service>,
     pub linkds: watch::Receiver<Arc<Vec<Linkd>>>,
@@ -50,6 +52,7 @@ pub(crate) struct Control {
 pub(crate) async fn control(control: Control) -> Result<(), node::shutdown::StopError> {
     let Control {
         parts,
+        lifecycles,
         services,
         linkds,
         workers,
@@ -101,8 +104,7 @@ pub(crate) async fn control(control: Control) -> Result<(), node::shutdown::Stop
         parts.gateways.goodbye.cancel();
         // Ends when the last connection has.
         let _ = following.await;
-        close_parts(&parts, directory.as_ref(), settle).await;
-        Ok(())
+        close_parts(&parts, &lifecycles, directory.as_ref(), settle).await
     };
     let stopped = shutdown.run(close, save).await;
     hurrying.abort();
@@ -110,16 +112,27 @@ pub(crate) async fn control(control: Control) -> Result<(), node::shutdown::Stop
     stopped
 }
 
-/// Waits for the last handlers, closes the mesh and the records, and leaves the service manager.
-async fn close_parts(parts: &Parts, directory: Option<&Directory>, settle: Duration) {
+/// Waits for the last handlers, runs the `#[on_stop]` hooks, closes the mesh and the records, and leaves the
+/// service manager. Returns the failure of a hook.
+async fn close_parts(
+    parts: &Parts,
+    modules: &[Lifecycle],
+    directory: Option<&Directory>,
+    settle: Duration,
+) -> Result<(), String> {
+    // Handlers and hooks share one budget, so that neither takes the time for writing commits.
+    let deadline = tokio::time::Instant::now() + settle;
+    let for_handlers =
+        if modules.iter().any(|module| module.on_stop.is_some()) { settle / 2 } else { settle };
     // Sessions that ended with their connections still have hooks to run. Handlers that outlasted the
     // drain may never end, and the service manager must be notified in any case.
-    if tokio::time::timeout(settle, parts.common.settled()).await.is_err() {
+    if tokio::time::timeout(for_handlers, parts.common.settled()).await.is_err() {
         tracing::warn!(
             in_flight = parts.gateways.in_flight(),
             "timed out waiting for handlers at shutdown; aborting them"
         );
     }
+    let stopped = lifecycle::stop(parts, modules, deadline).await;
     #[cfg(feature = "cluster")]
     if let Some(mesh) = parts.offered.mesh() {
         mesh.stop().await;
@@ -132,6 +145,7 @@ async fn close_parts(parts: &Parts, directory: Option<&Directory>, settle: Durat
     if let Some(directory) = directory {
         directory.leave().await;
     }
+    stopped
 }
 
 /// Stops the provider once a newer incarnation of its node is admitted. Linkds reject the old epoch, so

@@ -1,8 +1,9 @@
 //! The builder's methods for generating client types.
 
 use super::start::Builder;
+use crate::shared::request_field::{self, Purpose};
 use crate::types::shapes::Shapes;
-use crate::types::{TypesError, js};
+use crate::types::{ModuleDetails, TypesError, js};
 
 impl Builder {
     /// Sets the compiled `FileDescriptorSet` of the game's `.proto` files. Only the `types` subcommand reads
@@ -25,6 +26,21 @@ impl Builder {
     /// Fails unless every protocol message is in the descriptors exactly once, in `proto3`.
     pub fn types_js(&self) -> Result<String, TypesError> {
         let shapes = Shapes::read(self.descriptors.ok_or(TypesError::NoDescriptors)?)?;
-        js::module(&self.modules, &shapes)
+        js::module(&self.modules, &self.details, &shapes)
+    }
+
+    /// Returns the module id, number, name and text of each code that the modules list in `errors(…)`.
+    pub fn error_codes(&self) -> Vec<(i32, i32, &'static str, &'static str)> {
+        let of_module = |module: &ModuleDetails| {
+            let id = module.id;
+            module.codes.iter().copied().flatten().map(move |code| (id, code.code, code.name, code.text))
+        };
+        self.details.iter().flat_map(of_module).collect()
+    }
+
+    /// Returns the tag of a protocol's request id field, or `None` if its handler has no `once`.
+    pub fn once_tag(&self, module: i32, protocol: i32) -> Option<u32> {
+        let module = self.details.iter().find(|details| details.id == module)?;
+        request_field::tag_of(&module.fields, protocol, Purpose::Once)
     }
 }

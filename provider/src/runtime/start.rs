@@ -17,23 +17,22 @@ use tokio_util::sync::CancellationToken;
 use super::control::{self, Control};
 use super::discovery;
 use super::handle::Running;
-use super::health;
 use super::parts::Parts;
+use super::prepare::{Make, MakeInterceptor, Plan, prepare};
 use super::program::ProgramParts;
 use super::setup::Setup;
 use super::threads::{self, Io, Pool};
+use crate::dispatch::interceptor::Interceptor;
 use crate::dispatch::module::Module;
-use crate::dispatch::table::Table;
 use crate::gateway::auth::{AuthHandler, Authenticator};
 use crate::gateway::dial_plan::Linkd;
 use crate::records;
-use crate::redirect::{Owner, Owners};
 use crate::shared::common::{Common, GameInputs, Identity};
 use crate::shared::config::Config;
 use crate::shared::descriptor::Descriptor;
 use crate::shared::error::{Error, Result};
-use crate::shared::records_config::Arbiter;
 use crate::shared::start_error::StartError;
+use crate::types::ModuleDetails;
 
 /// Capacity for connection-end notices to the control thread. When it is full, diallers wait, which is
 /// harmless.
@@ -99,8 +98,6 @@ impl Env {
     }
 }
 
-pub(crate) type Make = Box<dyn FnOnce(&Setup, &mut Table) -> Result<(), StartError> + Send>;
-
 /// Builds a provider. Create it with [`provider`](crate::provider).
 pub struct Builder {
     pub(crate) name: String,
@@ -108,6 +105,9 @@ pub struct Builder {
     pub(crate) game: GameInputs,
     pub(crate) program: ProgramParts,
     pub(crate) modules: Vec<Descriptor>,
+    /// One per entry of `modules`.
+    pub(crate) details: Vec<ModuleDetails>,
+    interceptors: Vec<MakeInterceptor>,
     /// The message descriptors, for the `types` subcommand.
     pub(crate) descriptors: Option<&'static [u8]>,
     auth_handler: Option<AuthHandler>,
@@ -121,6 +121,8 @@ impl Builder {
             game: GameInputs::default(),
             program: ProgramParts::default(),
             modules: Vec::new(),
+            details: Vec::new(),
+            interceptors: Vec::new(),
             descriptors: None,
             auth_handler: None,
         }
@@ -129,11 +131,26 @@ impl Builder {
     /// Adds a module, built once at the start. An error of `make` fails the start.
     pub fn module<M: Module>(mut self, make: impl FnOnce(&Setup) -> Result<M> + Send + 'static) -> Self {
         self.modules.push(M::DESCRIPTOR);
+        self.details.push(ModuleDetails {
+            id: M::DESCRIPTOR.id,
+            codes: M::ERROR_CODES,
+            fields: M::request_fields(),
+        });
         self.makes.push(Box::new(move |setup, table| {
             let name = M::DESCRIPTOR.name;
             let module = make(setup).map_err(|error| StartError::Module { name, why: error.to_string() })?;
             table.add(module)
         }));
+        self
+    }
+
+    /// Adds a hook around the request handlers of all modules, built once at the start. Interceptors run in the
+    /// order in which they were added. An error of `make` fails the start.
+    pub fn interceptor<I: Interceptor>(
+        mut self,
+        make: impl FnOnce(&Setup) -> Result<I> + Send + 'static,
+    ) -> Self {
+        self.interceptors.push(Box::new(move |setup, all| make(setup).map(|made| all.push(made))));
         self
     }
 
@@ -215,13 +232,10 @@ impl Builder {
         let common =
             Common::new(identity, security, directory.clone(), config, self.game, pool.handle.clone());
         let parts = Parts::new(common, self.auth_handler);
-        let table = match prepare(net.clone(), home, self.makes, &parts, storage, &cancel).await {
-            Ok(table) => Arc::new(table),
-            Err(error) => {
-                pool.end();
-                return Err(error);
-            }
-        };
+        // Half of the save budget; the rest is for leaving the service manager.
+        let settle = std::time::Duration::from(budgets.save) / 2;
+        let plan = Plan { makes: self.makes, interceptors: self.interceptors, storage, settle };
+        let table = Arc::new(prepare(net.clone(), home, plan, &parts, &cancel).await?);
         let services = discovery::services(&parts.common.config, &table.modules);
         let linkds = list(&services, directory.as_ref(), linkds);
         let (ended, ended_receiver) = mpsc::channel(ENDED_MAX);
@@ -236,6 +250,7 @@ impl Builder {
         let (stopped, stopped_receiver) = watch::channel(None);
         let control = Control {
             parts: parts.clone(),
+            lifecycles: table.lifecycles.clone(),
             services,
             linkds,
             workers,
@@ -244,8 +259,7 @@ impl Builder {
             shutdown: shutdown.clone(),
             pass,
             directory,
-            // Half of the save budget; the rest is for leaving the service manager.
-            settle: std::time::Duration::from(budgets.save) / 2,
+            settle,
             cancel,
         };
         home.run(
@@ -260,32 +274,6 @@ impl Builder {
     }
 }
 
-/// Prepares everything that must exist before the provider is advertised: modules, records and the mesh.
-async fn prepare<N: NetIo>(
-    net: N,
-    home: Placement,
-    makes: Vec<Make>,
-    parts: &Arc<Parts>,
-    storage: Option<Arc<dyn Backend>>,
-    cancel: &CancellationToken,
-) -> Result<Table, StartError> {
-    let table = build(makes, parts, storage)?;
-    if let Some(records) = parts.records.get() {
-        records.registered(cancel).await?;
-        health::publish(parts, records.unavailable());
-    }
-    #[cfg(feature = "cluster")]
-    if let Err(error) = super::cluster::join(net, home, parts).await {
-        if let Some(records) = parts.records.get() {
-            records.end().await;
-        }
-        return Err(error);
-    }
-    #[cfg(not(feature = "cluster"))]
-    let _ = (net, home);
-    Ok(table)
-}
-
 /// Registers with the service manager, if there is one, and returns the linkds to dial.
 fn list(services: &[Service], directory: Option<&Directory>, fixed: Option<LinkdList>) -> LinkdList {
     if let Some(directory) = directory {
@@ -293,83 +281,4 @@ fn list(services: &[Service], directory: Option<&Directory>, fixed: Option<Linkd
         return discovery::linkds(directory);
     }
     fixed.unwrap_or_else(|| watch::channel(Arc::default()).1)
-}
-
-fn build(
-    makes: Vec<Make>,
-    parts: &Arc<Parts>,
-    storage: Option<Arc<dyn Backend>>,
-) -> Result<Table, StartError> {
-    let setup = Setup::new(parts.clone(), storage);
-    let mut table = Table::default();
-    for make in makes {
-        make(&setup, &mut table)?;
-    }
-    if table.transactional {
-        let name = "with transactions";
-        setup.db().map_err(|error| StartError::Module { name, why: error.to_string() })?;
-    }
-    warn_about_choices(&table, parts);
-    open_executor(&setup, &mut table)?;
-    Ok(table)
-}
-
-/// Starts serving redirect methods, and subscribes to the providers of the modules involved.
-fn open_executor(setup: &Setup, table: &mut Table) -> Result<(), StartError> {
-    let parts = &setup.parts;
-    let called = std::mem::take(&mut *setup.called.lock());
-    for module in called.into_values().filter(|module| !table.methods.has(module)) {
-        discovery::follow_members(&parts.redirects, module, false);
-    }
-    for module in table.methods.modules() {
-        discovery::follow_members(&parts.redirects, module, true);
-    }
-    let failed = |name| move |error: Error| StartError::Module { name, why: error.to_string() };
-    let grouped = || {
-        table
-            .modules
-            .iter()
-            .flat_map(|module| module.methods)
-            .filter_map(|method| Some((method.name, method.groups()?)))
-    };
-    let owners = match grouped().next() {
-        Some((name, _)) if parts.common.config.records.arbiter != Arbiter::Embedded => {
-            Some(Owners::new(setup.table::<(i64, u32), Owner>().map_err(failed(name))?))
-        }
-        _ => None,
-    };
-    if parts.common.db.get().is_some() {
-        for (name, groups) in grouped() {
-            setup.groups(name, groups).map_err(failed(name))?;
-        }
-    }
-    parts.redirects.executor.open(std::mem::take(&mut table.methods), owners);
-    Ok(())
-}
-
-/// The first request binds all static modules of the chosen provider, so differing choices have surprising
-/// effects.
-fn warn_about_choices(table: &Table, parts: &Parts) {
-    let fixed =
-        table.modules.iter().filter(|module| !module.dynamic).map(|module| parts.common.describe(module));
-    let choices: Vec<_> = fixed.map(|module| (module.name, module.choice)).collect();
-    if choices.windows(2).any(|pair| pair[0].1 != pair[1].1) {
-        let list: Vec<_> = choices.iter().map(|(name, choice)| format!("{name} by {choice}")).collect();
-        tracing::warn!(
-            modules = list.join(", "),
-            "static modules use different choice types; the first one requested decides for all"
-        );
-    }
-    for name in parts
-        .common
-        .config
-        .modules
-        .keys()
-        .filter(|name| !table.modules.iter().any(|module| module.name == *name))
-    {
-        tracing::warn!(
-            key = format!("provider.modules.{name}"),
-            "no module has this name; ignoring its settings"
-        );
-    }
 }

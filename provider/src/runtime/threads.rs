@@ -41,9 +41,16 @@ impl Pool {
         Ok(Self { handle: runtime.handle().clone(), own: Some(runtime) })
     }
 
-    /// Shuts down in the background, because a runtime cannot be dropped inside another.
     pub fn end(self) {
-        if let Some(runtime) = self.own {
+        drop(self);
+    }
+}
+
+impl Drop for Pool {
+    /// Shuts down in the background, because a runtime cannot be dropped inside another, as it is when a start
+    /// is abandoned.
+    fn drop(&mut self) {
+        if let Some(runtime) = self.own.take() {
             runtime.shutdown_background();
         }
     }

@@ -1,5 +1,6 @@
 //! State that all parts of a provider share.
 
+use std::collections::BTreeMap;
 use std::future::Future;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
@@ -52,6 +53,8 @@ pub(crate) struct Common {
     /// The database, set when a module first requests a table.
     pub db: OnceLock<Db>,
     pub once: OnceLock<Table<(String, u64), Done>>,
+    /// The tags of `route_by` fields that are given by name, by module and protocol id.
+    pub route_tags: OnceLock<BTreeMap<(i32, i32), u32>>,
     /// No new work is accepted.
     pub draining: AtomicBool,
     generations: Mutex<Generations>,
@@ -80,6 +83,7 @@ impl Common {
             metrics: Metrics::new(),
             db: OnceLock::new(),
             once: OnceLock::new(),
+            route_tags: OnceLock::new(),
             draining: AtomicBool::new(false),
             generations: Mutex::default(),
             pool,
@@ -123,6 +127,12 @@ impl Common {
 
     /// Returns a module's description with its configuration overrides applied.
     pub fn describe(&self, module: &Descriptor) -> message::Module {
-        module.message(self.config.modules.get(module.name), self.config.in_flight_max)
+        let mut message = module.message(self.config.modules.get(module.name), self.config.in_flight_max);
+        for protocol in &mut message.protocols {
+            if let Some(tag) = self.route_tags.get().and_then(|tags| tags.get(&(module.id, protocol.id))) {
+                protocol.route_by = *tag;
+            }
+        }
+        message
     }
 }

@@ -34,7 +34,7 @@ pub struct Protocol {
     pub id: i32,
     /// `Module.handler`.
     pub name: &'static str,
-    /// The tag of the request field to route by; 0 for none.
+    /// The tag of the request field to route by; 0 for none, and for a field that is given by name.
     pub route_by: u32,
     /// The priority for load shedding.
     pub level: Level,

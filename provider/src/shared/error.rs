@@ -3,6 +3,7 @@
 use std::fmt;
 
 use base::{Blame, ModuleId, Retry};
+use client::{ErrorCode, GameCode};
 use net::calls::CallError;
 use net::outbox::NotQueued;
 use wire::code::{self, Code};
@@ -60,6 +61,24 @@ impl Error {
         Self::Game { code, text: text.into() }
     }
 
+    /// Creates a game error from an [`ErrorCode`](trait@ErrorCode), with details of this occurrence for the log.
+    /// Without details, use `?` or `into`.
+    pub fn detailed(code: &impl ErrorCode, details: impl fmt::Display) -> Self {
+        let GameCode { code, name, text, .. } = code.describe();
+        let mut text = if text.is_empty() { name.to_owned() } else { format!("{name}: {text}") };
+        let details = details.to_string();
+        if !details.is_empty() {
+            text = format!("{text} ({details})");
+        }
+        Self::Game { code, text }
+    }
+
+    /// Returns whether this is a game error with this code, such as the result of a redirect call.
+    #[expect(clippy::needless_pass_by_value, reason = "the caller names a variant")]
+    pub fn is(&self, code: impl ErrorCode) -> bool {
+        matches!(self, Self::Game { code: number, .. } if *number == code.describe().code)
+    }
+
     /// Creates a framework error with details of this occurrence.
     pub fn framework(code: &'static Code, text: impl Into<String>) -> Self {
         Self::Framework { code, text: text.into() }
@@ -99,6 +118,13 @@ impl Error {
 impl From<tables::Error> for Error {
     fn from(error: tables::Error) -> Self {
         Self::framework(error.code(), error.to_string())
+    }
+}
+
+/// The client receives `EXCEPTION`.
+impl From<std::io::Error> for Error {
+    fn from(error: std::io::Error) -> Self {
+        Self::framework(&code::EXCEPTION, format!("I/O error: {error}"))
     }
 }
 

@@ -1,8 +1,10 @@
 //! Provider metrics. Each goes to the metrics recorder and can be read back for `/status`. None is labelled
 //! by account, role or node.
 
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use base::Span;
 use crossbeam::utils::CachePadded;
 use metrics::{Counter, Gauge, Histogram, counter, gauge, histogram};
 use serde_json::{Map, Value, json};
@@ -81,6 +83,35 @@ const DROPS: [(Drop, &str); 13] = [
 const REFUSALS: [&Code; 4] =
     [&code::BUSY, &code::SHUTTING_DOWN, &code::UNKNOWN_PROTOCOL, &code::DECODE_ERROR];
 
+/// The metrics of one request handler. The game's code bounds the label's values.
+pub(crate) struct HandlerMetrics {
+    pub requests: Counter,
+    pub errors: Counter,
+    pub retries: Counter,
+    pub latency: Histogram,
+}
+
+impl HandlerMetrics {
+    fn new(name: &'static str) -> Self {
+        Self {
+            requests: counter!("linkstead_handler_requests_total", "handler" => name),
+            errors: counter!("linkstead_handler_errors_total", "handler" => name),
+            retries: counter!("linkstead_handler_retries_total", "handler" => name),
+            latency: histogram!("linkstead_handler_latency_seconds", "handler" => name),
+        }
+    }
+}
+
+/// A handler's position in [`Metrics::register_handlers`]. A request carries this instead of a shared pointer,
+/// whose reference count would cost two more atomic operations.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct HandlerIndex(pub u32);
+
+impl HandlerIndex {
+    /// Work that is not one of the game's request handlers.
+    pub const NONE: Self = Self(u32::MAX);
+}
+
 /// The metrics of one provider.
 pub(crate) struct Metrics {
     pub requests: Count,
@@ -114,6 +145,7 @@ pub(crate) struct Metrics {
     pub wait: Histogram,
     pub sessions: Gauge,
     pub links: Gauge,
+    handlers: OnceLock<Box<[HandlerMetrics]>>,
     dropped: [Count; DROPS.len()],
     refused: [Count; REFUSALS.len()],
 }
@@ -148,8 +180,37 @@ impl Metrics {
             wait: histogram!("linkstead_provider_queue_wait_seconds"),
             sessions: gauge!("linkstead_provider_sessions"),
             links: gauge!("linkstead_provider_links"),
+            handlers: OnceLock::new(),
             dropped: DROPS.map(dropped),
             refused: REFUSALS.map(refused),
+        }
+    }
+
+    /// Registers the metrics of all handlers, once, at the start.
+    pub fn register_handlers(&self, names: &[&'static str]) {
+        self.handlers.get_or_init(|| names.iter().copied().map(HandlerMetrics::new).collect());
+    }
+
+    pub fn handler(&self, index: HandlerIndex) -> Option<&HandlerMetrics> {
+        self.handlers.get()?.get(index.0 as usize)
+    }
+
+    /// Counts a request whose handler has ended.
+    pub fn handled(&self, index: HandlerIndex, failed: bool) {
+        let handler = self.handler(index);
+        if let Some(handler) = handler {
+            handler.requests.increment(1);
+        }
+        if failed {
+            self.errors.add(1);
+            handler.inspect(|handler| handler.errors.increment(1));
+        }
+    }
+
+    /// Records the time from a request's arrival to its reply.
+    pub fn replied(&self, index: HandlerIndex, latency: Span) {
+        if let Some(handler) = self.handler(index) {
+            handler.latency.record(latency.0 as f64 / 1e6);
         }
     }
 

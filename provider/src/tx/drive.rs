@@ -17,10 +17,12 @@ use super::once::{self, Once};
 use super::{Inner, Slot, Tx};
 use crate::api::cx::Cx;
 use crate::shared::error::{Error, Result};
+use crate::shared::metrics::HandlerIndex;
 
 /// How a handler is run.
 pub(crate) struct RunOptions<A> {
     pub protocol: &'static str,
+    pub handler: HandlerIndex,
     /// The request's identity, if it is deduplicated.
     pub once: Option<Once>,
     /// The minimum durability before the reply.
@@ -54,7 +56,10 @@ where
     let mut attempt = db.attempt(Options { durability: options.durability, ..Options::default() });
     loop {
         match run(cx, options, &mut attempt, &mut handler).await {
-            Run::Again => metrics.tx_retries.add(1),
+            Run::Again => {
+                metrics.tx_retries.add(1);
+                metrics.handler(options.handler).inspect(|handler| handler.retries.increment(1));
+            }
             Run::Over(ended) => {
                 metrics.commits.add(u64::from(matches!(ended, Ended::Ran(Ok(_)))));
                 return ended;

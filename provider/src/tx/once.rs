@@ -4,10 +4,15 @@
 //! Each request carries an increasing per-account id. An account has a fixed number of slots, and a request
 //! uses its id modulo that number. A lookup or write therefore touches one record, and storage per account is
 //! bounded.
+//!
+//! A client may instead take its ids from a range that [`issue_range`] reserves. These ids have slots of their
+//! own, divided into blocks. Consecutive ranges use different blocks, so that clients of one account do not replace
+//! each other's results.
 
 use std::cmp::Ordering;
 
 use base::{Epoch, NodeId};
+use client::once::NUMBER_TAG;
 use tables::Table;
 use wire::{code, skim};
 
@@ -18,6 +23,52 @@ use crate::shared::stored_result::Done;
 
 /// Results stored per account.
 const RESULTS_MAX: u64 = base::request::RESULTS_MAX as u64;
+
+/// An issued id is these top 12 bits, then 32 bits of its range's number, then its position in the range. The top
+/// bits separate it from ids that a game chooses, which matters to handlers that use the id as a key.
+const ISSUED: u64 = 0x7A5 << 52;
+const POSITION_BITS: u32 = 20;
+/// Ids in one range.
+pub(crate) const RANGE_IDS: u64 = 1 << POSITION_BITS;
+/// Consecutive ranges of an account and module that share no slot.
+const BLOCKS: u64 = 16;
+const BLOCK_SLOTS: u64 = RESULTS_MAX / BLOCKS;
+
+/// A client's request, as its handler decodes it.
+pub(crate) struct Body {
+    pub bytes: Vec<u8>,
+    /// The id is from an issued range.
+    issued: bool,
+}
+
+impl Body {
+    /// Copies a request. If its id `field` is empty and it carries an issued id, the copy has that id in the field.
+    pub fn new(field: u32, body: &[u8]) -> Self {
+        let (mut bytes, mut issued) = (body.to_vec(), false);
+        if field != 0
+            && let Ok(None | Some(skim::Key::Number(0))) = skim::field(body, field)
+            && let Ok(Some(skim::Key::Number(id))) = skim::field(body, NUMBER_TAG)
+            && id >> 52 == ISSUED >> 52
+        {
+            prost::encoding::uint64::encode(field, &id, &mut bytes);
+            issued = true;
+        }
+        Self { bytes, issued }
+    }
+}
+
+/// Reserves the account's next range for a module, and returns its first id. The table is `sync`, so the
+/// reservation is durable before the client receives it.
+pub(crate) fn issue_range(cx: &Cx, tx: &mut tables::Tx, module: i32) -> Result<u64> {
+    let table = cx.common().once.get().ok_or(tables::Error::Stopping)?;
+    let key = (format!("\u{3}{}\u{0}{module}", cx.account().as_str()), 0);
+    let last = table.get_or_default(tx, &key)?;
+    if last.request >= u64::from(u32::MAX) {
+        return Err(Error::framework(&code::LIMIT, "the account has used all ranges of request ids"));
+    }
+    last.request += 1;
+    Ok(ISSUED | (last.request << POSITION_BITS))
+}
 
 /// A deduplicated request.
 pub(crate) struct Once {
@@ -36,19 +87,24 @@ pub(crate) enum PriorRun {
 
 /// Reads a client request's id from `field`. Returns `None` if the handler is not deduplicated, and an error
 /// if the id is missing.
-pub(crate) fn of(protocol: &str, field: u32, cx: &Cx, body: &[u8]) -> Result<Option<Once>> {
+pub(crate) fn of(protocol: &str, field: u32, cx: &Cx, body: &Body) -> Result<Option<Once>> {
     if field == 0 {
         return Ok(None);
     }
     let (Ok(Some(skim::Key::Number(request @ 1..))), Some(table)) =
-        (skim::field(body, field), cx.common().once.get())
+        (skim::field(&body.bytes, field), cx.common().once.get())
     else {
         let text = format!("field {field} of {protocol} must hold a request id of 1 or more");
         return Err(Error::framework(&code::DECODE_ERROR, text));
     };
-    let account = format!("{}\u{0}{protocol}", cx.account().as_str());
-    let digest = base::hash::parts([protocol.as_bytes(), body]);
-    let place = (account, request % RESULTS_MAX);
+    let account = cx.account().as_str();
+    let digest = base::hash::parts([protocol.as_bytes(), &body.bytes]);
+    let place = if body.issued {
+        let block = (request >> POSITION_BITS) % BLOCKS;
+        (format!("\u{2}{account}\u{0}{protocol}"), block * BLOCK_SLOTS + request % BLOCK_SLOTS)
+    } else {
+        (format!("{account}\u{0}{protocol}"), request % RESULTS_MAX)
+    };
     Ok(Some(Once { table: table.clone(), place, epoch: 0, request, digest }))
 }
 

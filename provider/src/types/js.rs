@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{Display, Write};
 
 use super::shapes::{Field, Kind, Shapes};
-use super::{TypesError, last, named};
+use super::{ModuleDetails, TypesError, last, named};
 use crate::shared::descriptor::{Descriptor, Protocol};
 
 const HEAD: &str = "\
@@ -75,7 +75,11 @@ const TAKEN: &[&str] = &[
 ];
 
 /// Generates the module. The output is deterministic.
-pub fn module(modules: &[Descriptor], shapes: &Shapes) -> Result<String, TypesError> {
+pub fn module(
+    modules: &[Descriptor],
+    details: &[ModuleDetails],
+    shapes: &Shapes,
+) -> Result<String, TypesError> {
     let mut roots = Vec::new();
     for (message, protocol) in named(modules) {
         roots.push(shapes.find(message, protocol)?);
@@ -102,7 +106,34 @@ pub fn module(modules: &[Descriptor], shapes: &Shapes) -> Result<String, TypesEr
     for module in modules {
         write(&protocols(module, shapes)?);
     }
+    write(&errors(modules, details)?);
     Ok(out)
+}
+
+/// Returns the error codes by module, or nothing if no module lists any.
+fn errors(modules: &[Descriptor], details: &[ModuleDetails]) -> Result<String, TypesError> {
+    let mut lists = String::new();
+    for (module, details) in modules.iter().zip(details).filter(|(_, details)| !details.codes.is_empty()) {
+        let _ = writeln!(lists, "  {}: Object.freeze({{", module.name.replace('.', "_"));
+        for code in details.codes.iter().copied().flatten() {
+            let [name, text] = [code.name, code.text].map(|text| serde_json::Value::from(text).to_string());
+            let (module, code) = (module.id, code.code);
+            let _ = writeln!(
+                lists,
+                "    {name}: {{ module: {module}, code: {code}, name: {name}, text: {text} }},"
+            );
+        }
+        lists.push_str("  }),\n");
+    }
+    if lists.is_empty() {
+        return Ok(lists);
+    }
+    if modules.iter().any(|module| module.name == "errors") {
+        return Err(TypesError::Name("errors".to_owned()));
+    }
+    Ok(format!(
+        "\n/** The error codes of each module, for `error.is(…)`. */\nexport const errors = Object.freeze({{\n{lists}}});\n"
+    ))
 }
 
 /// Rejects messages of different packages that have the same JavaScript name.

@@ -7,6 +7,15 @@ pub(crate) mod js;
 pub(crate) mod shapes;
 
 use crate::shared::descriptor::Descriptor;
+use crate::shared::game_codes::GameCodes;
+use crate::shared::request_field::RequestField;
+
+/// The parts of a module's description that are not in its [`Descriptor`].
+pub(crate) struct ModuleDetails {
+    pub id: i32,
+    pub codes: GameCodes,
+    pub fields: Vec<RequestField>,
+}
 
 /// Why types could not be generated. The game programmer must fix it.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -74,7 +74,7 @@ fn say() -> DescriptorProto {
 fn protocols_and_the_messages_they_use_are_written() {
     let unused = message("Unused", vec![]);
     let shapes = read(vec![file("game", vec![say(), message("Said", vec![]), unused])]).unwrap();
-    let text = module(&[ROOMS], &shapes).unwrap();
+    let text = module(&[ROOMS], &[], &shapes).unwrap();
     let body = text.split_once("Push */\n").unwrap().1;
     assert!(!body.contains("Unused"));
     expect![[r#"
@@ -123,7 +123,7 @@ fn protocols_and_the_messages_they_use_are_written() {
 #[test]
 fn errors_name_the_unsupported_item() {
     let refused = |files: Vec<FileDescriptorProto>, modules: &[Descriptor]| {
-        read(files).and_then(|shapes| module(modules, &shapes)).unwrap_err().to_string()
+        read(files).and_then(|shapes| module(modules, &[], &shapes)).unwrap_err().to_string()
     };
     let said = || message("Said", vec![]);
     let missing = refused(vec![file("game", vec![said()])], &[ROOMS]);

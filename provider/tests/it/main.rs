@@ -3,8 +3,10 @@
 mod auth;
 mod everything;
 mod game;
+mod lifecycle;
 mod linkd;
 mod links;
+mod modules;
 mod outboxes;
 mod requests;
 mod schema;

@@ -1,0 +1,155 @@
+//! Prepares everything that must exist before a provider is advertised: modules, records and the mesh.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use net::NetIo;
+use node::Placement;
+use tables::Backend;
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+use super::parts::Parts;
+use super::setup::Setup;
+use super::{discovery, health, lifecycle};
+use crate::dispatch::interceptor::Interceptors;
+use crate::dispatch::table::Table;
+use crate::redirect::{Owner, Owners};
+use crate::shared::error::Error;
+use crate::shared::records_config::Arbiter;
+use crate::shared::start_error::StartError;
+
+/// Builds a module and adds it to the table.
+pub(crate) type Make = Box<dyn FnOnce(&Setup, &mut Table) -> Result<(), StartError> + Send>;
+/// Builds an interceptor and adds it to the list.
+pub(crate) type MakeInterceptor = Box<dyn FnOnce(&Setup, &mut Interceptors) -> Result<(), Error> + Send>;
+
+/// The inputs of [`prepare`].
+pub(super) struct Plan {
+    pub makes: Vec<Make>,
+    pub interceptors: Vec<MakeInterceptor>,
+    pub storage: Option<Arc<dyn Backend>>,
+    /// How long the `#[on_stop]` hooks may take if the start fails.
+    pub settle: Duration,
+}
+
+/// Builds and starts the modules, and joins the mesh. If that fails, the modules that have started are stopped.
+pub(super) async fn prepare<N: NetIo>(
+    net: N,
+    home: Placement,
+    plan: Plan,
+    parts: &Arc<Parts>,
+    cancel: &CancellationToken,
+) -> Result<Table, StartError> {
+    let settle = plan.settle;
+    let table = build(plan, parts)?;
+    if let Some(records) = parts.records.get() {
+        records.registered(cancel).await?;
+    }
+    // The mesh comes second, so that no other provider calls a module that has not started.
+    let started = lifecycle::start(parts, &table.lifecycles, cancel).await;
+    #[cfg(feature = "cluster")]
+    let started = match started {
+        Ok(()) => {
+            super::cluster::join(net, home, parts).await.map_err(|error| (table.lifecycles.len(), error))
+        }
+        failed => failed,
+    };
+    #[cfg(not(feature = "cluster"))]
+    let _ = (net, home);
+    if let Err((started, error)) = started {
+        // A failure is logged; the caller needs the cause of the failed start.
+        let _ = lifecycle::stop(parts, &table.lifecycles[..started], Instant::now() + settle).await;
+        if let Some(records) = parts.records.get() {
+            records.end().await;
+        }
+        return Err(error);
+    }
+    if let Some(records) = parts.records.get() {
+        health::publish(parts, records.unavailable());
+    }
+    Ok(table)
+}
+
+fn build(plan: Plan, parts: &Arc<Parts>) -> Result<Table, StartError> {
+    let setup = Setup::new(parts.clone(), plan.storage);
+    let (mut table, mut interceptors) = (Table::default(), Interceptors::default());
+    for make in plan.interceptors {
+        let failed =
+            |error: Error| StartError::Module { name: "with an interceptor", why: error.to_string() };
+        make(&setup, &mut interceptors).map_err(failed)?;
+    }
+    table.interceptors = interceptors.shared();
+    for make in plan.makes {
+        make(&setup, &mut table)?;
+    }
+    parts.common.metrics.register_handlers(&table.names);
+    parts.common.route_tags.get_or_init(|| std::mem::take(&mut table.route_tags));
+    if table.transactional {
+        let name = "with transactions";
+        setup.db().map_err(|error| StartError::Module { name, why: error.to_string() })?;
+    }
+    warn_about_choices(&table, parts);
+    open_executor(&setup, &mut table)?;
+    Ok(table)
+}
+
+/// Starts serving redirect methods, and subscribes to the providers of the modules involved.
+fn open_executor(setup: &Setup, table: &mut Table) -> Result<(), StartError> {
+    let parts = &setup.parts;
+    let called = std::mem::take(&mut *setup.called.lock());
+    for module in called.into_values().filter(|module| !table.methods.has(module)) {
+        discovery::follow_members(&parts.redirects, module, false);
+    }
+    for module in table.methods.modules() {
+        discovery::follow_members(&parts.redirects, module, true);
+    }
+    let failed = |name| move |error: Error| StartError::Module { name, why: error.to_string() };
+    let grouped = || {
+        table
+            .modules
+            .iter()
+            .flat_map(|module| module.methods)
+            .filter_map(|method| Some((method.name, method.groups()?)))
+    };
+    let owners = match grouped().next() {
+        Some((name, _)) if parts.common.config.records.arbiter != Arbiter::Embedded => {
+            Some(Owners::new(setup.table::<(i64, u32), Owner>().map_err(failed(name))?))
+        }
+        _ => None,
+    };
+    if parts.common.db.get().is_some() {
+        for (name, groups) in grouped() {
+            setup.groups(name, groups).map_err(failed(name))?;
+        }
+    }
+    parts.redirects.executor.open(std::mem::take(&mut table.methods), owners);
+    Ok(())
+}
+
+/// The first request binds all static modules of the chosen provider, so differing choices have surprising
+/// effects.
+fn warn_about_choices(table: &Table, parts: &Parts) {
+    let fixed =
+        table.modules.iter().filter(|module| !module.dynamic).map(|module| parts.common.describe(module));
+    let choices: Vec<_> = fixed.map(|module| (module.name, module.choice)).collect();
+    if choices.windows(2).any(|pair| pair[0].1 != pair[1].1) {
+        let list: Vec<_> = choices.iter().map(|(name, choice)| format!("{name} by {choice}")).collect();
+        tracing::warn!(
+            modules = list.join(", "),
+            "static modules use different choice types; the first one requested decides for all"
+        );
+    }
+    for name in parts
+        .common
+        .config
+        .modules
+        .keys()
+        .filter(|name| !table.modules.iter().any(|module| module.name == *name))
+    {
+        tracing::warn!(
+            key = format!("provider.modules.{name}"),
+            "no module has this name; ignoring its settings"
+        );
+    }
+}
