@@ -38,8 +38,13 @@
 
 #![warn(missing_docs)]
 
-// A folder imports only from those before it: shared, records, types, gateway, api, redirect, tx, dispatch, runtime.
+// A folder imports only from those before it: shared, records, types, gateway, api, redirect, tx, dispatch, runtime,
+// dev, testing, command_line.
 mod api;
+mod command_line;
+#[cfg(feature = "dev")]
+#[doc(hidden)]
+pub mod dev;
 mod dispatch;
 mod gateway;
 mod records;
@@ -48,15 +53,20 @@ mod runtime;
 mod shared;
 #[doc(hidden)]
 pub mod sim;
+#[cfg(feature = "dev")]
+pub mod testing;
 mod tx;
 mod types;
 
 pub use api::cx::Cx;
 pub use api::links::Links;
+/// The HTTP framework of [`Builder::http`].
+pub use axum;
 pub use base::{Account, AppVersion, Epoch, LinkSid, NodeId, Role, Secret, ServerId};
 /// The Rust client and bots, so that a game's tests and load tests need no second dependency.
 pub use client;
 pub use client::{ErrorCode, GameCode};
+pub use command_line::run;
 pub use dispatch::interceptor::{Interceptor, Outcome};
 pub use dispatch::methods::{Methods, Redirected};
 pub use dispatch::module::{Handlers, Module, Payload};
@@ -109,6 +119,18 @@ pub use LinkCheck as Checked;
 pub use Rank as Place;
 /// Another name for [`RedirectMode`].
 pub use RedirectMode as Way;
+
+/// Types for a game's own [settings](Builder::settings).
+pub mod settings {
+    pub use node::config::{Secret, Size, Time};
+}
+
+/// Items that the `linkstead` command shares with a game's program. Not for games.
+#[doc(hidden)]
+pub mod program {
+    pub use crate::runtime::program::bots::{BotArgs, plan, report};
+    pub use crate::shared::http_config::ProviderExtra;
+}
 
 /// Creates a provider builder. `name` names the program and, with the server id, its node: `chat-1`.
 pub fn provider(name: &str) -> Builder {

@@ -36,6 +36,7 @@ pub struct Config {
 #[serde(default)]
 pub(crate) struct Extra {
     pub linkd: linkd::config::Extra,
+    pub provider: linkstead::program::ProviderExtra,
 }
 
 impl Extra {
@@ -84,7 +85,8 @@ impl ConfigSources {
             env: config::environment(),
             set: self.set.clone(),
             presets,
-            tolerated: Vec::new(),
+            // Only the game's own program knows its keys.
+            tolerated: vec!["game".to_owned()],
         }
     }
 

@@ -32,13 +32,3 @@ impl Game {
         }
     }
 }
-
-impl std::fmt::Display for Game {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(match self {
-            Self::Tavern => "tavern",
-            Self::Bazaar => "bazaar",
-            Self::Leaderboard => "leaderboard",
-        })
-    }
-}

@@ -1,1 +1,68 @@
-//! Runs service managers, global caches and gateways in one process.
+//! Runs service managers, global caches and gateways in one process, each with the code that also runs as a
+//! process of its own. The `linkstead` crate adds the providers; games use it through `dev` and
+//! `linkstead::testing`.
+//!
+//! | module | purpose |
+//! |---|---|
+//! | [`Plan`] | which nodes to start |
+//! | [`Ports`] | the port of each listener |
+//! | [`Services`] | starts the nodes in the documented order and stops them in reverse |
+//! | [`Member`] | one node's registration, credentials and ops port |
+//! | [`web`] | serves a page on loopback |
+
+mod member;
+mod plan;
+mod ports;
+mod services;
+pub mod web;
+
+use std::fmt::Display;
+use std::time::Duration;
+
+pub use linkd::config::{Auth, Config as LinkdConfig, Extra as LinkdExtra, Listen};
+pub use member::Member;
+pub use plan::{Credentials, Plan, Progress};
+pub use ports::Ports;
+pub use services::Services;
+
+/// Longer than any node takes to start on a busy machine.
+const READY: Duration = Duration::from_secs(30);
+
+/// Why the cluster failed to start or to run.
+#[derive(Debug, Clone, thiserror::Error)]
+pub enum Error {
+    /// A flag or setting must change, for example because its port is in use. Exit code 2.
+    #[error("{0}")]
+    Usage(String),
+    /// Exit code 1.
+    #[error("{0}")]
+    Failed(String),
+}
+
+impl Error {
+    pub fn usage(error: impl Display) -> Self {
+        Self::Usage(error.to_string())
+    }
+
+    /// Returns a function that makes "failed to `action`: cause" of a cause.
+    pub fn failed_to<E: Display>(action: &str) -> impl FnOnce(E) -> Self {
+        move |error| Self::Failed(format!("failed to {action}: {error}"))
+    }
+
+    /// Reports a port that cannot be bound.
+    pub fn port_in_use(error: impl Display) -> Self {
+        Self::Usage(format!(
+            "{error}; stop the program that uses this port, or choose other ports with --base-port"
+        ))
+    }
+}
+
+/// Waits for one step of the start of the node `name`.
+///
+/// # Errors
+///
+/// Fails after 30 s.
+pub async fn within<T>(name: &str, starting: impl Future<Output = T>) -> Result<T, Error> {
+    let late = |_| Error::Failed(format!("{name} was not ready within {} s", READY.as_secs()));
+    tokio::time::timeout(READY, starting).await.map_err(late)
+}

@@ -1,6 +1,5 @@
 //! The resources that modules get while they are built.
 
-use std::any::Any;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -32,15 +31,13 @@ pub struct Setup {
     pub(crate) parts: Arc<Parts>,
     storage: Option<Arc<dyn Backend>>,
     records: Mutex<Option<Arc<Records>>>,
-    /// The open tables, one per record type.
-    tables: Mutex<Vec<Box<dyn Any + Send>>>,
     /// Modules whose redirect methods this provider calls.
     pub(crate) called: Mutex<BTreeMap<i32, &'static Descriptor>>,
 }
 
 impl Setup {
     pub(crate) fn new(parts: Arc<Parts>, storage: Option<Arc<dyn Backend>>) -> Self {
-        Self { parts, storage, records: Mutex::new(None), tables: Mutex::default(), called: Mutex::default() }
+        Self { parts, storage, records: Mutex::new(None), called: Mutex::default() }
     }
 
     /// Returns this provider's server id.
@@ -70,14 +67,7 @@ impl Setup {
     /// Fails if the storage cannot be opened or another record type has the same id.
     pub fn table<K: Key, V: Record<Key = K>>(&self) -> Result<tables::Table<K, V>> {
         let db = self.db()?;
-        let mut tables = self.tables.lock();
-        if let Some(table) = tables.iter().find_map(|table| table.downcast_ref::<tables::Table<K, V>>()) {
-            return Ok(table.clone());
-        }
-        let table =
-            db.table::<K, V>().map_err(|error| Error::framework(&code::EXCEPTION, error.to_string()))?;
-        tables.push(Box::new(table.clone()));
-        Ok(table)
+        self.parts.common.table(&db).map_err(|error| Error::framework(&code::EXCEPTION, error.to_string()))
     }
 
     /// Returns a generator of record keys that are unique across the cluster and never reused.

@@ -1,5 +1,6 @@
 //! State that all parts of a provider share.
 
+use std::any::Any;
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::sync::atomic::AtomicBool;
@@ -9,7 +10,7 @@ use base::{Epoch, Generation, Generations, NodeId, ServerId};
 use net::{Security, hello};
 use node::{Clock, Directory};
 use parking_lot::Mutex;
-use tables::{Db, GameClock, Table};
+use tables::{Db, GameClock, OpenError, Record, Table};
 use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
 use tokio_util::task::TaskTracker;
@@ -57,6 +58,8 @@ pub(crate) struct Common {
     pub route_tags: OnceLock<BTreeMap<(i32, i32), u32>>,
     /// No new work is accepted.
     pub draining: AtomicBool,
+    /// The open tables, one per record type.
+    tables: Mutex<Vec<Box<dyn Any + Send>>>,
     generations: Mutex<Generations>,
     /// Runs handlers that do not finish immediately. Bounded by the in-flight requests.
     pool: Handle,
@@ -85,6 +88,7 @@ impl Common {
             once: OnceLock::new(),
             route_tags: OnceLock::new(),
             draining: AtomicBool::new(false),
+            tables: Mutex::default(),
             generations: Mutex::default(),
             pool,
             tasks: TaskTracker::new(),
@@ -108,6 +112,17 @@ impl Common {
     pub async fn settled(&self) {
         self.tasks.close();
         self.tasks.wait().await;
+    }
+
+    /// Opens a table of `db`, or returns it if it is already open.
+    pub fn table<V: Record>(&self, db: &Db) -> Result<Table<V::Key, V>, OpenError> {
+        let mut tables = self.tables.lock();
+        if let Some(table) = tables.iter().find_map(|table| table.downcast_ref::<Table<V::Key, V>>()) {
+            return Ok(table.clone());
+        }
+        let table = db.table::<V::Key, V>()?;
+        tables.push(Box::new(table.clone()));
+        Ok(table)
     }
 
     pub fn next_generation(&self) -> Generation {

@@ -16,6 +16,7 @@ pub const PRESETS: &[Preset] = &[];
 /// How a provider serves its modules.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
+#[schemars(transform = node::config::add_keys::<super::http_config::ProviderExtra>)]
 pub struct Config {
     /// This provider's server id, unique among the cluster's providers.
     pub server_id: u32,

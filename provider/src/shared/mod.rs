@@ -6,6 +6,7 @@ pub(crate) mod descriptor;
 pub(crate) mod error;
 pub(crate) mod fast_map;
 pub(crate) mod game_codes;
+pub(crate) mod http_config;
 pub(crate) mod method;
 pub(crate) mod metrics;
 pub mod overload;

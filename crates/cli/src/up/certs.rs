@@ -1,57 +1,46 @@
 //! The certificates of `up`: in memory for one run, or in a directory shared with other processes.
 
-use std::path::PathBuf;
+use std::sync::Arc;
 
 use base::NodeId;
+use dev::{Credentials, Error};
 use net::hello::Role;
-use net::tls::Security;
-use node::config::NodeConfig;
 use node::tls::NodeSecurity;
 
 use super::Options;
 use crate::Failed;
 use crate::cert::{self, Authority};
-use crate::config::default_id;
 
-/// Where the nodes of this run get their certificates.
-pub enum Certs {
-    Memory(Box<Authority>),
-    Dir(PathBuf),
-}
-
-impl Certs {
-    /// Creates the certificates. With `--certs`, writes any that are missing from the directory.
-    pub fn new(options: &Options, config: &NodeConfig) -> Result<Self, Failed> {
-        let Some(dir) = &options.certs else {
-            let (authority, _) = Authority::new(&config.cluster)?;
-            return Ok(Self::Memory(Box::new(authority)));
-        };
-        let one_of = |role| Ok::<_, Failed>((role, id(default_id(role))?));
-        let mut nodes = vec![one_of(Role::Directory)?, one_of(Role::Arbiter)?];
-        for instance in 0..options.linkds {
-            nodes.push((Role::Linkd, id(&format!("linkd-{}", instance + 1))?));
+/// Creates the certificates. With `--certs`, writes any that are missing from the directory. Returns `None` if
+/// other processes must join and there is no directory.
+pub fn credentials(options: &Options, cluster: &str) -> Result<Option<Credentials>, Failed> {
+    let Some(dir) = options.certs.clone() else {
+        if options.game().is_none() {
+            return Ok(None);
         }
-        for instance in 0..options.providers {
-            nodes.push((Role::Provider, id(&format!("game-{}", instance + 1))?));
-        }
-        cert::provide(dir, &config.cluster, &nodes)?;
-        Ok(Self::Dir(dir.clone()))
-    }
-
-    /// Returns this node's TLS credentials.
-    pub fn prove(&self, config: &NodeConfig, role: Role, node: &NodeId) -> Result<NodeSecurity, Failed> {
-        match self {
-            Self::Memory(authority) => {
-                let security: Security = authority.security(role, node)?;
-                Ok(NodeSecurity::without_files(security))
-            }
-            Self::Dir(dir) => {
-                let mut config = config.clone();
-                config.tls.dir.clone_from(dir);
-                node::tls::secure(&config, role, node).map_err(|bad| Failed::Usage(bad.to_string()))
-            }
+        let (authority, _) = Authority::new(cluster)?;
+        return Ok(Some(Arc::new(move |_, role, node| {
+            let security = authority.security(role, node).map_err(Error::failed_to("issue a certificate"))?;
+            Ok(NodeSecurity::without_files(security))
+        })));
+    };
+    let mut nodes = Vec::new();
+    for (role, name, count) in [
+        (Role::Directory, "service-manager", options.service_managers),
+        (Role::Arbiter, "global-cache", options.global_caches),
+        (Role::Linkd, "linkd", options.linkds),
+        (Role::Provider, "game", options.providers),
+    ] {
+        for number in 1..=count {
+            nodes.push((role, id(&format!("{name}-{number}"))?));
         }
     }
+    cert::provide(&dir, cluster, &nodes)?;
+    Ok(Some(Arc::new(move |config, role, node| {
+        let mut config = config.clone();
+        config.tls.dir.clone_from(&dir);
+        node::tls::secure(&config, role, node).map_err(Error::usage)
+    })))
 }
 
 fn id(name: &str) -> Result<NodeId, Failed> {

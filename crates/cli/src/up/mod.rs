@@ -1,28 +1,21 @@
 //! `linkstead up`: a whole cluster in this process, started in the documented order and stopped in its reverse.
 
 mod certs;
-mod cluster;
-mod ports;
 mod storage;
 mod web;
 
 use std::path::PathBuf;
-use std::time::Duration;
 
-use anyhow::Context;
-use base::Span;
 use bazaar::audit::Audit;
-use client::bots::Summary;
-use node::config::{Log, LogFormat, NodeConfig};
-use node::lifecycle::Budgets;
-use node::{Clock, Shutdown, descriptors, signal, startup, telemetry};
+use dev::web::{Page, PageListener, Web};
+use dev::{Auth, Plan, Ports, Progress, Services};
+use linkstead::dev::{Cluster, ProviderPlan, interrupted, run_in_foreground};
+use node::config::{Log, LogFormat};
+use node::tickets::TicketIssuer;
 
 use crate::game::Game;
-use crate::{Failed, bot};
-use cluster::Cluster;
-use ports::Ports;
+use crate::{Failed, bot, ticket};
 use storage::GameStorage;
-use web::Web;
 
 /// Options of `up`.
 #[derive(Debug, Clone, clap::Args)]
@@ -39,9 +32,9 @@ pub struct Options {
     /// Number of providers.
     #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u16).range(1..=9))]
     pub providers: u16,
-    /// The example game to serve.
-    #[arg(long, value_enum, default_value_t = Game::Tavern)]
-    pub game: Game,
+    /// The example game to serve, or `none` for a cluster that your own providers join.
+    #[arg(long, value_enum, default_value_t = Served::Tavern)]
+    pub game: Served,
     /// A directory that persists the game's records across restarts. Without it, they are lost on exit.
     #[arg(long)]
     pub data_dir: Option<PathBuf>,
@@ -66,7 +59,7 @@ pub struct Options {
     #[arg(long, default_value_t = 7700)]
     pub base_port: u16,
     /// A certificate directory, filled if empty, so that other processes can join. Without it, certificates
-    /// exist only in memory and no other process can join.
+    /// exist only in memory and no other process can join; `--game none` then uses plaintext on loopback.
     #[arg(long)]
     pub certs: Option<PathBuf>,
     /// Address of the tavern's web page, or `off`. Defaults to the base port +80.
@@ -85,91 +78,107 @@ pub enum AuthMode {
     Ticket,
 }
 
-/// How long a stop may take in all; a second signal ends it at once.
-const STOP: Budgets = Budgets {
-    propagation: Span::ZERO,
-    close: Span::secs(1),
-    drain: Span::secs(20),
-    save: Span::secs(1),
-    grace: Span::secs(30),
-};
-
-/// Prints progress lines, unless standard output is JSON.
-#[derive(Clone, Copy)]
-struct Progress {
-    quiet: bool,
+/// The game that `up` serves.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub enum Served {
+    /// Chat rooms.
+    Tavern,
+    /// Coins, items and a market, stored in records.
+    Bazaar,
+    /// A ranking of each player's best score.
+    Leaderboard,
+    /// No providers.
+    None,
 }
 
-impl Progress {
-    fn line(self, text: &str) {
-        if !self.quiet {
-            node::output::print_line(text);
+impl Options {
+    fn game(&self) -> Option<Game> {
+        match self.game {
+            Served::Tavern => Some(Game::Tavern),
+            Served::Bazaar => Some(Game::Bazaar),
+            Served::Leaderboard => Some(Game::Leaderboard),
+            Served::None => None,
+        }
+    }
+
+    /// Refuses the flags that need a game, if there is none.
+    fn check(&self) -> Result<(), Failed> {
+        let why = match self {
+            _ if self.game().is_some() => return Ok(()),
+            Self { bots: Some(_), .. } => {
+                "--bots: `--game none` has no bots; run your game's with `GAME bots`"
+            }
+            Self { data_dir: Some(_), .. } => {
+                "--data-dir: `--game none` has no records; your providers store them"
+            }
+            Self { auth: AuthMode::Ticket, .. } => {
+                "--auth: with `--game none`, no page or bot can get a ticket"
+            }
+            _ => return Ok(()),
+        };
+        Err(Failed::Usage(why.to_owned()))
+    }
+}
+
+impl From<dev::Error> for Failed {
+    fn from(error: dev::Error) -> Self {
+        match error {
+            dev::Error::Usage(why) => Self::Usage(why),
+            dev::Error::Failed(why) => Self::Running(anyhow::Error::msg(why)),
         }
     }
 }
 
 /// Runs until the bots have ended or a signal comes.
 pub async fn run(options: Options) -> Result<(), Failed> {
-    let log = Log { level: options.log.clone(), format: LogFormat::Text };
-    let config = NodeConfig { log, ..NodeConfig::default() };
-    startup::begin(&config, &[]).map_err(|error| Failed::Usage(error.to_string()))?;
-    telemetry::level_warnings(&config.log).iter().for_each(|why| tracing::warn!("--log: {why}"));
-    // Players, bots and all nodes are in this process.
-    descriptors::raise();
-    let shutdown = Shutdown::new(STOP, Clock::start()).context("invalid shutdown budgets")?;
-    signal::take_over(shutdown.clone()).context("failed to install signal handlers")?;
-    // The cluster counts as one in-flight request: the drain waits for it, a second signal does not. Enter
-    // before printing "the cluster is up", since a reader of that line may stop the cluster immediately.
-    let Ok(pass) = shutdown.enter() else { return without_summary(&options) };
-    let progress = Progress { quiet: options.json };
-    let ports = Ports::new(options.base_port);
-    let storage = GameStorage::open(&options, progress).await?;
-    let started = tokio::select! {
-        biased;
-        started = Cluster::start(&options, storage.as_ref(), ports, progress) => started,
-        () = shutdown.stopping().cancelled_owned() => return without_summary(&options),
-    };
-    let cluster = started?;
-    let page = match options.web.unwrap_or(Web::At(ports.web())) {
-        // The page is the tavern's.
-        Web::At(addr) if options.game == Game::Tavern => {
-            Some(web::serve(addr, &cluster.ws_addrs(), cluster.issuer())?)
-        }
-        Web::At(_) | Web::Off => None,
-    };
-    greet(&cluster, page.as_ref(), options.game, progress);
-
-    let live = async {
-        let summary = tokio::select! {
-            biased;
-            summary = play(&options, &cluster) => Some(summary),
-            () = shutdown.stopping().cancelled_owned() => None,
-        };
-        shutdown.stop();
-        shutdown.stopping().cancelled_owned().await;
-        cluster.stop(progress).await;
-        drop(pass);
-        summary
-    };
-    let stopped = shutdown.run(|| async { cluster.close_ports() }, || async { Ok(()) });
-    let (summary, stopped) = end(live, stopped).await;
-    if let Err(error) = stopped {
-        progress.line(&format!("stopped without waiting: {error}"));
-    } else {
-        progress.line("stopped");
+    options.check()?;
+    let progress = Progress::unless_json(options.json);
+    let mut plan = Plan::new(Ports::new(options.base_port), progress);
+    (plan.service_managers, plan.global_caches) = (options.service_managers, options.global_caches);
+    plan.linkds = options.linkds;
+    plan.credentials = certs::credentials(&options, &plan.cluster)?;
+    let mut issuer = None;
+    if options.auth == AuthMode::Ticket {
+        let signer = ticket::new_signer(1)?;
+        (plan.linkd.auth, plan.ticket_keys) = (Auth::Ticket, vec![signer.public()]);
+        issuer = Some(TicketIssuer::new(signer, &plan.cluster));
     }
-    let audit = match storage {
-        Some(storage) => storage.audit().await?,
-        None => None,
+    let storage = GameStorage::open(options.game(), options.data_dir.as_deref(), progress).await?;
+    let play = async |addrs: String| {
+        let Some((game, bots)) = options.game().zip(options.bots) else {
+            return std::future::pending().await;
+        };
+        game.play(linkstead::program::plan(&addrs, bots, options.seconds, options.seed, issuer.clone())).await
     };
+    let log = Log { level: options.log.clone(), format: LogFormat::Text };
+    let summary = run_in_foreground(log, &[], start(&options, plan, &storage, issuer.clone()), play).await?;
+    let audit = storage.audit().await?;
     if let Some(audit) = &audit {
         progress.line(&format!("audit             {audit}"));
     }
-    match summary.flatten() {
-        Some(summary) => bot::report(&summary, audit.as_ref(), options.json),
-        None => without_summary(&options),
-    }?;
+    match summary {
+        Some(summary) => bot::report(&summary, audit.as_ref(), options.json)?,
+        None => interrupted(options.bots)?,
+    }
     check(audit.as_ref())
+}
+
+async fn start(
+    options: &Options,
+    plan: Plan,
+    storage: &GameStorage,
+    issuer: Option<TicketIssuer>,
+) -> Result<(Cluster, Option<Page>), dev::Error> {
+    let web = options.web.unwrap_or(Web::At(plan.ports.web()));
+    let games = (0..options.providers).filter_map(|_| Some(options.game()?.provider())).collect();
+    let providers = ProviderPlan::new(storage.storage());
+    let cluster = Cluster::start(Services::start(plan).await?, games, &providers).await?;
+    // The page is the tavern's.
+    let listener = PageListener::bind(if options.game == Served::Tavern { web } else { Web::Off })?;
+    let page =
+        listener.map(|listener| web::serve(listener, &cluster.services().ws_addrs(), issuer)).transpose()?;
+    greet(cluster.services(), page.as_ref(), options);
+    Ok((cluster, page))
 }
 
 /// Fails if the audit found lost or duplicated goods.
@@ -180,60 +189,27 @@ fn check(audit: Option<&Audit>) -> Result<(), Failed> {
     }
 }
 
-/// The result of an interrupted run: success without bots, failure with them.
-fn without_summary(options: &Options) -> Result<(), Failed> {
-    match options.bots {
-        Some(_) => Err(Failed::Running(anyhow::anyhow!(
-            "interrupted before the bots had ended; there is no summary"
-        ))),
-        None => Ok(()),
-    }
-}
-
-/// Runs both futures to completion, but abandons `live` if the shutdown finishes first.
-async fn end<A, B>(live: impl Future<Output = A>, stopped: impl Future<Output = B>) -> (Option<A>, B) {
-    tokio::pin!(live, stopped);
-    tokio::select! {
-        biased;
-        result = &mut live => {
-            let stopped = stopped.await;
-            (Some(result), stopped)
-        }
-        stopped = &mut stopped => (None, stopped),
-    }
-}
-
-/// Runs the bots. Without bots, never returns.
-async fn play(options: &Options, cluster: &Cluster) -> Summary {
-    let Some(bots) = options.bots else { return std::future::pending().await };
-    let (seconds, seed, json) = (options.seconds, options.seed, options.json);
-    let (addrs, audience) = (cluster.client_addrs().join(","), cluster.name().to_owned());
-    let tokens =
-        cluster.issuer().map(|issuer| client::bots::Tokens::new(move |account| issuer.issue(account)));
-    let client = client::Options::new(&addrs, "bot");
-    let (ticket_key, tls_ca, tls_name) = Default::default();
-    let game = options.game;
-    let options =
-        bot::Options { game, addrs, bots, seconds, seed, json, ticket_key, audience, tls_ca, tls_name };
-    bot::play(&options, client, tokens).await
-}
-
-fn greet(cluster: &Cluster, page: Option<&web::Page>, game: Game, progress: Progress) {
-    let addrs = cluster.client_addrs();
+fn greet(services: &Services, page: Option<&Page>, options: &Options) {
+    let (addrs, progress) = (services.client_addrs(), services.plan().progress);
     progress.line("");
     progress.line(&format!("the cluster is up; clients connect to {}", addrs.join(" or ")));
     // The chat in a terminal has no ticket.
-    if let (Some(addr), None, Game::Tavern) = (addrs.first(), cluster.issuer(), game) {
+    if let (Some(addr), AuthMode::Open, Served::Tavern) = (addrs.first(), options.auth, options.game) {
         progress.line(&format!("  play:   cargo run --release -p tavern -- chat NAME --addr {addr}"));
+    }
+    if options.game == Served::None {
+        let security = match &options.certs {
+            Some(dir) => format!("--set node.tls.dir={} --set node.id=game-1", dir.display()),
+            None => "--profile dev".to_owned(),
+        };
+        let directory = services.service_manager_addrs().join(",");
+        progress.line(&format!("  join:   GAME {security} --set node.directory={directory}"));
     }
     if let Some(page) = page {
         progress.line(&format!("  page:   http://{}", page.addr));
     }
-    if let Some(ops) = cluster.ops_addr() {
+    if let Some(ops) = services.ops_addr() {
         progress.line(&format!("  status: linkstead status --ops {ops}"));
     }
     progress.line("  stop:   Ctrl-C; press it again to skip the waits");
 }
-
-/// Longer than any part takes to come up on a busy machine.
-const READY: Duration = Duration::from_secs(30);

@@ -32,14 +32,27 @@ where
 }
 
 impl<T> Loaded<T> {
+    /// Returns whether any source sets this dotted key, or a key below it.
+    pub fn is_set(&self, key: &str) -> bool {
+        self.entry(key).is_some()
+    }
+
+    fn entry(&self, key: &str) -> Option<&Entry> {
+        let mut parts = key.split('.');
+        let first = self.tree.get(parts.next()?)?;
+        parts.try_fold(first, |entry, part| match &entry.value {
+            Value::Table(table) => table.get(part),
+            Value::Array(_) | Value::Leaf(_) => None,
+        })
+    }
+
     /// Reads the section with this dotted name into `S`. An absent section is read as an empty one.
     ///
     /// # Errors
     ///
     /// Returns every bad value.
     pub fn section<S: DeserializeOwned>(&self, name: &str) -> Result<S, Vec<Problem>> {
-        let path: Vec<String> = name.split('.').map(str::to_owned).collect();
-        let mut table = match tree::find(&self.tree, &path) {
+        let mut table = match self.entry(name) {
             Some(Entry { value: Value::Table(table), .. }) => table.clone(),
             Some(_) => return Err(vec![self.problem(name, format!("expected a table: [{name}]"))]),
             None => tree::Table::new(),

@@ -1,25 +1,27 @@
-//! Raft settings for the nodes of `up`.
+//! Raft settings for replicated services.
 
 use std::net::SocketAddr;
 use std::path::Path;
 
-use anyhow::Context;
 use node::config::RaftConfig;
 
-use super::{Cluster, listen};
-use crate::Failed;
+use super::{Services, listen};
+use crate::Error;
 
-impl Cluster {
+impl Services {
     /// Returns each member's settings, in order; empty for a single node. `members` has names and addresses;
     /// port 0 picks a free port.
-    pub(super) fn group(&mut self, members: Vec<(String, SocketAddr)>) -> Result<Vec<RaftConfig>, Failed> {
+    pub(super) fn raft_group(
+        &mut self,
+        members: Vec<(String, SocketAddr)>,
+    ) -> Result<Vec<RaftConfig>, Error> {
         if members.len() == 1 {
             return Ok(Vec::new());
         }
         let mut places = Vec::new();
         for (node, at) in members {
             let at = match at.port() {
-                0 => net::port::reserve().context("failed to reserve a port for a Raft member")?,
+                0 => net::port::reserve().map_err(Error::failed_to("reserve a port for a Raft member"))?,
                 // Report a port in use before any member starts.
                 _ => listen(at)?.1,
             };
@@ -36,10 +38,12 @@ impl Cluster {
     }
 
     /// A temporary directory that lives as long as the cluster.
-    fn raft_dir(&mut self) -> Result<&Path, Failed> {
+    fn raft_dir(&mut self) -> Result<&Path, Error> {
         let raft_dir = match self.raft_dir.take() {
             Some(raft_dir) => raft_dir,
-            None => tempfile::tempdir().context("failed to create a temporary directory for Raft data")?,
+            None => {
+                tempfile::tempdir().map_err(Error::failed_to("create a temporary directory for Raft data"))?
+            }
         };
         Ok(self.raft_dir.insert(raft_dir).path())
     }

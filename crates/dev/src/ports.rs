@@ -1,4 +1,4 @@
-//! Which port each part of `up` listens on.
+//! The port of each listener in the cluster.
 
 use std::net::{Ipv4Addr, SocketAddr};
 
@@ -70,6 +70,11 @@ impl Ports {
 
     pub fn provider_mesh(self, instance: u16) -> SocketAddr {
         self.at(40, instance)
+    }
+
+    /// The port of a game's own HTTP routes.
+    pub fn provider_http(self, instance: u16) -> SocketAddr {
+        self.at(60, instance)
     }
 
     pub fn provider_ops(self, instance: u16) -> SocketAddr {

@@ -1,0 +1,86 @@
+//! The description of a cluster's services, before they start.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use base::NodeId;
+use net::hello::Role;
+use node::config::{NodeConfig, Time};
+use node::tls::NodeSecurity;
+
+use crate::{Error, LinkdConfig, LinkdExtra, Listen, Ports};
+
+/// Returns the TLS credentials of a node.
+pub type Credentials = Arc<dyn Fn(&NodeConfig, Role, &NodeId) -> Result<NodeSecurity, Error> + Send + Sync>;
+
+/// Which services to start, and their settings.
+#[derive(Clone)]
+#[non_exhaustive]
+pub struct Plan {
+    pub cluster: String,
+    /// More than one form a Raft group.
+    pub service_managers: u16,
+    /// More than one form a Raft group.
+    pub global_caches: u16,
+    pub linkds: u16,
+    pub ports: Ports,
+    /// Without credentials, nodes use plaintext on loopback, and any process of this machine may join.
+    pub credentials: Option<Credentials>,
+    /// The settings of every gateway, except its addresses.
+    pub linkd: LinkdConfig,
+    pub linkd_extra: LinkdExtra,
+    /// The first gateway's TCP address, if it is not the one in `ports`.
+    pub listen: Option<SocketAddr>,
+    /// The first gateway's WebSocket address, if it is not the one in `ports`.
+    pub ws_listen: Option<Listen>,
+    pub ticket_keys: Vec<wire::ticket::Key>,
+    /// How long the service manager lists a node that sends no heartbeats.
+    pub node_ttl: Time,
+    /// Whether to install the process's metrics recorder, for `/metrics` on the ops ports.
+    pub metrics: bool,
+    pub progress: Progress,
+}
+
+impl Plan {
+    /// Returns a plan with one node of each kind and open logins.
+    pub fn new(ports: Ports, progress: Progress) -> Self {
+        let linkd = LinkdConfig::default();
+        Self {
+            cluster: NodeConfig::default().cluster,
+            service_managers: 1,
+            global_caches: 1,
+            linkds: 1,
+            ports,
+            credentials: None,
+            // All clients have the same address.
+            linkd: LinkdConfig { per_address_max: linkd.connections_max, ..linkd },
+            linkd_extra: LinkdExtra::default(),
+            listen: None,
+            ws_listen: None,
+            ticket_keys: Vec::new(),
+            node_ttl: Time::secs(3),
+            metrics: true,
+            progress,
+        }
+    }
+}
+
+/// Whether progress lines are printed to standard output.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Progress {
+    Print,
+    Quiet,
+}
+
+impl Progress {
+    /// Returns `Quiet` if standard output is reserved for JSON.
+    pub fn unless_json(json: bool) -> Self {
+        if json { Self::Quiet } else { Self::Print }
+    }
+
+    pub fn line(self, text: &str) {
+        if self == Self::Print {
+            node::output::print_line(text);
+        }
+    }
+}

@@ -1,0 +1,173 @@
+//! The command line of a game's program.
+
+use std::fmt::Display;
+use std::io::Write;
+use std::sync::Arc;
+
+use clap::{Parser, Subcommand};
+use node::startup::print_warnings;
+use node::{descriptors, output, telemetry};
+
+use crate::dispatch::table::Table;
+use crate::runtime::program::bots::{self, BotArgs};
+use crate::runtime::program::load::SourceArgs;
+use crate::runtime::program::serve::needs_a_fix;
+use crate::runtime::start::Builder;
+use crate::shared::error::{Error, Result};
+use crate::shared::start_error::StartError;
+
+/// A provider of the game's modules.
+#[derive(Debug, Parser)]
+struct Cli {
+    #[command(subcommand)]
+    command: Option<Command>,
+    #[command(flatten)]
+    sources: SourceArgs,
+}
+
+#[derive(Debug, Subcommand)]
+enum Command {
+    /// Serve (the default).
+    Run,
+    /// Run the game with a whole cluster and a playground page in this process.
+    #[cfg(feature = "dev")]
+    Dev(crate::dev::command::DevArgs),
+    /// Run the game with a whole cluster in this process. Needs the feature `dev`.
+    #[cfg(not(feature = "dev"))]
+    Dev {
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true, hide = true)]
+        _ignored: Vec<String>,
+    },
+    /// Run the game's bots against a running cluster.
+    Bots {
+        /// The type name of the scenario, if the game has several.
+        #[arg(long, value_name = "NAME")]
+        scenario: Option<String>,
+        #[command(flatten)]
+        args: BotArgs,
+    },
+    /// Validate the configuration, report any problems and exit.
+    CheckConfig,
+    /// Print the effective configuration.
+    PrintConfig,
+    /// Print the lines of protocols.lock.
+    Protocols,
+    /// Print the protocols and their messages for clients in another language.
+    Types {
+        #[arg(value_enum)]
+        language: Language,
+    },
+    /// Print the version.
+    Version,
+}
+
+/// A language of clients.
+#[derive(Debug, Clone, Copy, clap::ValueEnum)]
+enum Language {
+    /// A module for `clients/js`, with types that editors understand.
+    Js,
+}
+
+/// Runs a game's whole program, like [`Builder::run`]. `game` builds the provider anew for each one in the
+/// process, which `dev --providers N` needs.
+///
+/// ```no_run
+/// # struct Chat;
+/// # #[linkstead::module(id = 1)] impl Chat {}
+/// fn provider() -> linkstead::Builder {
+///     linkstead::provider("chat").module(|_| Ok(Chat))
+/// }
+///
+/// #[tokio::main]
+/// async fn main() -> linkstead::Result<()> {
+///     linkstead::run(provider).await
+/// }
+/// ```
+///
+/// # Errors
+///
+/// As [`Builder::run`].
+pub async fn run(game: impl Fn() -> Builder + Send + Sync + 'static) -> Result<()> {
+    let mut builder = game();
+    builder.program.factory = Some(Arc::new(game));
+    builder.run().await
+}
+
+impl Builder {
+    /// Runs the whole program: parses the command line, loads the configuration, joins the cluster and serves
+    /// until SIGTERM or SIGINT; a second signal stops immediately. Other subcommands: `dev`, `bots`,
+    /// `check-config`, `print-config`, `protocols`, `types js`, `version`.
+    ///
+    /// A builder makes one provider, so `dev --providers N` needs [`linkstead::run`](crate::run) instead.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the provider cannot start or its shutdown times out. A configuration error is printed, and
+    /// exits the process with code 2.
+    pub async fn run(mut self) -> Result<()> {
+        let cli = Cli::parse();
+        match cli.command.unwrap_or(Command::Run) {
+            Command::Version => print_line(&format!("{} {}", self.name, telemetry::BUILD.version)),
+            Command::Protocols => print_line(&Table::lock(&self.modules).join("\n")),
+            Command::Types { language: Language::Js } => print_line(usable(self.types_js()).trim_end()),
+            Command::CheckConfig => {
+                print_warnings(&usable(self.prepare(&cli.sources)).warnings);
+                print_line("the configuration is valid")
+            }
+            Command::PrintConfig => {
+                let configuration = usable(self.load(&cli.sources.sources(), &[]));
+                print_warnings(&self.warnings(&configuration.loaded));
+                print_line(usable(self.print_config(&configuration)).trim_end())
+            }
+            Command::Bots { scenario, args } => {
+                let play = usable(self.program.bots.find(scenario.as_deref()));
+                descriptors::raise();
+                let summary = play(usable(args.plan())).await;
+                bots::report(&summary, args.json.then_some(&summary)).unwrap_or_else(|error| exit(1, &error));
+                output::flush();
+                Ok(())
+            }
+            #[cfg(feature = "dev")]
+            Command::Dev(args) => {
+                let ended = crate::dev::command::run(self, args, cli.sources).await;
+                telemetry::flush();
+                ended.map_err(|error| exit(if matches!(error, dev::Error::Usage(_)) { 2 } else { 1 }, &error))
+            }
+            #[cfg(not(feature = "dev"))]
+            Command::Dev { .. } => exit(
+                2,
+                &"this program was built without `dev`; enable that feature of linkstead: \
+                  `cargo run --features linkstead/dev -- dev`",
+            ),
+            Command::Run => {
+                let start = usable(self.prepare(&cli.sources));
+                let served = self.serve(start).await;
+                let flushed = telemetry::flush();
+                match served {
+                    Err(Error::Start(error)) if needs_a_fix(&error) => exit(2, &error),
+                    // `main` would print the error, and block on the stalled log.
+                    Err(error) if !flushed => exit(1, &error),
+                    served => served,
+                }
+            }
+        }
+    }
+}
+
+/// Returns the value, or exits with code 2.
+fn usable<T>(result: Result<T, impl Display>) -> T {
+    result.unwrap_or_else(|error| exit(2, &error))
+}
+
+/// Prints the error and exits. Code 2 means that the provider never served.
+fn exit(code: i32, error: &dyn Display) -> ! {
+    output::error_line(&error.to_string());
+    output::flush();
+    std::process::exit(code)
+}
+
+/// Prints a subcommand's output. Does not panic if the pipe is closed early.
+fn print_line(text: &str) -> Result<()> {
+    let written = writeln!(std::io::stdout().lock(), "{text}");
+    written.map_err(|error| Error::from(StartError::from(error)))
+}

@@ -1,0 +1,54 @@
+//! The configuration of a game in an in-process cluster: `[game]`, `[provider]` and `[linkd]` apply as in
+//! production, except for what the cluster itself decides.
+
+use dev::{LinkdConfig, Plan, Ports, Progress};
+use node::config::{Loaded, Sources, schema_of};
+
+use super::ProviderPlan;
+use crate::runtime::program::Root;
+use crate::runtime::program::load::Configuration;
+use crate::runtime::start::Builder;
+use crate::shared::start_error::StartError;
+
+/// The plans of a cluster, and the configuration that they come from.
+pub(crate) struct ClusterConfig {
+    pub loaded: Loaded<Root>,
+    pub services: Plan,
+    /// It has no storage yet.
+    pub providers: ProviderPlan,
+}
+
+impl ClusterConfig {
+    /// Reads the configuration, and stores the game's settings in `game`.
+    pub fn load(
+        game: &mut Builder,
+        mut sources: Sources,
+        ports: Ports,
+        progress: Progress,
+    ) -> Result<Self, StartError> {
+        if game.modules.is_empty() {
+            return Err(StartError::NoModules);
+        }
+        // The cluster has a global cache, so a database server needs no further setting.
+        sources.set.push("provider.records.global_cache=service_manager".to_owned());
+        let Configuration { loaded, http } = game.load(&sources, &[("linkd", schema_of::<LinkdConfig>())])?;
+        let is_set = |key| loaded.is_set(key);
+        let mut services = Plan::new(ports, progress);
+        let mut linkd: LinkdConfig = loaded.section("linkd").map_err(StartError::Config)?;
+        if !is_set("linkd.per_address_max") {
+            linkd.per_address_max = linkd.connections_max;
+        }
+        if is_set("linkd.tls") {
+            let why = "a development cluster serves plaintext on loopback; move this section to a profile";
+            return Err(StartError::Config(vec![loaded.problem("linkd.tls", why)]));
+        }
+        services.cluster.clone_from(&loaded.config.node.cluster);
+        services.listen = is_set("linkd.listen").then_some(linkd.listen);
+        services.ws_listen = is_set("linkd.ws_listen").then_some(linkd.ws_listen);
+        services.linkd = linkd;
+        services.linkd_extra = loaded.section("linkd").map_err(StartError::Config)?;
+        let http_listen = is_set("provider.http.listen").then_some(http.listen);
+        let config = loaded.config.provider.clone();
+        Ok(Self { providers: ProviderPlan { config, http, http_listen, storage: None }, services, loaded })
+    }
+}

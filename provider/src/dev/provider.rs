@@ -1,0 +1,117 @@
+//! One provider of an in-process cluster: its settings, and the steps from its start to its readiness.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use base::Span;
+use dev::{Error, Member, Services, within};
+use net::hello::Role;
+use node::lifecycle::Budgets;
+use tables::Backend;
+
+use crate::runtime::handle::Running;
+use crate::runtime::operator::Operator;
+use crate::runtime::program::http;
+use crate::runtime::program::serve::needs_a_fix;
+use crate::runtime::start::{Env, Linkds};
+use crate::shared::config::Config;
+use crate::shared::http_config::HttpConfig;
+use crate::shared::records_config::Arbiter;
+
+/// How long a provider's requests in flight may take to end.
+const DRAIN: Budgets = Budgets {
+    propagation: Span::ZERO,
+    close: Span::secs(1),
+    drain: Span::secs(5),
+    save: Span::secs(4),
+    grace: Span::secs(12),
+};
+
+/// The settings that the providers of a cluster share.
+#[derive(Clone)]
+pub struct ProviderPlan {
+    pub(crate) config: Config,
+    pub(crate) http: HttpConfig,
+    /// The first provider's HTTP address, if it is not the one in the cluster's ports.
+    pub(crate) http_listen: Option<SocketAddr>,
+    /// `None` if each provider connects to a database server.
+    pub(crate) storage: Option<Arc<dyn Backend>>,
+}
+
+impl ProviderPlan {
+    /// Returns the default settings, with records in `storage`.
+    pub fn new(storage: Arc<dyn Backend>) -> Self {
+        Self {
+            config: Config::default(),
+            http: HttpConfig::default(),
+            http_listen: None,
+            storage: Some(storage),
+        }
+    }
+
+    /// Joins provider number `instance` to the service manager, and returns what its start needs.
+    pub(crate) fn join(&self, services: &Services, instance: u16) -> Result<(Member, Config, Env), Error> {
+        let (plan, name) = (services.plan(), format!("game-{}", instance + 1));
+        let member = services.join(&name, Role::Provider, plan.ports.provider_ops(instance))?;
+        let env = Env {
+            budgets: DRAIN,
+            security: member.security.clone(),
+            storage: self.storage.clone(),
+            ..Env::new(&plan.cluster, member.node.clone(), Linkds::Directory(member.directory.clone()))
+        };
+        let mut config = self.config.clone();
+        config.server_id = u32::from(instance) + 1;
+        config.records.arbiter = Arbiter::Directory;
+        config.mesh.listen = Some(plan.ports.provider_mesh(instance));
+        // No login rate limit on one machine, so an account always maps to the same provider.
+        config.max_online_new = u32::MAX;
+        Ok((member, config, env))
+    }
+
+    /// Serves the ports of a provider that has started.
+    pub(crate) fn serve(
+        &self,
+        services: &Services,
+        instance: u16,
+        mut member: Member,
+        started: crate::Result<Running>,
+    ) -> Result<Provider, Error> {
+        let running = started.map_err(|error| match error {
+            // The message gives the remedy.
+            crate::Error::Start(error) if needs_a_fix(&error) => Error::usage(error),
+            error => Error::failed_to("start a provider")(error),
+        })?;
+        let listen = self.http_listen.filter(|_| instance == 0);
+        let listen = listen.unwrap_or(services.plan().ports.provider_http(instance));
+        let http = http::serve(&running, &HttpConfig { listen, ..self.http.clone() });
+        let http = http.map_err(Error::port_in_use)?;
+        let operator = Operator { status: running.reader(), directory: member.directory.clone() };
+        member.serve_ops(running.shutdown().clone(), operator);
+        Ok(Provider { member, running, http })
+    }
+}
+
+/// A provider that has started.
+pub(crate) struct Provider {
+    pub member: Member,
+    pub running: Running,
+    /// The address of the game's HTTP routes, if it has any.
+    pub http: Option<SocketAddr>,
+}
+
+impl Provider {
+    /// Waits until a request succeeds at once.
+    pub async fn ready(&self) -> Result<(), Error> {
+        let ready = async {
+            self.running.ready().await;
+            self.running.records_available().await;
+        };
+        let stopped = async { self.running.stopped().await.err() };
+        let name = self.member.node.as_str();
+        tokio::select! {
+            biased;
+            ready = within(name, ready) => ready,
+            Some(error) = stopped => Err(Error::Usage(format!("{name} stopped: {error}"))),
+        }
+    }
+}

@@ -1,0 +1,58 @@
+//! The `[provider.http]` section. Programs build [`Config`](super::config::Config) as a struct literal, so it
+//! cannot be a field there.
+
+use std::net::{Ipv4Addr, SocketAddr};
+
+use node::config::{BadSetting, Size, Time};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// Further keys of `[provider]`.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct ProviderExtra {
+    /// The server for a game's own HTTP routes. A game without routes opens no port.
+    pub(crate) http: HttpConfig,
+}
+
+impl ProviderExtra {
+    pub(crate) fn new(http: &HttpConfig) -> Self {
+        Self { http: http.clone() }
+    }
+}
+
+/// The server for a game's own HTTP routes.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub(crate) struct HttpConfig {
+    /// The address of the game's HTTP routes. It serves plaintext, so put a TLS proxy in front of it.
+    pub listen: SocketAddr,
+    /// Limit on open connections; further ones wait in the kernel's queue.
+    pub connections_max: usize,
+    /// Limit on a request body that an extractor reads; a larger one gets 413.
+    pub body_max: Size,
+    /// How long a route may take before the request gets 504.
+    pub timeout: Time,
+}
+
+impl Default for HttpConfig {
+    fn default() -> Self {
+        Self {
+            listen: SocketAddr::from((Ipv4Addr::LOCALHOST, 7760)),
+            connections_max: 1_024,
+            body_max: Size::kib(1_024),
+            timeout: Time::secs(30),
+        }
+    }
+}
+
+impl HttpConfig {
+    pub fn check(&self) -> Result<(), BadSetting> {
+        let bad = |key| Err(BadSetting::new("provider.http", key, "0 would refuse every request"));
+        match self {
+            Self { connections_max: 0, .. } => bad("connections_max"),
+            Self { timeout, .. } if timeout.0.is_zero() => bad("timeout"),
+            _ => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,84 @@
+//! The options of a test cluster.
+
+use std::fmt::Display;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use dev::{Ports, Progress};
+use node::config::Time;
+use node::telemetry;
+
+use super::{Cluster, Failure, Result};
+use crate::dev::config::ClusterConfig;
+use crate::runtime::program::Factory;
+use crate::runtime::program::load::SourceArgs;
+use crate::runtime::start::Builder;
+
+/// The most providers of one cluster.
+const PROVIDERS_MAX: usize = 64;
+
+/// Configures a [`Cluster`]. Create it with [`Cluster::builder`].
+///
+/// A test reads no file and no environment variable by itself, so it runs the same on every machine.
+#[must_use]
+pub struct ClusterBuilder {
+    game: Factory,
+    providers: usize,
+    sources: SourceArgs,
+}
+
+impl ClusterBuilder {
+    pub(super) fn new(game: impl Fn() -> Builder + Send + Sync + 'static) -> Self {
+        Self { game: Arc::new(game), providers: 1, sources: SourceArgs::default() }
+    }
+
+    /// Sets the number of providers, from 1 (the default) to 64.
+    pub fn providers(self, providers: usize) -> Self {
+        Self { providers, ..self }
+    }
+
+    /// Adds a configuration file, like `--config`. Its `[game]`, `[provider]` and `[linkd]` sections apply, except
+    /// for addresses and the storage.
+    pub fn config(mut self, file: impl Into<PathBuf>) -> Self {
+        self.sources.config.push(file.into());
+        self
+    }
+
+    /// Selects a profile, like `--profile`.
+    pub fn profile(mut self, name: &str) -> Self {
+        self.sources.profile = Some(name.to_owned());
+        self
+    }
+
+    /// Sets one setting, like `--set`. Setting `node.log.level` turns on logs for the whole test program.
+    pub fn set(mut self, key: &str, value: impl Display) -> Self {
+        self.sources.set.push(format!("{key}={value}"));
+        self
+    }
+
+    /// Starts the cluster, and waits until a request succeeds at once.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a setting is invalid or a module fails to build.
+    pub async fn start(self) -> Result<Cluster> {
+        if !(1..=PROVIDERS_MAX).contains(&self.providers) {
+            return Err(Failure::new(format_args!("a test cluster has 1 to {PROVIDERS_MAX} providers")));
+        }
+        let mut sources = self.sources.sources();
+        sources.env.clear();
+        let mut first = (self.game)();
+        let mut config = ClusterConfig::load(&mut first, sources, Ports::new(0), Progress::Quiet)?;
+        if config.loaded.is_set("node.log.level") {
+            telemetry::logs(&config.loaded.config.node.log)?;
+        }
+        let services = &mut config.services;
+        (services.listen, services.ws_listen, config.providers.http_listen) = (None, None, None);
+        // The recorder is global, and a test program may have its own.
+        services.metrics = false;
+        // Many clusters share the machine, and a busy node must not expire.
+        services.node_ttl = Time::secs(30);
+        services.linkd.workers = 1;
+        Cluster::launch(self.game, first, config, self.providers).await
+    }
+}

@@ -1,0 +1,372 @@
+//! A running test cluster: its players, records, clock and faults.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use base::Account;
+use client::Options;
+use client::bots::{Plan, Summary};
+use dev::Services;
+use tables::backend::{self, LocalKind};
+use tables::{Backend, Db, Durability, Record, Table};
+use tokio::runtime::Runtime;
+use tokio::sync::watch;
+
+use super::database::Connection;
+use super::host::Host;
+use super::{ClusterBuilder, Failure, Player, Result, eventually};
+use crate::dev::config::ClusterConfig;
+use crate::dev::provider::ProviderPlan;
+use crate::runtime::handle::Running;
+use crate::runtime::program::Factory;
+use crate::runtime::program::bots::{self, Scenarios};
+use crate::runtime::start::Builder;
+use crate::shared::common::{Common, GameInputs};
+
+/// A cluster for one test. Providers are numbered from 0. Dropping it kills all nodes.
+pub struct Cluster {
+    game: Factory,
+    inputs: GameInputs,
+    bots: Scenarios,
+    plan: ProviderPlan,
+    storage: Arc<dyn Backend>,
+    paused: watch::Sender<bool>,
+    /// `None` for a provider that is not running.
+    providers: Vec<Option<Host>>,
+    services: Arc<Services>,
+    background: Background,
+}
+
+/// The runtime of the services.
+struct Background(Option<Runtime>, tokio::runtime::Handle);
+
+impl Drop for Background {
+    /// A runtime cannot be dropped inside another one.
+    fn drop(&mut self) {
+        if let Some(runtime) = self.0.take() {
+            runtime.shutdown_background();
+        }
+    }
+}
+
+impl Cluster {
+    /// Starts a cluster with one provider and the default settings. `game` builds the provider, again for each
+    /// restart.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a module fails to build.
+    pub async fn start(game: impl Fn() -> Builder + Send + Sync + 'static) -> Result<Self> {
+        Self::builder(game).start().await
+    }
+
+    /// Returns a builder, for more providers or other settings.
+    pub fn builder(game: impl Fn() -> Builder + Send + Sync + 'static) -> ClusterBuilder {
+        ClusterBuilder::new(game)
+    }
+
+    pub(super) async fn launch(
+        game: Factory,
+        first: Builder,
+        config: ClusterConfig,
+        count: usize,
+    ) -> Result<Self> {
+        let mut runtime = tokio::runtime::Builder::new_multi_thread();
+        let runtime = runtime.worker_threads(1).thread_name("test-services").enable_all().build()?;
+        let handle = runtime.handle().clone();
+        let background = Background(Some(runtime), handle);
+        let services = background.1.spawn(Services::start(config.services)).await??;
+        let mut cluster = Self {
+            game,
+            inputs: first.game.clone(),
+            bots: first.program.bots.clone(),
+            plan: config.providers,
+            storage: backend::open(LocalKind::Memory, "".as_ref())?,
+            paused: watch::Sender::new(false),
+            providers: Vec::new(),
+            services: Arc::new(services),
+            background,
+        };
+        let mut first = Some(first);
+        for index in 0..count {
+            let host = cluster.host(index, first.take()).await?;
+            cluster.providers.push(Some(host));
+        }
+        cluster.settle().await?;
+        Ok(cluster)
+    }
+
+    async fn host(&self, index: usize, game: Option<Builder>) -> Result<Host> {
+        let mut game = game.unwrap_or_else(|| (self.game)());
+        game.game = self.inputs.clone();
+        let database = Connection::new(self.storage.clone(), self.paused.subscribe());
+        Host::start(game, u16::try_from(index)?, &self.plan, database, (&self.services, &self.background.1))
+            .await
+    }
+
+    /// Waits until every running provider serves and is connected to all others.
+    async fn settle(&self) -> Result {
+        for host in self.running() {
+            host.provider.ready().await?;
+        }
+        let others = self.running().count().saturating_sub(1);
+        let is_connected = |host: &Host| {
+            let nodes = host.provider.running.nodes().list();
+            nodes.iter().filter(|node| node.state == mesh::State::Online).count() == others
+        };
+        eventually("the providers are connected", async || Ok(self.running().all(is_connected))).await
+    }
+
+    fn running(&self) -> impl Iterator<Item = &Host> {
+        self.providers.iter().flatten()
+    }
+
+    /// Logs a player in. The game's own login, if it has one, is a request like any other.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the gateway refuses the login.
+    pub async fn player(&self, account: &str) -> Result<Player, client::Error> {
+        self.player_with(self.options(account)).await
+    }
+
+    /// Like [`player`](Self::player), with other [`options`](Self::options), such as a token.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the gateway refuses the login.
+    pub async fn player_with(&self, options: Options) -> Result<Player, client::Error> {
+        Player::connect(options).await
+    }
+
+    /// Returns the options with which a client logs in to this cluster.
+    pub fn options(&self, account: &str) -> Options {
+        Options::new(&self.services.client_addrs().join(","), account)
+    }
+
+    /// Closes a player's connection, and waits until every provider has removed the session. The session's
+    /// `#[on_broken]` hooks may still be running.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a request of the session does not end.
+    pub async fn drop_player(&self, player: Player) -> Result {
+        let account = Account::new(player.account())?;
+        let link = |host: &Host| host.provider.running.parts.gateways.online.account(&account);
+        let links: Vec<_> = self.running().filter_map(link).collect();
+        player.close().await;
+        let is_gone = async || Ok(!self.running().filter_map(link).any(|link| links.contains(&link)));
+        eventually("the providers have removed the session", is_gone).await
+    }
+
+    /// Runs `count` of the game's own [bots](Builder::bots) for `seconds`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the game has no bots or a bot fails.
+    pub async fn run_bots(&self, count: u32, seconds: u64) -> Result<Summary> {
+        let plan = bots::plan(&self.services.client_addrs().join(","), count, seconds, 1, None);
+        let summary = self.bots.find(None).map_err(Failure)?(Plan { progress: false, ..plan }).await;
+        match summary.passed() {
+            true => Ok(summary),
+            false => Err(Failure(format!("bots failed: {}", summary.failures.join("; ")))),
+        }
+    }
+
+    /// Returns a running provider, for its status, links and named services.
+    ///
+    /// # Errors
+    ///
+    /// Fails if it is not running.
+    pub fn provider(&self, index: usize) -> Result<&Running> {
+        Ok(&self.running_host(index)?.provider.running)
+    }
+
+    fn running_host(&self, index: usize) -> Result<&Host> {
+        self.providers.get(index).and_then(Option::as_ref).ok_or_else(|| self.not_running(index))
+    }
+
+    fn not_running(&self, index: usize) -> Failure {
+        match self.providers.len() {
+            count if index < count => Failure(format!("provider {index} is not running")),
+            count => Failure(format!("there is no provider {index}; they are numbered 0 to {}", count - 1)),
+        }
+    }
+
+    /// Returns the number of the provider that serves this player. The first request binds a player to one.
+    pub fn provider_of(&self, player: &Player) -> Option<usize> {
+        let account = Account::new(player.account()).ok()?;
+        let serves = |host: &Host| host.provider.running.parts.gateways.online.account(&account).is_some();
+        self.providers.iter().position(|host| host.as_ref().is_some_and(serves))
+    }
+
+    /// Returns the address of a provider's [HTTP routes](Builder::http).
+    ///
+    /// # Errors
+    ///
+    /// Fails if the provider is not running or the game has no routes.
+    pub fn http_addr(&self, index: usize) -> Result<SocketAddr> {
+        self.running_host(index)?.provider.http.ok_or_else(|| Failure::new("the game has no HTTP routes"))
+    }
+
+    /// Returns the service manager's ops address, for the `--ops` flag of `linkstead` commands.
+    pub fn ops_addr(&self) -> Option<SocketAddr> {
+        self.services.ops_addr()
+    }
+
+    /// Returns the database of the first running provider, for transactions of the test's own.
+    ///
+    /// # Errors
+    ///
+    /// Fails if no provider is running or the game has no records.
+    pub fn db(&self) -> Result<Db> {
+        self.first_running()?.db.get().cloned().ok_or_else(|| Failure::new("the game has no records"))
+    }
+
+    fn first_running(&self) -> Result<&Common> {
+        let host = self.running().next().ok_or_else(|| Failure::new("no provider is running"))?;
+        Ok(&host.provider.running.parts.common)
+    }
+
+    /// Returns a table of [`db`](Self::db).
+    ///
+    /// # Errors
+    ///
+    /// As [`db`](Self::db).
+    pub fn table<V: Record>(&self) -> Result<Table<V::Key, V>> {
+        Ok(self.first_running()?.table(&self.db()?)?)
+    }
+
+    /// Reads a record in a transaction, so the result includes every commit on any provider.
+    ///
+    /// # Errors
+    ///
+    /// As [`db`](Self::db), or if the transaction fails.
+    pub async fn record<V: Record>(&self, key: impl Into<V::Key>) -> Result<Option<V>> {
+        let (table, key) = (self.table::<V>()?, key.into());
+        Ok(self.db()?.run(|tx| table.get(tx, &key)).await?.map(Arc::unwrap_or_clone))
+    }
+
+    /// Inserts or replaces a record, durably.
+    ///
+    /// # Errors
+    ///
+    /// As [`record`](Self::record).
+    pub async fn put_record<V: Record>(&self, key: impl Into<V::Key>, value: V) -> Result {
+        let (table, key) = (self.table::<V>()?, key.into());
+        let options = tables::Options { durability: Durability::Sync, ..tables::Options::default() };
+        Ok(self.db()?.run_with(options, |tx| table.put(tx, &key, value.clone())).await?)
+    }
+
+    /// Returns the game time, which `tx.now()` reads.
+    pub fn now(&self) -> SystemTime {
+        self.inputs.clock.now()
+    }
+
+    /// Moves the game time forward on all providers, and waits for the delayed removals that become due. Timeouts
+    /// and leases keep real time.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a removal fails.
+    pub async fn advance(&self, by: Duration) -> Result {
+        self.inputs.clock.advance(by);
+        // The removals then follow when the database resumes.
+        if *self.paused.borrow() {
+            return Ok(());
+        }
+        for db in self.running().filter_map(|host| host.provider.running.parts.common.db.get()) {
+            db.remove_due().await?;
+        }
+        Ok(())
+    }
+
+    /// Kills a provider, as `kill -9` does: no hook runs, requests in flight get no reply from it, and commits that
+    /// it has not written are lost. The other nodes notice at once, without waiting for its leases to expire.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the provider is not running.
+    pub async fn kill_provider(&mut self, index: usize) -> Result {
+        self.take_host(index)?.kill().await?;
+        self.services.poll_linkds().await;
+        Ok(())
+    }
+
+    /// Stops a provider gracefully, as SIGTERM does.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the provider is not running, or its stop times out.
+    pub async fn stop_provider(&mut self, index: usize) -> Result {
+        self.take_host(index)?.stop().await
+    }
+
+    fn take_host(&mut self, index: usize) -> Result<Host> {
+        self.providers.get_mut(index).and_then(Option::take).ok_or_else(|| self.not_running(index))
+    }
+
+    /// Starts a provider again with new modules and an empty cache, and waits until it serves. A running one is
+    /// first stopped gracefully.
+    ///
+    /// # Errors
+    ///
+    /// Fails if there is no such provider, or it fails to start.
+    pub async fn restart_provider(&mut self, index: usize) -> Result {
+        match self.providers.get(index) {
+            None => return Err(self.not_running(index)),
+            Some(Some(_)) => self.stop_provider(index).await?,
+            Some(None) => {}
+        }
+        self.providers[index] = Some(self.host(index, None).await?);
+        self.settle().await
+    }
+
+    /// Makes every read and write of the storage wait until [`resume_database`](Self::resume_database). Cached
+    /// records stay usable for a while, as in a real outage.
+    pub fn pause_database(&self) {
+        self.paused.send_replace(true);
+    }
+
+    /// Lets the waiting reads and writes proceed.
+    pub fn resume_database(&self) {
+        self.paused.send_replace(false);
+    }
+
+    /// Stops all providers gracefully, so that their `#[on_stop]` hooks run.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a provider's stop times out.
+    pub async fn stop(mut self) -> Result {
+        for index in 0..self.providers.len() {
+            if let Some(host) = self.providers[index].take() {
+                host.stop().await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Drop for Cluster {
+    fn drop(&mut self) {
+        let (hosts, services) = (std::mem::take(&mut self.providers), self.services.clone());
+        let Some(runtime) = self.background.0.take() else { return };
+        let background = Background(Some(runtime), self.background.1.clone());
+        // The nodes have threads of their own, which end only with an asynchronous stop.
+        let stop = move || {
+            background.1.block_on(async {
+                for host in hosts.into_iter().flatten() {
+                    // A blocked handler keeps its thread until the test program exits.
+                    let _ = host.kill().await;
+                }
+                services.stop().await;
+            });
+            drop(background);
+        };
+        if let Err(error) = std::thread::Builder::new().name("test-cleanup".to_owned()).spawn(stop) {
+            tracing::warn!(%error, "failed to stop a test cluster; its threads end with the test program");
+        }
+    }
+}

@@ -1,0 +1,1 @@
+//! The module API, from a client.

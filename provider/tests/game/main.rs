@@ -1,0 +1,11 @@
+//! Games on an in-process cluster, through `linkstead::testing`.
+
+#![cfg(test)]
+
+mod api;
+mod cluster;
+mod faults;
+mod guild;
+mod http;
+mod records;
+mod settings;

@@ -1,0 +1,1 @@
+//! Transactions outside handlers, and the game clock.
