@@ -134,6 +134,10 @@ fn add_names(record: &mut Value, providers: &Providers) {
 
 /// Returns the record as the global cache that tracks it reports it, and the name of that node.
 async fn find(Record { table, key, args }: &Record) -> Result<(String, Value), Failed> {
+    // After a table's id, `0x` starts an encoded key, which can be validated without the cluster.
+    if table.parse::<u32>().is_ok() {
+        raw_key(key).map_err(|why| Failed::Usage(format!("invalid key {key:?}: {why}")))?;
+    }
     let nodes = nodes(args).await?;
     let mut caches = global_caches(args, &nodes).await?;
     let providers = Providers::query(args, &nodes).await;
