@@ -78,7 +78,7 @@ pub struct Payroll {
     db: Db,
 }
 
-#[module(id = 10, pushes(Paid))]
+#[module(id = 10)]
 impl Payroll {
     #[handler]
     async fn in_handler(&self, tx: &mut Tx, to: Letter) -> Result<()> {
