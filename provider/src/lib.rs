@@ -36,7 +36,7 @@
 //! `block_in_place`; put long computations into `tokio::task::spawn_blocking`. If a handler panics, its
 //! request gets EXCEPTION and no other is affected.
 
-#![warn(missing_docs)]
+#![warn(missing_docs, unnameable_types)]
 
 // A folder imports only from those before it: shared, records, types, gateway, api, redirect, tx, dispatch, runtime,
 // dev, testing, command_line.
@@ -82,7 +82,6 @@ pub use gateway::{dial_plan as linkds, kick_tracker as kicks, load, request_queu
 pub use mesh::{Config as MeshConfig, Dial, Failure, Registration, Service, State as NodeState};
 pub use node::Directory;
 pub use node::config::BadSetting;
-pub use node::lifecycle::Budgets;
 pub use redirect::{Answer, Answers, Argument, Caller, Calls};
 pub use redirect_macros::{
     ErrorCode, handler, module, on_broken, on_start, on_stop, redirect_all, redirect_hash, redirect_to_server,
@@ -110,6 +109,40 @@ pub use tx::Tx;
 pub use types::TypesError;
 pub use wire::code;
 pub use wire::{Code, Level, Notify, Push, Rpc};
+
+// The remaining types that occur in public signatures.
+pub use base::id::IdError;
+pub use base::{Blame, ModuleId, Mono, ProtocolId, Retry, Span, TypeId};
+#[cfg(feature = "cluster")]
+pub use mesh::{Error as MeshError, Node, StartError as MeshStartError};
+pub use net::dial::Backoff;
+pub use net::{NetIo, Security, Tcp};
+pub use node::Shutdown;
+pub use node::config::{NodeConfig, Preset, Problem, Size, Time};
+pub use node::directory::JoinError;
+pub use node::lifecycle::{BadBudgets, Budgets};
+pub use node::telemetry::TelemetryError;
+pub use tables::scan::Prefix;
+pub use tables::tx::{Attempt, Committed, Savepoint};
+pub use tables::{Backend, BackendError, OpenError};
+pub use tables::{Error as DbError, Settings as DbSettings, Status as DbStatus, Tx as DbTx};
+pub use tokio_util::sync::CancellationToken;
+
+// The libraries whose types occur in public signatures, in the versions that this crate uses.
+pub use axum;
+pub use prost;
+pub use schemars;
+pub use serde;
+pub use serde_json;
+pub use tokio;
+
+/// The framework's other crates. They name every type that is reachable from this crate's, such as those of a
+/// storage [`Backend`] or a simulated network.
+pub mod crates {
+    #[cfg(feature = "cluster")]
+    pub use mesh;
+    pub use {base, net, node, tables, wire};
+}
 
 /// Another name for [`BroadcastReport`].
 pub use BroadcastReport as Reached;

@@ -44,6 +44,7 @@ pub trait Caller: sealed::Sealed {
 }
 
 pub(crate) mod sealed {
+    #[expect(unnameable_types, reason = "games must not implement it")]
     pub trait Sealed {}
     impl Sealed for super::Cx {}
 }

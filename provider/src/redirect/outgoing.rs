@@ -62,6 +62,7 @@ impl<A: Argument> Future for Answer<A> {
 /// The method and encoded arguments of a call.
 #[doc(hidden)]
 #[derive(Clone)]
+#[expect(unnameable_types, reason = "it occurs only in hidden methods of a sealed trait")]
 pub struct Request {
     pub(crate) redirects: Arc<Redirects>,
     pub(crate) module: &'static Descriptor,

@@ -121,6 +121,24 @@ fn protocols_and_the_messages_they_use_are_written() {
 }
 
 #[test]
+fn error_codes_are_written_with_escaped_texts() {
+    const CODES: &[client::GameCode] = &[client::GameCode::new(3, "NO_ROOM", "Say \"hi\" first.")];
+    let shapes = read(vec![file("game", vec![say(), message("Said", vec![])])]).unwrap();
+    let details = [super::ModuleDetails { id: 2, codes: &[CODES], fields: Vec::new() }];
+    let text = module(&[ROOMS], &details, &shapes).unwrap();
+    expect![[r#"
+        errors = Object.freeze({
+          Rooms: Object.freeze({
+            "NO_ROOM": { module: 2, code: 3, name: "NO_ROOM", text: "Say \"hi\" first." },
+          }),
+        });
+    "#]]
+    .assert_eq(text.rsplit_once("export const ").unwrap().1);
+    let clash = module(&[Descriptor { name: "errors", ..ROOMS }], &details, &shapes);
+    assert_eq!(clash, Err(TypesError::Name("errors".to_owned())));
+}
+
+#[test]
 fn errors_name_the_unsupported_item() {
     let refused = |files: Vec<FileDescriptorProto>, modules: &[Descriptor]| {
         read(files).and_then(|shapes| module(modules, &[], &shapes)).unwrap_err().to_string()

@@ -2,12 +2,14 @@
 
 mod auth;
 mod everything;
+mod exports;
 mod game;
 mod lifecycle;
 mod linkd;
 mod links;
 mod modules;
 mod outboxes;
+mod ranges;
 mod requests;
 mod schema;
 mod starting;

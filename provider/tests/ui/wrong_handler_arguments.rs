@@ -13,7 +13,7 @@ impl Hall {
         Ok(())
     }
 
-    #[handler(level = 3, route_by = "name", parallel = 2)]
+    #[handler(level = 3, route_by = "two words", parallel = 2)]
     async fn hum(&self, _cx: &Cx, _word: Word) -> Result<()> {
         Ok(())
     }
