@@ -65,7 +65,7 @@ impl Wallets {
         let purse = self.purses.get_or_default(tx, &to.to_owned())?;
         purse.coins += 1;
         let paid = Paid { coins: purse.coins };
-        if let Some(link) = self.online.account(&linkstead::Account::new(to).unwrap()) {
+        if let Some(link) = linkstead::Account::new(to).ok().and_then(|to| self.online.account(&to)) {
             self.links.push_at_commit(tx, &link, &paid);
         }
         Ok(())
