@@ -1,7 +1,8 @@
 //! Transactional outboxes in handlers.
 
-use linkstead::{Config, Cx, Db, EntryId, Error, Links, OnlineHandle, Outbox, Result, Table, Tx, module};
-use tables::Tx as DbTx;
+use linkstead::{
+    Config, Cx, Db, DbTx, EntryId, Error, Links, OnlineHandle, Outbox, Result, Table, Tx, module,
+};
 use tokio::sync::mpsc;
 
 use crate::linkd::pair;
