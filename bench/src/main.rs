@@ -32,6 +32,7 @@ mod redis;
 mod report;
 mod rounds;
 mod tally;
+mod test_cluster;
 mod txn;
 mod txn_load;
 
@@ -72,6 +73,8 @@ enum Bench {
     Failover(raft::failover::Options),
     /// Measure leaderboard updates on two providers, with one partition and with many.
     Rank(rank::Options),
+    /// Measure how long a test waits for its cluster.
+    TestCluster(test_cluster::Options),
     /// One process of a benchmark; the benchmarks start these themselves.
     #[command(name = "bench-part", subcommand, hide = true)]
     Part(parts::Part),
@@ -105,11 +108,13 @@ pub enum Baseline {
 
 fn main() -> ExitCode {
     cli::memory::give_back_soon();
-    // The failover benchmark starts this program as the services that it kills.
-    if std::env::args_os().nth(1).is_some_and(|first| first == "service-manager" || first == "global-cache") {
-        return cli::main();
-    }
-    match run(Bench::parse()) {
+    // Some benchmarks start this program as the nodes of a cluster.
+    let ran = match std::env::args_os().nth(1).as_ref().and_then(|first| first.to_str()) {
+        Some("service-manager" | "global-cache" | "linkd") => return cli::main(),
+        Some(test_cluster::PROVIDER) => block_on(async { Ok(test_cluster::provider().run().await?) }),
+        _ => run(Bench::parse()),
+    };
+    match ran {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("{error:#}");
@@ -130,6 +135,7 @@ fn run(bench: Bench) -> anyhow::Result<()> {
         Bench::Raft(options) => block_on(raft::run(&options)),
         Bench::Failover(options) => block_on(raft::failover::run(&options)),
         Bench::Rank(options) => rank::run(&options),
+        Bench::TestCluster(options) => block_on(test_cluster::run(&options)),
         Bench::Part(part) => parts::run(part),
     }
 }

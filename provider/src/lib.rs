@@ -60,6 +60,8 @@ mod types;
 
 pub use api::cx::Cx;
 pub use api::links::Links;
+/// The crate `axum`, for the routes of [`Builder::http`].
+pub use axum as routes;
 pub use base::{Account, AppVersion, Epoch, LinkSid, NodeId, Role, Secret, ServerId};
 /// The Rust client and bots, so that a game's tests and load tests need no second dependency.
 pub use client;

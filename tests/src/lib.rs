@@ -36,4 +36,12 @@ mod pages {
     struct Authentication;
     #[doc = include_str!("../../docs/guides/services.md")]
     struct Services;
+    #[doc = include_str!("../../docs/guides/testing-a-game.md")]
+    struct TestingAGame;
+    #[doc = include_str!("../../docs/guides/settings.md")]
+    struct Settings;
+    #[doc = include_str!("../../docs/guides/http.md")]
+    struct Http;
+    #[doc = include_str!("../../docs/guides/modules.md")]
+    struct Modules;
 }

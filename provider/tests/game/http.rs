@@ -3,9 +3,9 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use linkstead::axum::Router;
-use linkstead::axum::extract::Path;
-use linkstead::axum::routing::post;
+use linkstead::routes::Router;
+use linkstead::routes::extract::Path;
+use linkstead::routes::routing::post;
 use linkstead::testing::{self, Cluster, eventually};
 use linkstead::{Builder, Error};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

@@ -1,5 +1,7 @@
 //! `linkstead up` as a newcomer uses it.
 
+mod dev;
+
 use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 

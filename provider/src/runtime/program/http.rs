@@ -33,7 +33,7 @@ impl Builder {
     /// the caller disconnects, and a graceful stop waits for it. Several calls merge their routers.
     ///
     /// ```
-    /// use linkstead::axum::{Router, extract::Path, routing::post};
+    /// use linkstead::routes::{Router, extract::Path, routing::post};
     /// use linkstead::{Error, Record};
     ///
     /// #[derive(Clone, PartialEq, prost::Message, Record)]

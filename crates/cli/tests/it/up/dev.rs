@@ -1,0 +1,128 @@
+//! A game's own program as a whole cluster, and a game that joins `up --game none`.
+
+use std::net::SocketAddr;
+use std::path::Path;
+use std::process::Command;
+
+use bazaar::Bank;
+use bazaar::messages::Open;
+use client::{Client, Options};
+use serde_json::Value;
+
+use crate::process::{Process, addr_after, free_addr, output};
+
+const DEV: [&str; 3] = ["dev", "--base-port", "0"];
+
+fn game(name: &str, dir: &Path, args: &[&str]) -> Command {
+    let mut command = Command::new(servers::ours::program(name).unwrap());
+    command.current_dir(dir).args(args);
+    command
+}
+
+/// Returns the exit code, standard output and standard error.
+fn run(name: &str, dir: &Path, args: &[&str]) -> (i32, String, String) {
+    let output = game(name, dir, args).output().unwrap();
+    let text = |bytes| String::from_utf8(bytes).unwrap();
+    (output.status.code().unwrap(), text(output.stdout), text(output.stderr))
+}
+
+fn fields(json: &str) -> Vec<String> {
+    serde_json::from_str::<Value>(json).unwrap().as_object().unwrap().keys().cloned().collect()
+}
+
+/// The first request is sent without a retry, after a graceful stop and after a kill.
+#[tokio::test]
+async fn records_persist_and_the_first_request_succeeds() {
+    let dir = tempfile::tempdir().unwrap();
+    for (fresh, signal) in [(true, "KILL"), (false, "INT"), (false, "TERM")] {
+        let mut dev = Process::spawn(game("bazaar", dir.path(), &[&DEV[..], &["--providers", "2"]].concat()));
+        let addr = addr_after(&dev.wait_for("the cluster is up"), "connect to ");
+        let ann = Client::connect(Options::new(&addr, "ann")).await.unwrap();
+        assert_eq!(ann.request(Bank::OPEN, Open {}).await.unwrap().fresh, fresh);
+        assert!(dev.seen.iter().any(|line| line.starts_with("game-2 ")), "{:#?}", dev.seen);
+        dev.signal(signal);
+        assert_eq!(dev.end().success(), signal != "KILL", "{:#?}", dev.seen);
+    }
+    assert!(dir.path().join("data").is_dir());
+}
+
+#[test]
+fn bots_print_the_summary_of_up() {
+    let (dir, bots) = (tempfile::tempdir().unwrap(), ["--bots", "5", "--seconds", "1", "--json"]);
+    let (code, own, err) = run("hello", dir.path(), &[&DEV[..], &bots].concat());
+    assert_eq!((code, err.as_str()), (0, ""), "{own}");
+    assert!(serde_json::from_str::<Value>(&own).unwrap()["requests"].as_u64().unwrap() >= 5, "{own}");
+    let (_, of_up, _) = output(&[&["up", "--base-port", "0"][..], &bots].concat());
+    assert_eq!(fields(&own), fields(&of_up));
+}
+
+#[test]
+fn mistakes_exit_with_2_and_change_nothing() {
+    let dir = tempfile::tempdir().unwrap();
+    let taken: SocketAddr = free_addr().parse().unwrap();
+    let _listener = std::net::TcpListener::bind(taken).unwrap();
+    let (addr, listen) = (taken.to_string(), format!("linkd.listen={taken}"));
+    for (args, cause) in [
+        (&["--web", &addr][..], addr.as_str()),
+        (&["--set", &listen], addr.as_str()),
+        (&["--bots", "1", "--scenario", "Nobody"], "it has Visitor"),
+        (&["--set", "provider.worker=1"], "did you mean provider.workers?"),
+        (&["--set", "provider.records.backend=memory", "--data-dir", "x"], "stores no files"),
+        (&["--providers", "0"], "--providers"),
+    ] {
+        let (code, _, err) = run("hello", dir.path(), &[&DEV[..], args].concat());
+        assert!(code == 2 && err.contains(cause), "{args:?}: {code} {err}");
+        assert_eq!(dir.path().read_dir().unwrap().count(), 0, "{args:?}");
+    }
+}
+
+#[test]
+fn second_cluster_on_the_same_records_is_refused() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut first = Process::spawn(game("bazaar", dir.path(), &DEV));
+    first.wait_for("the cluster is up");
+    let (code, _, err) = run("bazaar", dir.path(), &DEV);
+    assert!(code == 2 && err.contains("in use by another process"), "{code}: {err}");
+}
+
+#[test]
+fn dev_reads_the_file_in_its_directory() {
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::write(dir.path().join("linkstead.toml"), "[game]\nno_such_rule = 1\n").unwrap();
+    let (code, _, err) = run("bazaar", dir.path(), &DEV);
+    assert!(code == 2 && err.contains("linkstead.toml:2: game.no_such_rule: unknown key"), "{code}: {err}");
+    // Other roles ignore the section, and a game without settings warns.
+    let file = dir.path().join("linkstead.toml");
+    let check = ["check-config", "--profile", "dev", "--config", file.to_str().unwrap()];
+    assert_eq!(output(&check).0, 0);
+    let (code, _, err) = run("hello", dir.path(), &check);
+    assert!(code == 0 && err.contains("this game declares no settings"), "{code}: {err}");
+}
+
+#[test]
+fn game_settings_are_printed_and_read_back() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut print = game("bazaar", dir.path(), &["print-config"]);
+    let printed = print.env("LINKSTEAD_GAME__PARCEL_RETENTION", "90s").output().unwrap().stdout;
+    let printed = String::from_utf8(printed).unwrap();
+    assert!(printed.contains("[game]\nparcel_retention = \"1m 30s\"\n"), "{printed}");
+    std::fs::write(dir.path().join("all.toml"), &printed).unwrap();
+    assert_eq!(run("bazaar", dir.path(), &["print-config", "--config", "all.toml"]).1, printed);
+}
+
+#[test]
+fn game_joins_an_empty_cluster_and_its_bots_play() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut up = Process::start(&["up", "--base-port", "0", "--game", "none", "--linkds", "1"]);
+    let addr = addr_after(&up.wait_for("the cluster is up"), "connect to ");
+    let join = up.wait_for("join:");
+    let ops = format!("node.ops={}", free_addr());
+    let args: Vec<_> = join.split_whitespace().skip(2).chain(["--set", &ops]).collect();
+    let mut provider = Process::spawn(game("hello", dir.path(), &args));
+    provider.wait_for("hello-1 ready");
+    let (code, out, err) =
+        run("hello", dir.path(), &["bots", "--addrs", &addr, "--bots", "3", "--seconds", "1"]);
+    assert!(code == 0 && out.starts_with("3 bots, 3 logins"), "{code}: {out}{err}");
+    let (code, _, err) = output(&["up", "--game", "none", "--bots", "1"]);
+    assert!(code == 2 && err.contains("`--game none` has no bots"), "{code}: {err}");
+}
