@@ -16,6 +16,7 @@ mod game;
 mod locks;
 #[doc(hidden)]
 pub mod memory;
+mod new;
 mod operate;
 mod raft;
 mod record;
@@ -49,6 +50,8 @@ struct Cli {
 
 #[derive(Debug, Subcommand)]
 enum Command {
+    /// Create a game project with a module, tests and a bot.
+    New(new::Options),
     /// Start a whole cluster with the example game in this process.
     #[cfg(feature = "examples")]
     Up(up::Options),
@@ -175,6 +178,7 @@ fn run(command: Command) -> Result<(), Failed> {
         Command::CheckConfig(Check { given, role }) => {
             given.check(role).map(|()| node::output::print_line("the configuration is good"))
         }
+        Command::New(options) => new::run(&options),
         Command::Cert(command) => cert::run(command),
         Command::PrintConfig(given) => given.print(),
         Command::Version { json } => {
@@ -211,6 +215,7 @@ async fn run_async(command: Command) -> Result<(), Failed> {
         #[cfg(feature = "examples")]
         Command::Bot(command) => bot::run(command).await,
         Command::CheckConfig(_)
+        | Command::New(_)
         | Command::Ticket(_)
         | Command::Store(_)
         | Command::Regroup(_)

@@ -18,6 +18,7 @@ mod holder;
 mod identity;
 mod javascript;
 mod leaderboard;
+mod new;
 mod process;
 mod processes;
 mod proxied;

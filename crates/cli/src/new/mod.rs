@@ -1,0 +1,182 @@
+//! `linkstead new`: creates a game project from the template in `crates/cli/template`. It does not build the
+//! project or create a git repository.
+
+mod name;
+mod source;
+
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+
+use crate::Failed;
+use source::Source;
+
+/// The project's files. Cargo would leave the template out of this package if it had a `Cargo.toml`, and
+/// would apply its `.gitignore`, so those two are stored under other names.
+const FILES: &[(&str, &str)] = &[
+    ("Cargo.toml", include_str!("../../template/Cargo.toml.in")),
+    (".gitignore", include_str!("../../template/gitignore.in")),
+    ("README.md", include_str!("../../template/README.md")),
+    ("build.rs", include_str!("../../template/build.rs")),
+    ("linkstead.toml", include_str!("../../template/linkstead.toml")),
+    ("proto/game.proto", include_str!("../../template/proto/game.proto")),
+    ("src/bot.rs", include_str!("../../template/src/bot.rs")),
+    ("src/lib.rs", include_str!("../../template/src/lib.rs")),
+    ("src/main.rs", include_str!("../../template/src/main.rs")),
+    ("src/mine.rs", include_str!("../../template/src/mine.rs")),
+    ("tests/mine.rs", include_str!("../../template/tests/mine.rs")),
+];
+
+/// Options of `new`.
+#[derive(Debug, clap::Args)]
+pub struct Options {
+    /// The directory to create, such as my-game or games/my-game. Its last part names the package.
+    name: PathBuf,
+    /// Depend on Linkstead at this git URL. The default is the source that this program was built from.
+    #[arg(long, value_name = "URL", conflicts_with = "path")]
+    git: Option<String>,
+    /// Depend on the Linkstead checkout in this directory.
+    #[arg(long, value_name = "DIR")]
+    path: Option<PathBuf>,
+}
+
+pub fn run(options: &Options) -> Result<(), Failed> {
+    let directory: PathBuf = options.name.components().collect();
+    let failed = |cause: String| format!("failed to create `{}`: {cause}", directory.display());
+    let usage = |cause: String| Failed::Usage(failed(cause));
+    let name = name::of(&directory).map_err(usage)?;
+    let source = match (&options.git, &options.path) {
+        (Some(url), _) => Source::git(url),
+        (None, Some(path)) => Source::checkout(path),
+        (None, None) => Source::of_this_program(),
+    };
+    let source = source.map_err(usage)?;
+    create(&directory, name, &source).map_err(|error| match error.kind() {
+        ErrorKind::AlreadyExists => usage("it already exists; choose another name, or remove it".to_owned()),
+        _ => Failed::Running(anyhow::Error::msg(failed(format!("{error}; nothing was changed")))),
+    })?;
+    node::output::print_line(&format!(
+        "created {name}, with Linkstead from {source}\n\n  cd {}\n  cargo run -- dev\n\n\
+         Then open the playground at the address that `dev` prints.",
+        shell_word(&directory)
+    ));
+    Ok(())
+}
+
+/// Writes the project. After a failure, it removes every directory that it created.
+fn create(directory: &Path, name: &str, source: &Source) -> io::Result<()> {
+    let missing = |parent: &&Path| !parent.as_os_str().is_empty() && parent.symlink_metadata().is_err();
+    let parents: Vec<&Path> = directory.ancestors().skip(1).take_while(missing).collect();
+    let mut created = Vec::new();
+    let result = parents.into_iter().rev().try_for_each(|parent| {
+        // A parent such as `new/..` exists as soon as `new` does.
+        if !parent.is_dir() {
+            std::fs::create_dir(parent)?;
+            created.push(parent);
+        }
+        Ok(())
+    });
+    // `create_dir` fails if the directory exists, so nothing of the user's is ever overwritten or removed.
+    let result = result.and_then(|()| std::fs::create_dir(directory)).and_then(|()| {
+        write_files(directory, name, source).inspect_err(|_| drop(std::fs::remove_dir_all(directory)))
+    });
+    if result.is_err() {
+        created.into_iter().rev().for_each(|parent| drop(std::fs::remove_dir(parent)));
+    }
+    result
+}
+
+fn write_files(directory: &Path, name: &str, source: &Source) -> io::Result<()> {
+    for (file, text) in FILES {
+        let path = directory.join(file);
+        std::fs::create_dir_all(path.parent().unwrap_or(directory))?;
+        std::fs::write(path, render(text, name, source))?;
+    }
+    Ok(())
+}
+
+/// Fills in a file of the template. Inserted text is not searched for further placeholders.
+fn render(text: &str, name: &str, source: &Source) -> String {
+    let library = name.replace('-', "_");
+    let rename = |part: &str| {
+        part.split("my-game").map(|rest| rest.replace("my_game", &library)).collect::<Vec<_>>().join(name)
+    };
+    text.split("{{source}}").map(rename).collect::<Vec<_>>().join(&source.toml())
+}
+
+/// Quotes a path for the printed `cd` command if it needs it.
+fn shell_word(path: &Path) -> String {
+    let text = path.to_string_lossy();
+    if text.chars().all(|c| c.is_alphanumeric() || "/._-".contains(c)) {
+        return text.into_owned();
+    }
+    format!("'{}'", text.replace('\'', r"'\''"))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    fn options(name: PathBuf) -> Options {
+        Options { name, git: Some("https://example.org/my-game/{{source}}.git".to_owned()), path: None }
+    }
+
+    fn files(root: &Path, directory: &Path) -> BTreeSet<String> {
+        let of = |path: PathBuf| match path.is_dir() {
+            true => files(root, &path),
+            false => [path.strip_prefix(root).unwrap().display().to_string()].into(),
+        };
+        std::fs::read_dir(directory).unwrap().flat_map(|entry| of(entry.unwrap().path())).collect()
+    }
+
+    #[test]
+    fn project_has_every_file_of_the_template() {
+        let scratch = tempfile::tempdir().unwrap();
+        let project = scratch.path().join("games/deep/gold-rush");
+        run(&options(project.clone())).unwrap();
+        let template = Path::new(env!("CARGO_MANIFEST_DIR")).join("template");
+        let renamed = |file: String| file.replace("gitignore", ".gitignore").replace(".in", "");
+        assert_eq!(files(&project, &project), files(&template, &template).into_iter().map(renamed).collect());
+        let read = |file: &str| std::fs::read_to_string(project.join(file)).unwrap();
+        let manifest: toml::Table = read("Cargo.toml").parse().unwrap();
+        assert_eq!(manifest["package"]["name"].as_str(), Some("gold-rush"));
+        assert_eq!(
+            manifest["dependencies"]["linkstead"]["git"].as_str(),
+            options(project.clone()).git.as_deref()
+        );
+        assert!(read("src/main.rs").contains("gold_rush::provider"));
+    }
+
+    #[test]
+    fn names_of_dependencies_are_rejected() {
+        let manifest = render(FILES[0].1, "game", &Source::git("ssh://example.org/a").unwrap());
+        let manifest: toml::Table = manifest.parse().unwrap();
+        for section in ["dependencies", "build-dependencies"] {
+            for dependency in manifest[section].as_table().unwrap().keys() {
+                assert!(name::of(Path::new(dependency)).is_err(), "{dependency}");
+            }
+        }
+    }
+
+    /// The directory's path is just within Linux's limit of 4,095 bytes, and only the first two files fit.
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn failure_halfway_leaves_nothing_behind() {
+        let scratch = tempfile::tempdir().unwrap();
+        let mut parent = scratch.path().to_owned();
+        while parent.as_os_str().len() < 4_030 {
+            parent.push("d".repeat(40));
+        }
+        let name = "g".repeat(4_095 - "/".len() - "/Cargo.toml".len() - parent.as_os_str().len());
+        let failure = run(&options(parent.join(name))).unwrap_err();
+        assert!(failure.to_string().contains("File name too long"), "{failure}");
+        assert_eq!(std::fs::read_dir(scratch.path()).unwrap().count(), 0);
+    }
+
+    #[test]
+    fn printed_path_is_one_shell_word() {
+        assert_eq!(shell_word(Path::new("games/my-game")), "games/my-game");
+        assert_eq!(shell_word(Path::new("ann's games/a")), r"'ann'\''s games/a'");
+    }
+}

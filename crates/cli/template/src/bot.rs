@@ -1,0 +1,28 @@
+//! A scripted player, for `cargo run -- dev --bots 50`.
+
+use linkstead::client::bots::{Bot, Failure, Scenario};
+
+use crate::messages::{Dig, Give};
+use crate::mine::Mine;
+
+pub struct Miner;
+
+impl Scenario for Miner {
+    /// Plays one round. Rounds repeat until the time is up.
+    async fn run(&self, bot: &mut Bot) -> Result<(), Failure> {
+        let before = bot.request(Mine::DIG, Dig {}).await?;
+        bot.think().await;
+        let after = bot.request(Mine::DIG, Dig {}).await?;
+        bot.check(after.coins >= before.coins, "digging loses no coins")?;
+        if bot.random.below(20) == 0 {
+            let receiver = bot.random.below(bot.bots().into()) as u32;
+            let give = Give {
+                to: bot.account_of(receiver),
+                coins: after.coins / 2,
+                ..Give::default()
+            };
+            bot.request_once(Mine::GIVE, give).await?;
+        }
+        Ok(())
+    }
+}

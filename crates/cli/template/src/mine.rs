@@ -1,0 +1,66 @@
+//! Module `Mine`: players dig for coins and give them to each other.
+
+use std::sync::Arc;
+
+use linkstead::{Account, Audience, ErrorCode, Record, Result, Setup, Table, Tx, module};
+
+use crate::Settings;
+use crate::messages::{Balance, Dig, Gift, Give};
+
+/// A player's coins, stored under the account name.
+#[derive(Clone, PartialEq, prost::Message, Record)]
+#[record(table = "purse", id = 1, key = String)]
+pub struct Purse {
+    #[prost(uint64, tag = "1")]
+    pub coins: u64,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, ErrorCode)]
+pub enum MineError {
+    /// The purse has too few coins.
+    NotEnoughCoins = 1,
+    /// The receiver is not a valid account name.
+    InvalidReceiver = 2,
+}
+
+pub struct Mine {
+    purses: Table<String, Purse>,
+    settings: Arc<Settings>,
+}
+
+impl Mine {
+    pub fn new(setup: &Setup) -> Result<Self> {
+        Ok(Self {
+            purses: setup.table()?,
+            settings: setup.settings()?,
+        })
+    }
+}
+
+#[module(id = 1, choice = "hash_account", pushes(Gift), errors(MineError))]
+impl Mine {
+    /// A handler is a transaction: its writes and pushes take effect only if it returns `Ok`.
+    #[handler]
+    async fn dig(&self, tx: &mut Tx, _request: Dig) -> Result<Balance> {
+        let account = tx.account().to_string();
+        let purse = self.purses.get_or_default(tx, &account)?;
+        purse.coins += u64::from(self.settings.coins_per_dig);
+        Ok(Balance { coins: purse.coins })
+    }
+
+    /// With `once`, a repeated request gets the first reply and does not pay twice.
+    #[handler(once = "request_id")]
+    async fn give(&self, tx: &mut Tx, Give { to, coins, .. }: Give) -> Result<Balance> {
+        Account::new(&to).map_err(|_| MineError::InvalidReceiver)?;
+        let from = tx.account().to_string();
+        let purse = self.purses.get_or_default(tx, &from)?;
+        if purse.coins < coins {
+            return Err(MineError::NotEnoughCoins.into());
+        }
+        purse.coins -= coins;
+        self.purses.get_or_default(tx, &to)?.coins += coins;
+        let left = self.purses.get_or_default(tx, &from)?.coins;
+        tx.broadcast(Audience::Everybody, &Gift { from, to, coins });
+        Ok(Balance { coins: left })
+    }
+}

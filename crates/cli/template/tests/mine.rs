@@ -1,0 +1,43 @@
+//! Each test starts its own cluster in this process, with records in memory.
+
+use linkstead::testing::{Cluster, Result};
+
+use my_game::messages::{Dig, Gift, Give};
+use my_game::mine::{Mine, MineError, Purse};
+
+fn give(to: &str, coins: u64) -> Give {
+    Give {
+        to: to.into(),
+        coins,
+        ..Give::default()
+    }
+}
+
+#[tokio::test]
+async fn gift_moves_coins_and_is_announced() -> Result {
+    let cluster = Cluster::start(my_game::provider).await?;
+    let ann = cluster.player("ann").await?;
+    let bob = cluster.player("bob").await?;
+
+    ann.request(Mine::DIG, Dig {}).await?;
+    let balance = ann.request_once(Mine::GIVE, give("bob", 4)).await?;
+
+    assert_eq!(balance.coins, 6);
+    assert_eq!(bob.expect_push::<Gift>().await?.from, "ann");
+    assert_eq!(cluster.record("bob").await?, Some(Purse { coins: 4 }));
+    Ok(())
+}
+
+#[tokio::test]
+async fn gift_needs_enough_coins() -> Result {
+    let builder = Cluster::builder(my_game::provider);
+    let cluster = builder.set("game.coins_per_dig", 3).start().await?;
+    let ann = cluster.player("ann").await?;
+
+    ann.request(Mine::DIG, Dig {}).await?;
+    let refused = ann.request_once(Mine::GIVE, give("bob", 4)).await;
+
+    assert!(refused.is_err_and(|error| error.is(MineError::NotEnoughCoins)));
+    assert_eq!(cluster.record("ann").await?, Some(Purse { coins: 3 }));
+    Ok(())
+}
