@@ -1,26 +1,59 @@
-//! The page that `dev` serves.
+//! The playground's HTTP routes: the files of `provider/playground`, the game's description, and read-only
+//! access to records. Players connect to the gateways directly. `dev::web` adds the security headers.
 
+mod description;
+mod records;
+
+use std::future::ready;
 use std::net::SocketAddr;
 
 use axum::Router;
+use axum::http::header::CONTENT_TYPE;
 use axum::routing::get;
+use bytes::Bytes;
+use serde_json::Value;
 
-use crate::dispatch::table::Table;
 use crate::runtime::handle::Status;
 use crate::runtime::start::Builder;
 
-/// The description of a game.
+const SCRIPT: &str = "text/javascript; charset=utf-8";
+
+/// Path, content type and content.
+const FILES: &[(&str, &str, &str)] = &[
+    ("/", "text/html; charset=utf-8", include_str!("../../../playground/index.html")),
+    ("/icon.svg", "image/svg+xml", include_str!("../../../playground/icon.svg")),
+    ("/style.css", "text/css; charset=utf-8", include_str!("../../../playground/style.css")),
+    ("/app.js", SCRIPT, include_str!("../../../playground/app.js")),
+    ("/dom.js", SCRIPT, include_str!("../../../playground/dom.js")),
+    ("/form.js", SCRIPT, include_str!("../../../playground/form.js")),
+    ("/format.js", SCRIPT, include_str!("../../../playground/format.js")),
+    ("/game.js", SCRIPT, include_str!("../../../playground/game.js")),
+    ("/log.js", SCRIPT, include_str!("../../../playground/log.js")),
+    ("/player.js", SCRIPT, include_str!("../../../playground/player.js")),
+    ("/records.js", SCRIPT, include_str!("../../../playground/records.js")),
+    ("/request.js", SCRIPT, include_str!("../../../playground/request.js")),
+    ("/scalars.js", SCRIPT, include_str!("../../../playground/scalars.js")),
+    ("/linkstead.js", SCRIPT, js_client::SOURCE),
+];
+
+/// The playground of one game.
 pub(crate) struct Playground {
-    protocols: String,
+    description: Value,
 }
 
 impl Playground {
+    /// Describes the game. Missing or unusable descriptors become a hint on the page.
     pub(crate) fn new(game: &Builder) -> Self {
-        Self { protocols: Table::lock(&game.modules).join("\n") }
+        Self { description: description::of(game) }
     }
 
-    /// Returns the page's routes.
-    pub(crate) fn router(self, _gateways: &[SocketAddr], _provider: Status) -> Router {
-        Router::new().route("/", get(self.protocols))
+    /// Returns the routes. `gateways` are WebSocket addresses, and records are read at `provider`.
+    pub(crate) fn router(mut self, gateways: &[SocketAddr], provider: Status) -> Router {
+        self.description["gateways"] = gateways.iter().map(|gateway| format!("ws://{gateway}")).collect();
+        let description = ("/game.json", "application/json", Bytes::from(self.description.to_string()));
+        let files = FILES.iter().map(|&(path, kind, text)| (path, kind, Bytes::from(text)));
+        files.chain([description]).fold(records::router(provider), |router, (path, kind, body)| {
+            router.route(path, get(move || ready(([(CONTENT_TYPE, kind)], body.clone()))))
+        })
     }
 }
