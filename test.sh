@@ -6,10 +6,11 @@ cd "$(dirname "$0")"
 
 usage="usage: ./test.sh [quick | release | long | PACKAGE [FILTER...]]
 
-  (nothing)  format, lints, all tests, doctests, the commands of the docs, the browser test
+  (nothing)  format, lints, all tests, doctests, the project template, the commands of the docs, the browser test
   quick      the same without the script lints, the docs and the browser
   PACKAGE    the tests of one package, such as linkd or provider, whose names contain a FILTER
-  release    the release build, every benchmark, MySQL 8 and PgBouncer, other feature sets, the install checks
+  release    the release build, every benchmark, MySQL 8 and PgBouncer, other feature sets, a new project,
+             the install checks
   long       many rounds of kills, power cuts, full disks and seeds; fuzzing; mutation testing"
 
 # rustup and Debian put programs where a bare PATH does not look.
@@ -87,7 +88,7 @@ run_tests() {
     return $status
 }
 
-# The JavaScript client in Node, and the tavern's page in Chromium against real processes.
+# The JavaScript client in Node, and the tavern's page and the playground in Chromium against real processes.
 browser() {
     if ! node -e 'process.exit(process.versions.node.split(".")[0] >= 20 ? 0 : 1)'; then
         echo "node $(node --version) is too old: install node 20 or later" >&2
@@ -101,7 +102,7 @@ browser() {
 }
 
 docs() {
-    "$target/debug/docs" README.md docs/start.md examples/python/README.md \
+    "$target/debug/docs" README.md docs/{start,examples}.md examples/python/README.md \
         docs/guides/{tls,authentication,limits,deploy,operating,routing,raft}.md
 }
 
@@ -112,6 +113,7 @@ quick_lane() {
     stage clippy no_warnings
     stage tests run_tests
     stage doctests cargo_linted test --workspace --doc
+    stage template tests/scripts/new_game.sh "$target/debug/linkstead" prebuilt
 }
 
 default_lane() {
@@ -195,6 +197,7 @@ release_lane() {
     stage mysql mysql_8
     stage pgbouncer through_pgbouncer
     stage features feature_sets
+    stage new tests/scripts/new_game.sh "$target/release/linkstead" cold
     stage install tests/scripts/install.sh
 }
 

@@ -29,6 +29,8 @@ play() {
 echo "--- cargo install --git"
 cargo install --debug --root from-git --git "file://$repository" linkstead-cli
 play from-git
+from-git/bin/linkstead new my-game
+grep -F "git = \"file://$repository\", rev = " my-game/Cargo.toml
 
 echo "--- cargo install from the packaged crates"
 echo '[patch.crates-io]' > patches.toml

@@ -12,20 +12,20 @@ import { fileURLToPath } from "node:url";
 
 import { chromium } from "playwright-core";
 
-const root = fileURLToPath(new URL("../../..", import.meta.url));
+export const root = fileURLToPath(new URL("../../..", import.meta.url));
 const built = resolve(root, process.env.CARGO_TARGET_DIR ?? "target");
 
 /** What is tested; whoever starts the tests has built it. */
-const [LINKSTEAD, TAVERN] = ["linkstead", "tavern"].map((program) => join(built, "debug", program));
+export const [LINKSTEAD, TAVERN, HELLO] = ["linkstead", "tavern", "hello"].map((program) => join(built, "debug", program));
 
 /** Longer than anything here takes on a busy machine. */
 export const PATIENCE = 30_000;
 
 /** A process that is awaited by its lines, and ends with its test. */
 export class Process {
-  /** @param {string} program @param {string[]} args */
-  constructor(program, args) {
-    this.child = spawn(program, args, { stdio: ["ignore", "pipe", "inherit"] });
+  /** @param {string} program @param {string[]} args @param {{ cwd?: string, env?: NodeJS.ProcessEnv }} [options] */
+  constructor(program, args, options = {}) {
+    this.child = spawn(program, args, { ...options, stdio: ["ignore", "pipe", "inherit"] });
     /** @type {string[]} */
     this.seen = [];
     /** @type {{ text: string, resolve: (line: string) => void }[]} */

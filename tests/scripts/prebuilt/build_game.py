@@ -1,0 +1,97 @@
+#!/usr/bin/env python3
+"""Builds the game in the current directory in seconds, against the libraries of the workspace's test build.
+
+`build_game.py run ARGS…` runs the game, `test` runs its tests, and `build` prints the path of its program. A
+warning of rustc or Clippy is an error. The features and versions in the game's manifest are ignored; the
+release lane checks those with the real cargo.
+"""
+
+import json
+import os
+import subprocess
+import sys
+import tomllib
+from collections.abc import Iterable
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[3]
+TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
+OUT = Path("target/debug").resolve()
+
+
+def built_libraries() -> dict[str, list[Path]]:
+    """Returns the libraries by name. One that build scripts also use can exist twice."""
+    libraries: dict[str, list[Path]] = {}
+    messages = Path(os.environ.get("LINKSTEAD_TEST_BUILD", TARGET / "test-build.json"))
+    if not messages.exists():
+        sys.exit(f"failed to build the game: {messages} is missing; run ./test.sh quick first")
+    for line in messages.read_text().splitlines():
+        message = json.loads(line)
+        for file in message.get("filenames", []):
+            if file.endswith(".rlib"):
+                libraries.setdefault(message["target"]["name"], []).append(Path(file))
+    return libraries
+
+
+def externs(libraries: dict[str, list[Path]], packages: Iterable[str], user: str) -> list[str]:
+    """Returns rustc's flags for these packages. Of two copies it takes the one that `user` links."""
+    # A library's metadata contains the file name suffix of each dependency.
+    metadata = libraries[user][0].read_bytes()
+    flags = []
+    for name in (package.replace("-", "_") for package in packages):
+        linked = [path for path in libraries[name] if path.stem.rpartition("-")[2].encode() in metadata]
+        flags += ["--extern", f"{name}={(linked or libraries[name])[0]}"]
+    return flags
+
+
+def compile_crate(source: Path | str, name: str, output: str, flags: list[str]) -> Path:
+    path = OUT / output
+    command = ["clippy-driver", "--edition=2024", "-Dwarnings", "-Cstrip=debuginfo", f"--crate-name={name}"]
+    command += [f"-Ldependency={TARGET / 'debug/deps'}", str(source), "-o", str(path), *flags]
+    subprocess.run(command, check=True)
+    return path
+
+
+def is_fresh(program: Path) -> bool:
+    sources = [Path("Cargo.toml"), *Path().glob("*.rs"), *Path().glob("src/**/*"), *Path().glob("proto/**/*")]
+    sources += built_libraries()["linkstead"]
+    return program.exists() and all(file.stat().st_mtime < program.stat().st_mtime for file in sources)
+
+
+def build_library(name: str, manifest: dict[str, dict[str, object]]) -> list[str]:
+    """Runs the build script and compiles the library, if there are any. Returns the flags for its users."""
+    libraries = built_libraries()
+    OUT.mkdir(parents=True, exist_ok=True)
+    if Path("build.rs").exists():
+        flags = externs(libraries, manifest["build-dependencies"], "protox")
+        script = compile_crate("build.rs", "build_script", "build-script", flags)
+        subprocess.run([script], check=True, stdout=subprocess.DEVNULL)
+    flags = externs(libraries, manifest["dependencies"], "linkstead")
+    if Path("src/lib.rs").exists():
+        library = compile_crate("src/lib.rs", name, f"lib{name}.rlib", ["--crate-type=lib", *flags])
+        flags += ["--extern", f"{name}={library}"]
+    return flags
+
+
+def main(command: str, *arguments: str) -> None:
+    manifest = tomllib.loads(Path("Cargo.toml").read_text())
+    package = manifest["package"]["name"]
+    name, program = package.replace("-", "_"), OUT / package
+    os.environ.update(CARGO_PKG_NAME=package, OUT_DIR=str(OUT))
+    if command == "test":
+        flags = ["--test", *build_library(name, manifest)]
+        for test in sorted(Path().glob("tests/*.rs")):
+            subprocess.run([compile_crate(test, test.stem, f"test-{test.stem}", flags)], check=True)
+        return
+    if not is_fresh(program):
+        compile_crate("src/main.rs", name, package, build_library(name, manifest))
+    if command == "run":
+        os.execv(program, [program, *arguments])
+    print(program)
+
+
+if __name__ == "__main__":
+    try:
+        main(*sys.argv[1:])
+    except subprocess.CalledProcessError as error:
+        sys.exit(f"{error.cmd[0]} failed with exit code {error.returncode}")
