@@ -24,6 +24,10 @@ impl FromMeta for Field {
             let text = "write the name of a request field, such as `\"request\"`, or its tag, such as `1`";
             darling::Error::custom(text).with_span(expr)
         };
+        // The compiler's suggestion for a misspelt field has no quotes.
+        if let Expr::Path(path) = expr {
+            return path.path.get_ident().cloned().map(Self::Name).ok_or_else(wrong);
+        }
         let Expr::Lit(syn::ExprLit { lit: syn::Lit::Str(text), .. }) = expr else {
             return Number::from_expr(expr).map(|tag| Self::Tag(tag.0)).map_err(|_| wrong());
         };

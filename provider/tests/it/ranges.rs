@@ -14,7 +14,7 @@ struct Till(Table<String, Purse>);
 #[module(id = 7)]
 impl Till {
     /// Returns how often it has run.
-    #[handler(once = "number")]
+    #[handler(once = number)]
     async fn count(&self, tx: &mut Tx, _request: Word) -> Result<Balance> {
         let purse = self.0.get_or_default(tx, &String::new())?;
         purse.coins += 1;
