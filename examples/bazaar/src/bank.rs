@@ -2,7 +2,7 @@
 
 use linkstead::{Result, Role, Tx, module};
 
-use crate::codes::{self, SAME_ACCOUNT};
+use crate::codes::Refusal;
 use crate::messages::{Balance, Enter, Entered, Look, Open, Opened, Received, Transfer};
 use crate::records::{Account, Bag};
 use crate::rules;
@@ -10,7 +10,7 @@ use crate::store::{Store, who};
 
 pub struct Bank(pub(crate) Store);
 
-#[module(id = 11, choice = "hash_account", pushes(Received))]
+#[module(id = 11, choice = "hash_account", pushes(Received), errors(Refusal))]
 impl Bank {
     /// Logs in. The visit counter uses group commit, so the response does not wait for the disk.
     #[handler(level = "critical")]
@@ -44,15 +44,15 @@ impl Bank {
         self.0.balance(tx, &name)
     }
 
-    #[handler(once = 1)]
+    #[handler(once = "request")]
     async fn transfer(&self, tx: &mut Tx, request: Transfer) -> Result<Balance> {
         let (from, to) = (who(tx), request.to);
-        let coins = rules::amount(request.coins).map_err(codes::refuse)?;
+        let coins = rules::check_amount(request.coins)?;
         if from == to {
-            return Err(codes::refuse(SAME_ACCOUNT));
+            return Err(Refusal::SameAccount.into());
         }
         self.0.accounts.prefetch_mut(tx, &[from.clone(), to.clone()])?;
-        self.0.account(tx, &from)?.pay(coins).map_err(codes::refuse)?;
+        self.0.account(tx, &from)?.spend(coins)?;
         self.0.account(tx, &to)?.earn(coins);
         if let Some(link) = self.0.session(&to) {
             tx.push_to(&link, &Received { from: from.clone(), coins });

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use prost::Message;
 use wire::Rpc;
 
-use crate::codes;
+use crate::codes::Refusal;
 use crate::ledger::{Came, Earned, Ledger, Own};
 use crate::messages::{
     Arrived, AskParcel, Balance, Course, Enter, List, Listed, Look, MakeOffer, Open, Received, Returned,
@@ -206,7 +206,7 @@ impl Trader {
                 )?;
                 self.check_balance(bot, me, expected, &before, taken.balance)
             }
-            Err(refused) => expect_code(bot, &refused, &[codes::NO_SUCH_OFFER]),
+            Err(refused) => expect_code(bot, &refused, Refusal::NoSuchOffer),
         }
     }
 
@@ -233,7 +233,7 @@ impl Trader {
                 expected.own.offers.insert(number, (kind.to_owned(), count));
                 self.check_balance(bot, me, expected, &before, offered.balance)
             }
-            Err(refused) => expect_code(bot, &refused, &[codes::SHELF_FULL]),
+            Err(refused) => expect_code(bot, &refused, Refusal::ShelfFull),
         }
     }
 
@@ -253,7 +253,7 @@ impl Trader {
                 expected.own.spend(1);
                 self.check_balance(bot, me, expected, &before, Some(balance))
             }
-            Err(refused) => expect_code(bot, &refused, &[codes::NO_ACCOUNT]),
+            Err(refused) => expect_code(bot, &refused, Refusal::NoAccount),
         }
     }
 
@@ -277,7 +277,7 @@ impl Trader {
                 let sold = self.ledger.lock().may_be_sold(&(me.to_owned(), number));
                 bot.check(sold, format!("offer {number} disappeared without a purchase"))?;
                 expected.own.offers.remove(&number);
-                expect_code(bot, &refused, &[codes::NO_SUCH_OFFER])
+                expect_code(bot, &refused, Refusal::NoSuchOffer)
             }
         }
     }
@@ -372,7 +372,6 @@ fn accepted<A>(answer: Result<A, Error>, step: &'static str) -> Result<A, Failur
     answer.map_err(|error| Failure::Request { step, error })
 }
 
-fn expect_code(bot: &Bot, refused: &Error, expected: &[i32]) -> Result<(), Failure> {
-    let fine = refused.game_code().is_some_and(|(_, code)| expected.contains(&code));
-    bot.check(fine, format!("unexpected rejection: {refused}"))
+fn expect_code(bot: &Bot, refused: &Error, expected: Refusal) -> Result<(), Failure> {
+    bot.check(refused.is(expected), format!("unexpected rejection: {refused}"))
 }

@@ -7,6 +7,7 @@
 //! | [`codes`] | error codes |
 //! | [`records`] | stored records |
 //! | [`rules`] | game rules: no I/O, tested without a network |
+//! | [`settings`] | the `[game]` section of the configuration |
 //! | [`store`] | tables |
 //! | [`bank`] | module `Bank`: enter, open, balance, transfer |
 //! | [`market`] | module `Market`: offer, take, withdraw, list |
@@ -19,12 +20,14 @@ pub mod audit;
 pub mod bank;
 pub mod bots;
 pub mod codes;
+mod compat;
 pub mod ledger;
 pub mod market;
 pub mod messages;
 pub mod post;
 pub mod records;
 pub mod rules;
+pub mod settings;
 pub mod store;
 
 pub use bank::Bank;
@@ -36,22 +39,13 @@ pub use store::Store;
 /// Builds the bazaar's provider. Providers that share a storage must also share a global cache:
 /// `records.arbiter = "directory"`.
 pub fn provider() -> linkstead::Builder {
-    // The modules are constructed in order on one thread and share one store.
-    let made = std::sync::Arc::new(std::sync::OnceLock::<Store>::new());
-    let [banks, markets, posts] = [made.clone(), made.clone(), made];
     linkstead::provider("bazaar")
         .descriptors(messages::DESCRIPTORS)
-        .module(move |setup| Ok(Bank(shared(&banks, setup)?)))
-        .module(move |setup| Ok(Market(shared(&markets, setup)?)))
-        .module(move |setup| Post::open(setup, shared(&posts, setup)?))
-}
-
-fn shared(made: &std::sync::OnceLock<Store>, setup: &linkstead::Setup) -> linkstead::Result<Store> {
-    if let Some(store) = made.get() {
-        return Ok(store.clone());
-    }
-    let store = Store::open(setup)?;
-    Ok(made.get_or_init(|| store).clone())
+        .settings::<settings::Settings>("game")
+        .module(|setup| Store::open(setup).map(Bank))
+        .module(|setup| Store::open(setup).map(Market))
+        .module(|setup| Post::open(setup, Store::open(setup)?))
+        .bots(bots)
 }
 
 #[deprecated(note = "renamed to `bots`")]

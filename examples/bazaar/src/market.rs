@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use linkstead::{Result, Tx, module};
 
-use crate::codes::{self, NO_SUCH_OFFER, SAME_ACCOUNT};
+use crate::codes::Refusal;
 use crate::messages::{List, Listed, Listing, MakeOffer, Offered, Sold, Take, Taken, Withdraw, Withdrawn};
 use crate::records::Offer;
 use crate::rules;
@@ -16,32 +16,32 @@ pub struct Market(pub(crate) Store);
 /// An offer ID: the seller and the seller's offer number.
 type Id = (String, u64);
 
-#[module(id = 12, choice = "hash_account", pushes(Sold))]
+#[module(id = 12, choice = "hash_account", pushes(Sold), errors(Refusal))]
 impl Market {
-    #[handler(once = 1)]
+    #[handler(once = "request")]
     async fn offer(&self, tx: &mut Tx, request: MakeOffer) -> Result<Offered> {
         let id = (who(tx), request.request);
-        rules::kind(&request.kind).map_err(codes::refuse)?;
-        let count = rules::amount(request.count).map_err(codes::refuse)?;
-        let price = rules::amount(request.price).map_err(codes::refuse)?;
+        rules::check_kind(&request.kind)?;
+        let count = rules::check_amount(request.count)?;
+        let price = rules::check_amount(request.price)?;
         self.prefetch(tx, &id, &id.0, &request.kind)?;
-        self.0.bag(tx, &id.0)?.remove(&request.kind, count).map_err(codes::refuse)?;
-        self.0.account(tx, &id.0)?.add_offer(id.1).map_err(codes::refuse)?;
+        self.0.bag(tx, &id.0)?.take(&request.kind, count)?;
+        self.0.account(tx, &id.0)?.open_offer(id.1)?;
         let offer = Offer { kind: request.kind, count, price };
         let shelf = self.0.shelves.get_or_default(tx, &offer.kind)?;
-        shelf.add(&id.0, id.1, &offer).map_err(codes::refuse)?;
+        shelf.insert(&id.0, id.1, &offer)?;
         self.0.offers.put(tx, &id, offer)?;
         Ok(Offered { balance: Some(self.0.balance(tx, &id.0)?) })
     }
 
-    #[handler(once = 1)]
+    #[handler(once = "request")]
     async fn take(&self, tx: &mut Tx, request: Take) -> Result<Taken> {
         let (buyer, id) = (who(tx), (request.seller, request.number));
         if id.0 == buyer {
-            return Err(codes::refuse(SAME_ACCOUNT));
+            return Err(Refusal::SameAccount.into());
         }
         let offer = self.end(tx, &id, &buyer, &request.kind)?;
-        self.0.account(tx, &buyer)?.pay(offer.price).map_err(codes::refuse)?;
+        self.0.account(tx, &buyer)?.spend(offer.price)?;
         self.0.account(tx, &id.0)?.earn(offer.price);
         let listed = listed(&id, &offer);
         if let Some(link) = self.0.session(&id.0) {
@@ -50,7 +50,7 @@ impl Market {
         Ok(Taken { offer: Some(listed), balance: Some(self.0.balance(tx, &buyer)?) })
     }
 
-    #[handler(once = 1)]
+    #[handler(once = "request")]
     async fn withdraw(&self, tx: &mut Tx, request: Withdraw) -> Result<Withdrawn> {
         let id = (who(tx), request.number);
         self.end(tx, &id, &id.0, &request.kind)?;
@@ -59,7 +59,7 @@ impl Market {
 
     #[handler(level = "sheddable")]
     async fn list(&self, tx: &mut Tx, request: List) -> Result<Listing> {
-        rules::kind(&request.kind).map_err(codes::refuse)?;
+        rules::check_kind(&request.kind)?;
         let shelf = self.0.shelves.get(tx, &request.kind)?.unwrap_or_default();
         let kind = request.kind;
         let places = shelf.places.iter().cloned();
@@ -78,11 +78,11 @@ impl Market {
     /// Closes an offer and moves its items into the bag of `to`.
     fn end(&self, tx: &mut Tx, id: &Id, to: &str, kind: &str) -> Result<Arc<Offer>> {
         self.prefetch(tx, id, to, kind)?;
-        let none = || codes::refuse(NO_SUCH_OFFER);
-        let offer = self.0.offers.get(tx, id)?.filter(|offer| offer.kind == kind).ok_or_else(none)?;
+        let offer =
+            self.0.offers.get(tx, id)?.filter(|offer| offer.kind == kind).ok_or(Refusal::NoSuchOffer)?;
         self.0.offers.remove(tx, id)?;
         let shelf = self.0.shelves.get_or_default(tx, &offer.kind)?;
-        shelf.remove(&id.0, id.1).map_err(codes::refuse)?;
+        shelf.take(&id.0, id.1)?;
         self.0.account(tx, &id.0)?.end_offer(id.1);
         self.0.bag(tx, &to.to_owned())?.add(&offer.kind, offer.count);
         Ok(offer)

@@ -12,32 +12,30 @@
 
 use std::time::Duration;
 
-use linkstead::{Error, Links, Outbox, Result, Setup, Tx, module};
+use linkstead::{DbTx, Error, Links, Outbox, Result, Setup, Tx, module};
 
-use crate::codes::{self, NO_SUCH_PARCEL, SAME_ACCOUNT};
+use crate::codes::Refusal;
 use crate::messages::{Arrived, AskParcel, Course, ParcelSent, ParcelStands, Returned, SendParcel};
 use crate::records::{News, Parcel, Step};
 use crate::rules;
+use crate::settings::Settings;
 use crate::store::{Store, who};
-
-/// How long a finished parcel can still be queried.
-const RETENTION: Duration = Duration::from_secs(60);
 
 pub struct Post {
     store: Store,
     parcels: Outbox<Step>,
 }
 
-#[module(id = 13, choice = "hash_account", pushes(Arrived, Returned))]
+#[module(id = 13, choice = "hash_account", pushes(Arrived, Returned), errors(Refusal))]
 impl Post {
-    #[handler(once = 1)]
+    #[handler(once = "request")]
     async fn send(&self, tx: &mut Tx, request: SendParcel) -> Result<ParcelSent> {
         let (sender, number) = (who(tx), request.request);
-        rules::kind(&request.kind).map_err(codes::refuse)?;
-        let count = rules::amount(request.count).map_err(codes::refuse)?;
-        let price = rules::amount(request.price).map_err(codes::refuse)?;
+        rules::check_kind(&request.kind)?;
+        let count = rules::check_amount(request.count)?;
+        let price = rules::check_amount(request.price)?;
         if sender == request.to {
-            return Err(codes::refuse(SAME_ACCOUNT));
+            return Err(Refusal::SameAccount.into());
         }
         let id = (sender, number);
         let prefetched = [
@@ -45,7 +43,7 @@ impl Post {
             self.store.parcels.prefetch_mut(tx, std::slice::from_ref(&id)),
         ];
         prefetched.into_iter().collect::<Result<(), _>>()?;
-        self.store.bag(tx, &id.0)?.remove(&request.kind, count).map_err(codes::refuse)?;
+        self.store.bag(tx, &id.0)?.take(&request.kind, count)?;
         let step = Step { sender: id.0.clone(), number, back: false, to: request.to.clone() };
         self.parcels.send(tx, step)?;
         self.store.parcels.put(tx, &id, Parcel::packed(request.to, request.kind, count, price))?;
@@ -55,7 +53,7 @@ impl Post {
     #[handler(level = "sheddable")]
     async fn parcel(&self, tx: &mut Tx, request: AskParcel) -> Result<ParcelStands> {
         let id = (who(tx), request.number);
-        let parcel = self.store.parcels.get(tx, &id)?.ok_or_else(|| codes::refuse(NO_SUCH_PARCEL))?;
+        let parcel = self.store.parcels.get(tx, &id)?.ok_or(Refusal::NoSuchParcel)?;
         Ok(ParcelStands { course: parcel.course })
     }
 }
@@ -72,8 +70,11 @@ impl Post {
             notify(&news_store, &links, &news);
             std::future::ready(Ok::<_, Error>(()))
         })?;
+        // A program that declares no settings gets the defaults.
+        let retention = setup.settings::<Settings>().unwrap_or_default().parcel_retention.0;
         let ended = store.clone();
-        let ends = setup.outbox("parcels-end", move |tx, _id, step: &Step| end(&ended, &news, tx, step))?;
+        let ends = setup
+            .outbox("parcels-end", move |tx, _id, step: &Step| end(&ended, &news, retention, tx, step))?;
         let charged = store.clone();
         let parcels =
             setup.outbox("parcels", move |tx, _id, step: &Step| charge(&charged, &ends, tx, step))?;
@@ -82,7 +83,7 @@ impl Post {
 }
 
 /// Charges the receiver, or starts the return. Too few coins is not an error, because errors are retried.
-fn charge(store: &Store, ends: &Outbox<Step>, tx: &mut tables::Tx, step: &Step) -> Result<()> {
+fn charge(store: &Store, ends: &Outbox<Step>, tx: &mut DbTx, step: &Step) -> Result<()> {
     let id = (step.sender.clone(), step.number);
     let prefetched = [
         store.parcels.prefetch_mut(tx, std::slice::from_ref(&id)),
@@ -95,7 +96,7 @@ fn charge(store: &Store, ends: &Outbox<Step>, tx: &mut tables::Tx, step: &Step) 
     }
     let can_pay = store.accounts.get(tx, &step.to)?.is_some_and(|account| account.coins >= parcel.price);
     if can_pay {
-        store.account(tx, &step.to)?.pay(parcel.price).map_err(codes::refuse)?;
+        store.account(tx, &step.to)?.spend(parcel.price)?;
         advance(store, tx, &id, Course::Paid)?;
     }
     ends.send(tx, Step { back: !can_pay, ..step.clone() })?;
@@ -103,7 +104,7 @@ fn charge(store: &Store, ends: &Outbox<Step>, tx: &mut tables::Tx, step: &Step) 
 }
 
 /// Delivers or returns the parcel.
-fn end(store: &Store, news: &Outbox<News>, tx: &mut tables::Tx, step: &Step) -> Result<()> {
+fn end(store: &Store, news: &Outbox<News>, retention: Duration, tx: &mut DbTx, step: &Step) -> Result<()> {
     let id = (step.sender.clone(), step.number);
     let (taker, course) = if step.back { (&id.0, Course::Returned) } else { (&step.to, Course::Delivered) };
     let prefetched = [
@@ -120,7 +121,7 @@ fn end(store: &Store, news: &Outbox<News>, tx: &mut tables::Tx, step: &Step) -> 
     if !step.back {
         store.account(tx, &id.0)?.earn(parcel.price);
     }
-    store.parcels.remove_later(tx, &id, RETENTION)?;
+    store.parcels.remove_later(tx, &id, retention)?;
     if store.session(&id.0).is_some() {
         news.send(tx, news_of(id, step, &parcel))?;
     }
@@ -136,7 +137,7 @@ fn news_of((sender, number): (String, u64), step: &Step, parcel: &Parcel) -> New
     }
 }
 
-fn advance(store: &Store, tx: &mut tables::Tx, id: &(String, u64), to: Course) -> Result<bool> {
+fn advance(store: &Store, tx: &mut DbTx, id: &(String, u64), to: Course) -> Result<bool> {
     Ok(store.parcels.get_mut(tx, id)?.is_some_and(|parcel| parcel.advance(to)))
 }
 

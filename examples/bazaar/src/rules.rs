@@ -1,9 +1,8 @@
 //! The bazaar's rules for single records: coins and items are never created or lost, except when an account
 //! is opened. No I/O. A handler that fails halfway changes nothing, because its transaction is not committed.
 
-use crate::codes::{
-    BAD_AMOUNT, NO_SUCH_KIND, NO_SUCH_OFFER, SHELF_FULL, TOO_FEW_COINS, TOO_FEW_ITEMS, TOO_MANY_OFFERS,
-};
+use crate::codes::Refusal;
+pub use crate::compat::{amount, kind};
 use crate::messages::Course;
 use crate::records::{Account, Bag, Offer, Parcel, Place, Shelf};
 
@@ -24,16 +23,16 @@ pub const AMOUNT_MAX: u64 = 1 << 40;
 /// Each session gets its own range of 2^32 request numbers.
 const SESSION_REQUESTS_BITS: u32 = 32;
 
-type Allowed<T = ()> = Result<T, i32>;
+type Allowed<T = ()> = Result<T, Refusal>;
 
 /// Checks that `name` is a traded kind.
-pub fn kind(name: &str) -> Allowed {
-    if KINDS.contains(&name) { Ok(()) } else { Err(NO_SUCH_KIND) }
+pub fn check_kind(name: &str) -> Allowed {
+    if KINDS.contains(&name) { Ok(()) } else { Err(Refusal::NoSuchKind) }
 }
 
 /// Checks that `count` is between 1 and [`AMOUNT_MAX`].
-pub fn amount(count: u64) -> Allowed<u64> {
-    if (1..=AMOUNT_MAX).contains(&count) { Ok(count) } else { Err(BAD_AMOUNT) }
+pub fn check_amount(count: u64) -> Allowed<u64> {
+    if (1..=AMOUNT_MAX).contains(&count) { Ok(count) } else { Err(Refusal::BadAmount) }
 }
 
 impl Account {
@@ -48,8 +47,8 @@ impl Account {
         self.sessions << SESSION_REQUESTS_BITS
     }
 
-    pub fn pay(&mut self, coins: u64) -> Allowed {
-        self.coins = self.coins.checked_sub(coins).ok_or(TOO_FEW_COINS)?;
+    pub fn spend(&mut self, coins: u64) -> Allowed {
+        self.coins = self.coins.checked_sub(coins).ok_or(Refusal::TooFewCoins)?;
         Ok(())
     }
 
@@ -57,9 +56,9 @@ impl Account {
         self.coins += coins;
     }
 
-    pub fn add_offer(&mut self, number: u64) -> Allowed {
+    pub fn open_offer(&mut self, number: u64) -> Allowed {
         if self.offers.len() >= OFFERS_MAX {
-            return Err(TOO_MANY_OFFERS);
+            return Err(Refusal::TooManyOffers);
         }
         self.offers.push(number);
         Ok(())
@@ -76,9 +75,9 @@ impl Bag {
         Self { items: KINDS.map(|kind| (kind.to_owned(), START_ITEMS)).into() }
     }
 
-    pub fn remove(&mut self, kind: &str, count: u64) -> Allowed {
-        let has = self.items.get_mut(kind).ok_or(TOO_FEW_ITEMS)?;
-        *has = has.checked_sub(count).ok_or(TOO_FEW_ITEMS)?;
+    pub fn take(&mut self, kind: &str, count: u64) -> Allowed {
+        let has = self.items.get_mut(kind).ok_or(Refusal::TooFewItems)?;
+        *has = has.checked_sub(count).ok_or(Refusal::TooFewItems)?;
         if *has == 0 {
             self.items.remove(kind);
         }
@@ -92,18 +91,18 @@ impl Bag {
 
 impl Shelf {
     /// Adds an offer to the shelf.
-    pub fn add(&mut self, seller: &str, number: u64, offer: &Offer) -> Allowed {
+    pub fn insert(&mut self, seller: &str, number: u64, offer: &Offer) -> Allowed {
         if self.places.len() >= SHELF_MAX {
-            return Err(SHELF_FULL);
+            return Err(Refusal::ShelfFull);
         }
         let (count, price) = (offer.count, offer.price);
         self.places.push(Place { seller: seller.to_owned(), number, count, price });
         Ok(())
     }
 
-    pub fn remove(&mut self, seller: &str, number: u64) -> Allowed {
+    pub fn take(&mut self, seller: &str, number: u64) -> Allowed {
         let is = |place: &Place| place.seller == seller && place.number == number;
-        let at = self.places.iter().position(is).ok_or(NO_SUCH_OFFER)?;
+        let at = self.places.iter().position(is).ok_or(Refusal::NoSuchOffer)?;
         self.places.remove(at);
         Ok(())
     }
@@ -152,10 +151,10 @@ mod tests {
     #[test]
     fn account_cannot_be_overdrawn() {
         let mut account = Account::fresh();
-        assert_eq!(account.pay(START_COINS + 1), Err(TOO_FEW_COINS));
+        assert_eq!(account.spend(START_COINS + 1), Err(Refusal::TooFewCoins));
         assert_eq!(account.coins, START_COINS);
-        account.pay(START_COINS).unwrap();
-        assert_eq!((account.coins, account.pay(1)), (0, Err(TOO_FEW_COINS)));
+        account.spend(START_COINS).unwrap();
+        assert_eq!((account.coins, account.spend(1)), (0, Err(Refusal::TooFewCoins)));
         account.earn(3);
         assert_eq!(account.coins, 3);
     }
@@ -163,11 +162,11 @@ mod tests {
     #[test]
     fn bag_cannot_be_overdrawn() {
         let mut bag = Bag::fresh();
-        assert_eq!(bag.remove("apple", START_ITEMS + 1), Err(TOO_FEW_ITEMS));
+        assert_eq!(bag.take("apple", START_ITEMS + 1), Err(Refusal::TooFewItems));
         assert_eq!(bag, Bag::fresh());
-        bag.remove("apple", START_ITEMS).unwrap();
+        bag.take("apple", START_ITEMS).unwrap();
         assert!(!bag.items.contains_key("apple"), "a zero count left an entry");
-        assert_eq!(bag.remove("apple", 1), Err(TOO_FEW_ITEMS));
+        assert_eq!(bag.take("apple", 1), Err(Refusal::TooFewItems));
         bag.add("apple", 2);
         assert_eq!((bag.items["apple"], bag.items["rug"]), (2, START_ITEMS));
     }
@@ -175,37 +174,44 @@ mod tests {
     #[test]
     fn full_shelf_rejects_an_offer_and_is_unchanged() {
         let mut shelf = Shelf::default();
-        (0..SHELF_MAX as u64).for_each(|number| shelf.add("ann", number, &offer("rug")).unwrap());
+        (0..SHELF_MAX as u64).for_each(|number| shelf.insert("ann", number, &offer("rug")).unwrap());
         let before = shelf.clone();
-        assert_eq!(shelf.add("ann", 100, &offer("rug")), Err(SHELF_FULL));
+        assert_eq!(shelf.insert("ann", 100, &offer("rug")), Err(Refusal::ShelfFull));
         assert_eq!(shelf, before);
-        assert_eq!(shelf.remove("bob", 7), Err(NO_SUCH_OFFER), "another seller's offer with the same number");
-        shelf.remove("ann", 7).unwrap();
-        assert_eq!(shelf.remove("ann", 7), Err(NO_SUCH_OFFER));
-        shelf.add("ann", 100, &offer("rug")).unwrap();
+        assert_eq!(
+            shelf.take("bob", 7),
+            Err(Refusal::NoSuchOffer),
+            "another seller's offer with the same number"
+        );
+        shelf.take("ann", 7).unwrap();
+        assert_eq!(shelf.take("ann", 7), Err(Refusal::NoSuchOffer));
+        shelf.insert("ann", 100, &offer("rug")).unwrap();
         assert_eq!((shelf.places.len(), shelf.places[7].number), (SHELF_MAX, 8));
     }
 
     #[test]
     fn unknown_kind_is_rejected() {
-        assert!(KINDS.iter().all(|name| kind(name).is_ok()));
-        assert_eq!(kind("moon"), Err(NO_SUCH_KIND));
+        assert!(KINDS.iter().all(|name| check_kind(name).is_ok()));
+        assert_eq!(check_kind("moon"), Err(Refusal::NoSuchKind));
     }
 
     #[test]
     fn open_offers_per_account_are_limited() {
         let mut account = Account::fresh();
-        (0..OFFERS_MAX as u64).for_each(|id| account.add_offer(id).unwrap());
-        assert_eq!(account.add_offer(100), Err(TOO_MANY_OFFERS));
+        (0..OFFERS_MAX as u64).for_each(|id| account.open_offer(id).unwrap());
+        assert_eq!(account.open_offer(100), Err(Refusal::TooManyOffers));
         account.end_offer(3);
-        account.add_offer(100).unwrap();
+        account.open_offer(100).unwrap();
         assert!(!account.offers.contains(&3) && account.offers.len() == OFFERS_MAX);
     }
 
     #[test]
     fn amounts_are_positive_and_bounded() {
-        assert_eq!((amount(0), amount(1)), (Err(BAD_AMOUNT), Ok(1)));
-        assert_eq!((amount(AMOUNT_MAX), amount(AMOUNT_MAX + 1)), (Ok(AMOUNT_MAX), Err(BAD_AMOUNT)));
+        assert_eq!((check_amount(0), check_amount(1)), (Err(Refusal::BadAmount), Ok(1)));
+        assert_eq!(
+            (check_amount(AMOUNT_MAX), check_amount(AMOUNT_MAX + 1)),
+            (Ok(AMOUNT_MAX), Err(Refusal::BadAmount))
+        );
     }
 
     #[test]

@@ -1,12 +1,12 @@
 //! The bazaar's tables, and helpers that its modules share.
 
-use linkstead::{LinkRef, OnlineHandle, Result, Setup, Table, Tx};
+use linkstead::{DbTx, LinkRef, OnlineHandle, Result, Setup, Table, Tx};
 
-use crate::codes::{self, NO_ACCOUNT};
+use crate::codes::Refusal;
 use crate::messages::Balance;
 use crate::records::{Account, Bag, Offer, Parcel, Shelf, Visits};
 
-/// All tables and the online sessions. Each provider opens them once, and each module has a clone.
+/// All tables and the online sessions. Each module opens them, and all get the same tables.
 #[derive(Clone)]
 pub struct Store {
     pub accounts: Table<String, Account>,
@@ -37,20 +37,19 @@ impl Store {
     }
 
     /// Returns an existing account for writing.
-    pub fn account<'t>(&self, tx: &'t mut tables::Tx, name: &String) -> Result<&'t mut Account> {
-        self.accounts.get_mut(tx, name)?.ok_or_else(|| codes::refuse(NO_ACCOUNT))
+    pub fn account<'t>(&self, tx: &'t mut DbTx, name: &String) -> Result<&'t mut Account> {
+        self.accounts.get_mut(tx, name)?.ok_or_else(|| Refusal::NoAccount.into())
     }
 
     /// Returns an account's bag for writing.
-    pub fn bag<'t>(&self, tx: &'t mut tables::Tx, name: &String) -> Result<&'t mut Bag> {
-        self.bags.get_mut(tx, name)?.ok_or_else(|| codes::refuse(NO_ACCOUNT))
+    pub fn bag<'t>(&self, tx: &'t mut DbTx, name: &String) -> Result<&'t mut Bag> {
+        self.bags.get_mut(tx, name)?.ok_or_else(|| Refusal::NoAccount.into())
     }
 
     /// Returns an account's balance, including this transaction's changes.
     pub fn balance(&self, tx: &mut Tx, name: &String) -> Result<Balance> {
-        let none = || codes::refuse(NO_ACCOUNT);
-        let account = self.accounts.get(tx, name)?.ok_or_else(none)?;
-        let bag = self.bags.get(tx, name)?.ok_or_else(none)?;
+        let account = self.accounts.get(tx, name)?.ok_or(Refusal::NoAccount)?;
+        let bag = self.bags.get(tx, name)?.ok_or(Refusal::NoAccount)?;
         Ok(Balance { coins: account.coins, items: bag.items.clone(), offers: account.offers.clone() })
     }
 

@@ -16,7 +16,7 @@ pub use bots::bots;
 /// Builds the arena's provider. Providers that share a storage must also share a global cache:
 /// `records.arbiter = "directory"`.
 pub fn provider() -> linkstead::Builder {
-    linkstead::provider("leaderboard").descriptors(messages::DESCRIPTORS).module(Arena::open)
+    linkstead::provider("leaderboard").descriptors(messages::DESCRIPTORS).module(Arena::open).bots(bots)
 }
 
 #[deprecated(note = "renamed to `bots`")]

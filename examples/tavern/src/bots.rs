@@ -8,8 +8,9 @@ use client::Error;
 use client::bots::{Bot, Failure, Scenario};
 use parking_lot::Mutex;
 
+use crate::codes::Refusal;
 use crate::messages::{Enter, Leave, Login, Said, Say, Whisper, Whispered, Who};
-use crate::{Guests, Rooms, Tavern, codes};
+use crate::{Guests, Rooms, Tavern};
 
 /// Bots that share a room.
 const PER_ROOM: u32 = 8;
@@ -183,7 +184,7 @@ impl ChatBot {
 }
 
 fn is_not_here(refused: &Error) -> bool {
-    refused.game_code().is_some_and(|(_, code)| code == codes::NOT_HERE)
+    refused.is(Refusal::NotHere)
 }
 
 #[cfg(test)]

@@ -2,13 +2,14 @@
 //! they arrive. Input comes from a channel and output goes to a callback, so this module does no terminal
 //! I/O.
 
-use client::{Client, Error, Event, Events, Options, Push, Reconnect};
+use client::{Client, Error, ErrorCode, Event, Events, Options, Push, Reconnect};
 use tokio::sync::mpsc;
 
+use crate::codes::Refusal;
 use crate::messages::{
     Announce, Announced, Enter, Joined, Kick, Leave, Left, Login, Said, Say, Whisper, Whispered, Who,
 };
-use crate::{Guests, Rooms, Tavern, codes};
+use crate::{Guests, Rooms, Tavern};
 
 const HELP: &str =
     "say something, or: /room NAME, /who, /whisper NAME TEXT, /announce TEXT, /kick NAME, /quit";
@@ -219,8 +220,8 @@ fn format_push(push: &Push) -> Option<String> {
 }
 
 fn describe(error: &Error) -> String {
-    match error.game_code() {
-        Some((_, code)) => codes::text(code).to_owned(),
+    match error.game::<Refusal>() {
+        Some(refusal) => refusal.describe().text.to_owned(),
         None => error.to_string(),
     }
 }

@@ -1,48 +1,35 @@
-//! The tavern's error codes. The client receives the number in the response; the text is only logged.
+//! The tavern's error codes. The client receives the number and the name; the text is only logged.
 
-use linkstead::Error;
+pub use crate::compat::codes::*;
 
-macro_rules! codes {
-    ($($name:ident = $number:literal, $text:literal;)*) => {
-        $(
-            #[doc = concat!($text, ".")]
-            pub const $name: i32 = $number;
-        )*
-
-        /// All codes.
-        pub const ALL: &[i32] = &[$($number),*];
-
-        /// Returns the description of a code.
-        pub fn text(code: i32) -> &'static str {
-            match code {
-                $($number => $text,)*
-                _ => "unknown tavern error",
-            }
-        }
-    };
-}
-
-codes! {
-    BAD_ROOM_NAME = 1, "a room's name has 1 to 32 bytes without control characters";
-    BAD_TEXT = 2, "what you say has 1 to 500 bytes without control characters";
-    NOT_IN_ROOM = 3, "you are not in this room";
-    ROOM_FULL = 4, "this room is full";
-    NO_MORE_ROOMS = 5, "this server has reached its room limit";
-    TOO_MANY_ROOMS = 6, "you are in too many rooms";
-    NOT_HERE = 7, "no such guest is here";
-    NOT_KEEPER = 8, "only the keeper may do this";
-    SHOWN_OUT = 9, "the keeper has shown you out";
-}
-
-/// Returns the handler error for one of these codes.
-pub fn refuse(code: i32) -> Error {
-    Error::code(code, text(code))
+/// Why the tavern rejects a request or ends a session.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, linkstead::ErrorCode)]
+#[non_exhaustive]
+pub enum Refusal {
+    /// a room's name has 1 to 32 bytes without control characters
+    BadRoomName = 1,
+    /// what you say has 1 to 500 bytes without control characters
+    BadText = 2,
+    /// you are not in this room
+    NotInRoom = 3,
+    /// this room is full
+    RoomFull = 4,
+    /// this server has reached its room limit
+    NoMoreRooms = 5,
+    /// you are in too many rooms
+    TooManyRooms = 6,
+    /// no such guest is here
+    NotHere = 7,
+    /// only the keeper may do this
+    NotKeeper = 8,
+    /// the keeper has shown you out
+    ShownOut = 9,
 }
 
 /// Rejects text that is empty, too long or contains control characters.
-pub fn check_text(text: &str) -> Result<(), i32> {
+pub fn validate_text(text: &str) -> Result<(), Refusal> {
     let fine = (1..=500).contains(&text.len()) && !text.chars().any(char::is_control);
-    if fine { Ok(()) } else { Err(BAD_TEXT) }
+    if fine { Ok(()) } else { Err(Refusal::BadText) }
 }
 
 #[cfg(test)]
@@ -51,11 +38,10 @@ mod tests {
 
     #[test]
     fn text_length_and_characters_are_validated() {
-        assert!(check_text("héllo, 世界").is_ok());
-        assert!(check_text(&"x".repeat(500)).is_ok());
+        assert!(validate_text("héllo, 世界").is_ok());
+        assert!(validate_text(&"x".repeat(500)).is_ok());
         for bad in ["", "a\nb", "\u{1b}[2J", &"x".repeat(501)] {
-            assert_eq!(check_text(bad), Err(BAD_TEXT), "{bad:?}");
+            assert_eq!(validate_text(bad), Err(Refusal::BadText), "{bad:?}");
         }
-        assert_eq!(text(ROOM_FULL), "this room is full");
     }
 }

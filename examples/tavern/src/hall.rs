@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::codes;
+use crate::codes::Refusal;
 
 /// Maximum members per room.
 pub const MEMBERS_MAX: usize = 200;
@@ -56,21 +56,21 @@ impl<L> Default for Hall<L> {
 
 impl<L: Ord + Clone> Hall<L> {
     /// Adds a member. Fails without changes with BAD_ROOM_NAME, ROOM_FULL, NO_MORE_ROOMS or TOO_MANY_ROOMS.
-    pub fn enter(&mut self, room: &str, account: &str, link: &L) -> Result<Entry<L>, i32> {
+    pub fn join(&mut self, room: &str, account: &str, link: &L) -> Result<Entry<L>, Refusal> {
         if !(1..=NAME_BYTES_MAX).contains(&room.len()) || room.chars().any(char::is_control) {
-            return Err(codes::BAD_ROOM_NAME);
+            return Err(Refusal::BadRoomName);
         }
         let here = self.links.get(link).is_some_and(|rooms| rooms.contains(room));
         let before = self.rooms.get(room).and_then(|room| room.members.get(account)).cloned();
         match self.rooms.get(room) {
             Some(room) if before.is_none() && room.members.len() >= MEMBERS_MAX => {
-                return Err(codes::ROOM_FULL);
+                return Err(Refusal::RoomFull);
             }
-            None if self.rooms.len() >= ROOMS_MAX => return Err(codes::NO_MORE_ROOMS),
+            None if self.rooms.len() >= ROOMS_MAX => return Err(Refusal::NoMoreRooms),
             _ => {}
         }
         if !here && self.links.get(link).is_some_and(|rooms| rooms.len() >= ROOMS_PER_LINK_MAX) {
-            return Err(codes::TOO_MANY_ROOMS);
+            return Err(Refusal::TooManyRooms);
         }
         let told = if before.is_none() { self.links_in(room) } else { Vec::new() };
         if let Some(old) = before.filter(|old| old != link) {
@@ -83,18 +83,18 @@ impl<L: Ord + Clone> Hall<L> {
     }
 
     /// Removes a member. Fails with NOT_IN_ROOM.
-    pub fn leave(&mut self, room: &str, account: &str, link: &L) -> Result<Departure<L>, i32> {
+    pub fn depart(&mut self, room: &str, account: &str, link: &L) -> Result<Departure<L>, Refusal> {
         if !self.is_member(room, account, link) {
-            return Err(codes::NOT_IN_ROOM);
+            return Err(Refusal::NotInRoom);
         }
         self.forget(link, room);
         Ok(self.remove(room, account))
     }
 
     /// Returns the recipients of a member's message, including the sender. Fails with NOT_IN_ROOM.
-    pub fn audience(&self, room: &str, account: &str, link: &L) -> Result<Vec<L>, i32> {
+    pub fn recipients(&self, room: &str, account: &str, link: &L) -> Result<Vec<L>, Refusal> {
         if !self.is_member(room, account, link) {
-            return Err(codes::NOT_IN_ROOM);
+            return Err(Refusal::NotInRoom);
         }
         Ok(self.links_in(room))
     }
@@ -164,19 +164,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn members_enter_talk_and_leave() {
+    fn members_enter_talk_and_depart() {
         let mut hall = Hall::default();
         assert_eq!(
-            hall.enter("attic", "alice", &1),
+            hall.join("attic", "alice", &1),
             Ok(Entry { members: vec!["alice".into()], told: vec![] })
         );
-        let entry = hall.enter("attic", "bob", &2).unwrap();
+        let entry = hall.join("attic", "bob", &2).unwrap();
         assert_eq!((entry.members, entry.told), (vec!["alice".to_owned(), "bob".to_owned()], vec![1]));
-        assert_eq!(hall.audience("attic", "bob", &2), Ok(vec![1, 2]));
-        let left = hall.leave("attic", "alice", &1).unwrap();
+        assert_eq!(hall.recipients("attic", "bob", &2), Ok(vec![1, 2]));
+        let left = hall.depart("attic", "alice", &1).unwrap();
         assert_eq!(left, Departure { room: "attic".into(), account: "alice".into(), told: vec![2] });
-        assert_eq!(hall.audience("attic", "alice", &1), Err(codes::NOT_IN_ROOM));
-        assert!(hall.leave("attic", "bob", &2).unwrap().told.is_empty());
+        assert_eq!(hall.recipients("attic", "alice", &1), Err(Refusal::NotInRoom));
+        assert!(hall.depart("attic", "bob", &2).unwrap().told.is_empty());
         assert_eq!((hall.rooms(), hall.who("attic")), (0, vec![]));
         hall.check();
     }
@@ -184,13 +184,13 @@ mod tests {
     #[test]
     fn closing_an_old_link_keeps_the_new_one() {
         let mut hall = Hall::default();
-        hall.enter("attic", "alice", &1).unwrap();
-        hall.enter("cellar", "alice", &1).unwrap();
-        let again = hall.enter("attic", "alice", &2).unwrap();
+        hall.join("attic", "alice", &1).unwrap();
+        hall.join("cellar", "alice", &1).unwrap();
+        let again = hall.join("attic", "alice", &2).unwrap();
         assert!(again.told.is_empty(), "re-entering must not notify the members");
         assert_eq!(
-            hall.audience("attic", "alice", &1),
-            Err(codes::NOT_IN_ROOM),
+            hall.recipients("attic", "alice", &1),
+            Err(Refusal::NotInRoom),
             "the old link can no longer send"
         );
         let departures = hall.broken("alice", &1);
@@ -203,21 +203,21 @@ mod tests {
     fn each_limit_fails_with_its_code() {
         let mut hall = Hall::default();
         for name in ["", "a\nb", &"x".repeat(33)] {
-            assert_eq!(hall.enter(name, "alice", &0), Err(codes::BAD_ROOM_NAME), "{name:?}");
+            assert_eq!(hall.join(name, "alice", &0), Err(Refusal::BadRoomName), "{name:?}");
         }
         for n in 0..MEMBERS_MAX as u32 {
-            hall.enter("attic", &format!("guest-{n}"), &n).unwrap();
+            hall.join("attic", &format!("guest-{n}"), &n).unwrap();
         }
-        assert_eq!(hall.enter("attic", "late", &9_999), Err(codes::ROOM_FULL));
-        assert!(hall.enter("attic", "guest-0", &0).is_ok(), "a member may enter a full room again");
+        assert_eq!(hall.join("attic", "late", &9_999), Err(Refusal::RoomFull));
+        assert!(hall.join("attic", "guest-0", &0).is_ok(), "a member may enter a full room again");
         for n in 1..ROOMS_PER_LINK_MAX {
-            hall.enter(&format!("room-{n}"), "guest-0", &0).unwrap();
+            hall.join(&format!("room-{n}"), "guest-0", &0).unwrap();
         }
-        assert_eq!(hall.enter("one-more", "guest-0", &0), Err(codes::TOO_MANY_ROOMS));
+        assert_eq!(hall.join("one-more", "guest-0", &0), Err(Refusal::TooManyRooms));
         for n in hall.rooms() as u32..ROOMS_MAX as u32 {
-            hall.enter(&format!("many-{n}"), "someone", &(100_000 + n)).unwrap();
+            hall.join(&format!("many-{n}"), "someone", &(100_000 + n)).unwrap();
         }
-        assert_eq!(hall.enter("one-more", "late", &9_999), Err(codes::NO_MORE_ROOMS));
+        assert_eq!(hall.join("one-more", "late", &9_999), Err(Refusal::NoMoreRooms));
         hall.check();
     }
 
@@ -233,8 +233,8 @@ mod tests {
                 // A link always belongs to the same account.
                 let link = (guest.clone(), link);
                 match x / 120 % 4 {
-                    0 | 1 => drop(hall.enter(&room, &guest, &link)),
-                    2 => drop(hall.leave(&room, &guest, &link)),
+                    0 | 1 => drop(hall.join(&room, &guest, &link)),
+                    2 => drop(hall.depart(&room, &guest, &link)),
                     _ => drop(hall.broken(&guest, &link)),
                 }
                 hall.check();

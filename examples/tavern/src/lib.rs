@@ -16,6 +16,7 @@
 pub mod bots;
 pub mod chat;
 pub mod codes;
+mod compat;
 pub mod guests;
 pub mod hall;
 pub mod login;
@@ -38,6 +39,7 @@ pub fn provider() -> linkstead::Builder {
         .module(|_| Ok(Tavern::default()))
         .module(|_| Ok(Rooms::default()))
         .module(|_| Ok(Guests))
+        .bots(bots)
 }
 
 #[deprecated(note = "renamed to `bots`")]

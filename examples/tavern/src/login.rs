@@ -6,8 +6,9 @@ use std::collections::BTreeMap;
 use linkstead::{Cx, LinkRef, Result, Role, module};
 use parking_lot::Mutex;
 
+use crate::KEEPER;
+use crate::codes::{self, Refusal};
 use crate::messages::{Announce, Announced, Login, Welcome};
-use crate::{KEEPER, codes};
 
 /// Maximum names in a login response.
 pub const ONLINE_SHOWN_MAX: usize = 50;
@@ -18,7 +19,7 @@ pub struct Tavern {
     guests: Mutex<BTreeMap<String, LinkRef>>,
 }
 
-#[module(id = 1, choice = "hash_account", pushes(Announced))]
+#[module(id = 1, choice = "hash_account", pushes(Announced), errors(Refusal))]
 impl Tavern {
     /// Logs in. The account's newest session replaces an older one.
     #[handler(level = "critical")]
@@ -36,9 +37,9 @@ impl Tavern {
     #[handler]
     async fn announce(&self, cx: &Cx, request: Announce) -> Result<()> {
         if cx.account().as_str() != KEEPER {
-            return Err(codes::refuse(codes::NOT_KEEPER));
+            return Err(Refusal::NotKeeper.into());
         }
-        codes::check_text(&request.text).map_err(codes::refuse)?;
+        codes::validate_text(&request.text)?;
         cx.broadcast(&Announced { text: request.text });
         Ok(())
     }

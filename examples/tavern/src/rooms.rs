@@ -4,7 +4,7 @@
 use linkstead::{Cx, LinkRef, Result, module};
 use parking_lot::Mutex;
 
-use crate::codes;
+use crate::codes::{self, Refusal};
 use crate::hall::{Departure, Hall};
 use crate::messages::{Enter, Entered, Heard, Joined, Leave, Left, Members, Said, Say, Who};
 
@@ -15,39 +15,39 @@ pub struct Rooms {
 }
 
 /// Pushes are queued under the lock. Queuing never blocks, and all members of a room see the same order.
-#[module(id = 2, dynamic, choice = "hash_account", pushes(Said, Joined, Left))]
+#[module(id = 2, dynamic, choice = "hash_account", pushes(Said, Joined, Left), errors(Refusal))]
 impl Rooms {
     /// Entering a room again is not an error. From another session, it moves the member to that session.
-    #[handler(route_by = 1)]
+    #[handler(route_by = "room")]
     async fn enter(&self, cx: &Cx, request: Enter) -> Result<Entered> {
         let account = cx.account().as_str();
         let mut hall = self.hall.lock();
-        let entry = hall.enter(&request.room, account, &cx.link()).map_err(codes::refuse)?;
+        let entry = hall.join(&request.room, account, &cx.link())?;
         cx.push_all(&entry.told, &Joined { room: request.room, account: account.to_owned() });
         Ok(Entered { members: entry.members })
     }
 
-    #[handler(route_by = 1)]
+    #[handler(route_by = "room")]
     async fn leave(&self, cx: &Cx, request: Leave) -> Result<()> {
         let mut hall = self.hall.lock();
-        let left = hall.leave(&request.room, cx.account().as_str(), &cx.link()).map_err(codes::refuse)?;
+        let left = hall.depart(&request.room, cx.account().as_str(), &cx.link())?;
         notify_departure(cx, left);
         Ok(())
     }
 
     /// Chat messages may be shed when the provider is overloaded.
-    #[handler(route_by = 1, level = "sheddable")]
+    #[handler(route_by = "room", level = "sheddable")]
     async fn say(&self, cx: &Cx, request: Say) -> Result<Heard> {
-        codes::check_text(&request.text).map_err(codes::refuse)?;
+        codes::validate_text(&request.text)?;
         let from = cx.account().as_str();
         let hall = self.hall.lock();
-        let audience = hall.audience(&request.room, from, &cx.link()).map_err(codes::refuse)?;
+        let audience = hall.recipients(&request.room, from, &cx.link())?;
         let said = Said { room: request.room, from: from.to_owned(), text: request.text };
         Ok(Heard { by: cx.push_all(&audience, &said) as u32 })
     }
 
     /// Lists the members. The caller need not be one.
-    #[handler(route_by = 1, level = "sheddable")]
+    #[handler(route_by = "room", level = "sheddable")]
     async fn who(&self, _cx: &Cx, request: Who) -> Result<Members> {
         Ok(Members { members: self.hall.lock().who(&request.room) })
     }

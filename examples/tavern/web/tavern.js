@@ -234,3 +234,40 @@ export const Guests = Object.freeze({
   /** @type {Push<Whispered>} */
   Whispered: { name: "Guests.Whispered", module: 3, protocol: 3698805, push: messages.Whispered },
 });
+
+/** The error codes of each module, for `error.is(…)`. */
+export const errors = Object.freeze({
+  Tavern: Object.freeze({
+    "BAD_ROOM_NAME": { module: 1, code: 1, name: "BAD_ROOM_NAME", text: "a room's name has 1 to 32 bytes without control characters" },
+    "BAD_TEXT": { module: 1, code: 2, name: "BAD_TEXT", text: "what you say has 1 to 500 bytes without control characters" },
+    "NOT_IN_ROOM": { module: 1, code: 3, name: "NOT_IN_ROOM", text: "you are not in this room" },
+    "ROOM_FULL": { module: 1, code: 4, name: "ROOM_FULL", text: "this room is full" },
+    "NO_MORE_ROOMS": { module: 1, code: 5, name: "NO_MORE_ROOMS", text: "this server has reached its room limit" },
+    "TOO_MANY_ROOMS": { module: 1, code: 6, name: "TOO_MANY_ROOMS", text: "you are in too many rooms" },
+    "NOT_HERE": { module: 1, code: 7, name: "NOT_HERE", text: "no such guest is here" },
+    "NOT_KEEPER": { module: 1, code: 8, name: "NOT_KEEPER", text: "only the keeper may do this" },
+    "SHOWN_OUT": { module: 1, code: 9, name: "SHOWN_OUT", text: "the keeper has shown you out" },
+  }),
+  Rooms: Object.freeze({
+    "BAD_ROOM_NAME": { module: 2, code: 1, name: "BAD_ROOM_NAME", text: "a room's name has 1 to 32 bytes without control characters" },
+    "BAD_TEXT": { module: 2, code: 2, name: "BAD_TEXT", text: "what you say has 1 to 500 bytes without control characters" },
+    "NOT_IN_ROOM": { module: 2, code: 3, name: "NOT_IN_ROOM", text: "you are not in this room" },
+    "ROOM_FULL": { module: 2, code: 4, name: "ROOM_FULL", text: "this room is full" },
+    "NO_MORE_ROOMS": { module: 2, code: 5, name: "NO_MORE_ROOMS", text: "this server has reached its room limit" },
+    "TOO_MANY_ROOMS": { module: 2, code: 6, name: "TOO_MANY_ROOMS", text: "you are in too many rooms" },
+    "NOT_HERE": { module: 2, code: 7, name: "NOT_HERE", text: "no such guest is here" },
+    "NOT_KEEPER": { module: 2, code: 8, name: "NOT_KEEPER", text: "only the keeper may do this" },
+    "SHOWN_OUT": { module: 2, code: 9, name: "SHOWN_OUT", text: "the keeper has shown you out" },
+  }),
+  Guests: Object.freeze({
+    "BAD_ROOM_NAME": { module: 3, code: 1, name: "BAD_ROOM_NAME", text: "a room's name has 1 to 32 bytes without control characters" },
+    "BAD_TEXT": { module: 3, code: 2, name: "BAD_TEXT", text: "what you say has 1 to 500 bytes without control characters" },
+    "NOT_IN_ROOM": { module: 3, code: 3, name: "NOT_IN_ROOM", text: "you are not in this room" },
+    "ROOM_FULL": { module: 3, code: 4, name: "ROOM_FULL", text: "this room is full" },
+    "NO_MORE_ROOMS": { module: 3, code: 5, name: "NO_MORE_ROOMS", text: "this server has reached its room limit" },
+    "TOO_MANY_ROOMS": { module: 3, code: 6, name: "TOO_MANY_ROOMS", text: "you are in too many rooms" },
+    "NOT_HERE": { module: 3, code: 7, name: "NOT_HERE", text: "no such guest is here" },
+    "NOT_KEEPER": { module: 3, code: 8, name: "NOT_KEEPER", text: "only the keeper may do this" },
+    "SHOWN_OUT": { module: 3, code: 9, name: "SHOWN_OUT", text: "the keeper has shown you out" },
+  }),
+});

@@ -1,6 +1,6 @@
-//! `bazaar` runs the provider.
+//! `bazaar` runs the provider; `bazaar dev` runs a whole cluster.
 
 #[tokio::main]
 async fn main() -> linkstead::Result<()> {
-    bazaar::provider().run().await
+    linkstead::run(bazaar::provider).await
 }

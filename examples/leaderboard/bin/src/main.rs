@@ -1,6 +1,6 @@
-//! `leaderboard` runs the provider.
+//! `leaderboard` runs the provider; `leaderboard dev` runs a whole cluster.
 
 #[tokio::main]
 async fn main() -> linkstead::Result<()> {
-    leaderboard::provider().run().await
+    linkstead::run(leaderboard::provider).await
 }

@@ -1,4 +1,4 @@
-//! `tavern` runs the provider; `tavern chat NAME` plays it in a terminal.
+//! `tavern` runs the provider, `tavern dev` runs a whole cluster, and `tavern chat NAME` plays in a terminal.
 
 use std::io::BufRead;
 
@@ -31,7 +31,7 @@ async fn main() -> Result<()> {
         args.remove(1);
         return chat(Chat::parse_from(args)).await;
     }
-    Ok(tavern::provider().run().await?)
+    Ok(linkstead::run(tavern::provider).await?)
 }
 
 async fn chat(chat: Chat) -> Result<()> {
