@@ -266,7 +266,9 @@ fn refusal_is_shown_until_the_step_is_accepted() {
         refused.iter().map(|(node, (code, _))| format!("{node} {}", code.name)).collect::<Vec<_>>().join(", ")
     };
     for (line, shown) in [
-        ("up game-1 7", ""),
+        ("provider game-1", ""),
+        ("announce game-1 1", ""),
+        ("bind game-1 7", ""),
         ("provider game-2", ""),
         ("announce game-2 1", "game-2 DUPLICATE_SERVER_ID"),
         ("announce game-2 2", ""),
