@@ -96,10 +96,11 @@ async fn as_processes() -> Result<Duration> {
     ];
     let (started, mut parts) = (Instant::now(), Vec::<Part>::new());
     for (role, addr, settings) in nodes {
-        let mut command = process::ourselves(&[role, "--profile", "dev"], false)?;
+        let mut command = process::ourselves(&[role, "--profile", "dev", "--set", "node.insecure=true"], false)?;
         for setting in settings.split(' ').chain([format!("node.directory={manager}").as_str()]) {
-            command.args(["--set", setting]).stderr(Stdio::null());
+            command.args(["--set", setting]);
         }
+        command.stderr(Stdio::null());
         parts.push(process::start_silent(command, addr).await?);
     }
     let ann = Client::connect(ClientOptions::new(&gateway, "ann")).await?;

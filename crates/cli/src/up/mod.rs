@@ -200,7 +200,7 @@ fn greet(services: &Services, page: Option<&Page>, options: &Options) {
     if options.game == Served::None {
         let security = match &options.certs {
             Some(dir) => format!("--set node.tls.dir={} --set node.id=game-1", dir.display()),
-            None => "--profile dev".to_owned(),
+            None => "--set node.insecure=true".to_owned(),
         };
         let directory = services.service_manager_addrs().join(",");
         progress.line(&format!("  join:   GAME {security} --set node.directory={directory}"));

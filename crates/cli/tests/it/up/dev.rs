@@ -93,7 +93,7 @@ fn dev_reads_the_file_in_its_directory() {
     assert!(code == 2 && err.contains("linkstead.toml:2: game.no_such_rule: unknown key"), "{code}: {err}");
     // Other roles ignore the section, and a game without settings warns.
     let file = dir.path().join("linkstead.toml");
-    let check = ["check-config", "--profile", "dev", "--config", file.to_str().unwrap()];
+    let check = ["check-config", "--set", "node.insecure=true", "--config", file.to_str().unwrap()];
     assert_eq!(output(&check).0, 0);
     let (code, _, err) = run("hello", dir.path(), &check);
     assert!(code == 0 && err.contains("this game declares no settings"), "{code}: {err}");
