@@ -96,7 +96,8 @@ async fn as_processes() -> Result<Duration> {
     ];
     let (started, mut parts) = (Instant::now(), Vec::<Part>::new());
     for (role, addr, settings) in nodes {
-        let mut command = process::ourselves(&[role, "--profile", "dev", "--set", "node.insecure=true"], false)?;
+        let mut command =
+            process::ourselves(&[role, "--profile", "dev", "--set", "node.insecure=true"], false)?;
         for setting in settings.split(' ').chain([format!("node.directory={manager}").as_str()]) {
             command.args(["--set", setting]);
         }

@@ -16,6 +16,7 @@ use crate::runtime::start::Builder;
 
 /// The most providers of one cluster.
 const PROVIDERS_MAX: usize = 64;
+const LINKDS_MAX: u16 = 8;
 
 /// Configures a [`Cluster`]. Create it with [`Cluster::builder`].
 ///
@@ -24,17 +25,23 @@ const PROVIDERS_MAX: usize = 64;
 pub struct ClusterBuilder {
     game: Factory,
     providers: usize,
+    linkds: u16,
     sources: SourceArgs,
 }
 
 impl ClusterBuilder {
     pub(super) fn new(game: impl Fn() -> Builder + Send + Sync + 'static) -> Self {
-        Self { game: Arc::new(game), providers: 1, sources: SourceArgs::default() }
+        Self { game: Arc::new(game), providers: 1, linkds: 1, sources: SourceArgs::default() }
     }
 
     /// Sets the number of providers, from 1 (the default) to 64.
     pub fn providers(self, providers: usize) -> Self {
         Self { providers, ..self }
+    }
+
+    /// Sets the number of gateways, from 1 (the default) to 8. Players spread over them by their accounts.
+    pub fn linkds(self, linkds: u16) -> Self {
+        Self { linkds, ..self }
     }
 
     /// Adds a configuration file, like `--config`. Its `[game]`, `[provider]` and `[linkd]` sections apply, except
@@ -65,6 +72,9 @@ impl ClusterBuilder {
         if !(1..=PROVIDERS_MAX).contains(&self.providers) {
             return Err(Failure::new(format_args!("a test cluster has 1 to {PROVIDERS_MAX} providers")));
         }
+        if !(1..=LINKDS_MAX).contains(&self.linkds) {
+            return Err(Failure::new(format_args!("a test cluster has 1 to {LINKDS_MAX} gateways")));
+        }
         let mut sources = self.sources.sources();
         sources.env.clear();
         let mut first = (self.game)();
@@ -78,7 +88,10 @@ impl ClusterBuilder {
         services.metrics = false;
         // Many clusters share the machine, and a busy node must not expire.
         services.node_ttl = Time::secs(30);
-        services.linkd.workers = 1;
+        services.linkds = self.linkds;
+        if !config.loaded.is_set("linkd.workers") {
+            services.linkd.workers = 1;
+        }
         Cluster::launch(self.game, first, config, self.providers).await
     }
 }

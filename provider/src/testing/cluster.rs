@@ -323,6 +323,17 @@ impl Cluster {
         self.settle().await
     }
 
+    /// Stops the gateway that a player is connected to, which closes all its connections.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the player is not connected.
+    pub async fn stop_linkd_of(&self, player: &Player) -> Result {
+        let addr = player.addr().ok_or_else(|| Failure(format!("{} is not connected", player.account())))?;
+        self.services.stop_linkd(&addr).await;
+        Ok(())
+    }
+
     /// Makes every read and write of the storage wait until [`resume_database`](Self::resume_database). Cached
     /// records stay usable for a while, as in a real outage.
     pub fn pause_database(&self) {

@@ -51,6 +51,7 @@ mod builder;
 mod cluster;
 mod database;
 mod host;
+mod network;
 mod player;
 
 use std::fmt;

@@ -6,8 +6,10 @@ use std::time::Duration;
 
 use client::{Client, Event, Options};
 use parking_lot::Mutex;
+use tokio::sync::watch;
 use wire::Push;
 
+use super::network::{Network, State};
 use super::{Failure, PATIENCE, Result};
 
 /// How many events a player holds that the test has not taken.
@@ -21,6 +23,7 @@ const QUIET_PERIOD: Duration = Duration::from_millis(200);
 #[derive(Debug)]
 pub struct Player {
     client: Client,
+    network: watch::Sender<State>,
     /// Events that arrived while the test expected others.
     skipped: Mutex<VecDeque<Event>>,
 }
@@ -35,8 +38,41 @@ impl Deref for Player {
 
 impl Player {
     pub(super) async fn connect(options: Options) -> Result<Self, client::Error> {
-        let client = Client::connect(Options { events_max: EVENTS_MAX, ..options }).await?;
-        Ok(Self { client, skipped: Mutex::default() })
+        let (network, state) = watch::channel(State::default());
+        let client =
+            Client::connect_over(Network(state), Options { events_max: EVENTS_MAX, ..options }).await?;
+        Ok(Self { client, network, skipped: Mutex::default() })
+    }
+
+    /// Takes this player's network down: both sides lose the connection, and new ones fail until
+    /// [`go_online`](Self::go_online).
+    pub fn go_offline(&self) {
+        self.outage(false);
+    }
+
+    /// Like [`go_offline`](Self::go_offline), but the gateway's side stays open, as when a phone loses its signal.
+    pub fn go_offline_silently(&self) {
+        self.outage(true);
+    }
+
+    fn outage(&self, is_silent: bool) {
+        self.network
+            .send_modify(|state| *state = State { is_down: true, outages: state.outages + 1, is_silent });
+    }
+
+    /// Restores the network. A client with `Options::reconnect` then connects again.
+    pub fn go_online(&self) {
+        self.network.send_modify(|state| state.is_down = false);
+    }
+
+    /// Takes the oldest event that `matches`, such as `Event::Reconnected`, and waits for one if there is none.
+    ///
+    /// # Errors
+    ///
+    /// As [`expect_push`](Self::expect_push).
+    pub async fn expect_event(&self, matches: impl Fn(&Event) -> bool) -> Result<Event> {
+        let found = self.take(PATIENCE, |event| matches(event).then(|| event.clone())).await;
+        found.ok_or_else(|| self.missing("an event"))
     }
 
     /// Returns the oldest push of type `P` that the test has not taken, and waits for one if there is none.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
+use linkstead::client::{Event, Options, Reconnect};
 use linkstead::testing::{self, Cluster, eventually};
 
 use crate::guild::{Guild, Vault, Visits, Welcome, counting, provider};
@@ -95,5 +96,40 @@ async fn paused_database_delays_a_durable_reply() -> testing::Result {
     assert!(tokio::time::timeout(Duration::from_millis(300), &mut reply).await.is_err());
     cluster.resume_database();
     assert_eq!(reply.await?.gold, 2);
+    Ok(())
+}
+
+fn reconnecting(cluster: &Cluster) -> Options {
+    Options { reconnect: Some(Reconnect::default()), ..cluster.options("ann") }
+}
+
+#[tokio::test]
+async fn silent_outage_leaves_a_half_open_session() -> testing::Result {
+    let cluster = Cluster::start(provider).await?;
+    let ann = cluster.player_with(reconnecting(&cluster)).await?;
+    let sessions =
+        || Ok::<_, testing::Failure>(cluster.provider(0)?.status()["links"][0]["sessions"].clone());
+    ann.request(Guild::VISIT, Welcome {}).await?;
+    ann.go_offline();
+    eventually("the session has ended", async || Ok(sessions()? == 0)).await?;
+    for expected in [1, 2] {
+        ann.go_online();
+        ann.expect_event(|event| matches!(event, Event::Reconnected { .. })).await?;
+        ann.request(Guild::VISIT, Welcome {}).await?;
+        assert_eq!(sessions()?, expected);
+        ann.go_offline_silently();
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn player_moves_to_another_gateway() -> testing::Result {
+    let cluster = Cluster::builder(provider).linkds(2).start().await?;
+    let ann = cluster.player_with(reconnecting(&cluster)).await?;
+    let first = ann.addr();
+    cluster.stop_linkd_of(&ann).await?;
+    ann.expect_event(|event| matches!(event, Event::Reconnected { .. })).await?;
+    assert_ne!(ann.addr(), first);
+    assert_eq!(ann.request(Guild::VISIT, Welcome {}).await?.count, 1);
     Ok(())
 }

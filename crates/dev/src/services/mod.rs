@@ -143,6 +143,14 @@ impl Services {
         }
     }
 
+    /// Stops the gateway with this TCP address.
+    pub async fn stop_linkd(&self, addr: &str) {
+        for (member, linkd) in self.linkds.iter().filter(|(_, linkd)| linkd.client_addr.to_string() == addr) {
+            linkd.stop().await;
+            member.leave().await;
+        }
+    }
+
     /// Stops accepting clients. Existing sessions continue.
     pub fn close_ports(&self) {
         for (_, linkd) in &self.linkds {
