@@ -148,7 +148,8 @@ benchmarks() {
         "raft --baseline etcd" directory; do
         "$target/release/linkstead" bench $benchmark --seconds 0.2 --json || status=1
     done
-    for benchmark in "acquire --workload memory --keys 100000" "connections --count 2000" "failover --rounds 2"; do
+    for benchmark in "acquire --workload memory --keys 100000" "connections --count 2000" "failover --rounds 2" \
+        test-cluster; do
         "$target/release/linkstead" bench $benchmark --json || status=1
     done
     return $status
