@@ -9,6 +9,8 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         tonic_prost_build::configure()
             .bytes(".")
             .build_server(server)
+            // An implementation from before a method was added must still compile.
+            .generate_default_stubs(true)
             .extern_path(format!(".linkstead.{file}"), format!("::wire::{file}"))
             .emit_rerun_if_changed(false)
             .compile_fds(descriptors)?;

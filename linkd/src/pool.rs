@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use arc_swap::ArcSwap;
 use base::{Generation, hash};
 use net::NetIo;
 use node::Placement;
@@ -12,7 +13,7 @@ use crate::config::{Config, Extra, Handshake, ProxyProtocol};
 use crate::counters::{Counters, Totals};
 use crate::gateway::{Env, StartError};
 use crate::mailbox::Mailbox;
-use crate::router::{Rate, Rules, Verifier};
+use crate::router::{Rate, Refusals, Rules, Verifier};
 use crate::worker::{self, Command, Layers, Options, Settings, Shared};
 
 /// Capacity of a worker's mailbox.
@@ -28,6 +29,8 @@ pub struct WorkerHandle<N: NetIo> {
 pub struct WorkerPool<N: NetIo> {
     pub workers: Vec<WorkerHandle<N>>,
     generations: AtomicU64,
+    /// Each worker's snapshot from its last tick.
+    refusals: Vec<Arc<ArcSwap<Refusals>>>,
 }
 
 impl<N: NetIo> WorkerPool<N> {
@@ -39,6 +42,10 @@ impl<N: NetIo> WorkerPool<N> {
 
     pub fn generation(&self) -> Generation {
         Generation(self.generations.fetch_add(1, Ordering::Relaxed) + 1)
+    }
+
+    pub(crate) fn refusals(&self) -> Refusals {
+        self.refusals.iter().flat_map(|worker| Refusals::clone(&worker.load())).collect()
     }
 
     pub fn totals(&self) -> Totals {
@@ -72,13 +79,14 @@ pub(crate) fn start_workers_with<N: NetIo>(
     env: &Env,
     shared: &Shared,
 ) -> Result<(WorkerPool<N>, Ends), StartError> {
-    let (mut workers, mut ends) = (Vec::new(), Vec::new());
+    let (mut workers, mut ends, mut refusals) = (Vec::new(), Vec::new(), Vec::new());
     for index in 0..config.worker_count() {
         let (mailbox, counters) = (Mailbox::new(COMMANDS_MAX), Arc::new(Counters::default()));
         let settings = settings(config, shared.gate.judge(), env, index as u8);
         let handle = WorkerHandle { mailbox: mailbox.clone(), counters: counters.clone() };
         let (net, shared, (ended, end)) = (net.clone(), shared.clone(), oneshot::channel());
         let options = Options::new(config, extra);
+        refusals.push(options.refusals.clone());
         let work = move || worker::run_with(net, settings, options, shared, counters, mailbox);
         // The receiver is gone if the linkd was dropped without being stopped.
         let after = |()| {
@@ -88,7 +96,7 @@ pub(crate) fn start_workers_with<N: NetIo>(
         workers.push(handle);
         ends.push(end);
     }
-    Ok((WorkerPool { workers, generations: AtomicU64::new(0) }, ends))
+    Ok((WorkerPool { workers, generations: AtomicU64::new(0), refusals }, ends))
 }
 
 fn settings(config: &Config, judge: Verifier, env: &Env, worker: u8) -> Settings {

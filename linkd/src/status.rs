@@ -19,7 +19,6 @@ impl<N: NetIo> Linkd<N> {
             all.modules.extend(one.modules.clone());
             all.groups.extend(one.groups.clone());
             all.clashes.extend(one.clashes.clone());
-            all.refused.extend(one.refused.clone());
             all.hot.add(&one.hot);
             for (node, seen) in &one.providers {
                 // A provider is disabled only once every worker has disabled it.
@@ -40,8 +39,8 @@ impl<N: NetIo> Linkd<N> {
             .iter()
             .map(|(name, nodes)| (name, nodes.iter().map(NodeId::to_string).collect()))
             .collect();
-        let refused: BTreeMap<_, _> = summary
-            .refused
+        let refusals = self.pool.refusals();
+        let refused: BTreeMap<_, _> = refusals
             .iter()
             .map(|(node, (code, text))| (node.as_str(), json!({"code": code.name, "text": text})))
             .collect();

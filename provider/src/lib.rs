@@ -60,8 +60,6 @@ mod types;
 
 pub use api::cx::Cx;
 pub use api::links::Links;
-/// The crate `axum`, for the routes of [`Builder::http`].
-pub use axum as routes;
 pub use base::{Account, AppVersion, Epoch, LinkSid, NodeId, Role, Secret, ServerId};
 /// The Rust client and bots, so that a game's tests and load tests need no second dependency.
 pub use client;
@@ -129,9 +127,10 @@ pub use tables::{Error as DbError, Settings as DbSettings, Status as DbStatus, T
 pub use tokio_util::sync::CancellationToken;
 
 // The libraries whose types occur in public signatures, in the versions that this crate uses.
-pub use axum;
+/// The crate `axum`, for [`Builder::http`]. Under its own name, a glob import would clash with another version.
+pub use axum as routes;
 pub use prost;
-pub use schemars;
+pub use schemars::JsonSchema;
 pub use serde;
 pub use serde_json;
 pub use tokio;

@@ -47,6 +47,7 @@ pub use provider::{Load, ProviderRef};
 pub use push::{Pushed, SLOTS_PER_TURN};
 pub use rate::{Bucket, Rate};
 pub use session::{give_back_room, slot};
+pub(crate) use show::Refusals;
 pub use show::{Found, ProviderStatus, Summary};
 
 use clash::Clashes;

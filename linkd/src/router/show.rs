@@ -22,8 +22,6 @@ pub struct Summary {
     pub groups: BTreeSet<String>,
     /// Unresolved module conflicts, each naming both providers.
     pub clashes: BTreeSet<String>,
-    /// The providers whose registration is refused, each with the error.
-    pub refused: BTreeMap<NodeId, (&'static Code, String)>,
     pub sessions: usize,
     pub authed: usize,
     pub hot: Hot,
@@ -56,7 +54,14 @@ pub struct Found {
     pub owed: usize,
 }
 
+/// The providers whose registration is refused, each with the error.
+pub(crate) type Refusals = BTreeMap<NodeId, (&'static Code, String)>;
+
 impl Router {
+    pub(crate) fn refusals(&self) -> Refusals {
+        self.providers.iter().filter_map(|p| Some((p.node.clone(), p.refusal.clone()?))).collect()
+    }
+
     /// Sessions now.
     pub fn sessions(&self) -> usize {
         self.sessions.len()
@@ -76,11 +81,6 @@ impl Router {
             providers: self.providers.iter().map(|p| (p.node.clone(), seen(p))).collect(),
             groups: self.providers.iter().filter(|p| p.announced).map(|p| p.group.clone()).collect(),
             clashes: self.clashes.texts().cloned().collect(),
-            refused: self
-                .providers
-                .iter()
-                .filter_map(|p| Some((p.node.clone(), p.refusal.clone()?)))
-                .collect(),
             sessions: self.sessions.len(),
             authed: self.sessions.authed(),
             hot: self.hot.clone(),

@@ -30,7 +30,7 @@ use crate::auth::Authenticator;
 use crate::config::{Config, Extra, Net};
 use crate::counters::Counters;
 use crate::mailbox::Mailbox;
-use crate::router::{Bounds, Event, Found, Rules, SessionSelector, Summary};
+use crate::router::{Bounds, Event, Found, Refusals, Rules, SessionSelector, Summary};
 
 use state::Worker;
 
@@ -128,7 +128,7 @@ pub struct Settings {
     pub tls: Option<ServerTls>,
 }
 
-/// A worker's settings from [`Extra`].
+/// A worker's settings from [`Extra`], and what else [`Settings`] and [`Shared`] have no field for.
 #[derive(Debug, Clone)]
 pub(crate) struct Options {
     out_burst_bytes_max: usize,
@@ -137,6 +137,8 @@ pub(crate) struct Options {
     trusted_proxies: Vec<Net>,
     forwarded_header: forwarded::Header,
     ping_every: Option<Duration>,
+    /// The worker's snapshot from its last tick.
+    pub refusals: Arc<ArcSwap<Refusals>>,
 }
 
 impl Options {
@@ -147,6 +149,7 @@ impl Options {
             trusted_proxies: extra.websocket.trusted_proxies.clone(),
             forwarded_header: extra.websocket.forwarded_header.into(),
             ping_every: extra.websocket.ping_every(config),
+            refusals: Arc::default(),
         }
     }
 
@@ -193,12 +196,19 @@ pub(crate) async fn run_with<N: NetIo>(
     counters: Arc<Counters>,
     mailbox: Mailbox<Command<N>>,
 ) {
+    let refusals = options.refusals.clone();
     let worker = Worker::new(settings, options, counters, shared.gate.clone());
-    receive(io, worker, shared, mailbox).await;
+    receive(io, worker, shared, &refusals, mailbox).await;
 }
 
 /// The worker's loop.
-async fn receive<N: NetIo>(io: N, worker: Rc<Worker>, shared: Shared, mailbox: Mailbox<Command<N>>) {
+async fn receive<N: NetIo>(
+    io: N,
+    worker: Rc<Worker>,
+    shared: Shared,
+    refusals: &ArcSwap<Refusals>,
+    mailbox: Mailbox<Command<N>>,
+) {
     let mut tick = tokio::time::interval(TICK);
     tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let fan = worker.with(|state| state.fan.clone());
@@ -250,6 +260,7 @@ async fn receive<N: NetIo>(io: N, worker: Rc<Worker>, shared: Shared, mailbox: M
                 if let Some(summary) = shared.summaries.get(worker.index()) {
                     summary.store(Arc::new(worker.summary()));
                 }
+                refusals.store(Arc::new(worker.refusals()));
             }
         }
         if !stopping.is_empty() && worker.is_empty() {

@@ -146,6 +146,10 @@ impl Worker {
         self.with(|state| state.router.sessions())
     }
 
+    pub(crate) fn refusals(&self) -> crate::router::Refusals {
+        self.with(|state| state.router.refusals())
+    }
+
     pub fn summary(&self) -> Summary {
         self.with(|state| state.router.summary())
     }

@@ -262,7 +262,7 @@ fn refusal_is_shown_until_the_step_is_accepted() {
     let mut world = World::default();
     let mut shown_after = |line: &str| {
         world.run(line);
-        let refused = world.router.summary().refused;
+        let refused = world.router.refusals();
         refused.iter().map(|(node, (code, _))| format!("{node} {}", code.name)).collect::<Vec<_>>().join(", ")
     };
     for (line, shown) in [
