@@ -38,7 +38,7 @@
 
 #![warn(missing_docs, unnameable_types)]
 
-// A folder imports only from those before it: shared, records, types, gateway, api, redirect, tx, dispatch, runtime,
+// A folder imports only from those before it: shared, records, types, gateway, api, redirect, tx, timers, dispatch, runtime,
 // dev, testing, command_line.
 mod api;
 mod command_line;
@@ -55,6 +55,7 @@ mod shared;
 pub mod sim;
 #[cfg(feature = "dev")]
 pub mod testing;
+mod timers;
 mod tx;
 mod types;
 
@@ -82,7 +83,8 @@ pub use node::Directory;
 pub use node::config::BadSetting;
 pub use redirect::{Answer, Answers, Argument, Caller, Calls};
 pub use redirect_macros::{
-    ErrorCode, handler, module, on_broken, on_start, on_stop, redirect_all, redirect_hash, redirect_to_server,
+    ErrorCode, every, handler, module, on_broken, on_start, on_stop, redirect_all, redirect_hash,
+    redirect_to_server,
 };
 #[cfg(feature = "cluster")]
 pub use runtime::cluster::Nodes;
@@ -103,6 +105,7 @@ pub use tables::rank::{Rank, Score, Scored, Standing, Top};
 pub use tables::{AutoKey, Changed, Db, Durability, EntryId, Key, Outbox, Record, Shape, Table, TableId};
 pub use tables::{GameClock, Groups, Leaderboard, LeaderboardConfig};
 pub use tables::{Level as Isolation, Options as TxOptions};
+pub use timers::durable::{Fired, Timer, TimerId};
 pub use tx::Tx;
 pub use types::TypesError;
 pub use wire::code;
@@ -180,6 +183,7 @@ pub mod private {
     pub use crate::redirect::{GROUPS, TIMEOUT, server};
     pub use crate::shared::game_codes::overlap;
     pub use crate::shared::request_field::{RequestField, RequestId, RouteKey};
+    pub use crate::timers::schedule::{CatchUp, Every};
     pub use serde;
 
     /// Returns whether `list` contains `id`.

@@ -93,6 +93,7 @@ fn module(block: &Block) -> TokenStream {
             handlers.broken(|module, cx| async move { Self::#hook(&module, &cx).await });
         }
     });
+    let recurring = crate::every::registrations(block);
     let (lifecycle, fields, errors) =
         (lifecycle::registrations(block), fields::method(block), error_codes(block));
     quote! {
@@ -112,6 +113,7 @@ fn module(block: &Block) -> TokenStream {
                 #(#calls)*
                 #broken
                 #lifecycle
+                #recurring
             }
 
             #errors

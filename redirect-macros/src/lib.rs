@@ -8,6 +8,7 @@
 //! | `lock` | `protocols.lock`, which stops a rename from silently changing the wire protocol |
 //! | `expand` | generates the module's items |
 //! | `fields` | request fields of `once` and `route_by` |
+//! | `every` | `#[every]` |
 //! | `lifecycle` | `#[on_start]` and `#[on_stop]` |
 //! | `error_code` | `#[derive(ErrorCode)]` |
 //! | `redirect` | parses and validates redirect methods |
@@ -25,6 +26,7 @@ mod calls;
 mod check;
 mod error_code;
 mod errors;
+mod every;
 mod expand;
 mod fields;
 mod former_names;
@@ -141,6 +143,21 @@ pub fn on_start(_args: TokenStream, item: TokenStream) -> TokenStream {
 #[proc_macro_attribute]
 pub fn on_stop(_args: TokenStream, item: TokenStream) -> TokenStream {
     misplaced("on_stop", item.into()).into()
+}
+
+/// Marks a transaction that runs on a schedule, once in the cluster, inside a [`macro@module`] block: `async fn
+/// name(&self, tx: &mut Tx) -> Result<()>`, optionally with a last parameter `due: SystemTime`.
+///
+/// | argument | meaning | default |
+/// |---|---|---|
+/// | `"10s"` | an interval of at least 100 ms, counted from 1970 | |
+/// | `cron = "0 4 * * *"` | instead, a cron expression | |
+/// | `zone = "Europe/Berlin"` | the expression's time zone | `"UTC"` |
+/// | `catch_up = "all"` | missed occurrences: `"skip"` them, run `"once"`, or run `"all"` | `"once"` |
+/// | `name = "…"` | the key of its stored progress, to keep across a rename | `Module.method` |
+#[proc_macro_attribute]
+pub fn every(_args: TokenStream, item: TokenStream) -> TokenStream {
+    misplaced("every", item.into()).into()
 }
 
 /// Marks a request handler inside a [`macro@module`] block, which documents its arguments.

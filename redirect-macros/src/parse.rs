@@ -18,6 +18,7 @@ pub struct Block {
     pub handlers: Vec<Handler>,
     pub broken: Vec<ImplItemFn>,
     pub lifecycle: Vec<Hook>,
+    pub recurring: Vec<crate::every::Every>,
     pub redirects: Vec<Redirect>,
 }
 
@@ -205,7 +206,7 @@ pub fn bare(ident: &Ident) -> String {
 pub fn block(args: TokenStream, item: &mut ItemImpl) -> (Block, Option<syn::Error>) {
     let mut errors = darling::Error::accumulator();
     let args: ModuleArgs = errors.handle(attribute(args, "module")).unwrap_or_default();
-    let mut handlers = Vec::new();
+    let (mut handlers, mut recurring) = (Vec::new(), Vec::new());
     let (mut broken, mut redirects, mut lifecycle) = (Vec::new(), Vec::new(), Vec::new());
     for entry in &mut item.items {
         let ImplItem::Fn(method) = entry else {
@@ -230,6 +231,7 @@ pub fn block(args: TokenStream, item: &mut ItemImpl) -> (Block, Option<syn::Erro
             }
             lifecycle.push(Hook { attribute, method: method.clone() });
         }
+        recurring.extend(errors.handle(crate::every::take(method)).flatten());
         redirects.extend(errors.handle(crate::redirect::take(method)).flatten());
         if let Some(attr) = handler {
             let tokens = match &attr.meta {
@@ -241,7 +243,7 @@ pub fn block(args: TokenStream, item: &mut ItemImpl) -> (Block, Option<syn::Erro
         }
     }
     let name = args.name.as_ref().map_or_else(|| type_name(&item.self_ty), |name| name.as_ref().0.clone());
-    let block = Block { item: item.clone(), args, name, handlers, broken, lifecycle, redirects };
+    let block = Block { item: item.clone(), args, name, handlers, broken, lifecycle, recurring, redirects };
     (block, errors.finish().err().map(syn::Error::from))
 }
 
@@ -259,8 +261,16 @@ fn no_function(entry: &mut ImplItem) -> Result<()> {
 }
 
 /// The framework's attributes for functions in the block.
-const OURS: &[&str] =
-    &["handler", "on_broken", "on_start", "on_stop", "redirect_hash", "redirect_all", "redirect_to_server"];
+const OURS: &[&str] = &[
+    "handler",
+    "on_broken",
+    "on_start",
+    "on_stop",
+    "every",
+    "redirect_hash",
+    "redirect_all",
+    "redirect_to_server",
+];
 
 fn places(method: &ImplItemFn) -> Result<()> {
     let ours: Vec<_> = method.attrs.iter().filter(|attr| OURS.iter().any(|name| is(attr, name))).collect();

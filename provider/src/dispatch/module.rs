@@ -3,6 +3,7 @@
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::time::SystemTime;
 
 use base::{ModuleId, ProtocolId, TypeId};
 use client::GameCode;
@@ -20,6 +21,8 @@ use crate::shared::descriptor::{Descriptor, Protocol};
 use crate::shared::error::{Error, Result};
 use crate::shared::metrics::HandlerIndex;
 use crate::shared::request_field::{self, Purpose, RequestField};
+use crate::timers::recurring;
+use crate::timers::schedule::Every;
 use crate::tx::drive::{Ended, RunOptions, drive};
 use crate::tx::{Tx, once};
 
@@ -78,6 +81,7 @@ pub struct Handlers<M> {
     pub(crate) hook: Option<Hook>,
     pub(crate) on_start: Option<LifecycleHook>,
     pub(crate) on_stop: Option<LifecycleHook>,
+    pub(crate) recurring: Vec<(Every, recurring::Method)>,
     pub(crate) fields: Vec<RequestField>,
     /// The ids of the `once` protocols.
     pub(crate) deduplicated: Vec<i32>,
@@ -94,6 +98,7 @@ impl<M: Module> Handlers<M> {
             hook: None,
             on_start: None,
             on_stop: None,
+            recurring: Vec::new(),
             fields: M::request_fields(),
             deduplicated: Vec::new(),
             interceptors,
@@ -218,6 +223,19 @@ impl<M: Module> Handlers<M> {
     {
         let module = self.module.clone();
         self.on_stop = Some(Arc::new(move |cx| Box::pin(hook(module.clone(), cx))));
+    }
+
+    /// Adds an `#[every]` method.
+    #[doc(hidden)]
+    pub fn every<R>(
+        &mut self,
+        every: Every,
+        method: impl Fn(Arc<M>, Tx, SystemTime) -> R + Send + Sync + 'static,
+    ) where
+        R: Future<Output = Result<()>> + Send + 'static,
+    {
+        let module = self.module.clone();
+        self.recurring.push((every, Arc::new(move |tx, due| Box::pin(method(module.clone(), tx, due)))));
     }
 
     /// Adds the hook that runs after the last request of an ended session.

@@ -20,6 +20,8 @@ use crate::shared::fast_map::FastMap;
 use crate::shared::metrics::HandlerIndex;
 use crate::shared::request_field::Purpose;
 use crate::shared::start_error::StartError;
+use crate::timers::recurring;
+use crate::timers::schedule::Every;
 
 /// The `#[on_start]` and `#[on_stop]` hooks of a module that has at least one of them.
 #[derive(Clone)]
@@ -37,6 +39,8 @@ pub(crate) struct Table {
     pub hooks: Vec<(&'static str, Hook)>,
     /// In module order.
     pub lifecycles: Vec<Lifecycle>,
+    /// The `#[every]` methods with their module's name, until the timers take them.
+    pub recurring: Vec<(&'static str, Every, recurring::Method)>,
     pub modules: Vec<Descriptor>,
     /// The names of the game's handlers, by [`HandlerIndex`].
     pub names: Vec<&'static str>,
@@ -64,7 +68,16 @@ impl Table {
             return Err(StartError::DuplicateModule { name, id, other: other.name, other_id: other.id });
         }
         let Handlers {
-            entries, hook, on_start, on_stop, fields, deduplicated, transactional, module, ..
+            entries,
+            hook,
+            on_start,
+            on_stop,
+            recurring,
+            fields,
+            deduplicated,
+            transactional,
+            module,
+            ..
         } = Handlers::of(module, self.interceptors.clone());
         for field in fields {
             let tag = field.tag.map_err(|why| StartError::Module { name: descriptor.name, why })?;
@@ -87,6 +100,7 @@ impl Table {
         if on_start.is_some() || on_stop.is_some() {
             self.lifecycles.push(Lifecycle { module: descriptor.name, on_start, on_stop });
         }
+        self.recurring.extend(recurring.into_iter().map(|(every, method)| (descriptor.name, every, method)));
         self.hooks.extend(hook.map(|hook| (descriptor.name, hook)));
         self.modules.push(descriptor);
         Ok(())

@@ -18,3 +18,4 @@ pub(crate) mod program;
 pub(crate) mod setup;
 pub(crate) mod start;
 pub(crate) mod threads;
+pub(crate) mod timers;

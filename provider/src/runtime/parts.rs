@@ -10,6 +10,7 @@ use crate::gateway::state::Gateways;
 use crate::records::Records;
 use crate::redirect::Redirects;
 use crate::shared::common::Common;
+use crate::timers::Timers;
 
 /// Handles to every part of a provider.
 pub(crate) struct Parts {
@@ -18,6 +19,7 @@ pub(crate) struct Parts {
     pub redirects: Arc<Redirects>,
     /// Set when a module first requests a table.
     pub records: OnceLock<Arc<Records>>,
+    pub timers: Timers,
     /// The game's own HTTP routes.
     pub routes: Mutex<Option<axum::Router>>,
     /// The setting that stopped the provider after it had started.
@@ -35,6 +37,7 @@ impl Parts {
             redirects: Redirects::new(gateways.clone()),
             gateways,
             records: OnceLock::new(),
+            timers: Timers::default(),
             routes: Mutex::new(None),
             fatal: OnceLock::new(),
             #[cfg(feature = "cluster")]

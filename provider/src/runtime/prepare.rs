@@ -11,7 +11,8 @@ use tokio_util::sync::CancellationToken;
 
 use super::parts::Parts;
 use super::setup::Setup;
-use super::{discovery, health, lifecycle};
+use super::{discovery, health, lifecycle, timers};
+use crate::api::call_context::CallContext;
 use crate::dispatch::interceptor::Interceptors;
 use crate::dispatch::table::Table;
 use crate::redirect::{Owner, Owners};
@@ -68,6 +69,7 @@ pub(super) async fn prepare<N: NetIo>(
     if let Some(records) = parts.records.get() {
         health::publish(parts, records.unavailable());
     }
+    parts.timers.start(&CallContext::without_client(&parts.gateways));
     Ok(table)
 }
 
@@ -89,6 +91,7 @@ fn build(plan: Plan, parts: &Arc<Parts>) -> Result<Table, StartError> {
         let name = "with transactions";
         setup.db().map_err(|error| StartError::Module { name, why: error.to_string() })?;
     }
+    timers::open_recurring(&setup, &mut table)?;
     warn_about_choices(&table, parts);
     open_executor(&setup, &mut table)?;
     Ok(table)

@@ -264,19 +264,23 @@ impl Cluster {
         self.inputs.clock.now()
     }
 
-    /// Moves the game time forward on all providers, and waits for the delayed removals that become due. Timeouts
+    /// Moves the game time forward on all providers, and waits for the timers and removals that become due. Timeouts
     /// and leases keep real time.
     ///
     /// # Errors
     ///
-    /// Fails if a removal fails.
+    /// Fails if one of them fails.
     pub async fn advance(&self, by: Duration) -> Result {
         self.inputs.clock.advance(by);
-        // The removals then follow when the database resumes.
+        // They then follow when the database resumes.
         if *self.paused.borrow() {
             return Ok(());
         }
-        for db in self.running().filter_map(|host| host.provider.running.parts.common.db.get()) {
+        for Host { provider, .. } in self.running() {
+            let (parts, cx) = (provider.running.parts.clone(), provider.running.cx());
+            let Some(db) = parts.common.db.get().cloned() else { continue };
+            let pool = parts.common.pool().clone();
+            pool.spawn(async move { parts.timers.fire_due(&cx).await }).await??;
             db.remove_due().await?;
         }
         Ok(())

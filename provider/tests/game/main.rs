@@ -9,3 +9,4 @@ mod guild;
 mod http;
 mod records;
 mod settings;
+mod timers;

@@ -1,0 +1,130 @@
+//! Timers. A durable timer is a record, and the transaction that fires it also removes or advances that record. It
+//! therefore commits once, however many providers try.
+//!
+//! | module | purpose |
+//! |---|---|
+//! | [`durable`] | timers that a transaction schedules |
+//! | [`agenda`] | which of those to fire next (a core) |
+//! | [`pump`] | the task that finds and fires them |
+//! | [`recurring`] | `#[every]` methods |
+//! | [`schedule`] | intervals, cron expressions and catch-up |
+//! | [`session`] | timers in a session's memory |
+
+mod agenda;
+pub(crate) mod durable;
+mod pump;
+pub(crate) mod recurring;
+pub(crate) mod schedule;
+mod session;
+
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, SystemTime};
+
+use parking_lot::Mutex;
+use tables::Durability;
+use wire::code;
+
+use crate::api::cx::Cx;
+use crate::gateway::job;
+use crate::shared::common::Common;
+use crate::shared::error::{Error, Result};
+use crate::shared::metrics::HandlerIndex;
+use crate::tx::Tx;
+use crate::tx::drive::{Ended, RunOptions, drive};
+use durable::Kind;
+use recurring::Recurring;
+
+/// How often a provider looks for due timers in the storage, and reads the game clock.
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+pub(crate) type Running<T = ()> = Pin<Box<dyn Future<Output = Result<T>> + Send>>;
+
+/// The durable timers of one provider.
+#[derive(Default)]
+pub(crate) struct Timers {
+    pub kinds: Mutex<Vec<Arc<Kind>>>,
+    pub recurring: Mutex<Vec<Arc<Recurring>>>,
+}
+
+impl Timers {
+    /// Starts firing, until the provider drains.
+    pub fn start(&self, cx: &Cx) {
+        let pool = cx.common().pool();
+        for kind in self.kinds.lock().iter() {
+            pool.spawn(pump::run(kind.clone(), cx.clone()));
+        }
+        for recurring in self.recurring.lock().iter() {
+            pool.spawn(recurring.clone().run(cx.clone()));
+        }
+    }
+
+    /// Fires every timer that is due, including those that this schedules.
+    #[cfg(feature = "dev")]
+    pub async fn fire_due(&self, cx: &Cx) -> Result<()> {
+        let (kinds, recurring) = (self.kinds.lock().clone(), self.recurring.lock().clone());
+        loop {
+            let mut fired = false;
+            for recurring in &recurring {
+                fired |= recurring.fire(cx).await?;
+            }
+            for kind in &kinds {
+                fired |= pump::fire_due(kind, cx).await?;
+            }
+            if !fired {
+                return Ok(());
+            }
+        }
+    }
+}
+
+fn is_stopping(common: &Common) -> bool {
+    common.draining.load(Ordering::Acquire)
+}
+
+fn unix_millis(time: SystemTime) -> u64 {
+    let since = time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
+    u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
+}
+
+fn time_of(unix_millis: u64) -> SystemTime {
+    SystemTime::UNIX_EPOCH + Duration::from_millis(unix_millis)
+}
+
+fn now_millis(common: &Common) -> u64 {
+    unix_millis(common.game.clock.now())
+}
+
+/// Returns the delay before the retry of a timer that has failed this often.
+fn backoff(failures: u32) -> Duration {
+    Duration::from_millis(500 << failures.min(7)).min(Duration::from_secs(60))
+}
+
+/// Runs a timer's transaction. It is durable before its pushes leave, so that a crash cannot repeat them. `body`
+/// returns the due time if it fired the timer.
+async fn transact(cx: &Cx, name: &'static str, body: impl FnMut(Tx) -> Running<Option<u64>>) -> Result<bool> {
+    let (handler, durability, mut body) = (HandlerIndex::NONE, Durability::Sync, body);
+    let options = RunOptions { protocol: name, handler, once: None, durability, encode: |_| Ok(Vec::new()) };
+    let mut driven = Box::pin(drive(cx, &options, |tx| Ok(body(tx))));
+    let result = match poll_fn(|task| job::poll(&mut driven, task)).await {
+        Ok(Ended::Ran(result)) => result,
+        Ok(Ended::Before(_)) => Ok(None),
+        Err(panic) => {
+            Err(Error::framework(&code::EXCEPTION, format!("the timer's handler panicked: {panic}")))
+        }
+    };
+    match &result {
+        Ok(Some(due)) => {
+            let late = Duration::from_millis(now_millis(cx.common()).saturating_sub(*due));
+            metrics::histogram!("linkstead_timer_delay_seconds", "timer" => name).record(late);
+        }
+        Ok(None) => {}
+        Err(error) => {
+            metrics::counter!("linkstead_timer_failures_total", "timer" => name).increment(1);
+            tracing::warn!(timer = name, %error, "failed to fire a timer; retrying");
+        }
+    }
+    result.map(|due| due.is_some())
+}

@@ -1,0 +1,97 @@
+//! `#[every]` methods. Every provider of the module tries each occurrence, and a record admits one of them.
+
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use parking_lot::Mutex;
+use tables::{Record, Table};
+
+use super::schedule::{Every, Schedule};
+use super::{POLL_INTERVAL, Running, backoff, is_stopping, now_millis, time_of, transact, unix_millis};
+use crate::api::cx::Cx;
+use crate::shared::error::Result;
+use crate::tx::Tx;
+
+/// The pause between two occurrences that a provider makes up for.
+const CATCH_UP_PAUSE: Duration = Duration::from_millis(50);
+
+/// The progress of a method, keyed by its name.
+#[derive(Clone, PartialEq, prost::Message, Record)]
+#[record(crate = "tables", table = "_recurring", id = 0xF000_0041, key = String, durability = "sync")]
+pub(crate) struct Progress {
+    /// The last handled occurrence, or the time at which the method first appeared.
+    #[prost(uint64, tag = "1")]
+    pub last_ms: u64,
+}
+
+/// Calls the method with its transaction and the time of the occurrence.
+pub(crate) type Method = Arc<dyn Fn(Tx, SystemTime) -> Running + Send + Sync>;
+
+/// One `#[every]` method.
+pub(crate) struct Recurring {
+    every: Every,
+    schedule: Schedule,
+    method: Method,
+    progress: Table<String, Progress>,
+    /// When this provider started, so that a slow first transaction misses no occurrence.
+    started_ms: u64,
+    /// The time before which no occurrence is due; the record may be further.
+    next_ms: Mutex<u64>,
+}
+
+impl Recurring {
+    pub fn new(
+        every: Every,
+        method: Method,
+        progress: Table<String, Progress>,
+        now: SystemTime,
+    ) -> Result<Self, String> {
+        let schedule =
+            Schedule::parse(&every).map_err(|why| format!("`#[every]` of {}: {why}", every.name))?;
+        Ok(Self { every, schedule, method, progress, started_ms: unix_millis(now), next_ms: Mutex::new(0) })
+    }
+
+    /// Runs until the provider drains.
+    pub(super) async fn run(self: Arc<Self>, cx: Cx) {
+        let (common, mut failures) = (cx.common(), 0);
+        while !is_stopping(common) {
+            let mut wait = Duration::from_millis(self.next_ms.lock().saturating_sub(now_millis(common)));
+            if wait.is_zero() {
+                let (recurring, cx) = (self.clone(), cx.clone());
+                // A shutdown waits for the transaction.
+                if !matches!(common.spawn(async move { recurring.fire(&cx).await }).await, Ok(Ok(_))) {
+                    tokio::time::sleep(backoff(failures)).await;
+                    failures += 1;
+                    continue;
+                }
+                (wait, failures) = (CATCH_UP_PAUSE, 0);
+            }
+            // The game clock may jump, so it is read again at least once per poll.
+            tokio::time::sleep(wait.min(POLL_INTERVAL)).await;
+        }
+    }
+
+    /// Handles the next occurrence, if one is due. Returns whether the method ran.
+    pub(super) async fn fire(self: &Arc<Self>, cx: &Cx) -> Result<bool> {
+        let last = Arc::new(Mutex::new(0));
+        let attempt = |mut tx: Tx| -> Running<Option<u64>> {
+            let (this, last) = (self.clone(), last.clone());
+            Box::pin(async move {
+                let key = this.every.name.to_owned();
+                let stored = this.progress.get(&mut tx, &key)?.map(|progress| progress.last_ms);
+                let handled = stored.unwrap_or(this.started_ms);
+                let step = this.schedule.step(this.every.catch_up, handled, unix_millis(tx.now()));
+                let last_ms = step.map_or(handled, |step| step.due);
+                *last.lock() = last_ms;
+                if stored != Some(last_ms) {
+                    this.progress.put(&mut tx, &key, Progress { last_ms })?;
+                }
+                let Some(step) = step.filter(|step| step.runs) else { return Ok(None) };
+                (this.method)(tx, time_of(step.due)).await.map(|()| Some(step.due))
+            })
+        };
+        let ran = transact(cx, self.every.name, attempt).await?;
+        *self.next_ms.lock() = self.schedule.after(*last.lock()).unwrap_or(u64::MAX);
+        Ok(ran)
+    }
+}
