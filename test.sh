@@ -149,7 +149,7 @@ benchmarks() {
         "$target/release/linkstead" bench $benchmark --seconds 0.2 --json || status=1
     done
     for benchmark in "acquire --workload memory --keys 100000" "connections --count 2000" "failover --rounds 2" \
-        test-cluster; do
+        test-cluster "timers --count 20000 --seconds 1"; do
         "$target/release/linkstead" bench $benchmark --json || status=1
     done
     return $status

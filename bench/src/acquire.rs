@@ -247,9 +247,9 @@ fn memory(options: &Options) -> Result<()> {
 }
 
 /// Returns a process's resident memory in bytes.
-fn resident(pid: u32) -> Result<u64> {
+pub fn resident(pid: u32) -> Result<u64> {
     let text = std::fs::read_to_string(format!("/proc/{pid}/status"))
-        .context("failed to read the global cache's process status")?;
+        .context("failed to read a process's status")?;
     let line = text.lines().find_map(|line| line.strip_prefix("VmRSS:")).context("no VmRSS in its status")?;
     let kib: u64 = line.trim().trim_end_matches(" kB").parse().context("its VmRSS")?;
     Ok(kib * 1024)

@@ -33,6 +33,7 @@ mod report;
 mod rounds;
 mod tally;
 mod test_cluster;
+mod timers;
 mod txn;
 mod txn_load;
 
@@ -75,6 +76,8 @@ enum Bench {
     Rank(rank::Options),
     /// Measure how long a test waits for its cluster.
     TestCluster(test_cluster::Options),
+    /// Measure the memory of pending timers, and the delay of due ones.
+    Timers(timers::Options),
     /// One process of a benchmark; the benchmarks start these themselves.
     #[command(name = "bench-part", subcommand, hide = true)]
     Part(parts::Part),
@@ -136,6 +139,7 @@ fn run(bench: Bench) -> anyhow::Result<()> {
         Bench::Failover(options) => block_on(raft::failover::run(&options)),
         Bench::Rank(options) => rank::run(&options),
         Bench::TestCluster(options) => block_on(test_cluster::run(&options)),
+        Bench::Timers(options) => block_on(timers::run(&options)),
         Bench::Part(part) => parts::run(part),
     }
 }

@@ -1,5 +1,7 @@
 //! The rows of a bench: one a line, JSON or text.
 
+use std::time::Duration;
+
 use serde::Serialize;
 use serde_json::json;
 
@@ -109,4 +111,13 @@ pub fn median(rounds: &[Measured]) -> Measured {
         p999_us: of(|m| m.p999_us),
         errors: rounds.iter().map(|m| m.errors).sum(),
     }
+}
+
+/// The percentiles of at least one sequential operation.
+pub fn percentiles(mut times: Vec<Duration>) -> Measured {
+    times.sort_unstable();
+    let at =
+        |permille: usize| times[(times.len() * permille / 1_000).min(times.len() - 1)].as_secs_f64() * 1e6;
+    let ops_per_s = times.len() as f64 / times.iter().sum::<Duration>().as_secs_f64();
+    Measured { ops_per_s, p50_us: at(500), p99_us: at(990), p999_us: at(999), errors: 0 }
 }

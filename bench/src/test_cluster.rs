@@ -10,7 +10,6 @@ use linkstead::client::{Client, Options as ClientOptions};
 use linkstead::testing::Cluster;
 use linkstead::{Builder, Record, Table, Tx, module};
 
-use crate::load::Measured;
 use crate::process::{self, Part};
 use crate::report::{self, Row, Target};
 
@@ -59,7 +58,7 @@ pub async fn run(options: &Options) -> Result<()> {
         own.push(in_process().await.map_err(|failure| anyhow!("{failure}"))?);
         baseline.push(tokio::time::timeout(Duration::from_secs(30), as_processes()).await??);
     }
-    let (own, baseline) = (measured(own), measured(baseline));
+    let (own, baseline) = (report::percentiles(own), report::percentiles(baseline));
     for (subject, measured) in [("testing", own), ("processes", baseline)] {
         let row = Row { bench: BENCH, subject, workload: WORKLOAD, measured, pinned: false, limits: "" };
         report::row(&row, options.json);
@@ -109,12 +108,4 @@ async fn as_processes() -> Result<Duration> {
         tokio::time::sleep(RETRY_DELAY).await;
     }
     Ok(started.elapsed())
-}
-
-fn measured(mut times: Vec<Duration>) -> Measured {
-    times.sort_unstable();
-    let at =
-        |permille: usize| times[(times.len() * permille / 1_000).min(times.len() - 1)].as_secs_f64() * 1e6;
-    let ops_per_s = times.len() as f64 / times.iter().sum::<Duration>().as_secs_f64();
-    Measured { ops_per_s, p50_us: at(500), p99_us: at(990), p999_us: at(999), errors: 0 }
 }
