@@ -31,8 +31,8 @@ impl Cluster {
             let addr =
                 |label, addr: Option<_>| addr.map_or(String::new(), |addr| format!("  {label} {addr}"));
             services.plan().progress.line(&format!(
-                "{:<17} ready   modules of the {name}{}{}  ops {}",
-                provider.member.node,
+                "{:<17} ready   modules of {name}{}{}  ops {}",
+                provider.member.node.as_str(),
                 addr("mesh", provider.running.nodes().addr()),
                 addr("http", provider.http),
                 provider.member.ops_addr
@@ -52,10 +52,10 @@ impl Cluster {
         self.services.close_ports();
         for Provider { member, running, .. } in &self.providers {
             if let Err(error) = running.stop().await {
-                progress.line(&format!("{:<17} stopped {error}", member.node));
+                progress.line(&format!("{:<17} stopped {error}", member.node.as_str()));
             }
             member.leave().await;
-            progress.line(&format!("{:<17} stopped", member.node));
+            progress.line(&format!("{:<17} stopped", member.node.as_str()));
         }
         self.services.stop().await;
     }

@@ -160,7 +160,7 @@ impl Services {
 
     /// Stops gateways, global caches and service managers, in that order.
     pub async fn stop(&self) {
-        let stopped = |node: &NodeId| self.plan.progress.line(&format!("{node:<17} stopped"));
+        let stopped = |node: &NodeId| self.plan.progress.line(&format!("{:<17} stopped", node.as_str()));
         // Concurrently, since each waits for its clients to receive the close code.
         let stopping = |linkd: Arc<linkd::Linkd>| tokio::spawn(async move { linkd.stop().await });
         let stops: Vec<_> = self.linkds.iter().map(|(_, linkd)| stopping(linkd.clone())).collect();

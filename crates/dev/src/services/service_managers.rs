@@ -78,7 +78,7 @@ impl Services {
                 tracing::error!(%error, "the service manager failed; restart the cluster");
             }
         });
-        self.plan.progress.line(&format!("{node:<17} ready   {addr}  ops {ops_addr}"));
+        self.plan.progress.line(&format!("{:<17} ready   {addr}  ops {ops_addr}", node.as_str()));
         Ok(ServiceManager { node, ops_addr, cancel, ended })
     }
 }
