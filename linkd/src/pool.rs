@@ -28,9 +28,8 @@ pub struct WorkerHandle<N: NetIo> {
 /// All workers of a linkd.
 pub struct WorkerPool<N: NetIo> {
     pub workers: Vec<WorkerHandle<N>>,
+    refusals: Arc<[ArcSwap<Refusals>]>,
     generations: AtomicU64,
-    /// Each worker's snapshot from its last tick.
-    refusals: Vec<Arc<ArcSwap<Refusals>>>,
 }
 
 impl<N: NetIo> WorkerPool<N> {
@@ -79,14 +78,14 @@ pub(crate) fn start_workers_with<N: NetIo>(
     env: &Env,
     shared: &Shared,
 ) -> Result<(WorkerPool<N>, Ends), StartError> {
-    let (mut workers, mut ends, mut refusals) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut workers, mut ends) = (Vec::new(), Vec::new());
+    let options = Options::new(config, extra);
     for index in 0..config.worker_count() {
         let (mailbox, counters) = (Mailbox::new(COMMANDS_MAX), Arc::new(Counters::default()));
         let settings = settings(config, shared.gate.judge(), env, index as u8);
         let handle = WorkerHandle { mailbox: mailbox.clone(), counters: counters.clone() };
         let (net, shared, (ended, end)) = (net.clone(), shared.clone(), oneshot::channel());
-        let options = Options::new(config, extra);
-        refusals.push(options.refusals.clone());
+        let options = options.clone();
         let work = move || worker::run_with(net, settings, options, shared, counters, mailbox);
         // The receiver is gone if the linkd was dropped without being stopped.
         let after = |()| {
@@ -96,7 +95,7 @@ pub(crate) fn start_workers_with<N: NetIo>(
         workers.push(handle);
         ends.push(end);
     }
-    Ok((WorkerPool { workers, generations: AtomicU64::new(0), refusals }, ends))
+    Ok((WorkerPool { workers, refusals: options.refusals, generations: AtomicU64::new(0) }, ends))
 }
 
 fn settings(config: &Config, judge: Verifier, env: &Env, worker: u8) -> Settings {

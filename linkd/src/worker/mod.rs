@@ -128,28 +128,28 @@ pub struct Settings {
     pub tls: Option<ServerTls>,
 }
 
-/// A worker's settings from [`Extra`], and what else [`Settings`] and [`Shared`] have no field for.
+/// The workers' settings from [`Extra`], and further state that they share. Each worker has a clone.
 #[derive(Debug, Clone)]
 pub(crate) struct Options {
+    /// Each worker's snapshot from its last tick.
+    pub refusals: Arc<[ArcSwap<Refusals>]>,
     out_burst_bytes_max: usize,
     /// This worker's share.
     out_burst_total_bytes_max: usize,
     trusted_proxies: Vec<Net>,
     forwarded_header: forwarded::Header,
     ping_every: Option<Duration>,
-    /// The worker's snapshot from its last tick.
-    pub refusals: Arc<ArcSwap<Refusals>>,
 }
 
 impl Options {
     pub(crate) fn new(config: &Config, extra: &Extra) -> Self {
         Self {
+            refusals: (0..config.worker_count()).map(|_| ArcSwap::default()).collect(),
             out_burst_bytes_max: extra.out_burst_max.bytes(),
             out_burst_total_bytes_max: extra.out_burst_total_max.bytes() / config.worker_count(),
             trusted_proxies: extra.websocket.trusted_proxies.clone(),
             forwarded_header: extra.websocket.forwarded_header.into(),
             ping_every: extra.websocket.ping_every(config),
-            refusals: Arc::default(),
         }
     }
 
@@ -196,19 +196,12 @@ pub(crate) async fn run_with<N: NetIo>(
     counters: Arc<Counters>,
     mailbox: Mailbox<Command<N>>,
 ) {
-    let refusals = options.refusals.clone();
     let worker = Worker::new(settings, options, counters, shared.gate.clone());
-    receive(io, worker, shared, &refusals, mailbox).await;
+    receive(io, worker, shared, mailbox).await;
 }
 
 /// The worker's loop.
-async fn receive<N: NetIo>(
-    io: N,
-    worker: Rc<Worker>,
-    shared: Shared,
-    refusals: &ArcSwap<Refusals>,
-    mailbox: Mailbox<Command<N>>,
-) {
+async fn receive<N: NetIo>(io: N, worker: Rc<Worker>, shared: Shared, mailbox: Mailbox<Command<N>>) {
     let mut tick = tokio::time::interval(TICK);
     tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let fan = worker.with(|state| state.fan.clone());
@@ -257,10 +250,10 @@ async fn receive<N: NetIo>(
                     worker.step(Event::Registered { modules: now });
                 }
                 worker.step(Event::Tick);
+                worker.publish_refusals();
                 if let Some(summary) = shared.summaries.get(worker.index()) {
                     summary.store(Arc::new(worker.summary()));
                 }
-                refusals.store(Arc::new(worker.refusals()));
             }
         }
         if !stopping.is_empty() && worker.is_empty() {

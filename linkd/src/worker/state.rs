@@ -146,8 +146,10 @@ impl Worker {
         self.with(|state| state.router.sessions())
     }
 
-    pub(crate) fn refusals(&self) -> crate::router::Refusals {
-        self.with(|state| state.router.refusals())
+    pub(super) fn publish_refusals(&self) {
+        if let Some(snapshot) = self.options.refusals.get(self.index()) {
+            snapshot.store(Arc::new(self.with(|state| state.router.refusals())));
+        }
     }
 
     pub fn summary(&self) -> Summary {

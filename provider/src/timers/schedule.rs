@@ -80,7 +80,7 @@ impl Schedule {
             #[cfg(feature = "cron")]
             Self::Cron(cron, zone) => {
                 let from = jiff::Timestamp::from_second(i64::try_from(time / 1_000).ok()?).ok()?;
-                let next = cron.find_next_occurrence(&from.to_zoned(zone.clone()), false).ok()?;
+                let next = cron.find_next_occurrence(&from.to_zoned_datetime(zone.clone()), false).ok()?;
                 u64::try_from(next.timestamp().as_millisecond()).ok()
             }
         }
