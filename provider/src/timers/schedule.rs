@@ -17,14 +17,18 @@ pub struct Every {
     pub pattern: &'static str,
     /// The time zone of a cron expression.
     pub zone: Option<&'static str>,
+    /// The treatment of missed occurrences.
     pub catch_up: CatchUp,
 }
 
 /// The treatment of occurrences that were missed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CatchUp {
+    /// None runs.
     Skip,
+    /// The latest runs.
     Once,
+    /// Each runs.
     All,
 }
 

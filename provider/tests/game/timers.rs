@@ -115,7 +115,7 @@ async fn timer_fires_only_if_committed_and_not_cancelled() -> testing::Result {
     bob.request(Clock::SET, alarm(HOUR, 3)).await?;
     assert_eq!([bob.request(Clock::CANCEL, ()).await?, bob.request(Clock::CANCEL, ()).await?], [true, false]);
     cluster.advance(HOUR / 2).await?;
-    assert_eq!(entries(&cluster, "rung").await?, []);
+    assert!(entries(&cluster, "rung").await?.is_empty());
     cluster.advance(HOUR).await?;
     assert_eq!(entries(&cluster, "rung").await?, [1]);
     assert!(!ann.request(Clock::CANCEL, ()).await?);
@@ -237,7 +237,7 @@ async fn missed_occurrences_follow_their_policy() -> testing::Result {
     cluster.advance(Duration::ZERO).await?;
     assert_eq!(entries(&cluster, "all").await?, (first..first + 48).collect::<Vec<_>>());
     assert_eq!(entries(&cluster, "once").await?, [first + 47]);
-    assert_eq!(entries(&cluster, "skip").await?, []);
+    assert!(entries(&cluster, "skip").await?.is_empty());
     assert_eq!(entries(&cluster, "reset").await?, [20, 20]);
     Ok(())
 }
