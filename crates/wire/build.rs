@@ -8,8 +8,13 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         std::fs::read_dir("proto")?.map(|entry| entry.map(|e| e.path())).collect::<Result<_, _>>()?;
     files.sort();
     let descriptors = protox::compile(&files, ["proto"])?;
-    // The token is a secret: `wire::link` prints it as `***`.
-    let hidden = ["linkstead.link.Authenticate"];
+    // These hold secrets, so they have a `Debug` that omits them.
+    let hidden = [
+        "linkstead.link.Authenticate",
+        "linkstead.session.LoginResult",
+        "linkstead.session.Resume",
+        "linkstead.session.Sync",
+    ];
     prost_build::Config::new().bytes(["."]).skip_debug(hidden).compile_fds(descriptors)?;
     Ok(())
 }

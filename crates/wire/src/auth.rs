@@ -45,11 +45,15 @@ impl<'a> Auth<'a> {
 
     pub fn encode(&self, out: &mut impl BufMut) {
         let mut writer = Writer::new(out);
+        self.write_fields(&mut writer);
+        writer.end();
+    }
+
+    pub(crate) fn write_fields(&self, writer: &mut Writer<'_, impl BufMut>) {
         writer.bytes(1, self.account);
         writer.bytes(2, self.token);
         writer.bytes(3, self.app_version);
         writer.bytes(4, self.queue_token);
-        writer.end();
     }
 }
 

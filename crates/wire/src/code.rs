@@ -119,6 +119,14 @@ codes! {
     TICKET_REPLAYED = 144, Client, Retry::Never, "the ticket was already used", "get a new ticket for each login";
     TOO_MANY_ATTEMPTS = 145, Client, LATER, "too many logins from this address have failed", "wait, then send a valid ticket";
     AUTH_RUNNING = 146, Client, Retry::Never, "an Auth arrived while another was being verified", "wait for the reply to the first";
+    LOGIN_QUEUE_FULL = 147, Us, Retry::After(Span::secs(5)), "the login queue is full", "retry after a delay, or try another linkd";
+    RESUME_REFUSED = 148, Client, Retry::Never, "the resume ticket is unknown, used or expired", "log in again";
+
+    // Cluster-wide sessions.
+    SESSION_REPLACED = 150, Client, Retry::Never, "a newer login or connection of the account replaced this one", "log in again only if the player chooses to";
+    SESSION_ENDED = 151, Us, Retry::Now, "the connection no longer has a session", "resume, or log in again";
+    PLAYER_OFFLINE = 152, Client, Retry::Never, "the target player is not connected", "try again when the player is online";
+    PLAYER_MOVED = 153, Peer, SOON, "the target player moved to another provider twice during the call", "retry; the action did not run";
 
     // Between nodes.
     BAD_HELLO = 160, Peer, Retry::Never, "the peer's hello was rejected", "check cluster, role and version of the peer";

@@ -9,6 +9,7 @@
 //! | node | node | hello, calls, replies, cancels, pings | [`node`], [`hello`] |
 //! | provider | linkd | Announce, Bind, Subscribe, UnBind, Load, Disable, Send, Broadcast, Kick, UserState | [`link`] |
 //! | linkd | provider | Opened, Dispatch, UserState, LinkBroken | [`link`] |
+//! | client, linkd, provider | each other | resume, reliable pushes, channels, the login queue | [`session`] |
 //! | provider | provider | calls of a module's methods | [`redirect`] |
 //! | provider | global cache | Login, Renew, Acquire, Reduced, Refused, Reassert, Bye | [`cache`] |
 //! | global cache | provider | Grant, Deny, Reduce, Reasserted | [`cache`] |
@@ -31,6 +32,7 @@ pub mod payload;
 pub mod raft;
 pub mod redirect;
 pub mod report;
+pub mod session;
 pub mod skim;
 pub mod tagged;
 pub mod ticket;
