@@ -186,6 +186,15 @@ impl Admission {
     }
 }
 
+impl Admission {
+    /// Counts the connection as unauthenticated again.
+    pub(crate) fn unauthed(&mut self) {
+        if std::mem::take(&mut self.authed) {
+            self.limits.inside.lock().unauthed += 1;
+        }
+    }
+}
+
 impl Drop for Admission {
     fn drop(&mut self) {
         let mut inside = self.limits.inside.lock();

@@ -11,7 +11,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use wire::frame::{HEADER_BYTES, PAYLOAD_BYTES_CEILING};
 
-pub use extra::{Extra, ForwardedHeader, JwtExtra, TlsExtra, WebSocketExtra};
+pub use extra::{Extra, ForwardedHeader, JwtExtra, LoginQueueConfig, TlsExtra, WebSocketExtra};
 pub use listen::Listen;
 pub use modules::Module;
 pub use proxy::{Net, ProxyProtocol};
@@ -288,6 +288,7 @@ impl Config {
             );
         }
         self.check_guards()?;
+        extra.login_queue.check()?;
         self.check_modules()?;
         self.websocket.check(&self.ws_listen, self.frame_max)?;
         let timeouts = [

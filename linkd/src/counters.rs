@@ -31,6 +31,8 @@ struct Cells {
     /// Sessions closed by linkd, by code.
     closed_by: [AtomicU64; CODES],
     dropped: [AtomicU64; Loss::ALL.len()],
+    /// A further cause of drops, because [`Loss`] cannot gain variants.
+    held_full: AtomicU64,
 }
 
 impl Default for Cells {
@@ -45,6 +47,7 @@ impl Default for Cells {
             refused: [const { AtomicU64::new(0) }; CODES],
             closed_by: [const { AtomicU64::new(0) }; CODES],
             dropped: Default::default(),
+            held_full: AtomicU64::default(),
         }
     }
 }
@@ -133,6 +136,11 @@ impl Counters {
         }
     }
 
+    /// Counts a push that was dropped because too many were held for a login.
+    pub(crate) fn held_full(&self) {
+        add(&self.0.held_full, 1);
+    }
+
     pub fn sessions(&self) -> u64 {
         self.0.sessions.iter().map(|n| n.load(Relaxed)).sum()
     }
@@ -155,6 +163,9 @@ impl Counters {
         totals.refused = totals.refused_by.values().sum();
         for (loss, count) in Loss::ALL.iter().zip(&cells.dropped) {
             *totals.dropped.entry(loss.as_str()).or_default() += count.load(Relaxed);
+        }
+        if let count @ 1.. = cells.held_full.load(Relaxed) {
+            *totals.dropped.entry("held_full").or_default() += count;
         }
     }
 }

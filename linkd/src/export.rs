@@ -18,6 +18,9 @@ pub async fn run<N: NetIo>(pool: Arc<WorkerPool<N>>, limits: AdmissionControl) {
     let mut exporter = Exporter::default();
     loop {
         exporter.export(pool.totals(), limits.rejections());
+        if let Some(queue) = &pool.login_queue {
+            queue.export();
+        }
         tokio::time::sleep(EVERY).await;
     }
 }

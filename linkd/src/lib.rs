@@ -9,6 +9,7 @@
 //! | [`acceptor`] | the listeners |
 //! | [`auth`] | authentication by ticket, token or provider |
 //! | [`admission`] | connection limits |
+//! | `login_queue` | the login queue that all workers share |
 //! | [`worker`] | one thread's connections and I/O |
 //! | [`router`] | the sans-I/O core that routes each frame |
 //! | [`operator`], `status` | the ops port |
@@ -24,6 +25,7 @@ pub mod counters;
 mod export;
 pub mod gateway;
 mod groups;
+mod login_queue;
 pub mod mailbox;
 pub mod operator;
 pub mod pool;

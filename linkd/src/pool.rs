@@ -12,6 +12,7 @@ use tokio::sync::oneshot;
 use crate::config::{Config, Extra, Handshake, ProxyProtocol};
 use crate::counters::{Counters, Totals};
 use crate::gateway::{Env, StartError};
+use crate::login_queue::SharedLoginQueue;
 use crate::mailbox::Mailbox;
 use crate::router::{Rate, Refusals, Rules, Verifier};
 use crate::worker::{self, Command, Layers, Options, Settings, Shared};
@@ -30,6 +31,7 @@ pub struct WorkerPool<N: NetIo> {
     pub workers: Vec<WorkerHandle<N>>,
     refusals: Arc<[ArcSwap<Refusals>]>,
     generations: AtomicU64,
+    pub(crate) login_queue: Option<Arc<SharedLoginQueue>>,
 }
 
 impl<N: NetIo> WorkerPool<N> {
@@ -95,7 +97,8 @@ pub(crate) fn start_workers_with<N: NetIo>(
         workers.push(handle);
         ends.push(end);
     }
-    Ok((WorkerPool { workers, refusals: options.refusals, generations: AtomicU64::new(0) }, ends))
+    let Options { refusals, login_queue, .. } = options;
+    Ok((WorkerPool { workers, refusals, generations: AtomicU64::new(0), login_queue }, ends))
 }
 
 fn settings(config: &Config, judge: Verifier, env: &Env, worker: u8) -> Settings {

@@ -46,7 +46,7 @@ impl<N: NetIo> Linkd<N> {
             .collect();
         let hot =
             |(account, percent): (&Account, u64)| json!({"account": account.as_str(), "percent": percent});
-        json!({
+        let mut status = json!({
             "node": self.node.to_string(),
             "role": "linkd",
             "epoch": self.directory.current_epoch().to_string(),
@@ -64,7 +64,11 @@ impl<N: NetIo> Linkd<N> {
             "auth_failures": self.shared.gate.failures(),
             "totals": self.totals(),
             "turned_away": self.limits.rejections(),
-        })
+        });
+        if let Some(queue) = &self.pool.login_queue {
+            status["login_queue"] = queue.status();
+        }
+        status
     }
 }
 

@@ -87,7 +87,7 @@ impl Authenticator {
 
     /// Starts an authentication. `provider` is the connection that the router chose, if still open.
     pub fn begin(&self, sid: LinkSid, proof: Proof, provider: Option<Link>) -> AuthStep {
-        if !self.attempts.allowed(self.clock.now(), proof.addr.ip()) {
+        if !self.allows(proof.addr.ip()) {
             return (&code::TOO_MANY_ATTEMPTS).into();
         }
         let begun = match &self.mode {
@@ -109,6 +109,11 @@ impl Authenticator {
             })),
             Err(_) => (&code::BUSY).into(),
         }
+    }
+
+    /// Returns whether an address is within its limit of failed logins.
+    pub(crate) fn allows(&self, address: std::net::IpAddr) -> bool {
+        self.attempts.allowed(self.clock.now(), address)
     }
 
     /// Counts a refused Auth. Client errors also count against the address's rate limit.

@@ -4,12 +4,16 @@
 use std::net::SocketAddr;
 
 use base::secret::Secret;
-use base::{Account, AppVersion, LinkSid, hash};
+use base::{Account, AppVersion, LinkSid, Mono, hash};
 use wire::auth::Auth;
 use wire::code::{self, Code};
 use wire::payload::Family;
+use wire::session::message::LoginOptions;
+use wire::session::{MODULE, decode_options};
 
+use super::attach::AttachError;
 use super::client::Inbound;
+use super::login::Login;
 use super::provider::{OVERLOAD, Provider, ProviderRef};
 use super::{Action, Router};
 
@@ -41,12 +45,12 @@ pub struct Proof {
 #[derive(Debug, Clone, Copy)]
 pub struct PendingAuth {
     /// Its RPC session id.
-    session: i64,
-    version: AppVersion,
+    pub(super) session: i64,
+    pub(super) version: AppVersion,
 }
 
 impl Router {
-    pub(super) fn auth(&mut self, frame: Inbound<'_>, actions: &mut Vec<Action>) {
+    pub(super) fn auth(&mut self, now: Mono, frame: Inbound<'_>, actions: &mut Vec<Action>) {
         let Some(session) = self.sessions.get(frame.sid) else { return };
         if frame.head.family != Family::Request {
             return self.close(frame.sid, &code::BAD_FRAME, actions);
@@ -61,14 +65,28 @@ impl Router {
         let authing = |version| PendingAuth { session: frame.head.session, version };
         let (account, version, token) = match parse(frame.body) {
             Ok(auth) => auth,
-            Err(code) => return self.auth_failed(frame.sid, authing(AppVersion(0)), code, actions),
+            Err(code) => return self.auth_failed(frame.sid, authing(AppVersion(0)), code.into(), actions),
         };
+        // A game without sessions may use the field for something else.
+        let options =
+            decode_options(frame.body).or_else(|| (!self.attachments.enabled).then(LoginOptions::default));
+        let Some(options) = options else {
+            return self.auth_failed(frame.sid, authing(version), (&code::DECODE_ERROR).into(), actions);
+        };
+        if options.resume.is_some() {
+            let authing = authing(version);
+            return match account {
+                Some(account) => self.resume(now, frame.sid, Login { authing, account, options }, actions),
+                None => self.auth_failed(frame.sid, authing, (&code::NAME_INVALID).into(), actions),
+            };
+        }
+        self.attachments.options.insert(frame.sid, options);
         let by = match (self.rules.judge, account) {
             (Verifier::Nobody, Some(account)) => {
-                return self.authed(frame.sid, authing(version), account, actions);
+                return self.verified(now, frame.sid, authing(version), account, actions);
             }
             (Verifier::Nobody, None) => {
-                return self.auth_failed(frame.sid, authing(version), &code::NAME_INVALID, actions);
+                return self.auth_failed(frame.sid, authing(version), (&code::NAME_INVALID).into(), actions);
             }
             (Verifier::Shell, account) => Ok((account, None)),
             (Verifier::Provider, account) => {
@@ -83,13 +101,14 @@ impl Router {
                 }
                 actions.push(Action::Authenticate { sid: frame.sid, proof: Box::new(proof) });
             }
-            Err(code) => self.auth_failed(frame.sid, authing(version), code, actions),
+            Err(code) => self.auth_failed(frame.sid, authing(version), code.into(), actions),
         }
     }
 
     /// Applies an authentication result. Ignored if the session has ended.
     pub(super) fn authenticated(
         &mut self,
+        now: Mono,
         sid: LinkSid,
         result: Result<Account, &'static Code>,
         actions: &mut Vec<Action>,
@@ -98,29 +117,40 @@ impl Router {
             return;
         };
         match result {
-            Ok(account) => self.authed(sid, authing, account, actions),
-            Err(code) => self.auth_failed(sid, authing, code, actions),
+            Ok(account) => self.verified(now, sid, authing, account, actions),
+            Err(code) => self.auth_failed(sid, authing, code.into(), actions),
         }
     }
 
-    fn authed(&mut self, sid: LinkSid, authing: PendingAuth, account: Account, actions: &mut Vec<Action>) {
-        self.sessions.set_account(sid, account, authing.version);
-        actions.push(Action::Authed { sid, session: authing.session });
+    fn verified(
+        &mut self,
+        now: Mono,
+        sid: LinkSid,
+        authing: PendingAuth,
+        account: Account,
+        actions: &mut Vec<Action>,
+    ) {
+        let options = self.attachments.options.remove(&sid).unwrap_or_default();
+        self.enqueue(now, sid, Login { authing, account, options }, actions);
     }
 
     /// Refuses an Auth. A transient server-side failure leaves the connection open for a retry; any other
     /// closes it.
-    fn auth_failed(
+    pub(super) fn auth_failed(
         &mut self,
         sid: LinkSid,
         authing: PendingAuth,
-        code: &'static Code,
+        AttachError { code, game }: AttachError,
         actions: &mut Vec<Action>,
     ) {
-        let Some(session) = self.sessions.get(sid) else { return };
+        let Some(session) = self.sessions.get_mut(sid) else { return };
+        session.authing = None;
+        self.attachments.options.remove(&sid);
         actions.push(Action::AuthFailed { addr: session.addr, code });
         let (type_id, session) = (wire::auth::AUTH, authing.session);
-        actions.push(Action::Refuse { sid, type_id, session, result: code.result() });
+        let result =
+            if game == 0 { code.result() } else { (i64::from(MODULE.0) << 32) | i64::from(game as u32) };
+        actions.push(Action::Refuse { sid, type_id, session, result });
         let may_again = matches!(code.retry, base::Retry::After(_)) && code.blame != base::Blame::Client;
         if !may_again {
             self.close(sid, code, actions);

@@ -6,7 +6,6 @@ use base::{LinkSid, ModuleId, Mono, Span, TypeId};
 use wire::auth::AUTH;
 use wire::code::{self, Code};
 use wire::handshake::{CHANDSHAKE, CHANDSHAKE_DONE, KEEP_ALIVE, is_plain};
-use wire::link::message;
 use wire::payload::{self, Family, Head};
 use wire::report::From;
 use wire::skim;
@@ -91,6 +90,7 @@ impl Router {
             frame.whole.len() as u64,
         ));
         let authed = session.account.is_some();
+        let lacks_home = self.attachments.enabled && !session.has_home;
         let Ok((head, body)) = payload::decode(frame.payload) else {
             return self.close(sid, &code::BAD_FRAME, actions);
         };
@@ -105,11 +105,13 @@ impl Router {
         } else if module == ModuleId(0) {
             self.framework_frame(inbound, actions);
         } else if frame.type_id == AUTH {
-            self.auth(inbound, actions);
+            self.auth(now, inbound, actions);
         } else if PROVIDER_MODULES.contains(&module) {
             self.close(sid, &code::ROLE_VIOLATION, actions);
         } else if !authed {
             self.before_login(inbound, actions);
+        } else if lacks_home {
+            self.route_without_home(now, inbound, frame.whole, actions);
         } else {
             self.route(now, inbound, actions);
         }
@@ -152,7 +154,7 @@ impl Router {
     }
 
     /// Forwards or refuses an authenticated session's application frame.
-    fn route(&mut self, now: Mono, frame: Inbound<'_>, actions: &mut Vec<Action>) {
+    pub(super) fn route(&mut self, now: Mono, frame: Inbound<'_>, actions: &mut Vec<Action>) {
         let Some(session) = self.sessions.get(frame.sid) else { return };
         let module = frame.type_id.module();
         let known = self.modules.get(&module);
@@ -266,19 +268,12 @@ impl Router {
             return;
         }
         session.opened.push(to);
-        let opened = message::Opened {
-            link_sid: sid.0,
-            account: session.account.as_ref().map_or_else(String::new, |a| a.as_str().into()),
-            role: session.role.map(|role| role.0),
-            client_addr: session.addr.to_string(),
-            app_version: session.app_version.0,
-        };
-        actions.push(Action::Opened { to, opened: Box::new(opened) });
+        actions.push(Action::Opened { to, opened: Box::new(session.introduction()) });
     }
 
     /// Handles an unroutable frame: refuses a request; counts a one-way message and sends a rate-limited
     /// report.
-    fn not_routed(
+    pub(super) fn not_routed(
         &mut self,
         now: Mono,
         frame: Inbound<'_>,
@@ -346,6 +341,7 @@ impl Router {
     pub(super) fn end_session(&mut self, sid: LinkSid, cause: i32, actions: &mut Vec<Action>) {
         let Some(session) = self.sessions.remove(sid) else { return };
         self.idle_deadlines.remove(&(session.idle_due, sid));
+        self.detach(sid, actions);
         for &to in &session.opened {
             actions.push(Action::LinkBroken { to, sid, cause });
         }
@@ -362,6 +358,7 @@ impl Router {
     pub(super) fn tick(&mut self, now: Mono, actions: &mut Vec<Action>) {
         self.held_loads(now);
         self.hot.tick(now);
+        self.tick_attachments(now, actions);
         while let Some(&(due, sid)) = self.unauthed.first() {
             let waiting = self.sessions.get(sid).filter(|s| s.account.is_none());
             if waiting.is_some() && due > now {
@@ -370,6 +367,9 @@ impl Router {
             let handshaken = waiting.map(|s| s.handshake_done);
             self.unauthed.pop_first();
             match handshaken {
+                Some(_) if self.login_is_waiting(sid) => {
+                    self.unauthed.insert((now + self.rules.auth_timeout.max(Span(1)), sid));
+                }
                 Some(true) => self.close(sid, &code::AUTH_TIMEOUT, actions),
                 Some(false) => self.close(sid, &code::HANDSHAKE_TIMEOUT, actions),
                 None => {}

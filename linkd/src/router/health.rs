@@ -3,8 +3,10 @@
 use base::{Generation, LinkSid, ModuleId, Mono, Span};
 use wire::code;
 use wire::report::From;
+use wire::session::MODULE;
 
 use super::choice::ChoicePurpose;
+use super::provider::Provider;
 use super::{Action, ProviderRef, Router};
 
 /// How long one provider must be healthy while another is not, before sessions move. An outage of the database or
@@ -32,6 +34,23 @@ impl Router {
         }
     }
 
+    /// Schedules the move of cluster-wide sessions from unhealthy homes that have a healthy replacement.
+    pub(super) fn leave_unhealthy_homes(&mut self, now: Mono, actions: &mut Vec<Action>) {
+        let homes = || self.providers.iter().filter(|p| p.serves(MODULE) && p.health.is_settled(now));
+        let has_replacement = |old: &&Provider| {
+            homes().any(|p| !p.health.unavailable && !p.disabled && old.app_version.matches(p.app_version))
+        };
+        let unhealthy = homes().filter(|p| p.health.unavailable).filter(has_replacement);
+        let unhealthy: Vec<_> = unhealthy.map(Provider::reference).collect();
+        if unhealthy.is_empty() {
+            return;
+        }
+        for sid in self.leave_homes(|home| unhealthy.contains(&home)) {
+            let (code, text) = (code::PROVIDER_BROKEN.number, code::PROVIDER_BROKEN.name.to_string());
+            actions.push(Action::Report { sid, from: From::Link, code, text });
+        }
+    }
+
     /// Moves a session's static binds from the unhealthy provider `from` to a healthy provider of `module`, and
     /// returns that provider. Dynamic binds stay, because the game chose them.
     pub(super) fn rebind(
@@ -45,7 +64,8 @@ impl Router {
         if !unhealthy.health.is_settled(now) || !unhealthy.static_modules.contains(&module) {
             return None;
         }
-        let player = self.sessions.get(sid)?.player();
+        // A session leaves its home by an Attach.
+        let player = self.sessions.get(sid).filter(|session| session.bound(MODULE) != Some(from))?.player();
         let to = self.choose(now, player, module, None, ChoicePurpose::Bind).ok()?;
         let healthy = self.providers.get(to).filter(|p| !p.health.unavailable && p.health.is_settled(now))?;
         let session = self.sessions.get_mut(sid)?;

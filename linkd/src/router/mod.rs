@@ -6,21 +6,27 @@
 //! Reading order: [`Event`] and [`Action`] here, then `client` (inbound frames), `choice` (provider
 //! selection), `provider` (announce, bind), `clash`, `load`, `health`, `push` (outbound frames), `rate` and `guard`
 //! (rate limits and load shedding), `session`, `in_flight`, `module` and `allowlist` (state), `hot` and `show`
-//! (status for operators).
+//! (status for operators). Cluster-wide sessions are in `login`, `queue`, `attach`, `held` and `channels`.
 
 mod allowlist;
+pub(crate) mod attach;
 pub mod auth;
+mod binds;
+pub(crate) mod channels;
 mod choice;
 mod clash;
 mod client;
 mod guard;
 mod health;
+mod held;
 mod hot;
 mod in_flight;
 mod load;
+mod login;
 mod module;
 mod provider;
 mod push;
+pub(crate) mod queue;
 mod rate;
 mod session;
 mod show;
@@ -50,6 +56,8 @@ pub use session::{give_back_room, slot};
 pub(crate) use show::Refusals;
 pub use show::{Found, ProviderStatus, Summary};
 
+use attach::Attachments;
+use channels::Channels;
 use clash::Clashes;
 use client::NewClient;
 use guard::EgressLimiter;
@@ -118,7 +126,7 @@ pub enum Event<'a> {
     /// A provider sends the current frame to every authenticated session of this main version (0: all).
     /// `call` gets its response on completion; 0 requests none.
     Broadcast { conn: Generation, call: u64, version: AppVersion, pushed: Pushed },
-    /// Runs one batch of a broadcast. Sent as long as [`Router::fans_out`] is true.
+    /// Runs one batch of a broadcast or a publish. Sent as long as [`Router::fans_out`] is true.
     FanOut,
     /// A provider sets a session's role.
     UserState { conn: Generation, sid: LinkSid, role: Option<Role> },
@@ -317,7 +325,7 @@ pub enum Loss {
     OutShed,
     /// For a client that was disconnected for reading too slowly.
     SlowReader,
-    /// A broadcast that is too large, or one too many.
+    /// A broadcast or a publish that is too large, or one too many.
     BroadcastRefused,
     /// A frame that exceeds the maximum client frame size.
     TooLarge,
@@ -392,6 +400,8 @@ pub struct Router {
     draws: u64,
     sends: u64,
     broadcasts: Broadcasts,
+    attachments: Attachments,
+    channels: Channels,
     line: EgressLimiter,
     hot: Hot,
     stopping: bool,
@@ -411,6 +421,8 @@ impl Router {
             registered: None,
             sends: 0,
             broadcasts: Broadcasts::default(),
+            attachments: Attachments::default(),
+            channels: Channels::default(),
             line: EgressLimiter::default(),
             hot: Hot::default(),
             unauthed: BTreeSet::new(),
@@ -431,7 +443,7 @@ impl Router {
                 self.client_opened(NewClient { token, addr, since, handshaken }, now, actions);
             }
             Event::ClientBeats { sid, beats } => self.client_beats(now, sid, beats, actions),
-            Event::Authenticated { sid, result } => self.authenticated(sid, result, actions),
+            Event::Authenticated { sid, result } => self.authenticated(now, sid, result, actions),
             Event::ClientViolation { sid, code } => self.close(sid, code, actions),
             Event::ClientClosed { sid } => self.end_session(sid, 0, actions),
             Event::ProviderOpened { conn, node, epoch } => self.provider_opened(conn, node, epoch, actions),
@@ -440,7 +452,10 @@ impl Router {
             Event::Broadcast { conn, call, version, pushed } => {
                 self.broadcast(Broadcast { conn, call, version, pushed }, actions);
             }
-            Event::FanOut => self.fan_out(now, actions),
+            Event::FanOut => {
+                self.fan_out(now, actions);
+                self.run_channels(now, actions);
+            }
             Event::UserState { conn, sid, role } => self.user_state(conn, sid, role, actions),
             Event::ProviderClosed { conn } => self.provider_closed(conn, actions),
             Event::NotSent { to, sid, frame, why } => self.not_sent(to, sid, frame, why, actions),
@@ -459,6 +474,7 @@ impl Router {
     /// Asserts the router's invariants, for tests and simulation. Scans all state.
     pub fn check(&self) {
         self.sessions.check();
+        self.check_attachments();
         let watched = if self.rules.idle_timeout == Span::ZERO { 0 } else { self.sessions.len() };
         assert_eq!(self.idle_deadlines.len(), watched, "idle deadlines do not match the sessions");
         for session in self.sessions.iter() {

@@ -5,8 +5,10 @@ use base::{AppVersion, Epoch, LinkSid, ModuleId, Mono, NodeId, Ring, Role, Serve
 use wire::code::{self, Code};
 use wire::link::{BIND_SIDS_MAX, MODULES_MAX, message};
 use wire::report::From;
+use wire::session::MODULE;
 
 use super::health::Health;
+use super::held::Change;
 use super::module::Module;
 use super::rate::Bucket;
 use super::{Action, Answer, Loss, Request, RequestKey, Router, SessionSelector};
@@ -179,7 +181,7 @@ impl Providers {
     }
 }
 
-type Outcome = Result<Answer, (&'static Code, String)>;
+pub(super) type Outcome = Result<Answer, (&'static Code, String)>;
 
 impl Router {
     pub(super) fn provider_opened(
@@ -240,7 +242,7 @@ impl Router {
             }
             Request::Bind(bind) => self.bind_sessions(conn, &bind, actions),
             Request::Subscribe(subscribe) => self.serve(conn, &subscribe.modules, true, actions),
-            Request::UnBind(unbind) => self.unbind(conn, &unbind),
+            Request::UnBind(unbind) => self.unbind(conn, &unbind, actions),
             Request::Disable(disable) => {
                 self.with(conn, |provider| provider.disabled = disable.disabled);
                 Ok(Answer::Done)
@@ -255,7 +257,7 @@ impl Router {
         actions.push(Action::Answer { conn, call, answer });
     }
 
-    fn with(&mut self, conn: Generation, change: impl FnOnce(&mut Provider)) {
+    pub(super) fn with(&mut self, conn: Generation, change: impl FnOnce(&mut Provider)) {
         if let Some(provider) = self.providers.by_conn(conn) {
             change(provider);
         }
@@ -306,7 +308,8 @@ impl Router {
                 let text = format!("module {} is announced as both static and dynamic", spec.name);
                 return Err((&code::CHOICE_CLASH, text));
             }
-            if spec.id <= 0 || spec.id == 10_000 || (11_000..12_000).contains(&spec.id) {
+            let is_reserved = spec.id <= 0 || spec.id == 10_000 || (11_000..12_000).contains(&spec.id);
+            if is_reserved && (spec.id != MODULE.0 || dynamic) {
                 let text =
                     format!("module id {} is the framework's, as are 10000 and 11000 to 11999", spec.id);
                 return Err((&code::BAD_MESSAGE, text));
@@ -384,6 +387,7 @@ impl Router {
         if let Some(known) = self.modules.get_mut(&id).filter(|m| !m.providers.contains(&reference)) {
             known.providers.push(reference);
         }
+        self.attachments.enabled |= id == MODULE;
         self.rebuild_ring(id);
     }
 
@@ -393,101 +397,11 @@ impl Router {
         module.ring = Ring::new(module.providers.iter().filter_map(member));
     }
 
-    fn leave_module(&mut self, id: ModuleId, reference: ProviderRef) {
+    pub(super) fn leave_module(&mut self, id: ModuleId, reference: ProviderRef) {
         if let Some(module) = self.modules.get_mut(&id) {
             module.providers.retain(|&p| p != reference);
         }
         self.rebuild_ring(id);
-    }
-
-    /// Bind with sids: routes these sessions' requests for these dynamic modules to the calling provider.
-    fn bind_sessions(
-        &mut self,
-        conn: Generation,
-        bind: &message::Bind,
-        actions: &mut Vec<Action>,
-    ) -> Outcome {
-        if bind.link_sids.len() > BIND_SIDS_MAX {
-            return Err((&code::LIMIT, format!("a Bind names at most {BIND_SIDS_MAX} sessions")));
-        }
-        let Some(provider) = self.providers.by_conn(conn) else { return Ok(Answer::Done) };
-        let reference = provider.reference();
-        let ids: Vec<_> = bind.modules.iter().map(|m| ModuleId(m.id)).collect();
-        if let Some(id) = ids.iter().find(|id| provider.narrowed.contains(id)) {
-            let text = format!("this linkd takes module {id} from other providers; see linkd.modules");
-            return Err((&code::NOT_OWNER, text));
-        }
-        if let Some(id) = ids.iter().find(|id| !provider.dynamic_modules.contains(id)) {
-            return Err((
-                &code::PROTOCOL_ORDER,
-                format!("module {id} was not subscribed as dynamic by this provider"),
-            ));
-        }
-        let mut result = message::BindResult::default();
-        for &sid in &bind.link_sids {
-            match self.bind_session(LinkSid(sid), &ids, reference, actions) {
-                Ok(()) => {}
-                Err(code) => {
-                    result.refused.push(sid);
-                    result.codes.push(code.number);
-                }
-            }
-        }
-        Ok(Answer::Bound(result))
-    }
-
-    fn bind_session(
-        &mut self,
-        sid: LinkSid,
-        ids: &[ModuleId],
-        to: ProviderRef,
-        actions: &mut Vec<Action>,
-    ) -> Result<(), &'static Code> {
-        let session =
-            self.sessions.get_mut(sid).filter(|s| s.account.is_some()).ok_or(&code::UNKNOWN_SESSION)?;
-        for &id in ids {
-            session.binds.retain(|(module, _)| *module != id);
-            session.binds.push((id, to));
-        }
-        self.open_at(sid, to, actions);
-        Ok(())
-    }
-
-    fn unbind(&mut self, conn: Generation, unbind: &message::UnBind) -> Outcome {
-        let Some(reference) = self.providers.by_conn(conn).map(|p| p.reference()) else {
-            return Ok(Answer::Done);
-        };
-        let ids: Vec<_> = unbind.modules.iter().copied().map(ModuleId).collect();
-        if unbind.link_sids.is_empty() {
-            for &id in &ids {
-                self.leave_module(id, reference);
-                self.with(conn, |provider| {
-                    provider.static_modules.retain(|&m| m != id);
-                    provider.dynamic_modules.retain(|&m| m != id);
-                    provider.narrowed.retain(|&m| m != id);
-                });
-            }
-            return Ok(Answer::Done);
-        }
-        if unbind.link_sids.len() > BIND_SIDS_MAX {
-            return Err((&code::LIMIT, format!("an UnBind names at most {BIND_SIDS_MAX} sessions")));
-        }
-        let mut result = message::BindResult::default();
-        for &sid in &unbind.link_sids {
-            let code = match self.sessions.get_mut(LinkSid(sid)) {
-                None => Some(&code::UNKNOWN_SESSION),
-                Some(session) => {
-                    let foreign = ids.iter().any(|&id| session.bound(id).is_some_and(|to| to != reference));
-                    session.binds.retain(|(module, to)| !(ids.contains(module) && *to == reference));
-                    foreign.then_some(&code::NOT_OWNER)
-                }
-            };
-            if let Some(code) = code {
-                result.refused.push(sid);
-                result.codes.push(code.number);
-            }
-        }
-        Ok(Answer::Bound(result))
     }
 
     fn provider_kick(&mut self, kick: message::Kick, actions: &mut Vec<Action>) -> Outcome {
@@ -539,6 +453,9 @@ impl Router {
             actions.push(Action::Dropped(Loss::ConnectionGone));
             return;
         };
+        if self.hold_change(sid, Change::Role(conn, role), actions).is_none() {
+            return;
+        }
         let Some(session) = self.sessions.get_mut(sid).filter(|s| s.account.is_some()) else {
             actions.push(Action::Dropped(Loss::SessionGone));
             return;
@@ -555,6 +472,7 @@ impl Router {
         let Some(provider) = self.providers.by_conn(conn).map(|p| p.reference()) else { return };
         let Some(gone) = self.providers.remove(conn) else { return };
         self.forget_broadcasts(conn);
+        self.leave_homes(|home| home == provider);
         self.clashes.gone(&gone.node);
         self.nodes.remove(&gone.node, conn);
         self.servers.remove(&gone.server, conn);

@@ -111,8 +111,7 @@ impl Router {
             self.catch_up(now, sid, actions);
         }
         let Some(session) = self.sessions.get_mut(sid).filter(|s| s.account.is_some()) else {
-            actions.push(Action::Dropped(Loss::SessionGone));
-            return false;
+            return self.hold_push(sid, pushed, actions);
         };
         if session.sent == self.sends {
             return true;
@@ -130,7 +129,7 @@ impl Router {
     }
 
     /// Returns whether an outbound frame is shed. If not, counts its bytes.
-    fn sheds(&mut self, now: Mono, pushed: Pushed) -> bool {
+    pub(super) fn sheds(&mut self, now: Mono, pushed: Pushed) -> bool {
         let limit = self.rules.out_bytes_per_second;
         if pushed.reply.is_none() && self.line.sheds(now, limit, pushed.level) {
             return true;
@@ -170,9 +169,9 @@ impl Router {
         actions.push(Action::Keep { broadcast: number });
     }
 
-    /// Returns whether a broadcast is in progress.
+    /// Returns whether a broadcast or a publish is in progress.
     pub fn fans_out(&self) -> bool {
-        !self.broadcasts.under.is_empty()
+        !self.broadcasts.under.is_empty() || self.channels.is_busy()
     }
 
     /// Sends one batch of the oldest broadcast.

@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 
 use base::{Account, AppVersion, LinkSid, ModuleId, Mono, Role, hash};
+use wire::link::message::Opened;
 
 use super::ProviderRef;
 use super::auth::PendingAuth;
@@ -38,6 +39,10 @@ pub struct Session {
     pub account: Option<Account>,
     /// Set while its Auth is being verified.
     pub authing: Option<PendingAuth>,
+    /// The id of its cluster-wide session, or 0.
+    pub cluster_session: u64,
+    /// It is attached to a provider of the session module.
+    pub has_home: bool,
     pub account_hash: u64,
     pub role: Option<Role>,
     pub app_version: AppVersion,
@@ -79,6 +84,17 @@ impl Session {
     pub fn player(&self) -> Player {
         let (account_hash, source_hash) = (self.account_hash, self.source_hash());
         Player { account_hash, source_hash, role: self.role, app_version: self.app_version }
+    }
+
+    /// Returns the message that introduces it to a provider.
+    pub fn introduction(&self) -> Opened {
+        Opened {
+            link_sid: self.sid.0,
+            account: self.account.as_ref().map_or_else(String::new, |a| a.as_str().into()),
+            role: self.role.map(|role| role.0),
+            client_addr: self.addr.to_string(),
+            app_version: self.app_version.0,
+        }
     }
 
     pub fn bound(&self, module: ModuleId) -> Option<ProviderRef> {
@@ -153,6 +169,8 @@ impl Sessions {
             addr,
             account: None,
             authing: None,
+            cluster_session: 0,
+            has_home: false,
             account_hash: 0,
             role: None,
             app_version: AppVersion::default(),

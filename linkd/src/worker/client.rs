@@ -294,6 +294,26 @@ impl State {
         self.counters.frame_in();
         let mut actions = std::mem::take(&mut self.actions);
         self.router.step(now, Event::ClientFrame { sid, frame }, &mut actions);
+        self.perform_routed(now, sid, frame, &mut actions);
+        self.actions = actions;
+        if self.router.has_session_actions() {
+            self.perform_session_actions(now);
+        }
+        while let Some(slow) = self.slow.pop() {
+            self.step(now, Event::ClientViolation { sid: slow, code: &code::SLOW_READER }, &[]);
+        }
+        self.deliver_auth_results(now);
+    }
+
+    /// Performs the router's actions for a client's frame.
+    #[inline]
+    pub(super) fn perform_routed(
+        &mut self,
+        now: Mono,
+        sid: LinkSid,
+        frame: Frame<'_>,
+        actions: &mut Vec<Action>,
+    ) {
         let mut not_sent = None;
         for action in actions.drain(..) {
             match action {
@@ -309,14 +329,12 @@ impl State {
                 other => self.perform(other, &[]),
             }
         }
-        self.actions = actions;
         if let Some((to, why)) = not_sent {
+            // The step reuses the buffer, so that shedding does not allocate.
+            std::mem::swap(&mut self.actions, actions);
             self.step(now, Event::NotSent { to, sid, frame, why }, &[]);
+            std::mem::swap(&mut self.actions, actions);
         }
-        while let Some(slow) = self.slow.pop() {
-            self.step(now, Event::ClientViolation { sid: slow, code: &code::SLOW_READER }, &[]);
-        }
-        self.deliver_auth_results(now);
     }
 
     /// Of the providers that this batch has sent to, one that fills up faster than it drains.

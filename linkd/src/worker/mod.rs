@@ -6,6 +6,8 @@ mod client;
 mod entry;
 mod perform;
 mod provider;
+mod relay;
+mod sessions;
 mod state;
 
 use std::collections::BTreeSet;
@@ -29,9 +31,11 @@ use crate::admission::{Admission, Rejection};
 use crate::auth::Authenticator;
 use crate::config::{Config, Extra, Net};
 use crate::counters::Counters;
+use crate::login_queue::SharedLoginQueue;
 use crate::mailbox::Mailbox;
 use crate::router::{Bounds, Event, Found, Refusals, Rules, SessionSelector, Summary};
 
+use relay::RelayInbox;
 use state::Worker;
 
 /// How often deadlines are checked.
@@ -139,6 +143,9 @@ pub(crate) struct Options {
     trusted_proxies: Vec<Net>,
     forwarded_header: forwarded::Header,
     ping_every: Option<Duration>,
+    /// By worker.
+    inboxes: Arc<[RelayInbox]>,
+    pub(crate) login_queue: Option<Arc<SharedLoginQueue>>,
 }
 
 impl Options {
@@ -150,6 +157,8 @@ impl Options {
             trusted_proxies: extra.websocket.trusted_proxies.clone(),
             forwarded_header: extra.websocket.forwarded_header.into(),
             ping_every: extra.websocket.ping_every(config),
+            inboxes: (0..config.worker_count()).map(|_| RelayInbox::default()).collect(),
+            login_queue: SharedLoginQueue::new(&extra.login_queue).map(Arc::new),
         }
     }
 
@@ -184,7 +193,8 @@ pub async fn run<N: NetIo>(
     counters: Arc<Counters>,
     mailbox: Mailbox<Command<N>>,
 ) {
-    let options = Options::new(&Config::default(), &Extra::default());
+    // A worker started alone cannot reach the others.
+    let options = Options { inboxes: Arc::new([]), ..Options::new(&Config::default(), &Extra::default()) };
     run_with(io, settings, options, shared, counters, mailbox).await;
 }
 
@@ -197,7 +207,9 @@ pub(crate) async fn run_with<N: NetIo>(
     mailbox: Mailbox<Command<N>>,
 ) {
     let worker = Worker::new(settings, options, counters, shared.gate.clone());
+    let relay = tokio::task::spawn_local(relay::receive(worker.clone()));
     receive(io, worker, shared, mailbox).await;
+    relay.abort();
 }
 
 /// The worker's loop.
@@ -238,11 +250,6 @@ async fn receive<N: NetIo>(io: N, worker: Rc<Worker>, shared: Shared, mailbox: M
                     stopping.push(done);
                 }
             },
-            () = fan.notified() => {
-                worker.step(Event::FanOut);
-                // Let other tasks run between broadcast batches.
-                tokio::task::yield_now().await;
-            }
             _ = tick.tick() => {
                 let now = shared.registered.load_full();
                 if now.as_ref().map(Arc::as_ptr) != registered.as_ref().map(Arc::as_ptr) {
@@ -254,6 +261,12 @@ async fn receive<N: NetIo>(io: N, worker: Rc<Worker>, shared: Shared, mailbox: M
                 if let Some(summary) = shared.summaries.get(worker.index()) {
                     summary.store(Arc::new(worker.summary()));
                 }
+            }
+            // Last, because a steady stream of publishes keeps it ready.
+            () = fan.notified() => {
+                worker.step(Event::FanOut);
+                // Let other tasks run between broadcast batches.
+                tokio::task::yield_now().await;
             }
         }
         if !stopping.is_empty() && worker.is_empty() {

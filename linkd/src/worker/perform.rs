@@ -6,14 +6,15 @@ use net::outbox::NotQueued;
 use wire::link::{self, Dispatch, LinkBroken, UserState};
 use wire::node::Meta;
 use wire::payload::{self, Head};
-use wire::{auth, handshake, report};
+use wire::session::message::AnnounceResult;
+use wire::{auth, code, handshake, report};
 
 use super::state::{Provider, State};
 use crate::auth::AuthStep;
 use crate::router::{Action, Answer, Event, Loss, Proof, ProviderRef, Weight};
 
 /// More than any frame that linkd itself writes to a client.
-const OWN_FRAME_BYTES: usize = 256;
+pub const OWN_FRAME_BYTES: usize = 256;
 
 impl State {
     pub fn perform(&mut self, action: Action, bytes: &[u8]) {
@@ -76,8 +77,7 @@ impl State {
     fn perform_for_provider(&mut self, action: Action) {
         match action {
             Action::Opened { to, opened } => {
-                let meta = Meta::notice(link::OPENED);
-                self.queue_for_provider(to, |provider| provider.link.push_message(&meta, &*opened));
+                self.introduce(to, &opened, self.router.cluster_session(LinkSid(opened.link_sid)));
             }
             Action::UserState { to, sid, role } => {
                 let head = UserState { link_sid: sid, role }.encode();
@@ -97,6 +97,9 @@ impl State {
                 };
                 let link = &provider.link;
                 let sent = match answer {
+                    Answer::Done if provider.announce_call == Some(call) => {
+                        link.reply(call, &AnnounceResult { sessions: true })
+                    }
                     Answer::Done => link.reply(call, &()),
                     Answer::Bound(result) => link.reply(call, &result),
                     Answer::Sent(result) => link.reply(call, &result),
@@ -118,6 +121,9 @@ impl State {
 
     /// Authenticates immediately, or spawns a task that waits for another node.
     fn authenticate(&mut self, sid: LinkSid, proof: Proof) {
+        if self.login_queue_is_full(sid) {
+            return self.judged.push((sid, Err(&code::LOGIN_QUEUE_FULL)));
+        }
         let by = proof.by.and_then(|to| self.provider(to)).map(|provider| provider.link.clone());
         match self.gate.begin(sid, proof, by) {
             AuthStep::Judged(outcome) => self.judged.push((sid, outcome)),
@@ -164,7 +170,11 @@ impl State {
     }
 
     /// Queues something a provider must not miss; a connection that can't take it is broken.
-    fn queue_for_provider(&mut self, to: ProviderRef, push: impl FnOnce(&Provider) -> Result<(), NotQueued>) {
+    pub fn queue_for_provider(
+        &mut self,
+        to: ProviderRef,
+        push: impl FnOnce(&Provider) -> Result<(), NotQueued>,
+    ) {
         let Some(provider) = self.provider(to) else { return };
         let pushed = push(provider);
         overflow(provider, pushed);
@@ -174,7 +184,7 @@ impl State {
         }
     }
 
-    fn forward(&mut self, sid: LinkSid, frame: &[u8]) {
+    pub fn forward(&mut self, sid: LinkSid, frame: &[u8]) {
         if self.queue_for_client(sid, frame.len(), |out| out.put_slice(frame)) {
             self.counters.frame_out();
         }
@@ -182,7 +192,7 @@ impl State {
 
     /// Queues a frame for a client, or counts the drop and returns false. A client that does not read loses
     /// its connection, never individual frames.
-    fn queue_for_client(&mut self, sid: LinkSid, len: usize, write: impl FnOnce(&mut BytesMut)) -> bool {
+    pub fn queue_for_client(&mut self, sid: LinkSid, len: usize, write: impl FnOnce(&mut BytesMut)) -> bool {
         let Some(client) = self.client(sid) else {
             self.counters.dropped(Loss::SessionGone);
             return false;

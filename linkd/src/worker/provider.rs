@@ -3,6 +3,7 @@
 use std::rc::Rc;
 
 use base::{AppVersion, Generation, Mono};
+use bytes::Bytes;
 use net::hello::{self, HELLO_TIMEOUT, HelloError, Role};
 use net::link::{self, Closed, Handler, Link};
 use net::tls::HANDSHAKE_TIMEOUT;
@@ -18,10 +19,13 @@ use wire::link::{
 };
 use wire::node::{Frame, Kind};
 use wire::payload::{self, Family, Head};
+use wire::session::message::Membership;
+use wire::session::{CHANNEL_BYTES_MAX, MEMBERSHIP, PUBLISH};
 
 use super::PendingProvider;
 use super::state::Worker;
 use crate::acceptor::provider_refused;
+use crate::router::channels::Publish;
 use crate::router::{Event, Loss, Pushed, Request, RequestKey};
 
 /// Starts the task that authenticates a provider's connection and then serves it.
@@ -131,9 +135,17 @@ impl Handler for Inbound {
                     state.step(now, Event::Loaded { conn, load }, &[]);
                 });
             }
+            MEMBERSHIP | PUBLISH => self.channel_op(now, frame)?,
             kind => {
                 let (call, request) = (frame.meta.call, request(kind, frame)?);
-                self.worker.with(|state| state.step(now, Event::ProviderCall { conn, call, request }, &[]));
+                self.worker.with(|state| {
+                    if kind == ANNOUNCE
+                        && let Some(provider) = state.providers.iter_mut().flatten().find(|p| p.conn == conn)
+                    {
+                        provider.announce_call = Some(call);
+                    }
+                    state.step(now, Event::ProviderCall { conn, call, request }, &[]);
+                });
             }
         }
         Ok(())
@@ -150,7 +162,27 @@ impl Handler for Inbound {
 }
 
 impl Inbound {
-    /// Parses the single frame in a Send or Broadcast. Returns `None` if it was refused as too large for
+    /// Validates a Membership or a Publish, and passes it to the workers that it concerns.
+    fn channel_op(&self, now: Mono, frame: Frame<'_>) -> Result<(), Closed> {
+        let too_long = || bad(format!("a channel's name has at most {CHANNEL_BYTES_MAX} bytes"));
+        if !self.worker.with(|state| state.router.is_announced(self.conn)) {
+            self.worker.with(|state| state.counters.dropped(Loss::ConnectionGone));
+        } else if frame.meta.kind == MEMBERSHIP {
+            let membership: Membership = decode(frame)?;
+            if membership.join.iter().any(|channel| channel.len() > CHANNEL_BYTES_MAX) {
+                return Err(too_long());
+            }
+            self.worker.change_membership(now, membership);
+        } else if frame.head.len() > CHANNEL_BYTES_MAX {
+            return Err(too_long());
+        } else if let Some(Pushed { level, .. }) = self.pushed(frame)? {
+            let channel = std::str::from_utf8(frame.head).map_err(bad)?.into();
+            self.worker.publish(now, Publish { channel, frame: Bytes::copy_from_slice(frame.body), level });
+        }
+        Ok(())
+    }
+
+    /// Parses the single frame in a Send, Broadcast or Publish. Returns `None` if it was refused as too large for
     /// clients.
     fn pushed(&self, frame: Frame<'_>) -> Result<Option<Pushed>, Closed> {
         match frame::decode(frame.body, PAYLOAD_BYTES_CEILING) {

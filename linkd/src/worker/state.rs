@@ -20,6 +20,7 @@ use super::{Options, Settings, Transport};
 use crate::admission::Admission;
 use crate::auth::{AuthResult, Authenticator};
 use crate::counters::Counters;
+use crate::login_queue::SharedLoginQueue;
 use crate::router::{
     Action, Bounds, Event, Found, Guard, ProviderRef, Router, SessionSelector, Summary, give_back_room, slot,
 };
@@ -65,6 +66,8 @@ pub struct Provider {
     pub link: Link,
     /// Load shedding for this provider.
     pub guard: Guard,
+    /// The number of its Announce call, whose reply lists this linkd's features.
+    pub announce_call: Option<u64>,
     pub touched: bool,
 }
 
@@ -96,6 +99,9 @@ pub struct State {
     pub judged: Vec<(LinkSid, AuthResult)>,
     /// For delivering asynchronous authentication results.
     pub worker: Weak<Worker>,
+    pub(super) login_queue: Option<Arc<SharedLoginQueue>>,
+    /// A task polls the login queue.
+    pub polls_login_queue: bool,
 }
 
 impl Worker {
@@ -184,8 +190,12 @@ impl State {
         gate: Arc<Authenticator>,
         worker: Weak<Worker>,
     ) -> Self {
+        let mut router = Router::new(settings.rules.clone());
+        if options.login_queue.is_some() {
+            router.enable_login_queue();
+        }
         Self {
-            router: Router::new(settings.rules.clone()),
+            router,
             clients: Vec::new(),
             ending: BTreeMap::new(),
             providers: Vec::new(),
@@ -205,6 +215,8 @@ impl State {
             gate,
             judged: Vec::new(),
             worker,
+            login_queue: options.login_queue.clone(),
+            polls_login_queue: false,
         }
     }
 
@@ -217,6 +229,9 @@ impl State {
             self.perform(action, bytes);
         }
         self.actions = actions;
+        if self.router.has_session_actions() {
+            self.perform_session_actions(now);
+        }
         while let Some(sid) = self.slow.pop() {
             self.step(now, Event::ClientViolation { sid, code: &code::SLOW_READER }, &[]);
         }
@@ -275,8 +290,13 @@ impl State {
         if self.providers.len() <= index {
             self.providers.resize_with(index + 1, || None);
         }
-        self.providers[index] =
-            Some(Provider { conn: at.conn, link, guard: Guard::default(), touched: false });
+        self.providers[index] = Some(Provider {
+            conn: at.conn,
+            link,
+            guard: Guard::default(),
+            announce_call: None,
+            touched: false,
+        });
     }
 
     /// Removes exactly this connection, wherever it is.

@@ -1,0 +1,382 @@
+//! Core: cluster-wide sessions. Each connection is attached to one provider of the session module, its home,
+//! and to another provider when that one is lost.
+//!
+//! [`Event`](super::Event) and [`Action`] cannot gain variants, so this part has its own. The shell performs
+//! the [`SessionAction`]s after the [`Action`]s of the same step.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::net::SocketAddr;
+
+use base::{Blame, LinkSid, ModuleId, Mono, Role, Span};
+use bytes::Bytes;
+use wire::code::{self, Code};
+use wire::link::message::Opened;
+use wire::session::MODULE;
+use wire::session::message::{Attach, Attached, DynamicBind, LoginOptions, LoginResult};
+
+use super::channels::ChannelOp;
+use super::choice::ChoicePurpose;
+use super::held::Held;
+use super::login::Login;
+use super::queue::Applicant;
+use super::{Action, ProviderRef, Router};
+
+/// Attach calls for connections that are already logged in, beyond which a worker starts none by itself.
+pub(super) const MOVES_MAX: usize = 64;
+/// The interval between attempts to find a new home.
+const RETRY_EVERY: Span = Span::secs(1);
+
+/// An input about cluster-wide sessions or the login queue.
+#[derive(Debug)]
+pub(crate) enum SessionEvent {
+    /// The result of [`SessionAction::Enqueue`].
+    Admitted { sid: LinkSid, result: Result<(), &'static Code> },
+    /// The result of [`SessionAction::Attach`].
+    Attached { to: ProviderRef, attach: Box<Attach>, result: Result<Attached, AttachError> },
+    /// A membership change or a publish, which [`Event::FanOut`](super::Event::FanOut) runs in order.
+    Channel(ChannelOp),
+    /// Membership changes were lost on their way to this worker.
+    MembershipLost,
+}
+
+/// Why an Attach failed.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct AttachError {
+    pub code: &'static Code,
+    /// The game's own code if the game rejected the login; otherwise 0.
+    pub game: i32,
+}
+
+impl From<&'static Code> for AttachError {
+    fn from(code: &'static Code) -> Self {
+        Self { code, game: 0 }
+    }
+}
+
+/// An instruction to the shell about cluster-wide sessions or the login queue.
+#[derive(Debug)]
+pub(crate) enum SessionAction {
+    /// An ordinary action that must keep its order among these.
+    Ordinary(Action),
+    /// Put the login into the queue, and report the result once, as [`SessionEvent::Admitted`].
+    Enqueue { applicant: Applicant, addr: SocketAddr },
+    /// A client that was waiting in the queue is gone.
+    Dequeue { sid: LinkSid },
+    /// A login failed after the queue, so the connection counts as unauthenticated again.
+    Unauthenticated { sid: LinkSid },
+    /// Call the provider, and report the result once, as [`SessionEvent::Attached`].
+    Attach { to: ProviderRef, attach: Box<Attach>, addr: SocketAddr },
+    /// Reply to the Auth with this RPC session id.
+    Authed { sid: LinkSid, rpc: i64, result: LoginResult },
+    /// Introduce the connection and its cluster-wide session to its home.
+    Opened { to: ProviderRef, opened: Box<Opened>, session: u64 },
+    /// Pass a client's frame to [`Router::route_held`].
+    Route { sid: LinkSid, frame: Bytes },
+    /// Send a published frame to these clients.
+    Deliver { sids: Vec<LinkSid>, frame: Bytes },
+    /// A frame was dropped because too many are held.
+    HeldFull,
+}
+
+/// An Attach in flight. A connection has at most one.
+#[derive(Debug)]
+pub(super) struct Call {
+    /// `None` if the connection is already logged in.
+    pub login: Option<Login>,
+    pub held: Held,
+}
+
+/// One worker's logins and attachments in progress.
+#[derive(Debug, Default)]
+pub(super) struct Attachments {
+    /// A provider has bound the session module.
+    pub enabled: bool,
+    /// Logins pass through the login queue.
+    pub has_queue: bool,
+    /// The options of logins being verified, and the devices of logins that have no session yet.
+    pub options: BTreeMap<LinkSid, LoginOptions>,
+    pub queued: BTreeMap<LinkSid, Login>,
+    pub calls: BTreeMap<LinkSid, Call>,
+    /// The calls without a login.
+    moves: usize,
+    /// Connections that need a new home now, and those that wait for `retry_at`.
+    due: BTreeSet<LinkSid>,
+    failed: BTreeSet<LinkSid>,
+    retry_at: Mono,
+    /// The bytes that all calls hold, and the number of frames held so far.
+    pub held_bytes: usize,
+    pub held_frames: u64,
+    pub actions: VecDeque<SessionAction>,
+}
+
+impl Router {
+    /// Handles one event. All resulting actions come from [`next_session_action`](Self::next_session_action).
+    pub(crate) fn step_session(&mut self, now: Mono, event: SessionEvent) {
+        let actions = &mut Vec::new();
+        match event {
+            SessionEvent::Admitted { sid, result } => self.admitted(now, sid, result, actions),
+            SessionEvent::Attached { to, attach, result } => {
+                self.attach_ended(now, to, *attach, result, actions);
+                self.start_moves(now);
+            }
+            SessionEvent::Channel(op) => self.queue_channel_op(op, actions),
+            // An Attach restores the channels from the session's record.
+            SessionEvent::MembershipLost => drop(self.leave_homes(|_| true)),
+        }
+        self.defer(actions);
+    }
+
+    pub(crate) fn has_session_actions(&self) -> bool {
+        !self.attachments.actions.is_empty()
+    }
+
+    pub(crate) fn next_session_action(&mut self) -> Option<SessionAction> {
+        self.attachments.actions.pop_front()
+    }
+
+    /// Returns the id of a connection's cluster-wide session, or 0.
+    pub(crate) fn cluster_session(&self, sid: LinkSid) -> u64 {
+        self.sessions.get(sid).map_or(0, |session| session.cluster_session)
+    }
+
+    pub(super) fn emit(&mut self, action: SessionAction) {
+        self.attachments.actions.push_back(action);
+    }
+
+    /// Moves ordinary actions behind the session actions emitted so far.
+    fn defer(&mut self, actions: &mut Vec<Action>) {
+        self.attachments.actions.extend(actions.drain(..).map(SessionAction::Ordinary));
+    }
+
+    /// Chooses a home and calls it, for a login or for a connection that is logged in.
+    pub(super) fn attach(
+        &mut self,
+        now: Mono,
+        sid: LinkSid,
+        login: Option<&Login>,
+    ) -> Result<(), &'static Code> {
+        let session = self.sessions.get(sid).ok_or(&code::UNKNOWN_SESSION)?;
+        let (addr, id) = (session.addr, session.cluster_session);
+        let (player, account, options) = match login {
+            Some(login) => (login.player(session), Some(&login.account), Some(login.options.clone())),
+            None => {
+                let options = || self.attachments.options.get(&sid).cloned().unwrap_or_default();
+                (session.player(), session.account.as_ref(), (id == 0).then(options))
+            }
+        };
+        let attach = Box::new(Attach {
+            link_sid: sid.0,
+            account: account.ok_or(&code::NOT_AUTHED)?.as_str().into(),
+            client_addr: addr.to_string(),
+            app_version: player.app_version.0,
+            options,
+            session: id,
+        });
+        let busy = |code| if code == &code::PROVIDER_BUSY { &code::BUSY } else { code };
+        let to = self.choose(now, player, MODULE, None, ChoicePurpose::Bind).map_err(busy)?;
+        self.attachments.moves += usize::from(login.is_none());
+        self.attachments.calls.insert(sid, Call { login: login.cloned(), held: Held::default() });
+        self.emit(SessionAction::Attach { to, attach, addr });
+        Ok(())
+    }
+
+    fn take_call(&mut self, sid: LinkSid) -> Option<Call> {
+        let call = self.attachments.calls.remove(&sid)?;
+        self.attachments.moves -= usize::from(call.login.is_none());
+        self.attachments.held_bytes -= call.held.bytes;
+        Some(call)
+    }
+
+    fn attach_ended(
+        &mut self,
+        now: Mono,
+        to: ProviderRef,
+        attach: Attach,
+        result: Result<Attached, AttachError>,
+        actions: &mut Vec<Action>,
+    ) {
+        let sid = LinkSid(attach.link_sid);
+        let result = result.and_then(|mut attached| {
+            self.providers.get(to).ok_or(&code::PROVIDER_BROKEN)?;
+            let mut result = attached.result.take().unwrap_or_default();
+            if result.session == 0 {
+                result.session = Some(attach.session).filter(|&id| id != 0).ok_or(&code::EXCEPTION)?;
+            }
+            Ok((result, attached))
+        });
+        match (self.take_call(sid), result) {
+            (Some(Call { login, held }), Ok((result, attached))) => {
+                let id = result.session;
+                if let Some(Login { authing, account, .. }) = login {
+                    self.set_logged_in(sid, authing, account);
+                    self.emit(SessionAction::Authed { sid, rpc: authing.session, result });
+                }
+                self.set_home(sid, to, id, attached.role.map(Role), actions);
+                self.restore_binds(sid, &attached.binds, actions);
+                self.channels.replace(sid, &attached.channels);
+                let requests = self.release(now, sid, held, actions);
+                self.defer(actions);
+                requests.into_iter().for_each(|frame| self.emit(SessionAction::Route { sid, frame }));
+            }
+            (Some(Call { login: Some(login), held }), Err(error)) => {
+                held.discard(actions);
+                self.login_failed(sid, login.authing, error, actions);
+            }
+            (Some(Call { login: None, held }), Err(error)) => {
+                self.move_failed(now, sid, held, error, actions)
+            }
+            // The client is gone, and its home has recorded it as connected.
+            (None, Ok((result, attached))) => {
+                let Attach { link_sid, account, client_addr, app_version, .. } = attach;
+                let opened =
+                    Box::new(Opened { link_sid, account, role: attached.role, client_addr, app_version });
+                self.emit(SessionAction::Opened { to, opened, session: result.session });
+                actions.push(Action::LinkBroken { to, sid, cause: 0 });
+            }
+            (None, Err(_)) => {}
+        }
+    }
+
+    /// Binds the static modules to the home, restores the role, and introduces the connection there.
+    fn set_home(
+        &mut self,
+        sid: LinkSid,
+        to: ProviderRef,
+        id: u64,
+        role: Option<Role>,
+        actions: &mut Vec<Action>,
+    ) {
+        let (Some(session), Some(home)) = (self.sessions.get_mut(sid), self.providers.get(to)) else {
+            return;
+        };
+        // A role from before the session existed is not in its record.
+        let role = role.or(session.role.filter(|_| session.cluster_session == 0));
+        if std::mem::replace(&mut session.role, role) != role {
+            actions.extend(session.opened.iter().map(|&to| Action::UserState { to, sid, role }));
+        }
+        session.binds.retain(|(module, _)| *module != MODULE && !home.static_modules.contains(module));
+        session.binds.push((MODULE, to));
+        (session.cluster_session, session.has_home) = (id, true);
+        if !session.opened.contains(&to) {
+            session.opened.push(to);
+        }
+        // Sent even if the provider knows the connection: it confirms the Attach.
+        let opened = Box::new(session.introduction());
+        self.emit(SessionAction::Opened { to, opened, session: id });
+        self.attachments.options.remove(&sid);
+        self.bind_static(sid, to);
+    }
+
+    /// Restores the dynamic binds whose providers still serve their modules.
+    fn restore_binds(&mut self, sid: LinkSid, binds: &[DynamicBind], actions: &mut Vec<Action>) {
+        for bind in binds {
+            let module = ModuleId(bind.module);
+            let provider = self.providers.iter().find(|p| p.node.as_str() == bind.node);
+            if let Some(to) = provider.filter(|p| p.dynamic_modules.contains(&module)).map(|p| p.reference())
+            {
+                // The session is logged in, so this cannot fail.
+                let _ = self.bind_session(sid, &[module], to, actions);
+            }
+        }
+    }
+
+    /// Handles a failed Attach of a connection that is logged in: closes it, or leaves it for a retry.
+    fn move_failed(
+        &mut self,
+        now: Mono,
+        sid: LinkSid,
+        held: Held,
+        error: AttachError,
+        actions: &mut Vec<Action>,
+    ) {
+        let has_session = self.cluster_session(sid) != 0;
+        let is_final = error.code == &code::SESSION_REPLACED
+            || error.code == &code::SESSION_ENDED
+            || !has_session && error.code.blame == Blame::Client;
+        // The requests were never forwarded, so any other code would suggest an unknown outcome.
+        let code = if is_final { error.code } else { &code::BUSY };
+        for frame in self.release(now, sid, held, actions) {
+            self.refuse_held(now, sid, &frame, code, actions);
+        }
+        if is_final {
+            self.close(sid, code, actions);
+        } else if has_session {
+            self.attachments.failed.insert(sid);
+        }
+    }
+
+    /// Schedules a new Attach for each connection whose home matches, and returns those connections.
+    pub(super) fn leave_homes(&mut self, matches: impl Fn(ProviderRef) -> bool) -> Vec<LinkSid> {
+        let mut left = Vec::new();
+        if !self.attachments.enabled {
+            return left;
+        }
+        for session in self.sessions.iter_mut().filter(|session| session.has_home) {
+            let Some(home) = session.bound(MODULE).filter(|&home| matches(home)) else { continue };
+            let is_dynamic =
+                |module| self.providers.get(home).is_some_and(|p| p.dynamic_modules.contains(&module));
+            session.binds.retain(|&(module, at)| at != home || is_dynamic(module));
+            session.has_home = false;
+            left.push(session.sid);
+        }
+        self.attachments.due.extend(&left);
+        left
+    }
+
+    pub(super) fn tick_attachments(&mut self, now: Mono, actions: &mut Vec<Action>) {
+        if !self.attachments.enabled {
+            return;
+        }
+        self.leave_unhealthy_homes(now, actions);
+        let Attachments { due, failed, retry_at, .. } = &mut self.attachments;
+        if now >= *retry_at {
+            due.append(failed);
+            *retry_at = now + RETRY_EVERY;
+        }
+        self.start_moves(now);
+    }
+
+    fn start_moves(&mut self, now: Mono) {
+        while self.attachments.moves < MOVES_MAX
+            && let Some(sid) = self.attachments.due.pop_first()
+        {
+            let is_homeless = self.sessions.get(sid).is_some_and(|session| !session.has_home);
+            if is_homeless
+                && !self.attachments.calls.contains_key(&sid)
+                && self.attach(now, sid, None).is_err()
+            {
+                self.attachments.failed.insert(sid);
+            }
+        }
+    }
+
+    /// Removes the state of a connection that has ended.
+    pub(super) fn detach(&mut self, sid: LinkSid, actions: &mut Vec<Action>) {
+        self.attachments.options.remove(&sid);
+        self.attachments.due.remove(&sid);
+        self.attachments.failed.remove(&sid);
+        self.channels.replace(sid, &[]);
+        if self.attachments.queued.remove(&sid).is_some() {
+            self.emit(SessionAction::Dequeue { sid });
+        }
+        if let Some(call) = self.take_call(sid) {
+            call.held.discard(actions);
+        }
+    }
+
+    /// Asserts this part's invariants.
+    pub(super) fn check_attachments(&self) {
+        let Attachments { options, queued, calls, moves, due, failed, held_bytes, .. } = &self.attachments;
+        let sids = options.keys().chain(queued.keys()).chain(calls.keys()).chain(due).chain(failed);
+        for &sid in sids.chain(self.channels.connections()) {
+            assert!(self.sessions.get(sid).is_some(), "{sid} has ended and left state behind");
+        }
+        assert_eq!(*moves, calls.values().filter(|call| call.login.is_none()).count());
+        assert_eq!(*held_bytes, calls.values().map(|call| call.held.bytes).sum::<usize>());
+        for session in self.sessions.iter().filter(|session| session.cluster_session != 0) {
+            let sid = session.sid;
+            let is_moving = calls.contains_key(&sid) || due.contains(&sid) || failed.contains(&sid);
+            assert!(session.has_home || is_moving, "{sid} has no home and is not scheduled to get one");
+        }
+    }
+}

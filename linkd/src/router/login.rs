@@ -1,0 +1,125 @@
+//! Core: the steps of a login after its credentials are verified: the login queue, then the Attach. A resume
+//! takes the same steps, and its home verifies it.
+
+use base::{Account, LinkSid, Mono, hash};
+use wire::code::{self, Code};
+use wire::session::MODULE;
+use wire::session::message::LoginOptions;
+
+use super::attach::{AttachError, SessionAction};
+use super::auth::PendingAuth;
+use super::queue::{Applicant, LoginKind};
+use super::session::{Player, Session};
+use super::{Action, Router, Verifier};
+
+/// A verified login, or a resume, that has no reply yet.
+#[derive(Debug, Clone)]
+pub(super) struct Login {
+    pub authing: PendingAuth,
+    pub account: Account,
+    pub options: LoginOptions,
+}
+
+impl Login {
+    /// Returns the inputs to provider selection that the session will have after this login.
+    pub fn player(&self, session: &Session) -> Player {
+        let account_hash = hash::bytes(self.account.as_str().as_bytes());
+        Player { account_hash, app_version: self.authing.version, ..session.player() }
+    }
+}
+
+impl Router {
+    /// Sends every later login through [`SessionAction::Enqueue`].
+    pub(crate) fn enable_login_queue(&mut self) {
+        self.attachments.has_queue = true;
+    }
+
+    pub(crate) fn has_queued_logins(&self) -> bool {
+        !self.attachments.queued.is_empty()
+    }
+
+    /// Returns whether the client whose credentials are being verified understands queue notices.
+    pub(crate) fn wants_queue_notices(&self, sid: LinkSid) -> bool {
+        self.attachments.options.get(&sid).is_some_and(|options| options.queue_notices)
+    }
+
+    /// Returns whether a login waits for the server, in which case the login timeout does not apply.
+    pub(super) fn login_is_waiting(&self, sid: LinkSid) -> bool {
+        self.attachments.queued.contains_key(&sid) || self.attachments.calls.contains_key(&sid)
+    }
+
+    pub(super) fn resume(&mut self, now: Mono, sid: LinkSid, login: Login, actions: &mut Vec<Action>) {
+        if self.attachments.enabled {
+            return self.enqueue(now, sid, login, actions);
+        }
+        // A linkd that has just started does not know yet whether the game has sessions.
+        let may_come = !self.providers.iter().any(|provider| provider.bound)
+            || self.registered.as_ref().is_some_and(|modules| modules.contains(&MODULE));
+        let code = if may_come { &code::NO_PROVIDER } else { &code::RESUME_REFUSED };
+        self.auth_failed(sid, login.authing, code.into(), actions);
+    }
+
+    pub(super) fn enqueue(&mut self, now: Mono, sid: LinkSid, login: Login, actions: &mut Vec<Action>) {
+        let Some(session) = self.sessions.get_mut(sid) else { return };
+        session.authing = Some(login.authing);
+        if !self.attachments.has_queue {
+            return self.proceed(now, sid, login, actions);
+        }
+        let kind = if login.options.resume.is_some() { LoginKind::Resume } else { LoginKind::Login };
+        let prechecked = kind == LoginKind::Login && self.rules.judge != Verifier::Nobody;
+        let (applicant, addr) =
+            (Applicant { sid, kind, notices: login.options.queue_notices, prechecked }, session.addr);
+        self.attachments.queued.insert(sid, login);
+        self.emit(SessionAction::Enqueue { applicant, addr });
+    }
+
+    pub(super) fn admitted(
+        &mut self,
+        now: Mono,
+        sid: LinkSid,
+        result: Result<(), &'static Code>,
+        actions: &mut Vec<Action>,
+    ) {
+        let Some(login) = self.attachments.queued.remove(&sid) else { return };
+        match result {
+            Ok(()) => self.proceed(now, sid, login, actions),
+            Err(code) => self.login_failed(sid, login.authing, code.into(), actions),
+        }
+    }
+
+    fn proceed(&mut self, now: Mono, sid: LinkSid, login: Login, actions: &mut Vec<Action>) {
+        if self.attachments.enabled {
+            if let Err(code) = self.attach(now, sid, Some(&login)) {
+                self.login_failed(sid, login.authing, code.into(), actions);
+            }
+            return;
+        }
+        let Login { authing, account, options: LoginOptions { device, .. } } = login;
+        if !device.is_empty() {
+            // For the Attach, if a provider binds the session module later.
+            self.attachments.options.insert(sid, LoginOptions { device, ..LoginOptions::default() });
+        }
+        self.set_logged_in(sid, authing, account);
+        actions.push(Action::Authed { sid, session: authing.session });
+    }
+
+    pub(super) fn set_logged_in(&mut self, sid: LinkSid, authing: PendingAuth, account: Account) {
+        if let Some(session) = self.sessions.get_mut(sid) {
+            session.authing = None;
+        }
+        self.sessions.set_account(sid, account, authing.version);
+    }
+
+    pub(super) fn login_failed(
+        &mut self,
+        sid: LinkSid,
+        authing: PendingAuth,
+        error: AttachError,
+        actions: &mut Vec<Action>,
+    ) {
+        if self.attachments.has_queue {
+            self.emit(SessionAction::Unauthenticated { sid });
+        }
+        self.auth_failed(sid, authing, error, actions);
+    }
+}

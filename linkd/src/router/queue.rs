@@ -1,0 +1,212 @@
+//! Core: the login queue of a linkd. Logins and resumes each have a token bucket and wait in their order of
+//! arrival, whichever worker holds the connection.
+
+use std::collections::BTreeMap;
+
+use base::{LinkSid, Mono, Span};
+use wire::session::message::Queued;
+
+/// While clients wait, tokens accumulate for this long beyond the burst, so that a late poll loses none.
+const CATCH_UP_NS: u64 = 250_000_000;
+
+/// Selects a bucket and its queue.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum LoginKind {
+    Login,
+    Resume,
+}
+
+impl LoginKind {
+    pub const ALL: [Self; 2] = [Self::Login, Self::Resume];
+
+    /// The metric label.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Login => "login",
+            Self::Resume => "resume",
+        }
+    }
+}
+
+/// A client that requests admission.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Applicant {
+    pub sid: LinkSid,
+    pub kind: LoginKind,
+    /// It understands [`Queued`].
+    pub notices: bool,
+    /// The queue had space before its credentials were verified. They may be single-use, so it is not refused.
+    pub prechecked: bool,
+}
+
+/// The result of [`LoginQueue::enter`].
+#[derive(Debug, PartialEq)]
+pub(crate) enum Entry {
+    Admitted,
+    Waiting(Queued),
+    Full,
+}
+
+/// The limits of one kind of login.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct QueueLimits {
+    /// 0 is unlimited.
+    pub per_second: u32,
+    pub burst: u32,
+    pub waiting_max: usize,
+    /// The longest estimated wait of a client that gets no notices.
+    pub silent_wait_max: Span,
+}
+
+/// The counts of one kind of login.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct QueueCounts {
+    pub waiting: usize,
+    pub admitted: u64,
+    pub abandoned: u64,
+    /// For a client that arrives now.
+    pub estimated_wait_ms: u32,
+}
+
+#[derive(Debug)]
+struct KindQueue {
+    limits: QueueLimits,
+    /// When all admissions so far would have happened at the steady rate.
+    paid_until_ns: u64,
+    /// By order of arrival.
+    waiting: BTreeMap<u64, Applicant>,
+    admitted: u64,
+    abandoned: u64,
+}
+
+impl KindQueue {
+    fn cost_ns(&self) -> u64 {
+        1_000_000_000u64.checked_div(self.limits.per_second.into()).unwrap_or(0)
+    }
+
+    /// Returns the time until the bucket has `tokens` tokens.
+    fn wait_ns(&self, now_ns: u64, tokens: usize) -> u64 {
+        let idle_until = if self.waiting.is_empty() { now_ns } else { now_ns.saturating_sub(CATCH_UP_NS) };
+        let paid =
+            self.paid_until_ns.max(idle_until).saturating_add(self.cost_ns().saturating_mul(tokens as u64));
+        paid.saturating_sub(now_ns + self.cost_ns() * u64::from(self.limits.burst))
+    }
+
+    fn take_token(&mut self, now_ns: u64) -> bool {
+        let has_token = self.wait_ns(now_ns, 1) == 0;
+        if has_token {
+            let idle_until =
+                if self.waiting.is_empty() { now_ns } else { now_ns.saturating_sub(CATCH_UP_NS) };
+            self.paid_until_ns = self.paid_until_ns.max(idle_until) + self.cost_ns();
+            self.admitted += 1;
+        }
+        has_token
+    }
+
+    fn notice(&self, now_ns: u64, position: usize) -> Queued {
+        let estimated_wait_ms = self.wait_ns(now_ns, position).div_ceil(1_000_000);
+        Queued {
+            position: position.try_into().unwrap_or(u32::MAX),
+            estimated_wait_ms: estimated_wait_ms.try_into().unwrap_or(u32::MAX),
+        }
+    }
+}
+
+/// The waiting clients of all workers.
+#[derive(Debug)]
+pub(crate) struct LoginQueue {
+    /// By [`LoginKind`].
+    kinds: [KindQueue; 2],
+    arrivals: u64,
+    numbers: BTreeMap<LinkSid, (LoginKind, u64)>,
+    /// By worker: admitted clients that it has not collected yet.
+    admitted: BTreeMap<u8, Vec<LinkSid>>,
+}
+
+impl LoginQueue {
+    pub fn new(logins: QueueLimits, resumes: QueueLimits) -> Self {
+        let new = |limits| KindQueue {
+            limits,
+            paid_until_ns: 0,
+            waiting: BTreeMap::new(),
+            admitted: 0,
+            abandoned: 0,
+        };
+        Self {
+            kinds: [new(logins), new(resumes)],
+            arrivals: 0,
+            numbers: BTreeMap::new(),
+            admitted: BTreeMap::new(),
+        }
+    }
+
+    /// Returns whether a client that arrives now would be refused.
+    pub fn is_full(&self, now: Mono, kind: LoginKind, notices: bool) -> bool {
+        let queue = &self.kinds[kind as usize];
+        let wait = Span(queue.wait_ns(nanos(now), queue.waiting.len() + 1).div_ceil(1_000));
+        let must_wait = wait != Span::ZERO || !queue.waiting.is_empty();
+        must_wait
+            && (queue.waiting.len() >= queue.limits.waiting_max
+                || !notices && wait > queue.limits.silent_wait_max)
+    }
+
+    pub fn enter(&mut self, now: Mono, applicant: Applicant) -> Entry {
+        if !applicant.prechecked && self.is_full(now, applicant.kind, applicant.notices) {
+            return Entry::Full;
+        }
+        let queue = &mut self.kinds[applicant.kind as usize];
+        if queue.waiting.is_empty() && queue.take_token(nanos(now)) {
+            return Entry::Admitted;
+        }
+        self.arrivals += 1;
+        queue.waiting.insert(self.arrivals, applicant);
+        self.numbers.insert(applicant.sid, (applicant.kind, self.arrivals));
+        Entry::Waiting(queue.notice(nanos(now), queue.waiting.len()))
+    }
+
+    /// Frees the place of a client that has disconnected.
+    pub fn leave(&mut self, sid: LinkSid) {
+        if let Some((kind, number)) = self.numbers.remove(&sid) {
+            let queue = &mut self.kinds[kind as usize];
+            queue.waiting.remove(&number);
+            queue.abandoned += 1;
+        }
+    }
+
+    /// Admits as many clients as there are tokens, and returns those of this worker in order.
+    pub fn admit(&mut self, now: Mono, worker: u8) -> Vec<LinkSid> {
+        for queue in &mut self.kinds {
+            while !queue.waiting.is_empty() && queue.take_token(nanos(now)) {
+                if let Some((_, Applicant { sid, .. })) = queue.waiting.pop_first() {
+                    self.numbers.remove(&sid);
+                    self.admitted.entry(sid.worker()).or_default().push(sid);
+                }
+            }
+        }
+        self.admitted.remove(&worker).unwrap_or_default()
+    }
+
+    /// Returns the current notice for each waiting client of this worker that understands it.
+    pub fn notices(&self, now: Mono, worker: u8) -> Vec<(LinkSid, Queued)> {
+        let mut notices = Vec::new();
+        for queue in &self.kinds {
+            let waiting =
+                queue.waiting.values().zip(1..).filter(|(a, _)| a.notices && a.sid.worker() == worker);
+            notices.extend(
+                waiting.map(|(applicant, position)| (applicant.sid, queue.notice(nanos(now), position))),
+            );
+        }
+        notices
+    }
+
+    pub fn counts(&self, now: Mono, kind: LoginKind) -> QueueCounts {
+        let queue = &self.kinds[kind as usize];
+        let (waiting, admitted, abandoned) = (queue.waiting.len(), queue.admitted, queue.abandoned);
+        let estimated_wait_ms = queue.notice(nanos(now), waiting + 1).estimated_wait_ms;
+        QueueCounts { waiting, admitted, abandoned, estimated_wait_ms }
+    }
+}
+
+fn nanos(now: Mono) -> u64 {
+    now.0.saturating_mul(1_000)
+}
