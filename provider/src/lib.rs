@@ -38,8 +38,8 @@
 
 #![warn(missing_docs, unnameable_types)]
 
-// A folder imports only from those before it: shared, records, types, gateway, api, redirect, tx, timers, dispatch, runtime,
-// dev, testing, command_line.
+// A folder imports only from those before it: shared, records, types, gateway, api, presence, redirect, tx, timers,
+// dispatch, runtime, dev, testing, command_line.
 mod api;
 mod command_line;
 #[cfg(feature = "dev")]
@@ -47,6 +47,7 @@ mod command_line;
 pub mod dev;
 mod dispatch;
 mod gateway;
+mod presence;
 mod records;
 mod redirect;
 mod runtime;
@@ -81,6 +82,8 @@ pub use gateway::{dial_plan as linkds, kick_tracker as kicks, load, request_queu
 pub use mesh::{Config as MeshConfig, Dial, Failure, Registration, Service, State as NodeState};
 pub use node::Directory;
 pub use node::config::BadSetting;
+pub use presence::handle::{ChannelMember, Presence, Recipient};
+pub use presence::hooks::{LogoutReason, SessionHooks, SessionInfo};
 pub use redirect::{Answer, Answers, Argument, Caller, Calls};
 pub use redirect_macros::{
     ErrorCode, every, handler, module, on_broken, on_start, on_stop, redirect_all, redirect_hash,
@@ -93,6 +96,7 @@ pub use runtime::operator::Operator;
 pub use runtime::program::Root;
 pub use runtime::setup::{OnlineHandle, Setup};
 pub use runtime::start::{Builder, Env, Linkds};
+pub use runtime::transmit::Action;
 pub use shared::config::{Choice, Config, ModuleConfig, Overload, PRESETS};
 pub use shared::descriptor::{Descriptor, Protocol};
 pub use shared::error::{Error, Result};

@@ -195,8 +195,19 @@ impl Cx {
     ///
     /// # Errors
     ///
-    /// `UNKNOWN_SESSION` if the session has ended or in a call; `BUSY`; `UNAVAILABLE`.
+    /// `UNKNOWN_SESSION` if the session has ended or in a call; `BUSY`; `UNAVAILABLE`. With cluster-wide sessions a
+    /// role is part of a record, so this fails with `EXCEPTION`: use [`change_role`](Self::change_role) or
+    /// [`Tx::set_role`](crate::Tx::set_role).
     pub fn set_role(&self, role: Option<Role>) -> Result<()> {
+        if self.session().is_some() && self.gateways().presence.get().is_some() {
+            let text = "`Cx::set_role` cannot change a cluster-wide session; use `Cx::change_role` or `Tx::set_role`";
+            return Err(Error::framework(&code::EXCEPTION, text));
+        }
+        self.send_role(role)
+    }
+
+    /// Sets the role on the connection only.
+    pub(crate) fn send_role(&self, role: Option<Role>) -> Result<()> {
         match self.session() {
             Some(session) => session.set_role(role),
             None => Err(Error::framework(

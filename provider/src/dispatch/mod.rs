@@ -6,4 +6,5 @@ pub(crate) mod methods;
 pub(crate) mod module;
 mod ranges;
 pub(crate) mod reader;
+mod sessions;
 pub(crate) mod table;

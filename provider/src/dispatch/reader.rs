@@ -77,6 +77,10 @@ impl Handler for RequestReader {
                 auth::authenticate(&self.conn.gateways, &self.conn.link, &frame);
                 Ok(())
             }
+            wire::session::ATTACH if self.table.presence.is_some() => {
+                self.table.presence.iter().for_each(|service| service.attach(&self.conn, &frame));
+                Ok(())
+            }
             kind => Err(refused(format!("unexpected message kind {} on a provider connection", kind.0))),
         }
     }
@@ -223,7 +227,11 @@ impl RequestReader {
             app_version: AppVersion(opened.app_version),
         };
         let state = Session::open(self.conn.clone(), opened);
+        let account = state.account.clone();
         self.step(Event::Opened { sid, state });
+        if let Some(service) = &self.table.presence {
+            service.opened(account, self.conn.link_ref(sid));
+        }
         if self.conn.gateways.kicks.contains(&self.conn.link_ref(sid)) {
             self.step(Event::Kicked { sid });
         }

@@ -8,11 +8,12 @@ use base::{ModuleId, ProtocolId, TypeId};
 use super::interceptor::Interceptors;
 use super::methods::Methods;
 use super::module::{Entry, Handlers, Hook, LifecycleHook, Module};
-use super::ranges;
+use super::{ranges, sessions};
 use crate::api::cx::Cx;
 use crate::gateway::connection::ModuleHooks;
 use crate::gateway::job;
 use crate::gateway::session::Session;
+use crate::presence::service::Service;
 use crate::redirect::MethodTable;
 use crate::shared::descriptor::Descriptor;
 use crate::shared::error::Result;
@@ -52,6 +53,8 @@ pub(crate) struct Table {
     pub transactional: bool,
     /// The redirect methods.
     pub methods: MethodTable,
+    /// Set before the first module, if the game enables cluster-wide sessions.
+    pub presence: Option<Arc<Service>>,
 }
 
 impl Table {
@@ -90,12 +93,12 @@ impl Table {
         // A handler that has the reserved id replaces this entry.
         if !deduplicated.is_empty() {
             let entry = ranges::entry(descriptor.id, deduplicated);
-            self.entries.insert(entry.type_id, entry);
+            self.insert(entry);
         }
         for entry in entries {
             let index = HandlerIndex(self.names.len() as u32);
             self.names.push(entry.protocol.name);
-            self.entries.insert(entry.type_id, Entry { index, ..entry });
+            self.insert(Entry { index, ..entry });
         }
         if on_start.is_some() || on_stop.is_some() {
             self.lifecycles.push(Lifecycle { module: descriptor.name, on_start, on_stop });
@@ -104,6 +107,23 @@ impl Table {
         self.hooks.extend(hook.map(|hook| (descriptor.name, hook)));
         self.modules.push(descriptor);
         Ok(())
+    }
+
+    /// Adds the session module, and fences the requests of all modules.
+    pub fn enable_sessions(&mut self, service: Arc<Service>, choice: Option<&'static str>) {
+        let entries = sessions::entries(&service);
+        self.presence = Some(service);
+        entries.into_iter().for_each(|entry| self.insert(entry));
+        let module = sessions::DESCRIPTOR;
+        self.modules.push(Descriptor { choice: choice.unwrap_or(module.choice), ..module });
+    }
+
+    fn insert(&mut self, entry: Entry) {
+        let entry = match &self.presence {
+            Some(service) => sessions::fenced(service.clone(), entry),
+            None => entry,
+        };
+        self.entries.insert(entry.type_id, entry);
     }
 
     /// Returns the sorted lines of `protocols.lock`.
@@ -131,6 +151,9 @@ impl ModuleHooks for Table {
 
     fn session_ended(self: Arc<Self>, session: Arc<Session>) {
         let common = session.conn.gateways.common.clone();
+        if let Some(service) = &self.presence {
+            service.ended(session.account.clone(), session.link(), session.end().unwrap_or_default());
+        }
         if self.hooks.is_empty() {
             let data = session.data.close();
             if !data.is_empty() {

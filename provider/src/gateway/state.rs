@@ -1,7 +1,8 @@
 //! State shared by all connections to gateways.
 
-use std::sync::Arc;
+use std::any::Any;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock, Weak};
 
 use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
@@ -20,6 +21,8 @@ pub(crate) struct Gateways {
     pub online: Online,
     /// The game's authenticator, if any.
     pub auth_handler: Option<AuthHandler>,
+    /// The service of cluster-wide sessions, if the game enables them. The dispatch table owns it.
+    pub presence: OnceLock<Weak<dyn Any + Send + Sync>>,
     pub conns: ConnectionRegistry,
     /// An operator or the game has disabled this provider for new players.
     pub closed: AtomicBool,
@@ -46,6 +49,7 @@ impl Gateways {
         Arc::new(Self {
             online: Online::default(),
             auth_handler,
+            presence: OnceLock::new(),
             conns: ConnectionRegistry::default(),
             closed: AtomicBool::new(common.config.initially_disabled),
             stopping: AtomicBool::new(false),

@@ -17,6 +17,7 @@ use tokio_util::sync::CancellationToken;
 use wire::Code;
 use wire::link::{self, message};
 use wire::node::Kind;
+use wire::session::message::AnnounceResult;
 
 use crate::dispatch::reader::RequestReader;
 use crate::dispatch::table::Table;
@@ -194,8 +195,13 @@ async fn introduce(conn: Arc<Conn>, table: Arc<Table>) {
         announced.set(gateways.is_disabled());
         gateways.announce(announced.get())
     };
-    if !call_until_accepted(&conn, &mut backoff, "Announce", link::ANNOUNCE, announce).await {
-        return;
+    let accepted = call_until_accepted(&conn, &mut backoff, "Announce", link::ANNOUNCE, announce).await;
+    let Some(AnnounceResult { sessions }) = accepted else { return };
+    if table.presence.is_some() && !sessions {
+        return tracing::error!(
+            linkd = %conn.link.peer.node,
+            "failed to register with the linkd: its release has no cluster-wide sessions; upgrade the linkds first"
+        );
     }
     *conn.acked_disabled.lock().await = Some(announced.get());
     conn.set_announced();
@@ -208,12 +214,17 @@ async fn introduce(conn: Arc<Conn>, table: Arc<Table>) {
     // Before the modules, so that no player is routed here while the records are unavailable.
     let report = *gateways.report.borrow();
     conn.report(&report);
-    if !call_until_accepted(&conn, &mut backoff, "Bind", link::BIND, || bind.clone()).await {
+    if call_until_accepted::<_, ()>(&conn, &mut backoff, "Bind", link::BIND, || bind.clone()).await.is_none()
+    {
         return;
     }
     let subscribe = message::Subscribe { modules: dynamic };
     if !subscribe.modules.is_empty()
-        && !call_until_accepted(&conn, &mut backoff, "Subscribe", link::SUBSCRIBE, || subscribe.clone()).await
+        && call_until_accepted::<_, ()>(&conn, &mut backoff, "Subscribe", link::SUBSCRIBE, || {
+            subscribe.clone()
+        })
+        .await
+        .is_none()
     {
         return;
     }
@@ -223,18 +234,18 @@ async fn introduce(conn: Arc<Conn>, table: Arc<Table>) {
     tracing::info!(linkd = %conn.link.peer.node, worker = conn.key().worker, "registered with the linkd");
 }
 
-/// Retries a call until it is accepted. Returns false if the connection is closed or its state is unknown.
-async fn call_until_accepted<M: prost::Message>(
+/// Retries a call until it is accepted. Returns `None` if the connection is closed or its state is unknown.
+async fn call_until_accepted<M: prost::Message, R: prost::Message + Default>(
     conn: &Arc<Conn>,
     backoff: &mut Backoff,
     what: &str,
     kind: Kind,
     message: impl Fn() -> M,
-) -> bool {
+) -> Option<R> {
     loop {
         let linkd = &conn.link.peer.node;
-        match conn.link.call::<()>(kind, &message(), STEP).await {
-            Ok(()) => return true,
+        match conn.link.call::<R>(kind, &message(), STEP).await {
+            Ok(reply) => return Some(reply),
             Err(CallError::Refused(refusal)) => {
                 let code = Code::find(refusal.code).map_or("UNKNOWN", |code| code.name);
                 tracing::error!(%linkd, step = what, code, "the linkd rejected a registration step: {}; retrying", refusal.text);
@@ -242,11 +253,11 @@ async fn call_until_accepted<M: prost::Message>(
             Err(CallError::Busy) => {
                 tracing::warn!(%linkd, step = what, "failed to send a registration step: too many pending calls to the linkd; retrying")
             }
-            Err(CallError::Broken) => return false,
+            Err(CallError::Broken) => return None,
             Err(error) => {
                 tracing::error!(%linkd, step = what, %error, "no response to a registration step; reconnecting");
                 conn.link.outbox.close();
-                return false;
+                return None;
             }
         }
         tokio::time::sleep(backoff.wait()).await;

@@ -20,6 +20,7 @@ use super::handle::Running;
 use super::parts::Parts;
 use super::prepare::{Make, MakeInterceptor, Plan, prepare};
 use super::program::ProgramParts;
+use super::sessions::{self, MakeHooks};
 use super::setup::Setup;
 use super::threads::{self, Io, Pool};
 use crate::dispatch::interceptor::Interceptor;
@@ -111,6 +112,8 @@ pub struct Builder {
     /// The message descriptors, for the `types` subcommand.
     pub(crate) descriptors: Option<&'static [u8]>,
     auth_handler: Option<AuthHandler>,
+    /// Set if the game enables cluster-wide sessions.
+    pub(crate) sessions: Option<MakeHooks>,
 }
 
 impl Builder {
@@ -125,6 +128,7 @@ impl Builder {
             interceptors: Vec::new(),
             descriptors: None,
             auth_handler: None,
+            sessions: None,
         }
     }
 
@@ -212,7 +216,7 @@ impl Builder {
 
     /// `shutdown` was made with the budgets of `env`.
     pub(crate) async fn begin<N: NetIo>(
-        self,
+        mut self,
         net: N,
         home: Placement,
         config: Config,
@@ -226,6 +230,10 @@ impl Builder {
         }
         let Env { cluster, node, reconnect, budgets, security, linkds, storage } = env;
         let (directory, epoch, linkds) = linkds.found().await?;
+        if let Some(hooks) = self.sessions {
+            sessions::check_peers(directory.as_ref(), &node, &config).await?;
+            self.makes.insert(0, sessions::make(hooks, &config, &self.modules));
+        }
         let storage = records::shared(storage, &config.records).await?;
         let identity = Identity { cluster, node, epoch, server_id: config.server_id() };
         let pool = Pool::new(home, config.worker_count())?;
@@ -236,7 +244,8 @@ impl Builder {
         let settle = std::time::Duration::from(budgets.save) / 2;
         let plan = Plan { makes: self.makes, interceptors: self.interceptors, storage, settle };
         let table = Arc::new(prepare(net.clone(), home, plan, &parts, &cancel).await?);
-        let services = discovery::services(&parts.common.config, &table.modules);
+        let mut services = discovery::services(&parts.common.config, &table.modules);
+        table.presence.iter().for_each(|service| sessions::start(service, &parts, &mut services, &shutdown));
         let linkds = list(&services, directory.as_ref(), linkds);
         let (ended, ended_receiver) = mpsc::channel(ENDED_MAX);
         let io =

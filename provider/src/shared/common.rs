@@ -20,6 +20,7 @@ use super::config::Config;
 use super::descriptor::Descriptor;
 use super::metrics::Metrics;
 use super::overload::Gauge;
+use super::sessions_config::SessionsConfig;
 use super::settings::GameSettings;
 use super::stored_result::Done;
 
@@ -37,6 +38,7 @@ pub(crate) struct Identity {
 pub(crate) struct GameInputs {
     pub clock: GameClock,
     pub settings: GameSettings,
+    pub sessions: SessionsConfig,
 }
 
 /// Identity, configuration, metrics and the worker pool.

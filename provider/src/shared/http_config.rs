@@ -7,17 +7,21 @@ use node::config::{BadSetting, Size, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::sessions_config::SessionsConfig;
+
 /// Further keys of `[provider]`.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct ProviderExtra {
     /// The server for a game's own HTTP routes. A game without routes opens no port.
     pub(crate) http: HttpConfig,
+    /// Cluster-wide sessions, for a game that enables them.
+    pub(crate) sessions: SessionsConfig,
 }
 
 impl ProviderExtra {
-    pub(crate) fn new(http: &HttpConfig) -> Self {
-        Self { http: http.clone() }
+    pub(crate) fn new(http: &HttpConfig, sessions: &SessionsConfig) -> Self {
+        Self { http: http.clone(), sessions: sessions.clone() }
     }
 }
 

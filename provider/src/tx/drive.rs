@@ -16,6 +16,7 @@ use super::effects::Effects;
 use super::once::{self, Once};
 use super::{Inner, Slot, Tx};
 use crate::api::cx::Cx;
+use crate::presence::service::Service;
 use crate::shared::error::{Error, Result};
 use crate::shared::metrics::HandlerIndex;
 
@@ -90,6 +91,11 @@ where
         Err(error) => return failed(error),
     };
     let mut tx = attempt.begin();
+    if let Some((service, session)) = Service::find(cx.gateways()).zip(cx.session())
+        && let Err(error) = service.fence(&mut tx, &session.account, &session.link())
+    {
+        return end_before(cx, attempt, tx, Err(error)).await;
+    }
     let before = match once.map(|once| once.lookup(&mut tx)) {
         Some(Ok(once::PriorRun::Before(reply))) => Some(Ok(reply)),
         Some(Err(error)) => Some(Err(error)),
@@ -104,10 +110,13 @@ where
         // Unexpected: the same bytes were decoded before.
         Err(error) => Ok(Err(error)),
     };
-    let Some(Inner { tx: Some(mut tx), effects }) = take(&slot) else {
+    let Some(Inner { tx: Some(mut tx), effects, refusal }) = take(&slot) else {
         let error = tables::Error::Panicked("the handler retained its Tx".into());
         return Run::Over(Ended::Ran(Err(error.into())));
     };
+    if let (Some(error), Ok(Ok(_))) = (refusal, &ran) {
+        ran = Ok(Err(error));
+    }
     if let (Some(once), Ok(Ok(reply))) = (once, &ran)
         && let Err(error) = (options.encode)(reply).and_then(|reply| once.record(&mut tx, reply))
     {
@@ -145,7 +154,7 @@ where
     }
 }
 
-/// Ends a duplicate or unverifiable request. It only read, and ending the attempt validates that read.
+/// Ends a duplicate, fenced or unverifiable request. It only read, and ending the attempt validates that read.
 async fn end_before<A>(cx: &Cx, attempt: &mut Attempt, tx: tables::Tx, before: Result<Vec<u8>>) -> Run<A> {
     match (attempt.end(tx, before.is_ok()).await, before) {
         (None, _) => Run::Again,

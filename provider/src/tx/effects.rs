@@ -102,7 +102,7 @@ impl Effects {
     pub fn dispatch(self, cx: &Cx) {
         let gateways = cx.gateways();
         if let Some(role) = self.role
-            && let Err(error) = cx.set_role(role)
+            && let Err(error) = cx.send_role(role)
         {
             gateways.common.metrics.dropped(Drop::RoleNotSet);
             tracing::debug!(%error, "failed to set a role after a commit");

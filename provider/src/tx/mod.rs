@@ -4,6 +4,7 @@
 //! |---|---|
 //! | [`effects`] | messages and tasks that follow the commit |
 //! | [`calls`] | redirect calls that follow the commit |
+//! | [`presence`] | operations on cluster-wide sessions |
 //! | [`drive`] | runs a handler, with retries |
 //! | [`once`] | request deduplication |
 
@@ -11,6 +12,7 @@ mod calls;
 pub(crate) mod drive;
 mod effects;
 pub(crate) mod once;
+mod presence;
 
 use std::future::Future;
 use std::ops::{Deref, DerefMut};
@@ -23,6 +25,8 @@ use wire::Push;
 use crate::api::cx::Cx;
 use crate::gateway::broadcast::Audience;
 use crate::gateway::link_ref::LinkRef;
+use crate::presence::service::Service;
+use crate::shared::error::Error;
 use effects::{Effect, Effects};
 
 /// One attempt of a transactional handler. The handler may be retried, so it must cause effects only through
@@ -69,6 +73,8 @@ pub(crate) struct Inner {
     /// `None` only during `drop`.
     tx: Option<tables::Tx>,
     effects: Effects,
+    /// Why a role was refused. It becomes the handler's result.
+    refusal: Option<Error>,
 }
 
 /// Receives the attempt when its handler ends, however it ends.
@@ -76,7 +82,7 @@ pub(crate) type Slot = Arc<Mutex<Option<Inner>>>;
 
 impl Tx {
     pub(crate) fn new(tx: tables::Tx, cx: Cx, slot: Slot) -> Self {
-        Self { inner: Inner { tx: Some(tx), effects: Effects::default() }, cx, slot }
+        Self { inner: Inner { tx: Some(tx), effects: Effects::default(), refusal: None }, cx, slot }
     }
 
     /// Returns the account logged in on this session, which never changes.
@@ -110,7 +116,16 @@ impl Tx {
     }
 
     /// Logs a role in on this session, or out with `None`, before all other effects of this transaction.
+    ///
+    /// With cluster-wide sessions, the role hooks run here, and another session that has the role ends. If the
+    /// `role_login` hook fails, the transaction fails with its error.
     pub fn set_role(&mut self, role: Option<Role>) {
+        if let Some((service, session)) = Service::find(self.cx.gateways()).zip(self.cx.session().cloned())
+            && let Err(error) = service.set_role(self, &session.account, &session.link(), role)
+        {
+            self.inner.refusal.get_or_insert(error);
+            return;
+        }
         self.inner.effects.set_role(role);
     }
 
@@ -161,12 +176,14 @@ impl Tx {
     /// Runs `part` in a savepoint: its changes and effects are kept if it succeeds and undone if it fails.
     pub fn nested<T, E>(&mut self, part: impl FnOnce(&mut Self) -> Result<T, E>) -> Result<T, E> {
         let (savepoint, said) = (self.savepoint(), self.inner.effects.mark());
+        let refusal = self.inner.refusal.clone();
         let result = part(self);
         if result.is_ok() {
             self.keep(savepoint);
         } else {
             self.rollback(savepoint);
             self.inner.effects.back(said);
+            self.inner.refusal = refusal;
         }
         result
     }
@@ -195,6 +212,6 @@ impl Drop for Tx {
         if let Some(tx) = &mut tx {
             effects.adopt(tx);
         }
-        *self.slot.lock() = Some(Inner { tx, effects });
+        *self.slot.lock() = Some(Inner { tx, effects, refusal: self.inner.refusal.take() });
     }
 }

@@ -190,6 +190,14 @@ impl<S, J> Sessions<S, J> {
         }
     }
 
+    /// Returns the states of all sessions.
+    pub(crate) fn states(&self) -> Vec<S>
+    where
+        S: Clone,
+    {
+        self.slots.iter().map(|(_, session)| session.state.clone()).collect()
+    }
+
     /// Returns the number of sessions.
     pub fn len(&self) -> usize {
         self.slots.len()

@@ -85,6 +85,8 @@ impl Builder {
         let mut bad = startup::check(&loaded.config.node);
         bad.extend(loaded.config.provider.check().err());
         bad.extend(extra.http.check().err());
+        bad.extend(extra.sessions.check().err());
+        self.game.sessions = extra.sessions;
         problems.extend(bad.iter().map(|bad| loaded.problem(&bad.key, &bad.why)));
         if !problems.is_empty() {
             return Err(StartError::Config(problems));
@@ -103,7 +105,10 @@ impl Builder {
 
     /// Returns the effective configuration as TOML.
     pub(crate) fn print_config(&self, configuration: &Configuration) -> Result<String, String> {
-        let extra = std::collections::BTreeMap::from([("provider", ProviderExtra::new(&configuration.http))]);
+        let extra = std::collections::BTreeMap::from([(
+            "provider",
+            ProviderExtra::new(&configuration.http, &self.game.sessions),
+        )]);
         let text = configuration.loaded.print().and_then(|text| config::print_extra(&text, &extra));
         self.print_settings(text.map_err(|error| error.to_string())?)
     }

@@ -1,0 +1,92 @@
+//! The session module, which a game with cluster-wide sessions serves, and the fence in front of every request.
+
+use std::sync::Arc;
+
+use prost::Message;
+use wire::Level;
+use wire::session::{self, message};
+
+use super::module::{Entry, Start};
+use super::table::type_id;
+use crate::api::cx::Cx;
+use crate::gateway::reply::Answer;
+use crate::presence::service::Service;
+use crate::shared::descriptor::{Descriptor, Protocol};
+use crate::shared::error::Result;
+use crate::shared::metrics::HandlerIndex;
+
+/// It is parallel, so that the game's requests do not wait for its durable write.
+const SYNC: Protocol = Protocol {
+    id: 1,
+    name: "Session.sync",
+    route_by: 0,
+    level: Level::Normal,
+    parallel: true,
+    notify: false,
+    request: "Sync",
+    reply: "",
+};
+const LOGOUT: Protocol =
+    Protocol { id: 2, name: "Session.logout", parallel: false, request: "Logout", ..SYNC };
+
+pub(super) const DESCRIPTOR: Descriptor = Descriptor {
+    id: session::MODULE.0,
+    name: "LinksteadSession",
+    choice: "hash_account",
+    dynamic: false,
+    package: "linkstead",
+    protocols: &[SYNC, LOGOUT],
+    pushes: &[],
+    methods: &[],
+};
+
+/// Returns the module's handlers. The game's interceptors do not apply to them.
+pub(super) fn entries(service: &Arc<Service>) -> [Entry; 2] {
+    let shared = service.clone();
+    let sync: Start = Box::new(move |cx, answer, body| {
+        let (service, request) = (shared.clone(), message::Sync::decode(body)?);
+        Ok(Box::pin(async move {
+            let result = service.sync(cx.account(), &cx.link(), &request).await;
+            reply(&cx, answer, &SYNC, result).await;
+        }))
+    });
+    let shared = service.clone();
+    let logout: Start = Box::new(move |cx, answer, _| {
+        let service = shared.clone();
+        Ok(Box::pin(async move {
+            let result = service.logout(cx.account(), &cx.link()).await;
+            let has_ended = result.is_ok();
+            reply(&cx, answer, &LOGOUT, result).await;
+            if has_ended {
+                service.close(cx.link());
+            }
+        }))
+    });
+    [(&SYNC, sync), (&LOGOUT, logout)].map(|(protocol, start)| Entry {
+        type_id: type_id(DESCRIPTOR.id, protocol.id),
+        protocol,
+        start,
+        index: HandlerIndex::NONE,
+    })
+}
+
+/// Makes a handler and its interceptors run only for the current connection of a session.
+pub(super) fn fenced(service: Arc<Service>, entry: Entry) -> Entry {
+    let Entry { protocol, start, .. } = entry;
+    let start: Start = Box::new(move |cx, answer, body| {
+        let (service, handler) = (service.clone(), start(cx.clone(), answer, body)?);
+        Ok(Box::pin(async move {
+            match service.admit(cx.account(), &cx.link()).await {
+                Ok(()) => handler.await,
+                refused => reply(&cx, answer, protocol, refused).await,
+            }
+        }))
+    });
+    Entry { type_id: entry.type_id, protocol, start, index: entry.index }
+}
+
+async fn reply(cx: &Cx, answer: Answer, protocol: &'static Protocol, result: Result<()>) {
+    if let Err(unsent) = answer.finish(cx.session(), protocol, &[], result) {
+        Box::pin(answer.wait(cx.session(), unsent)).await;
+    }
+}

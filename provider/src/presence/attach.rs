@@ -1,0 +1,260 @@
+//! Serves a linkd's Attach, follows the connections that open and end here, and serves the session module's requests.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use base::{Account, LinkSid};
+use prost::Message;
+use ring::rand::{SecureRandom, SystemRandom};
+use wire::code::{self, Code};
+use wire::node::Frame;
+use wire::session::message::{self, Attach, Attached, DynamicBind, LoginOptions, LoginResult};
+use wire::session::{DEVICE_BYTES_MAX, SECRET_BYTES, SECRETS_MAX};
+
+use super::hooks::LogoutReason;
+use super::machine::{Attachment, Digest, Loss, Machine};
+use super::records::Bind;
+use super::service::{Service, TxStore, count, kick};
+use super::watch::Cause;
+use crate::gateway::connection::Conn;
+use crate::gateway::link_ref::LinkRef;
+use crate::shared::error::{Error, Result};
+
+/// What an Attach requests.
+enum Request {
+    Login { device: String, secret: Option<[u8; SECRET_BYTES]> },
+    Resume { id: u64, offered: Vec<Digest>, next: Digest, received: u64 },
+    Reattach { id: u64 },
+}
+
+impl Service {
+    /// Replies to an Attach exactly once, unless the connection ends first.
+    pub fn attach(self: &Arc<Self>, conn: &Arc<Conn>, frame: &Frame<'_>) {
+        let call = frame.meta.call;
+        // Queueing fails only on a closing connection, which the linkd notices.
+        let refuse = |code: &Code, text: &str| {
+            let _ = conn.link.refuse(call, code, text);
+        };
+        let (to, request) = match self.read(conn, frame.body) {
+            Ok(read) => read,
+            Err(code) => return refuse(code, "failed to read an Attach message"),
+        };
+        if self.gateways.common.draining.load(Ordering::Acquire) {
+            return refuse(&code::BUSY, "the provider is shutting down");
+        }
+        let Ok(permit) = self.attaching.clone().try_acquire_owned() else {
+            return refuse(&code::BUSY, "too many concurrent logins");
+        };
+        let (service, link) = (self.clone(), conn.link.clone());
+        self.gateways.common.spawn(async move {
+            let _permit = permit;
+            let result = service.transition(|machine| service.apply(machine, &to, &request)).await;
+            let (cause, replay) = match request {
+                Request::Login { .. } => (Cause::Unopened, None),
+                Request::Resume { received, .. } => (Cause::Unopened, Some(received)),
+                Request::Reattach { .. } => (Cause::Doubtful, Some(0)),
+            };
+            // Also after an error, because the outcome of a commit may be unknown.
+            service.watches.lock().insert(service.now(), to.clone(), cause, replay);
+            match result {
+                Ok(attached) => {
+                    let _ = link.reply(call, &attached);
+                    // A connection that is already open here gets no second Opened.
+                    if service.account_on(&to.link).as_ref() == Some(&to.account) {
+                        service.opened(to.account, to.link);
+                    }
+                }
+                // The text is not sent: it would help to guess tickets.
+                Err(error) => {
+                    let _ = link.refuse(call, refusal(&to, &request, &error), "");
+                }
+            }
+        });
+    }
+
+    fn read(&self, conn: &Conn, body: &[u8]) -> Result<(Attachment, Request), &'static Code> {
+        let attach = Attach::decode(body).map_err(|_| &code::DECODE_ERROR)?;
+        let account = Account::new(&attach.account).map_err(|_| &code::DECODE_ERROR)?;
+        let LoginOptions { resumable, device, resume, .. } = attach.options.unwrap_or_default();
+        let request = match resume {
+            _ if attach.session != 0 => Request::Reattach { id: attach.session },
+            Some(resume)
+                if resume.secrets.len() <= SECRETS_MAX && resume.next_secret.len() == SECRET_BYTES =>
+            {
+                let offered = resume.secrets.iter().map(|secret| digest(secret)).collect();
+                let next = digest(&resume.next_secret);
+                Request::Resume { id: resume.session, offered, next, received: resume.received }
+            }
+            None if device.len() <= DEVICE_BYTES_MAX => {
+                Request::Login { device, secret: resumable.then(new_secret).transpose()? }
+            }
+            _ => return Err(&code::DECODE_ERROR),
+        };
+        Ok((self.here(account, conn.link_ref(LinkSid(attach.link_sid))), request))
+    }
+
+    fn apply(
+        &self,
+        machine: &mut Machine<TxStore<'_>>,
+        to: &Attachment,
+        request: &Request,
+    ) -> Result<Attached> {
+        let mut result = LoginResult {
+            protection_ms: self.rules.protection_ms as u32,
+            secret_life_ms: self.rules.secret_life_ms as u32,
+            ..LoginResult::default()
+        };
+        // A first read for sharing would cost a second round trip to the global cache. An unverified resume must
+        // not take the record from its owner, however.
+        if !matches!(request, Request::Resume { .. }) {
+            self.accounts.prefetch_mut(machine.store.tx, std::slice::from_ref(&to.account))?;
+        }
+        match request {
+            Request::Login { device, secret } => {
+                let id = self.ids.next(machine.store.tx)?;
+                machine.login(to, id, device, secret.map(|secret| digest(&secret)).as_ref())?;
+                result.secret = secret.map(Vec::from).unwrap_or_default().into();
+            }
+            Request::Resume { id, offered, next, .. } => {
+                machine.resume(to, *id, offered, next)?;
+                result.resumed = true;
+            }
+            Request::Reattach { id } => machine.reattach(to, *id)?,
+        }
+        // Read again, because a hook may have changed it.
+        let session = machine.current(&to.account, &to.link)?;
+        let binds =
+            session.binds.into_iter().map(|Bind { module, node }| DynamicBind { module, node }).collect();
+        let result = Some(LoginResult { session: session.id, ..result });
+        Ok(Attached { result, role: session.role, channels: session.channels, binds })
+    }
+
+    /// Handles a connection that has opened at this provider.
+    pub fn opened(self: &Arc<Self>, account: Account, link: LinkRef) {
+        let of = self.here(account, link);
+        let Some(received) = self.watches.lock().opened(&of) else { return };
+        let service = self.clone();
+        self.gateways.common.spawn(async move {
+            let sync = message::Sync { received, replay: true, ..message::Sync::default() };
+            if service.sync(&of.account, &of.link, &sync).await.is_err() {
+                service.resend_soon(of.account, of.link);
+            }
+        });
+    }
+
+    /// Handles a connection that has ended at this provider. `cause` is 0 or a registry code.
+    pub fn ended(&self, account: Account, link: LinkRef, cause: i32) {
+        let cause = match cause {
+            0 => Cause::Ended(Loss::Closed),
+            _ if cause == code::KICKED.number => Cause::Ended(Loss::Kicked),
+            _ => Cause::Doubtful,
+        };
+        self.watches.lock().insert(self.now(), self.here(account, link), cause, None);
+    }
+
+    /// Serves a Sync.
+    pub async fn sync(
+        self: &Arc<Self>,
+        account: &Account,
+        link: &LinkRef,
+        sync: &message::Sync,
+    ) -> Result<()> {
+        let next = match sync.next_secret.len() {
+            0 => None,
+            SECRET_BYTES => Some(digest(&sync.next_secret)),
+            _ => {
+                return Err(Error::framework(
+                    &code::DECODE_ERROR,
+                    format!("a secret has {SECRET_BYTES} bytes"),
+                ));
+            }
+        };
+        let transition = self.transition(|machine| {
+            let session = machine.current(account, link)?;
+            if let Some(next) = &next {
+                machine.rotate(account, link, next)?;
+            }
+            let tx = &mut *machine.store.tx;
+            if !session.is_resumable() {
+                return Ok(());
+            }
+            if self.queues.get(tx, &session.id)?.is_some_and(|queue| queue.is_advanced_by(sync.received)) {
+                self.queues.get_or_default(tx, &session.id)?.acknowledge(sync.received);
+            }
+            if sync.replay { self.replay(tx, account, &session) } else { Ok(()) }
+        });
+        transition.await
+    }
+
+    /// Serves a Logout. The caller replies, and then calls [`close`](Self::close).
+    pub async fn logout(&self, account: &Account, link: &LinkRef) -> Result<()> {
+        let transition = self.transition(|machine| {
+            let session = machine.current(account, link)?;
+            machine.end(account, session.id, LogoutReason::Requested)
+        });
+        transition.await
+    }
+
+    /// Closes a connection whose session has ended.
+    pub fn close(&self, link: LinkRef) {
+        kick(&self.gateways, link, code::SESSION_ENDED.number, "logged out".to_owned());
+    }
+
+    /// Stores that a dynamic module is now bound to this provider, or no longer is, so that a resume restores it.
+    pub async fn record_bind(&self, links: &[LinkRef], module: i32, is_bound: bool) -> Result<()> {
+        /// Sessions per transaction.
+        const BATCH: usize = 64;
+        let open: Vec<_> = links.iter().filter_map(|link| Some((self.account_on(link)?, link))).collect();
+        let node = self.home.node.as_str();
+        for batch in open.chunks(BATCH) {
+            let accounts: Vec<_> = batch.iter().map(|(account, _)| account.clone()).collect();
+            let record = |tx: &mut tables::Tx| {
+                self.accounts.prefetch_mut(tx, &accounts)?;
+                for (account, link) in batch {
+                    let sessions = self.accounts.get_mut(tx, account)?.map(|record| &mut record.sessions);
+                    for session in sessions.into_iter().flatten().filter(|session| session.is_on(link)) {
+                        session
+                            .binds
+                            .retain(|bind| bind.module != module || (!is_bound && bind.node != node));
+                        session.binds.extend(is_bound.then(|| Bind { module, node: node.to_owned() }));
+                    }
+                }
+                Ok::<_, Error>(())
+            };
+            self.db.run(record).await?;
+        }
+        Ok(())
+    }
+}
+
+/// Logs a failed Attach, and returns the code for the client.
+fn refusal(to: &Attachment, request: &Request, error: &Error) -> &'static Code {
+    let code = match (error, request) {
+        (Error::Framework { code, .. }, _) => code,
+        (_, Request::Login { .. }) => &code::AUTH_REFUSED,
+        (_, Request::Resume { .. }) => &code::RESUME_REFUSED,
+        (_, Request::Reattach { .. }) => &code::SESSION_ENDED,
+    };
+    let Attachment { account, link, .. } = to;
+    if code.number == code::RESUME_REFUSED.number {
+        count("resume_refused");
+        tracing::info!(%account, %link, %error, "refused a resume");
+    } else if code.number == code::EXCEPTION.number {
+        tracing::warn!(%account, %link, %error, "failed to attach a connection; replying EXCEPTION");
+    } else {
+        tracing::debug!(%account, %link, %error, "refused to attach a connection");
+    }
+    code
+}
+
+fn new_secret() -> Result<[u8; SECRET_BYTES], &'static Code> {
+    let mut secret = [0; SECRET_BYTES];
+    SystemRandom::new().fill(&mut secret).map_err(|_| &code::EXCEPTION)?;
+    Ok(secret)
+}
+
+fn digest(secret: &[u8]) -> Digest {
+    let mut digest = Digest::default();
+    digest.copy_from_slice(ring::digest::digest(&ring::digest::SHA256, secret).as_ref());
+    digest
+}

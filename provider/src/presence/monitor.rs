@@ -1,0 +1,171 @@
+//! The background work of sessions: it ends those whose connection is lost or whose protection period is over, and
+//! finds those whose home is dead.
+
+use std::collections::BTreeSet;
+use std::ops::Bound;
+use std::sync::Arc;
+use std::time::Duration;
+
+use metrics::gauge;
+use tokio::sync::watch;
+use tokio::time::sleep;
+
+use super::machine::{Attachment, Home};
+use super::service::Service;
+use super::watch::{Due, LinkState, Verdict};
+use crate::gateway::delivery;
+use crate::shared::error::Result;
+
+/// Interval between checks for due watches.
+const TICK: Duration = Duration::from_millis(100);
+const TICKS_PER_RESEND: u64 = 10;
+/// Interval between scans while no provider leaves. They find a session that a provider attached after it was
+/// removed from the list.
+const SCAN_INTERVAL: Duration = Duration::from_secs(60);
+const SCAN_RETRY: Duration = Duration::from_secs(1);
+const SCAN_PAGE: usize = 1_000;
+
+/// The providers that can be homes; `None` while that is not known.
+pub(crate) type Homes = Option<BTreeSet<Home>>;
+
+impl Service {
+    /// Starts the background work, which ends when the provider closes its connections. Another provider, or the
+    /// next start, then finds the sessions that remain.
+    pub fn monitor(self: &Arc<Self>, homes: watch::Receiver<Homes>) {
+        self.spawn(self.clone().follow_watches());
+        self.spawn(self.clone().follow_homes(homes));
+    }
+
+    fn spawn(&self, work: impl Future<Output = ()> + Send + 'static) {
+        let stop = self.gateways.goodbye.clone();
+        self.gateways.common.pool().spawn(stop.run_until_cancelled_owned(work));
+    }
+
+    /// Spawns a transaction once fewer than the limit are running.
+    async fn spawn_bounded(&self, work: impl Future<Output = ()> + Send + 'static) {
+        let permit = self.background.clone().acquire_owned().await;
+        self.spawn(async move {
+            work.await;
+            drop(permit);
+        });
+    }
+
+    async fn follow_watches(self: Arc<Self>) {
+        let watched = gauge!("linkstead_sessions_watched");
+        for tick in 0u64.. {
+            sleep(TICK).await;
+            let due = {
+                let mut watches = self.watches.lock();
+                watched.set(watches.len() as f64);
+                watches.take_due(self.now(), self.game_now())
+            };
+            // Separately, so that a frozen linkd does not delay the known cases.
+            let (doubtful, known): (Vec<_>, Vec<_>) = due.into_iter().partition(Due::needs_check);
+            for batch in [doubtful, known].into_iter().filter(|batch| !batch.is_empty()) {
+                self.spawn(self.clone().review(batch));
+            }
+            if tick % TICKS_PER_RESEND == 0 {
+                for (key, sent) in self.take_failed() {
+                    let service = self.clone();
+                    self.spawn_bounded(async move { service.resend(key, sent).await }).await;
+                }
+            }
+        }
+    }
+
+    async fn review(self: Arc<Self>, batch: Vec<Due>) {
+        let links: Vec<_> =
+            batch.iter().filter(|due| due.needs_check()).map(|due| due.of.link.clone()).collect();
+        let checked = delivery::check(&self.gateways, &links).await;
+        let (gone, unknown) = (BTreeSet::from_iter(checked.gone), BTreeSet::from_iter(checked.unknown));
+        for due in batch {
+            let Attachment { account, link, home } = &due.of;
+            let state = if *home == self.home && self.account_on(link).as_ref() == Some(account) {
+                LinkState::OpenHere
+            } else if gone.contains(link) {
+                LinkState::Gone
+            } else if unknown.contains(link) || !due.needs_check() {
+                LinkState::Unknown
+            } else {
+                LinkState::Exists
+            };
+            let loss = match due.verdict(self.now(), state, self.grace_ms) {
+                Verdict::Settle(loss) => loss,
+                Verdict::Skip(remaining) => {
+                    self.watches.lock().finish(self.now(), &due, Some(remaining));
+                    continue;
+                }
+            };
+            let service = self.clone();
+            let settle = async move {
+                let settled = service.transition(|machine| machine.settle(&due.of, loss)).await;
+                if let Err(error) = &settled {
+                    tracing::debug!(account = %due.of.account, %error, "failed to update a disconnected session; retrying");
+                }
+                service.watches.lock().finish(service.now(), &due, settled.ok());
+            };
+            self.spawn_bounded(settle).await;
+        }
+    }
+
+    /// The first provider of the list scans. If two do so for a while, the transactions make the second one harmless.
+    async fn follow_homes(self: Arc<Self>, mut homes: watch::Receiver<Homes>) {
+        let (mut before, mut was_first, mut is_due) = (BTreeSet::new(), false, true);
+        loop {
+            let listed = homes.borrow_and_update().clone();
+            let mut wait = SCAN_INTERVAL;
+            if let Some(live) = listed {
+                let (has_lost, is_first) = (!before.is_subset(&live), live.first() == Some(&self.home));
+                if has_lost {
+                    self.replay_all();
+                }
+                is_due |= has_lost || !was_first;
+                if is_first && is_due {
+                    let scanned = self.adopt_orphans(&live).await;
+                    is_due = scanned.is_err();
+                    if let Err(error) = scanned {
+                        tracing::debug!(%error, "failed to scan for sessions without a provider; retrying");
+                        wait = SCAN_RETRY;
+                    }
+                }
+                (before, was_first) = (live, is_first);
+            } else {
+                was_first = false;
+            }
+            tokio::select! {
+                biased;
+                Ok(()) = homes.changed() => {}
+                () = sleep(wait) => is_due = true,
+            }
+        }
+    }
+
+    /// A provider that died may have committed a reliable push without sending it.
+    fn replay_all(&self) {
+        for session in self.gateways.conns.all().iter().flat_map(|conn| conn.sessions().states()) {
+            self.resend_soon(session.account.clone(), session.link());
+        }
+    }
+
+    /// Watches every session whose home is not `live`, or whose protection period is over.
+    async fn adopt_orphans(&self, live: &BTreeSet<Home>) -> Result<()> {
+        let mut from = Bound::Unbounded;
+        loop {
+            let page = self.accounts.scan((from, Bound::Unbounded), SCAN_PAGE).await?;
+            let Some((last, _)) = page.last() else { return Ok(()) };
+            from = Bound::Excluded(last.clone());
+            let game_now = self.game_now();
+            for (account, record) in &page {
+                for session in &record.sessions {
+                    if (session.is_expired(game_now) || !live.iter().any(|home| session.has_home(home)))
+                        && let (Some(link), Some(home)) = (session.link(), session.home())
+                    {
+                        self.watches
+                            .lock()
+                            .adopt(self.now(), Attachment { account: account.clone(), link, home });
+                    }
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,166 @@
+//! Enables cluster-wide sessions in a provider, and follows the other providers that have them.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use base::NodeId;
+use node::config::BadSetting;
+use node::{Directory, Service as Listing, Shutdown};
+use tokio::sync::watch;
+
+use super::discovery::EXTRA_UNAVAILABLE;
+use super::parts::Parts;
+use super::prepare::Make;
+use super::setup::Setup;
+use super::start::Builder;
+use crate::presence::Home;
+use crate::presence::handle::Presence;
+use crate::presence::hooks::SessionHooks;
+use crate::presence::monitor::Homes;
+use crate::presence::service::Service;
+use crate::shared::config::{Choice, Config};
+use crate::shared::descriptor::Descriptor;
+use crate::shared::error::Result;
+use crate::shared::records_config::Arbiter;
+use crate::shared::start_error::StartError;
+
+/// Metadata key of a provider whose records no other provider can use.
+const EXTRA_PRIVATE: &str = "private_records";
+/// Interval between looks at the list of providers.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+/// Builds the game's hooks.
+pub(crate) type MakeHooks = Box<dyn FnOnce(&Setup) -> Result<Box<dyn SessionHooks>> + Send>;
+
+impl Builder {
+    /// Enables cluster-wide sessions: one session per account, presence, resume, channels, reliable pushes and
+    /// Transmit. `make` builds the [hooks](SessionHooks) once at the start; return `()` for none. The settings are
+    /// in `[provider.sessions]`.
+    ///
+    /// Several providers need a shared storage and the cluster's global cache; otherwise the second fails to start.
+    ///
+    /// ```
+    /// linkstead::provider("game").sessions(|_| Ok(()));
+    /// ```
+    pub fn sessions<H: SessionHooks>(
+        mut self,
+        make: impl FnOnce(&Setup) -> Result<H> + Send + 'static,
+    ) -> Self {
+        self.sessions = Some(Box::new(move |setup| Ok(Box::new(make(setup)?))));
+        self
+    }
+}
+
+impl Setup {
+    /// Returns the operations on cluster-wide sessions. They need [`Builder::sessions`].
+    pub fn presence(&self) -> Presence {
+        self.links().presence()
+    }
+}
+
+/// Returns the step that must precede the game's modules.
+pub(super) fn make(hooks: MakeHooks, config: &Config, modules: &[Descriptor]) -> Make {
+    // The home also gets the static modules, so it is chosen as their provider would be. No role exists at a login.
+    let first = modules.iter().find(|module| !module.dynamic).map(|module| {
+        config.modules.get(module.name).and_then(|it| it.choice).map_or(module.choice, Choice::as_str)
+    });
+    let choice = first.filter(|choice| *choice != Choice::HashRole.as_str());
+    Box::new(move |setup, table| {
+        let failed = |why: &dyn ToString| StartError::Module { name: "with sessions", why: why.to_string() };
+        let db = setup.db().map_err(|error| failed(&error))?;
+        let service = Service::open(&setup.parts.gateways, db).map_err(|error| failed(&error))?;
+        let hooks = hooks(setup).map_err(|error| failed(&error))?;
+        service.hooks.get_or_init(|| hooks);
+        table.enable_sessions(service, choice);
+        Ok(())
+    })
+}
+
+/// Fails if another provider has sessions, and the two would not share their records.
+pub(super) async fn check_peers(
+    directory: Option<&Directory>,
+    node: &NodeId,
+    config: &Config,
+) -> Result<(), BadSetting> {
+    let Some(directory) = directory else { return Ok(()) };
+    let name = service_name(config);
+    for other in directory.nodes().await.iter().filter(|other| other.node != *node) {
+        if other.services.iter().any(|listing| listing.name == name && conflicts(config, listing)) {
+            return Err(not_shared(&other.node));
+        }
+    }
+    Ok(())
+}
+
+/// Marks this provider's entry if its records are private, and starts the background work.
+pub(super) fn start(
+    service: &Arc<Service>,
+    parts: &Arc<Parts>,
+    listings: &mut [Listing],
+    shutdown: &Shutdown,
+) {
+    let config = &parts.common.config;
+    let name = service_name(config);
+    for listing in listings.iter_mut().filter(|listing| listing.name == name && is_private(config)) {
+        listing.extra.insert(EXTRA_PRIVATE.to_owned(), "true".to_owned());
+    }
+    let directory = parts.common.directory.clone();
+    let (homes, receiver) =
+        watch::channel(directory.is_none().then(|| BTreeSet::from([service.home.clone()])));
+    service.monitor(receiver);
+    if let Some(directory) = directory {
+        let following = follow(directory, parts.clone(), service.home.clone(), homes, shutdown.clone());
+        parts.common.pool().spawn(parts.gateways.goodbye.clone().run_until_cancelled_owned(following));
+    }
+}
+
+async fn follow(
+    directory: Directory,
+    parts: Arc<Parts>,
+    own: Home,
+    homes: watch::Sender<Homes>,
+    stop: Shutdown,
+) {
+    let config = &parts.common.config;
+    let services = directory.subscribe(&service_name(config));
+    loop {
+        let listed = services.borrow().clone();
+        // Two providers that started together have both passed `check_peers`. The later one stops.
+        let is_earlier = |other: &&node::Instance| (other.epoch, &other.node) < (own.epoch, &own.node);
+        let mut earlier = listed.values().filter(|other| other.node != own.node).filter(is_earlier);
+        if let Some(other) = earlier.find(|other| conflicts(config, &other.service)) {
+            let error = parts.fatal.get_or_init(|| not_shared(&other.node));
+            tracing::error!(%error, "failed to share sessions with another provider; stopping");
+            return stop.hurry();
+        }
+        let usable = listed.values().filter(|other| !other.service.extra.contains_key(EXTRA_UNAVAILABLE));
+        let live: BTreeSet<_> =
+            usable.map(|other| Home { node: other.node.clone(), epoch: other.epoch }).collect();
+        // A list without this provider is incomplete or out of date.
+        let known = (directory.connected() && !directory.warming() && live.contains(&own)).then_some(live);
+        homes.send_if_modified(|last| std::mem::replace(last, known.clone()) != known);
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
+fn service_name(config: &Config) -> String {
+    format!("{}{}", config.prefix, wire::session::MODULE.0)
+}
+
+/// The global cache itself refuses providers whose storages differ.
+fn is_private(config: &Config) -> bool {
+    config.records.arbiter == Arbiter::Embedded
+}
+
+fn conflicts(config: &Config, other: &Listing) -> bool {
+    is_private(config) || other.extra.contains_key(EXTRA_PRIVATE)
+}
+
+fn not_shared(other: &NodeId) -> BadSetting {
+    let why = format!(
+        "{other} also has cluster-wide sessions, and the two providers do not share their records; give all providers \
+         one postgres or mysql storage and set this to \"service_manager\", or run a single provider"
+    );
+    BadSetting::new("provider", "records.arbiter", why)
+}
