@@ -398,5 +398,9 @@ mod tests {
         config.modules.insert("Rank".into(), odd);
         assert!(config.check().is_err_and(|bad| bad.to_string().contains("only at its end")));
         assert!(refused(|c| c.strangers_max = 0).starts_with("linkd.strangers_max: "));
+        let mut extra = Extra::default();
+        extra.login_queue.resumes_burst = 0;
+        let bad = Config::default().check_with(&extra).unwrap_err();
+        assert!(bad.to_string().starts_with("linkd.login_queue.resumes_burst: "));
     }
 }

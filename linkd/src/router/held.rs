@@ -1,7 +1,7 @@
 //! Core: frames and state changes that arrive while a connection's Attach is in flight. They apply after it, in
 //! order.
 
-use base::{Generation, LinkSid, ModuleId, Mono, Role};
+use base::{LinkSid, ModuleId, Mono, Role};
 use bytes::Bytes;
 use prost::Message;
 use wire::code::{self, Code};
@@ -26,7 +26,7 @@ const FIRST_NUMBER: u64 = 1 << 63;
 /// A provider's change to the state of a connection.
 #[derive(Debug)]
 pub(super) enum Change {
-    Role(Generation, Option<Role>),
+    Role(Option<Role>),
     Membership(Membership),
     Bind(Vec<ModuleId>, ProviderRef),
     UnBind(Vec<ModuleId>, ProviderRef),
@@ -142,7 +142,13 @@ impl Router {
     ) -> Vec<Bytes> {
         for change in held.changes {
             match change {
-                Change::Role(conn, role) => self.user_state(conn, sid, role, actions),
+                // The sender is notified too, because the Attach may have given it an older role.
+                Change::Role(role) => {
+                    if let Some(session) = self.sessions.get_mut(sid) {
+                        session.role = role;
+                        actions.extend(session.opened.iter().map(|&to| Action::UserState { to, sid, role }));
+                    }
+                }
                 Change::Membership(membership) => self.change_membership(membership, actions),
                 // The provider already has its reply, so failures are not reported.
                 Change::Bind(ids, to) if self.providers.get(to).is_some() => {

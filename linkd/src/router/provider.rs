@@ -453,7 +453,7 @@ impl Router {
             actions.push(Action::Dropped(Loss::ConnectionGone));
             return;
         };
-        if self.hold_change(sid, Change::Role(conn, role), actions).is_none() {
+        if self.hold_change(sid, Change::Role(role), actions).is_none() {
             return;
         }
         let Some(session) = self.sessions.get_mut(sid).filter(|s| s.account.is_some()) else {

@@ -9,6 +9,8 @@ mod provider;
 mod relay;
 mod sessions;
 mod state;
+#[cfg(test)]
+mod tests;
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};

@@ -13,6 +13,8 @@ mod guards;
 mod health;
 mod properties;
 mod providers;
+mod queue;
+mod sessions;
 
 use std::collections::BTreeMap;
 
