@@ -7,6 +7,7 @@ mod cluster;
 mod faults;
 mod guild;
 mod http;
+mod login_queue;
 mod records;
 mod settings;
 mod timers;
