@@ -39,6 +39,8 @@ pub(crate) struct Shared {
     pub counters: Arc<Counters>,
     /// The connection task has ended.
     pub ended: CancellationToken,
+    /// The id of the cluster-wide session, or 0.
+    pub session: AtomicU64,
     state: Mutex<State>,
     events: Queue,
 }
@@ -122,6 +124,7 @@ impl Client {
             options,
             counters: counters.clone(),
             ended: CancellationToken::new(),
+            session: AtomicU64::new(0),
             state: Mutex::new(State::Reconnecting),
             events: Arc::new(tokio::sync::Mutex::new(receiver)),
         });
@@ -232,6 +235,11 @@ impl Client {
         &self.0.shared.options.account
     }
 
+    /// Returns the id of the latest cluster-wide session, which a resume preserves; `None` if the game has none.
+    pub fn session(&self) -> Option<u64> {
+        Some(self.0.shared.session.load(Ordering::Relaxed)).filter(|id| *id != 0)
+    }
+
     /// The linkd it leads to now; `None` while it is down.
     pub fn addr(&self) -> Option<String> {
         match &*self.0.shared.state.lock() {
@@ -267,7 +275,8 @@ impl Client {
         }
     }
 
-    /// Closes the connection after sending queued data, within 2 s. In-flight requests fail.
+    /// Closes the connection after sending queued data, within 2 s. In-flight requests fail. A resumable
+    /// client first logs out, which takes up to 1 s more.
     pub async fn close(&self) {
         self.0.cancel.cancel();
         self.0.shared.ended.cancelled().await;

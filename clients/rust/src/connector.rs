@@ -8,9 +8,11 @@ use net::dial::Backoff;
 use net::{NetIo, Secured};
 use tokio::time::{Instant, sleep, timeout_at};
 use tokio_util::sync::CancellationToken;
+use wire::code;
 
 use crate::client::{Shared, State};
 use crate::link::{Connection, Outgoing};
+use crate::session::Session;
 use crate::{Cause, Error, Event, Reconnect};
 
 /// The background task of a client.
@@ -21,12 +23,14 @@ pub(crate) struct Connector<N: NetIo> {
     cancel: CancellationToken,
     /// Index of the address in use.
     addr: usize,
+    /// The session to resume.
+    session: Option<Session>,
 }
 
 impl<N: NetIo> Connector<N> {
     pub fn new(io: N, shared: Arc<Shared>, events: Outgoing, cancel: CancellationToken) -> Self {
         let addr = shared.options.first_addr();
-        Self { io, shared, events, cancel, addr }
+        Self { io, shared, events, cancel, addr, session: None }
     }
 
     /// Opens the first connection, trying each address once in order. Returns the last error, or the first
@@ -50,7 +54,7 @@ impl<N: NetIo> Connector<N> {
     /// occurs.
     pub async fn run(mut self, mut connection: Connection<Secured<N::Stream>>) {
         let cause = loop {
-            let cause = Box::pin(connection.run(&self.events, &self.cancel)).await;
+            let cause = Box::pin(connection.run(&self.events, &self.cancel, self.session.as_mut())).await;
             let reconnect = self.shared.options.reconnect.clone();
             let Some(reconnect) = reconnect.filter(|_| cause.retry() != Retry::Never) else { break cause };
             self.shared.set(State::Reconnecting);
@@ -94,17 +98,27 @@ impl<N: NetIo> Connector<N> {
         lost: Cause,
         reconnect: &Reconnect,
     ) -> Result<Connection<Secured<N::Stream>>, Cause> {
-        let seed = hash::bytes(self.shared.options.account.as_bytes());
+        let seed = hash::bytes(self.shared.options.account.as_bytes()) ^ self.session_id().unwrap_or(0);
         let mut backoff = Backoff::new(reconnect.first_wait, reconnect.wait_max, seed);
-        let mut tries = 0u32;
+        let (mut tries, lost_session) = (0u32, self.session_id());
+        if lost_session.is_some() {
+            // Spreads the resumes of all clients of a failed linkd.
+            sleep(backoff.wait()).await;
+        }
         loop {
             self.next_addr();
             tries = tries.saturating_add(1);
-            match self.dial().await {
+            match self.resume_or_log_in().await {
                 Ok(connection) => {
                     self.shared.counters.reconnects.fetch_add(1, Ordering::Relaxed);
                     let addr = self.shared.options.addrs[self.addr].clone();
-                    self.events.put(Event::Reconnected { addr, tries }).await;
+                    let resumed = lost_session.is_some() && lost_session == self.session_id();
+                    let event = if resumed {
+                        Event::Resumed { addr, tries }
+                    } else {
+                        Event::Reconnected { addr, tries }
+                    };
+                    self.events.put(event).await;
                     return Ok(connection);
                 }
                 Err(error) if is_final(&error) => return Err(last_cause(error)),
@@ -121,13 +135,30 @@ impl<N: NetIo> Connector<N> {
         }
     }
 
+    fn session_id(&self) -> Option<u64> {
+        self.session.as_ref().map(|session| session.id)
+    }
+
+    /// Resumes the session if there is one. If it cannot be resumed, logs in on a new connection.
+    async fn resume_or_log_in(&mut self) -> Result<Connection<Secured<N::Stream>>, Error> {
+        let resuming = self.session.is_some();
+        match self.dial().await {
+            Err(error) if resuming && needs_login(&error) => {
+                tracing::info!(target: "client", %error, "failed to resume the session; logging in again");
+                self.session = None;
+                self.dial().await
+            }
+            outcome => outcome,
+        }
+    }
+
     fn next_addr(&mut self) {
         self.addr = (self.addr + 1) % self.shared.options.addrs.len();
     }
 
     /// Waits for the name lookup before the connect timeout starts. A reconnect does not need to, because its
     /// next attempt finds the lookup's result.
-    async fn resolve_and_dial(&self) -> Result<Connection<Secured<N::Stream>>, Error> {
+    async fn resolve_and_dial(&mut self) -> Result<Connection<Secured<N::Stream>>, Error> {
         let addr = &self.shared.options.addrs[self.addr];
         let resolved = self.io.resolve(addr).await;
         resolved.map_err(|error| Error::Unreachable { addr: addr.clone(), reason: error.to_string() })?;
@@ -135,7 +166,7 @@ impl<N: NetIo> Connector<N> {
     }
 
     /// Dials, handshakes and logs in once. The client's requests then use the new connection.
-    async fn dial(&self) -> Result<Connection<Secured<N::Stream>>, Error> {
+    async fn dial(&mut self) -> Result<Connection<Secured<N::Stream>>, Error> {
         let options = &self.shared.options;
         let addr = &options.addrs[self.addr];
         let give_up = Instant::now() + options.connect_timeout;
@@ -149,8 +180,18 @@ impl<N: NetIo> Connector<N> {
             }
         };
         let stream = self.secure(stream, addr, give_up).await?;
-        let connection =
-            Connection::open(stream, addr, options, self.shared.counters.clone(), give_up).await?;
+        let ticket = || self.session.as_mut().map(Session::ticket).transpose();
+        let (connection, result) =
+            Connection::open(stream, addr, options, self.shared.counters.clone(), give_up, ticket).await?;
+        let now = Instant::now();
+        match (&mut self.session, &result) {
+            (Some(session), Some(result)) if result.resumed => session.connected(result, now),
+            // An old linkd ignored the ticket, and accepted a login without the credential.
+            (Some(_), _) => return Err(Error::refused(code::RESUME_REFUSED.result())),
+            (None, Some(result)) if options.token.login.resumable => self.session = Session::new(result, now),
+            (None, _) => {}
+        }
+        self.shared.session.store(result.map_or(0, |result| result.session), Ordering::Relaxed);
         self.shared.set(State::Open(connection.link.clone(), addr.clone()));
         Ok(connection)
     }
@@ -183,10 +224,21 @@ fn is_final(error: &Error) -> bool {
     }
 }
 
+/// Returns whether a resume failed permanently, but a login may succeed. An old linkd rejects a resume for its
+/// missing credential.
+fn needs_login(error: &Error) -> bool {
+    match error.code() {
+        Some(code) if [&code::SESSION_REPLACED, &code::KICKED].contains(&code) => false,
+        Some(code) if code == &code::SESSION_ENDED => true,
+        _ => is_final(error),
+    }
+}
+
 /// Converts a rejected login during a reconnect to the client's close cause.
 fn last_cause(error: Error) -> Cause {
     match error {
         Error::Closed(cause) => cause,
+        other if other.code() == Some(&code::SESSION_REPLACED) => Cause::replaced(),
         other => Cause::Broken(other.to_string()),
     }
 }

@@ -231,6 +231,15 @@ fn game_code(code: i64) -> Option<(ModuleId, i32)> {
 }
 
 impl Cause {
+    pub(crate) fn replaced() -> Self {
+        let Code { number, name, .. } = wire::code::SESSION_REPLACED;
+        Self::Reported(Report {
+            from: wire::report::From::Link as i64,
+            number: number.into(),
+            text: name.into(),
+        })
+    }
+
     /// Returns the party at fault; see [`Error::blame`].
     pub fn blame(&self) -> Blame {
         match self {

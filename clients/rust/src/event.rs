@@ -29,6 +29,16 @@ pub enum Event {
         /// The number of attempts.
         tries: u32,
     },
+    /// A [resumable](crate::Options::resumable) client has resumed its session at `addr`, with its role, binds
+    /// and channels. Missed reliable pushes follow.
+    Resumed {
+        /// The linkd's address.
+        addr: String,
+        /// The number of attempts.
+        tries: u32,
+    },
+    /// The session's queue of reliable pushes overflowed and some are lost, so the caller must reload its state.
+    Resync,
     /// The last event: the client is closed.
     Closed(Cause),
 }
@@ -67,7 +77,7 @@ impl Push {
 /// An error that the server reports outside any request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Report {
-    /// The source: 0 the gateway, 1 a provider, 2 an unbound dynamic module.
+    /// The source: 0 the gateway or the session service, 1 a provider, 2 an unbound dynamic module.
     pub from: i64,
     /// A registry code from the gateway; a game code or KICKED from a provider; the module id for a dynamic
     /// module.
@@ -128,7 +138,10 @@ impl Pushes {
                 Event::Lost(cause) => {
                     tracing::info!(target: "client", %cause, "skipped a connection-lost event")
                 }
-                Event::Reconnected { addr, tries } => {
+                Event::Resync => {
+                    tracing::warn!(target: "client", "skipped a resync event; reliable pushes are lost")
+                }
+                Event::Reconnected { addr, tries } | Event::Resumed { addr, tries } => {
                     tracing::info!(target: "client", addr, tries, "skipped a reconnect event")
                 }
                 Event::Closed(cause) => tracing::info!(target: "client", %cause, "skipped the close event"),

@@ -31,6 +31,7 @@
 //! | [`error`] | errors, with blame and retry advice |
 //! | [`game_code`] | a game's error codes |
 //! | [`once`] | numbered requests, which run at most once |
+//! | [`session`] | resume, reliable pushes and the login queue |
 //! | `calls` | in-flight requests of one connection |
 //! | `reader` | decodes incoming frames |
 //! | `link` | the lifecycle of one connection |
@@ -50,6 +51,7 @@ mod link;
 pub mod once;
 pub mod options;
 mod reader;
+pub mod session;
 pub mod token;
 
 pub use client::{Client, Stats};
@@ -58,5 +60,6 @@ pub use event::{Event, Events, Push, Pushes, Report};
 pub use game_code::{ErrorCode, GameCode};
 pub use once::Numbered;
 pub use options::{Options, Reconnect};
+pub use session::Queued;
 pub use token::Token;
 pub use wire::{Notify, Rpc, code};

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use base::{Secret, hash};
 use net::tls::ClientTls;
+use wire::session::DEVICE_BYTES_MAX;
 
 use crate::{Error, Token};
 
@@ -112,7 +113,9 @@ impl Options {
 
     /// Sets the login token.
     pub fn token(self, token: impl Into<Token>) -> Self {
-        Self { token: token.into(), ..self }
+        let mut token = token.into();
+        token.login = self.token.login.clone();
+        Self { token, ..self }
     }
 
     pub(crate) fn check(&self) -> Result<(), Error> {
@@ -125,6 +128,9 @@ impl Options {
         }
         if let Err(error) = self.app_version.parse::<base::AppVersion>() {
             return bad(error.to_string());
+        }
+        if self.token.login.device.len() > DEVICE_BYTES_MAX {
+            return bad(format!("the device name is longer than {DEVICE_BYTES_MAX} bytes"));
         }
         if self.in_flight_max == 0 {
             return bad("in_flight_max is 0, so no request could ever be sent".into());
@@ -151,6 +157,7 @@ mod tests {
             Options::new("", "alice"),
             Options::new("a:1", ""),
             Options { app_version: "1.x".into(), ..fine.clone() },
+            fine.clone().device("x".repeat(DEVICE_BYTES_MAX + 1)),
             Options { in_flight_max: 0, ..fine },
         ] {
             assert!(matches!(bad.check(), Err(Error::BadOptions(_))), "{bad:?}");

@@ -6,10 +6,11 @@ use std::sync::atomic::Ordering;
 
 use base::TypeId;
 use bytes::{Bytes, BytesMut};
+use wire::code::{SESSION_ENDED, SESSION_REPLACED};
 use wire::frame::{self, Decoded, Frame};
 use wire::handshake;
 use wire::payload::{self, Family, Head};
-use wire::report::{REPORT_ERROR, ReportError};
+use wire::report::{self, REPORT_ERROR, ReportError};
 use wire::varint::{read_long, read_uint};
 
 use crate::client::Counters;
@@ -27,11 +28,26 @@ pub(crate) struct Reader {
     pub events: Vec<Event>,
     /// The last frame, if it was a report. If the connection ends now, this is the reason.
     pub last_report: Option<Report>,
+    /// The request numbers and codes of unprocessed replies to Sync and Logout.
+    pub session_replies: Vec<(i64, i64)>,
+    /// The server has sent `SESSION_REPLACED`, so a reconnect would displace the newer login.
+    pub replaced: bool,
+    /// The login has a cluster-wide session.
+    has_session: bool,
 }
 
 impl Reader {
     pub fn new(link: Arc<Link>, counters: Arc<Counters>) -> Self {
-        Self { link, counters, greeted: false, events: Vec::new(), last_report: None }
+        Self {
+            link,
+            counters,
+            greeted: false,
+            events: Vec::new(),
+            last_report: None,
+            session_replies: Vec::new(),
+            replaced: false,
+            has_session: false,
+        }
     }
 
     /// Decodes all complete frames. Returns the bytes consumed; an error ends the connection.
@@ -66,9 +82,14 @@ impl Reader {
     }
 
     fn response(&mut self, type_id: TypeId, head: Head, body: &[u8]) {
+        self.has_session |= type_id == wire::auth::AUTH && wire::session::decode_result(body).is_some();
+        self.replaced |= head.code == SESSION_REPLACED.result();
         if type_id == handshake::KEEP_ALIVE || self.link.calls.answer(head.session, type_id, head.code, body)
         {
             return;
+        }
+        if type_id.module() == wire::session::MODULE {
+            return self.session_replies.push((head.session, head.code));
         }
         self.counters.late_replies.fetch_add(1, Ordering::Relaxed);
         tracing::debug!(target: "client", %type_id, session = head.session, "ignoring a reply that matches no request");
@@ -97,7 +118,13 @@ impl Reader {
             }
             REPORT_ERROR => match ReportError::decode(body) {
                 Ok(ReportError { from, code, text }) => {
+                    // A provider ends a session with a kick, whose code is otherwise the game's.
+                    let ends_session = self.has_session
+                        && from == report::From::Provider as i64
+                        && [SESSION_REPLACED, SESSION_ENDED].iter().any(|end| i64::from(end.number) == code);
+                    let from = if ends_session { report::From::Link as i64 } else { from };
                     let report = Report { from, number: code, text };
+                    self.replaced |= report.code() == Some(&SESSION_REPLACED);
                     self.last_report = Some(report.clone());
                     self.events.push(Event::Report(report));
                 }
@@ -108,7 +135,6 @@ impl Reader {
                 tracing::debug!(target: "client", type_id = %framework, "ignoring an unknown framework message");
             }
             _ => {
-                self.counters.pushes.fetch_add(1, Ordering::Relaxed);
                 self.events.push(Event::Push(Push { type_id, body: Bytes::copy_from_slice(body) }));
             }
         }

@@ -6,6 +6,8 @@ use std::sync::Arc;
 
 use base::Secret;
 
+use crate::session::Login;
+
 type Fetched = Pin<Box<dyn Future<Output = Result<Secret, String>> + Send>>;
 
 /// A login credential; `Debug` shows `***`. A ticket is valid for one login only, so a client that reconnects
@@ -22,7 +24,10 @@ type Fetched = Pin<Box<dyn Future<Output = Result<Secret, String>> + Send>>;
 /// assert!(format!("{options:?}").contains("***"));
 /// ```
 #[derive(Clone, Default)]
-pub struct Token(Inner);
+pub struct Token {
+    credential: Inner,
+    pub(crate) login: Login,
+}
 
 #[derive(Clone)]
 enum Inner {
@@ -37,6 +42,10 @@ impl Default for Inner {
 }
 
 impl Token {
+    fn new(credential: Inner) -> Self {
+        Self { credential, login: Login::default() }
+    }
+
     /// Calls `fetch` before each login, within [`Options::connect_timeout`](crate::Options). Its error fails
     /// that attempt with [`Error::NoToken`](crate::Error::NoToken) and is logged, so it must not contain the
     /// token.
@@ -44,14 +53,14 @@ impl Token {
     where
         F: Future<Output = Result<String, String>> + Send + 'static,
     {
-        Self(Inner::Fresh(Arc::new(move || {
+        Self::new(Inner::Fresh(Arc::new(move || {
             let fetched = fetch();
             Box::pin(async move { fetched.await.map(Secret::new) })
         })))
     }
 
     pub(crate) async fn get(&self) -> Result<Secret, String> {
-        match &self.0 {
+        match &self.credential {
             Inner::Fixed(secret) => Ok(secret.clone()),
             Inner::Fresh(fetch) => fetch().await,
         }
@@ -60,13 +69,13 @@ impl Token {
 
 impl From<&str> for Token {
     fn from(text: &str) -> Self {
-        Self(Inner::Fixed(Secret::new(text)))
+        Self::new(Inner::Fixed(Secret::new(text)))
     }
 }
 
 impl From<String> for Token {
     fn from(text: String) -> Self {
-        Self(Inner::Fixed(Secret::new(text)))
+        Self::new(Inner::Fixed(Secret::new(text)))
     }
 }
 

@@ -10,3 +10,4 @@ mod events;
 mod fake_network;
 mod reconnect;
 mod requests;
+mod resume;

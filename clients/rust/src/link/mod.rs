@@ -1,10 +1,12 @@
 //! The lifecycle of one connection.
 
+mod login;
+
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use base::{Secret, TypeId};
+use base::TypeId;
 use bytes::BytesMut;
 use net::inbox::Inbox;
 use net::outbox::{self, NotQueued, Outbox};
@@ -12,16 +14,16 @@ use prost::Message;
 use tokio::io::{AsyncRead, AsyncWrite, ReadHalf};
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
-use tokio::time::{Instant, sleep_until, timeout, timeout_at};
+use tokio::time::{Instant, sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
-use wire::auth::{self, AUTH};
 use wire::handshake;
 use wire::payload::{self, Head};
 
-use crate::calls::{Answer, Calls};
+use crate::calls::Calls;
 use crate::client::Counters;
 use crate::once::Ranges;
 use crate::reader::Reader;
+use crate::session::Session;
 use crate::{Cause, Error, Event, Options};
 
 /// A keep-alive is sent when either direction has been idle for this long.
@@ -117,29 +119,6 @@ impl<S> Drop for Connection<S> {
 }
 
 impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection<S> {
-    /// Handshakes and logs in on a fresh stream, until `give_up`.
-    pub async fn open(
-        stream: S,
-        addr: &str,
-        options: &Options,
-        counters: Arc<Counters>,
-        give_up: Instant,
-    ) -> Result<Self, Error> {
-        let mut connection = Self::new(stream, options, counters);
-        let late = || Error::ConnectTimeout { addr: addr.to_owned(), within: options.connect_timeout };
-        let token = timeout_at(give_up, options.token.get()).await.map_err(|_| late())?;
-        let token = token.map_err(Error::NoToken)?;
-        let opened = timeout_at(give_up, connection.log_in(options, &token)).await.map_err(|_| late())?;
-        match opened {
-            Ok(Ok((0, _))) => Ok(connection),
-            Ok(Ok((code, _))) => Err(Error::refused(code)),
-            Ok(Err(Cause::BadFrame(reason))) | Err(Cause::BadFrame(reason)) => {
-                Err(Error::NotLinkd { addr: addr.to_owned(), reason })
-            }
-            Ok(Err(cause)) | Err(cause) => Err(Error::Closed(cause)),
-        }
-    }
-
     fn new(stream: S, options: &Options, counters: Arc<Counters>) -> Self {
         let (read, write) = tokio::io::split(stream);
         let outbox = Outbox::new(write, options.outbox_bytes_max, OUTBOX_KEEP_BYTES);
@@ -155,41 +134,6 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection<S> {
         let reader = Reader::new(link.clone(), counters);
         let (inbox, scratch) = (Inbox::default(), vec![0; READ_BYTES]);
         Self { link, read, inbox, scratch, reader, writer, last_received: now, last_keep_alive: now }
-    }
-
-    /// Logs in and returns the reply to Auth.
-    async fn log_in(&mut self, options: &Options, token: &Secret) -> Result<Answer, Cause> {
-        while options.handshake && !self.reader.greeted {
-            self.receive().await?;
-        }
-        let Ok(mut answer) = self.link.calls.begin(AUTH, 1) else { return Err(Cause::ByUs) };
-        let auth = auth::Auth {
-            account: options.account.as_bytes(),
-            token: token.expose(),
-            app_version: options.app_version.as_bytes(),
-            queue_token: options.queue_token.expose(),
-        };
-        // Sends the end of the handshake and the login in one write. An empty send buffer accepts any size.
-        let _ = self.link.outbox.push(0, |out| {
-            if options.handshake {
-                handshake::client_done(out);
-            }
-            payload::encode_frame(out, AUTH, Head::request(answer.session), |out| auth.encode(out));
-        });
-        self.link.outbox.wake();
-        loop {
-            tokio::select! {
-                biased;
-                answer = answer.wait() => return Ok(answer),
-                received = self.receive() => {
-                    if let Err(cause) = received {
-                        // The reply and the close may arrive in one read.
-                        self.link.calls.close(&cause);
-                        return Ok(answer.wait().await);
-                    }
-                }
-            }
-        }
     }
 
     /// Reads once and decodes everything received.
@@ -214,24 +158,36 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection<S> {
     }
 
     /// Serves the connection to its end. Every request still in flight fails then.
-    pub async fn run(mut self, events: &Outgoing, cancel: &CancellationToken) -> Cause {
+    pub async fn run(
+        mut self,
+        events: &Outgoing,
+        cancel: &CancellationToken,
+        mut session: Option<&mut Session>,
+    ) -> Cause {
         self.last_received = Instant::now();
-        let cause = tokio::select! {
+        let mut cause = tokio::select! {
             biased;
             () = cancel.cancelled() => Cause::ByUs,
-            cause = self.serve(events) => cause,
+            cause = self.serve(events, session.as_deref_mut()) => cause,
         };
+        if self.reader.replaced && cause.retry() != base::Retry::Never {
+            cause = Cause::replaced();
+        }
         self.link.calls.close(&cause);
         if cause == Cause::ByUs {
+            if session.is_some() {
+                self.log_out().await;
+            }
             self.close_gracefully().await;
         }
         cause
     }
 
-    async fn serve(&mut self, events: &Outgoing) -> Cause {
+    async fn serve(&mut self, events: &Outgoing, mut session: Option<&mut Session>) -> Cause {
         let mut timer = std::pin::pin!(sleep_until(self.next_keep_alive()));
         loop {
-            self.deliver(events).await;
+            self.deliver(events, session.as_deref_mut()).await;
+            let sync_at = session.as_deref_mut().and_then(|session| self.sync_if_due(session));
             tokio::select! {
                 biased;
                 () = &mut timer => {
@@ -243,19 +199,56 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection<S> {
                 }
                 received = self.receive() => {
                     if let Err(cause) = received {
-                        self.deliver(events).await;
+                        self.deliver(events, session).await;
                         return cause;
                     }
                 }
+                () = async { sleep_until(sync_at.unwrap_or_else(Instant::now)).await }, if sync_at.is_some() => {}
             }
         }
     }
 
+    /// Sends a Sync if one is due. Returns when the next is due.
+    fn sync_if_due(&self, session: &mut Session) -> Option<Instant> {
+        let now = Instant::now();
+        if session.sync_at()? <= now {
+            let request = self.link.calls.number();
+            let sync = session.sync(request, now);
+            // If the send buffer is full, the Sync times out and is repeated.
+            let _ = self.link.send(wire::session::SYNC.type_id, Head::request(request), &sync, u32::MAX);
+        }
+        session.sync_at()
+    }
+
+    /// Takes the decoded events, with reliable pushes unwrapped, ordered and deduplicated.
+    fn take_events(&mut self, session: Option<&mut Session>) -> Vec<Event> {
+        let decoded = std::mem::take(&mut self.reader.events);
+        let replies = std::mem::take(&mut self.reader.session_replies);
+        let Some(session) = session else { return decoded };
+        let (mut events, now) = (Vec::with_capacity(decoded.len()), Instant::now());
+        for (request, code) in replies {
+            session.synced(request, code, now);
+        }
+        for event in decoded {
+            match event {
+                Event::Push(push) => {
+                    if let Err(error) = session.receive(push, now, &mut events) {
+                        tracing::warn!(target: "client", %error, "failed to decode a reliable push; ignoring it");
+                    }
+                }
+                other => events.push(other),
+            }
+        }
+        events
+    }
+
     /// Delivers the decoded events. While the queue is full the connection is not read, but keep-alives are
     /// still sent, and the server is not timed out.
-    async fn deliver(&mut self, events: &Outgoing) {
-        let gathered = std::mem::take(&mut self.reader.events);
-        for event in gathered {
+    async fn deliver(&mut self, events: &Outgoing, session: Option<&mut Session>) {
+        for event in self.take_events(session) {
+            if matches!(event, Event::Push(_)) {
+                events.counters.pushes.fetch_add(1, Ordering::Relaxed);
+            }
             let Some(event) = events.offer(event) else { continue };
             let mut waiting = std::pin::pin!(events.put(event));
             loop {

@@ -1,0 +1,137 @@
+//! The start and end of a connection's session: login or resume, the login queue, and logout.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use base::Secret;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::time::{Instant, sleep_until, timeout, timeout_at};
+use wire::auth::{AUTH, Auth};
+use wire::handshake;
+use wire::payload::{self, Head};
+use wire::session::message::{self, LoginOptions, LoginResult, Resume};
+use wire::session::{LOGOUT, decode_result, encode_auth};
+
+use super::{CLOSE_TIMEOUT, Connection, SILENCE_MAX};
+use crate::calls::{Answer, Waiting};
+use crate::client::Counters;
+use crate::{Cause, Error, Event, Options, Queued};
+
+impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection<S> {
+    /// Handshakes and logs in or resumes on a fresh stream, until `give_up`. A resume needs no credential.
+    pub async fn open(
+        stream: S,
+        addr: &str,
+        options: &Options,
+        counters: Arc<Counters>,
+        give_up: Instant,
+        resume: impl FnOnce() -> Result<Option<Resume>, Error>,
+    ) -> Result<(Self, Option<LoginResult>), Error> {
+        let mut connection = Self::new(stream, options, counters);
+        let late = || Error::ConnectTimeout { addr: addr.to_owned(), within: options.connect_timeout };
+        let ended = |cause| match cause {
+            Cause::BadFrame(reason) => Error::NotLinkd { addr: addr.to_owned(), reason },
+            cause => Error::Closed(cause),
+        };
+        let resume = resume()?;
+        let token = match resume {
+            Some(_) => Secret::default(),
+            None => {
+                timeout_at(give_up, options.token.get()).await.map_err(|_| late())?.map_err(Error::NoToken)?
+            }
+        };
+        let sent = connection.send_auth(options, &token, options.token.login.options(resume));
+        let auth = timeout_at(give_up, sent).await.map_err(|_| late())?.map_err(ended)?;
+        match connection.auth_reply(auth, options, give_up).await.ok_or_else(late)?.map_err(ended)? {
+            (0, body) => Ok((connection, decode_result(&body))),
+            (code, body) => Err(Error::refused(code).named(&body)),
+        }
+    }
+
+    async fn send_auth(
+        &mut self,
+        options: &Options,
+        token: &Secret,
+        login: Option<LoginOptions>,
+    ) -> Result<Waiting, Cause> {
+        while options.handshake && !self.reader.greeted {
+            self.receive().await?;
+        }
+        let Ok(answer) = self.link.calls.begin(AUTH, 1) else { return Err(Cause::ByUs) };
+        let auth = Auth {
+            account: options.account.as_bytes(),
+            token: token.expose(),
+            app_version: options.app_version.as_bytes(),
+            queue_token: options.queue_token.expose(),
+        };
+        // Sends the end of the handshake and the login in one write. An empty send buffer accepts any size.
+        let _ = self.link.outbox.push(0, |out| {
+            if options.handshake {
+                handshake::client_done(out);
+            }
+            payload::encode_frame(out, AUTH, Head::request(answer.session), |out| match &login {
+                Some(login) => encode_auth(&auth, login, out),
+                None => auth.encode(out),
+            });
+        });
+        self.link.outbox.wake();
+        Ok(answer)
+    }
+
+    /// Waits for the reply to Auth. Returns `None` after `give_up`, which each queue notice postpones.
+    async fn auth_reply(
+        &mut self,
+        mut auth: Waiting,
+        options: &Options,
+        mut give_up: Instant,
+    ) -> Option<Answer> {
+        loop {
+            tokio::select! {
+                biased;
+                answer = auth.wait() => return Some(answer),
+                () = sleep_until(give_up) => return None,
+                received = self.receive() => {
+                    if let Some(wait) = self.take_queue_notices(options) {
+                        give_up = Instant::now() + options.connect_timeout + wait.min(SILENCE_MAX);
+                        self.keep_alive_if_due();
+                    }
+                    if let Err(cause) = received {
+                        // The reply and the close may arrive in one read.
+                        self.link.calls.close(&cause);
+                        return Some(auth.wait().await);
+                    }
+                }
+            }
+        }
+    }
+
+    /// Passes the received queue notices to the application. Returns the last estimate.
+    fn take_queue_notices(&mut self, options: &Options) -> Option<Duration> {
+        let mut last = None;
+        self.reader.events.retain(|event| {
+            let Event::Push(push) = event else { return true };
+            let Some(Ok(notice)) = push.decode::<message::Queued>() else { return true };
+            let estimated_wait = Duration::from_millis(notice.estimated_wait_ms.into());
+            if let Some(notify) = &options.token.login.on_queued {
+                notify(Queued { position: notice.position, estimated_wait });
+            }
+            last = Some(estimated_wait);
+            false
+        });
+        last
+    }
+
+    /// Ends the session. Waits for the reply, because a provider may drop the requests of a closed connection.
+    pub(super) async fn log_out(&mut self) {
+        let request = self.link.calls.number();
+        if self.link.send(LOGOUT.type_id, Head::request(request), &message::Logout {}, u32::MAX).is_err() {
+            return;
+        }
+        let replied = async {
+            while self.reader.session_replies.iter().all(|(replied, _)| *replied != request)
+                && self.receive().await.is_ok()
+            {}
+        };
+        let _ = timeout(CLOSE_TIMEOUT, replied).await;
+    }
+}
