@@ -15,7 +15,8 @@
  * Every request has exactly one outcome: an answer, or a `LinksteadError` whose `kind` says what happened and whose
  * `retry` says whether asking again can help. Numbers of 64 bits are BigInt. Nothing is thrown out of a socket's event.
  *
- * Parts: 1 codes, 2 errors, 3 bytes, 4 frames, 5 tagged fields, 6 messages, 7 one connection, 8 the client.
+ * Parts: 1 codes, 2 errors, 3 bytes, 4 frames, 5 tagged fields, 6 messages, 7 one connection, 8 the client,
+ * 9 resumable sessions.
  */
 
 // ---- 1. Codes -------------------------------------------------------------------------------------------------------
@@ -1069,7 +1070,8 @@ function skip(reader, tag, wire, depth) {
 /**
  * What a connection tells its client.
  * @typedef {object} Hooks
- * @property {() => void} opened the login is accepted
+ * @property {(result: LoginResult | null) => void} opened the login is accepted
+ * @property {(queued: Queued) => void} queued
  * @property {(type: TypeId, body: Uint8Array) => void} push
  * @property {(report: Report) => void} report
  * @property {(cause: Cause) => void} ended exactly once, last
@@ -1092,6 +1094,13 @@ class Connection {
     this.session = 0n;
     this.opened = false;
     this.over = false;
+    /** The linkd accepted the login with a cluster-wide session. */
+    this.hasSession = false;
+    /** The server has sent SESSION_REPLACED, so a reconnect would displace the newer login. */
+    this.replaced = false;
+    /** The Sync that awaits its reply. @type {{ session: bigint, replied: (ok: boolean) => void } | null} */
+    this.pendingSync = null;
+    this.loggingOut = false;
     /** The report that nothing has followed so far: if the connection ends now, that is why. @type {Report | null} */
     this.lastWords = null;
     [this.heard, this.spoke, this.asked] = [true, true, false];
@@ -1107,17 +1116,19 @@ class Connection {
     this.dialTimer = setTimeout(() => this.end(cause("connect_timeout", late, "now")), settings.connectTimeoutMs);
   }
 
-  /** Logs in as soon as the socket is open. @param {string} token */
-  logIn(token) {
+  /** Logs in as soon as the socket is open. @param {string} token @param {Uint8Array} options */
+  logIn(token, options) {
     const { account, version, queueToken } = this.settings;
     const fields = [account, token, version].map((text) => utf8Encoder.encode(text));
     this.socket.onopen = () => this.#guarded(() => {
       const session = ++this.session;
-      const answered = () => {
+      const answered = (/** @type {Uint8Array} */ body) => {
+        const result = loginResult(body);
+        this.hasSession = result !== null;
         clearTimeout(this.dialTimer);
         this.opened = true;
         this.beat = setInterval(() => this.#guarded(() => this.#keepAlive()), this.settings.keepAliveMs);
-        this.hooks.opened();
+        this.hooks.opened(result);
       };
       const refused = (/** @type {LinksteadError} */ error) => {
         // Either the answer says no, or the connection has ended already and then this changes nothing.
@@ -1125,7 +1136,7 @@ class Connection {
         this.end(cause("refused", error.message, error.retry, more));
       };
       this.waiting.set(session, { resolve: answered, reject: refused, timer: undefined, type: AUTH });
-      this.#write(encodeFrame(AUTH, REQUEST, session, encodeTagged([...fields, queueToken])));
+      this.#write(encodeFrame(AUTH, REQUEST, session, encodeTagged([...fields, queueToken, options])));
     });
   }
 
@@ -1144,6 +1155,35 @@ class Connection {
       };
       this.waiting.set(session, { resolve, reject, timer: setTimeout(late, timeoutMs), type });
     });
+  }
+
+  /**
+   * Sends a Sync, which does not count towards `inFlightMax`. The reply to an earlier one is then ignored.
+   * @type {(body: Uint8Array, replied: (ok: boolean) => void) => void}
+   */
+  sync(body, replied) {
+    this.#guarded(() => {
+      this.pendingSync = { session: ++this.session, replied };
+      this.#write(encodeFrame(SYNC, REQUEST, this.session, body));
+    });
+  }
+
+  /** Sends Logout. `end` then leaves the socket open briefly: a provider may drop a closed connection's requests. */
+  logOut() {
+    this.#guarded(() => {
+      this.#write(encodeFrame(LOGOUT, REQUEST, ++this.session, new Uint8Array(0)));
+      this.loggingOut = true;
+    });
+  }
+
+  /** Restarts the connect timeout, since the wait in the login queue is progressing. @param {Uint8Array} body */
+  #queued(body) {
+    const queued = decodeMessage(QUEUED.push, body);
+    const waitMs = Math.min(queued.estimatedWaitMs, QUEUE_WAIT_MAX_MS) + this.settings.connectTimeoutMs;
+    const late = () => this.end(cause("connect_timeout", `the login queue sent nothing for ${waitMs} ms`, "now"));
+    clearTimeout(this.dialTimer);
+    this.dialTimer = setTimeout(late, Math.min(waitMs, 2 ** 31 - 1));
+    this.hooks.queued(queued);
   }
 
   /** Throws when there is no room, and nothing is sent then. @param {Uint8Array<ArrayBuffer>} frame */
@@ -1167,11 +1207,15 @@ class Connection {
   end(why) {
     if (this.over) return;
     this.over = true;
+    if (this.replaced && why.retry !== "never") why = REPLACED;
     clearTimeout(this.dialTimer);
     clearInterval(this.beat);
     this.socket.onopen = this.socket.onmessage = this.socket.onclose = null;
     try {
-      this.socket.close();
+      if (this.loggingOut) {
+        const timer = setTimeout(() => this.socket.close(), LOGOUT_TIMEOUT_MS);
+        this.socket.onclose = () => clearTimeout(timer);
+      } else this.socket.close();
     } catch {
       // A socket that can't be closed is closed.
     }
@@ -1225,17 +1269,24 @@ class Connection {
     else if (family === REQUEST) this.#asked(frame, session);
     else if (same(frame, REPORT_ERROR)) {
       const report = decodeReport(body);
+      // A provider ends a session with a kick, whose code is otherwise the game's.
+      const name = this.hasSession && report.from === 1 ? findCode(report.code)?.name : undefined;
+      if (name === "SESSION_REPLACED" || name === "SESSION_ENDED") report.name = name;
+      if (report.name === "SESSION_REPLACED") this.replaced = true;
       this.lastWords = report;
       this.hooks.report(report);
     } else if (frame.module === 0) {
       // Over TCP a gateway greets; here it need not, and what else it may say later is passed over.
       if (!same(frame, SERVER_HELLO)) this.stats.unexpected++;
-    } else this.hooks.push(frame, body);
+    } else if (!this.opened && same(frame, QUEUED)) this.#queued(body);
+    else this.hooks.push(frame, body);
   }
 
   /** @param {TypeId} type @param {bigint} code @param {bigint} session @param {Uint8Array} body */
   #response(type, code, session, body) {
     if (same(type, KEEP_ALIVE)) return;
+    if (code < 0n && refusal(code).codeName === "SESSION_REPLACED") this.replaced = true;
+    if (same(type, SYNC) && session === this.pendingSync?.session) return this.pendingSync.replied(code === 0n);
     const waiting = this.waiting.get(session);
     // An answer belongs to a request of the same protocol on this very connection.
     if (!waiting || !same(waiting.type, type)) return void this.stats.lateReplies++;
@@ -1300,6 +1351,10 @@ const notConnected = () => new LinksteadError("not_connected", "there is no conn
  * @property {string} [version] the game's version as "a.b.c.d", or empty: then any main version serves this client
  * @property {Uint8Array} [queueToken] what a login queue gave this account
  * @property {boolean} [reconnect] dial again when the connection is lost; default true
+ * @property {boolean} [resume] resume the session after a lost connection, if the game has cluster-wide sessions, and
+ *   receive reliable pushes once and in order; default false
+ * @property {string} [device] at most 64 bytes; distinguishes an account's sessions if the game allows several
+ * @property {boolean} [queueNotices] receive `queued` events while the login waits; `resume` implies it
  * @property {number} [triesMax] dials in a row that may fail before the client closes; 0 is for ever; default 20
  * @property {number} [firstWaitMs] bound of the first wait between dials; later waits double; default 200
  * @property {number} [waitMaxMs] bound of the later waits; default 10 000
@@ -1329,11 +1384,13 @@ const notConnected = () => new LinksteadError("not_connected", "there is no conn
 
 /**
  * `connecting`: the first dial. `open`: logged in; `reconnected` tells that it was open before, and that to the game
- * this is a new session. `reconnecting`: lost, dials again after `waitMs`. `closed`: at its end.
+ * this is a new session unless `resumed` is true. `reconnecting`: lost, dials again after `waitMs`.
+ * `closed`: at its end.
  * @typedef {object} StateEvent
  * @property {"connecting" | "open" | "reconnecting" | "closed"} state
  * @property {string} url the gateway that is or was used
  * @property {boolean} reconnected
+ * @property {boolean} [resumed] with the option `resume`, on `open`: the session continues with its role and channels
  * @property {number} tries dials since it was last open
  * @property {number} waitMs
  * @property {Cause | null} cause why it is not open; null while connecting for the first time and while open
@@ -1344,6 +1401,8 @@ const notConnected = () => new LinksteadError("not_connected", "there is no conn
  * @property {StateEvent} state each change of the state
  * @property {Cause} closed the last event
  * @property {Report} report
+ * @property {Queued} queued the position in the login queue
+ * @property {undefined} resync reliable pushes were dropped, so the page must reload its state
  * @property {LinksteadError} error a push that can't be read (`bad_push`), or a handler that threw (`handler`)
  */
 
@@ -1397,7 +1456,7 @@ function checkRequest(protocol, timeoutMs) {
 const DEFAULTS = Object.freeze({
   ...{ token: "", version: "", reconnect: true, triesMax: 20, firstWaitMs: 200, waitMaxMs: 10_000, stableMs: 10_000 },
   ...{ connectTimeoutMs: 10_000, timeoutMs: 10_000, keepAliveMs: 25_000, inFlightMax: 64 },
-  ...{ outBytesMax: 1024 * 1024, payloadBytesMax: 64 * 1024 },
+  ...{ outBytesMax: 1024 * 1024, payloadBytesMax: 64 * 1024, resume: false, device: "", queueNotices: false },
 });
 
 /** @type {(what: string) => LinksteadError} */
@@ -1456,6 +1515,16 @@ function checkSettings(settings) {
   const proof = typeof token === "string" || typeof token === "function";
   if (!proof) throw badOptions("token must be a string or a function");
   if (!(queueToken instanceof Uint8Array)) throw badOptions("queueToken must be a Uint8Array");
+  if (typeof settings.device !== "string" || /\p{Surrogate}/u.test(settings.device)) {
+    throw badOptions("device must be a string of whole characters");
+  }
+  if (utf8Encoder.encode(settings.device).length > DEVICE_BYTES_MAX) {
+    throw badOptions(`device must have at most ${DEVICE_BYTES_MAX} bytes`);
+  }
+  if (typeof settings.resume !== "boolean" || typeof settings.queueNotices !== "boolean") {
+    throw badOptions("resume and queueNotices must be true or false");
+  }
+  if (settings.resume && !globalThis.crypto?.getRandomValues) throw badOptions("resume needs crypto.getRandomValues");
   if (typeof settings.WebSocket !== "function") {
     throw badOptions("this runtime has no WebSocket; use Node 22, or give one as the option WebSocket");
   }
@@ -1481,6 +1550,8 @@ export class Client {
   #state;
   /** @type {Connection | null} */
   #connection = null;
+  /** The session to resume. @type {Session | null} */
+  #session = null;
   /** @type {Map<string, Set<(event: any) => void>>} */
   #handlers = new Map();
   /** @type {(value: null) => void} */
@@ -1692,7 +1763,8 @@ export class Client {
   }
 
   /**
-   * Calls `handler` for each push of a protocol, or for each event of a name: `state`, `closed`, `report`, `error`.
+   * Calls `handler` for each push of a protocol, or for each event of a name: `state`, `closed`, `report`, `error`,
+   * `queued`, `resync`.
    * Handlers are called in the order of arrival. One that throws ends nothing: it is reported as an `error` event, or
    * to the page's own error handler when nobody listens to that.
    *
@@ -1732,11 +1804,12 @@ export class Client {
   /** What the pushes that have handlers look like. @type {Map<string, Push>} */
   #pushes = new Map();
 
-  /** Closes for good. Requests in flight are `lost`. What was sent before still leaves. */
+  /** Closes for good. Requests in flight are `lost`. What was sent before still leaves. With `resume`, logs out. */
   close() {
     this.#closing = true;
     this.#end(null);
     this.#wake();
+    if (this.#session && this.#connection?.opened) this.#connection.logOut();
     this.#connection?.end(BY_US);
   }
 
@@ -1760,7 +1833,11 @@ export class Client {
     let [wasOpen, tries, bound] = [false, 0, firstWaitMs];
     for (;;) {
       tries++;
-      const { why, openMs } = await this.#dial(wasOpen, tries);
+      let { why, openMs } = await this.#dial(wasOpen, tries);
+      if (this.#session && openMs === null && !this.#closing && needsLogin(why)) {
+        this.#session = null;
+        ({ why, openMs } = await this.#dial(wasOpen, tries));
+      }
       if (this.#closing) return BY_US;
       if (openMs !== null) wasOpen = true;
       if (why.retry === "never" || (wasOpen && !reconnect)) return why;
@@ -1786,28 +1863,41 @@ export class Client {
    * @type {(wasOpen: boolean, tries: number) => Promise<{ why: Cause, openMs: number | null }>}
    */
   async #dial(wasOpen, tries) {
-    const token = await this.#token();
+    // A resume needs no credential.
+    const token = this.#session ? "" : await this.#token();
     if (this.#closing) return { why: BY_US, openMs: null };
     if (typeof token !== "string") return { why: token, openMs: null };
     return new Promise((resolve) => {
       /** @type {number | null} */
       let openAt = null;
       const hooks = {
-        opened: () => {
+        opened: (/** @type {LoginResult | null} */ result) => {
+          const [connection, resumed] = [/** @type {Connection} */ (this.#connection), this.#session !== null];
+          // An old linkd ignores the ticket, and may accept a login without the credential.
+          if (resumed && !result?.resumed) return connection.end(cause("refused", "the linkd cannot resume", "never"));
+          if (!resumed && this.#settings.resume && result?.secret.length === SECRET_BYTES) {
+            const deliver = (/** @type {TypeId} */ type, /** @type {Uint8Array} */ body) => this.#pushed(type, body);
+            this.#session = new Session(result, deliver, () => this.#emit("resync", undefined));
+          }
+          if (result) this.#session?.connected(connection, result);
           openAt = performance.now();
           if (wasOpen) this.#stats.reconnects++;
-          this.#change("open", { reconnected: wasOpen, tries });
+          this.#change("open", { reconnected: wasOpen, tries, ...(this.#settings.resume && { resumed }) });
         },
-        push: (/** @type {TypeId} */ type, /** @type {Uint8Array} */ body) => this.#pushed(type, body),
+        push: (/** @type {TypeId} */ type, /** @type {Uint8Array} */ body) => {
+          if (!this.#session?.receive(type, body)) this.#pushed(type, body);
+        },
+        queued: (/** @type {Queued} */ queued) => this.#emit("queued", queued),
         report: (/** @type {Report} */ report) => this.#emit("report", report),
         ended: (/** @type {Cause} */ why) => {
           this.#connection = null;
+          this.#session?.disconnected();
           resolve({ why, openMs: openAt === null ? null : performance.now() - openAt });
         },
       };
       try {
         this.#connection = new Connection(this.#settings, this.url, this.#stats, hooks);
-        this.#connection.logIn(token);
+        this.#connection.logIn(token, loginOptions(this.#settings, this.#session));
       } catch (error) {
         // A page that came by https may not dial ws://, for one.
         const text = `${this.url} can't be dialled: ${error instanceof Error ? error.message : error}`;
@@ -1897,7 +1987,7 @@ export class Client {
   }
 }
 
-const EVENTS = ["state", "closed", "report", "error"];
+const EVENTS = ["state", "closed", "report", "error", "queued", "resync"];
 const BY_US = Object.freeze(cause("by_us", "closed by us", "never"));
 
 /** To whoever watches over the page. @param {LinksteadError} error */
@@ -1915,8 +2005,237 @@ export function hash32(name) {
   return Number(BigInt.asIntN(32, hash ^ BigInt.asUintN(64, BigInt.asIntN(64, hash) >> 32n)));
 }
 
+// ---- 9. Resumable sessions ------------------------------------------------------------------------------------------
+
+/** @typedef {{ session: bigint, secret: Uint8Array, resumed: boolean, secretLifeMs: number }} LoginResult */
+
+/**
+ * @typedef {object} Queued
+ * @property {number} position 1 is next
+ * @property {number} estimatedWaitMs
+ */
+
+/**
+ * Describes a message of crates/wire/proto/session.proto. Its fields are numbered from 1.
+ * @type {(name: string, kinds: Record<string, Field["kind"] | Partial<Field>>) => MessageType}
+ */
+const sessionMessage = (name, kinds) => ({
+  name: `linkstead.session.${name}`,
+  fields: Object.entries(kinds).map(([name, kind], index) => ({
+    ...{ tag: index + 1, name, kind: "message" },
+    ...(typeof kind === "string" ? { kind } : kind),
+  })),
+});
+
+const RESUME = sessionMessage("Resume", {
+  ...{ session: "fixed64", secrets: { kind: "bytes", repeated: true }, nextSecret: "bytes", received: "uint64" },
+});
+const LOGIN_OPTIONS = sessionMessage("LoginOptions", {
+  ...{ resumable: "bool", queueNotices: "bool", device: "string", resume: { type: () => RESUME } },
+});
+const LOGIN_RESULT = sessionMessage("LoginResult", {
+  ...{ session: "fixed64", secret: "bytes", resumed: "bool", protectionMs: "uint32", secretLifeMs: "uint32" },
+});
+const SESSION_MODULE = 11_100;
+const SYNC = {
+  ...{ module: SESSION_MODULE, protocol: 1 },
+  request: sessionMessage("Sync", { received: "uint64", replay: "bool", nextSecret: "bytes" }),
+};
+const LOGOUT = { module: SESSION_MODULE, protocol: 2 };
+const RELIABLE = {
+  ...{ module: SESSION_MODULE, protocol: 3 },
+  push: sessionMessage("Reliable", { number: "uint64", typeId: "fixed64", body: "bytes" }),
+};
+const RESYNC = { module: SESSION_MODULE, protocol: 4, push: sessionMessage("Resync", { dropped: "uint64" }) };
+const QUEUED = {
+  ...{ module: SESSION_MODULE, protocol: 5 },
+  push: sessionMessage("Queued", { position: "uint32", estimatedWaitMs: "uint32" }),
+};
+
+const SECRET_BYTES = 32;
+/** Secrets that one resume may offer. */
+const SECRETS_MAX = 8;
+const DEVICE_BYTES_MAX = 64;
+/** Acknowledgements are batched for this long, and a gap may last this long before a replay is requested. */
+const SYNC_DELAY_MS = 1000;
+/** A Sync without a reply is repeated after this long. */
+const SYNC_TIMEOUT_MS = 5000;
+/** After this many pushes the acknowledgement is immediate, so that a burst does not overflow the provider's queue. */
+const UNACKNOWLEDGED_MAX = 32n;
+/** Limits of the reordering buffer. Pushes beyond them are dropped, and arrive again in the replay. */
+const BUFFERED_MAX = 1024;
+const BUFFERED_BYTES_MAX = 1024 * 1024;
+const LOGOUT_TIMEOUT_MS = 1000;
+/** The most that a queue notice's estimate adds to the connect timeout. */
+const QUEUE_WAIT_MAX_MS = 60_000;
+
+const REPLACED = Object.freeze(reported({ from: 0, code: 150, name: "SESSION_REPLACED", text: "" }));
+
+/**
+ * Returns whether a resume failed permanently, but a login may succeed. An old linkd rejects a resume for its missing
+ * credential.
+ * @param {Cause} why
+ */
+const needsLogin = ({ name, retry }) =>
+  name === "SESSION_ENDED" || (retry === "never" && name !== "SESSION_REPLACED" && name !== "KICKED");
+
+/** Encodes the options of one Auth; empty if none is set. @type {(from: Settings, to: Session | null) => Uint8Array} */
+function loginOptions({ resume, queueNotices, device }, session) {
+  const options = { resumable: resume, queueNotices: resume || queueNotices, device, resume: session?.ticket() };
+  return encodeMessage(LOGIN_OPTIONS, options);
+}
+
+/** Returns the session in the reply to Auth, if there is one. @param {Uint8Array} body @returns {LoginResult | null} */
+function loginResult(body) {
+  try {
+    const field = decodeTagged(body).get(1);
+    const result = field instanceof Uint8Array ? decodeMessage(LOGIN_RESULT, field) : null;
+    return result?.session ? result : null;
+  } catch {
+    // A linkd without sessions may reply with any body.
+    return null;
+  }
+}
+
+/** The state of a resumable session, which outlasts its connections. Times are `performance.now()` or Infinity. */
+class Session {
+  /** @type {Connection | null} */
+  #connection = null;
+  /** The last push delivered in order, the last acknowledged, and the highest number seen. */
+  #received = 0n;
+  #acknowledged = 0n;
+  #highest = 0n;
+  /** @type {Map<bigint, { typeId: bigint, body: Uint8Array }>} */
+  #buffered = new Map();
+  #bufferedBytes = 0;
+  #rotateEveryMs = Infinity;
+  #rotateAt = Infinity;
+  #acknowledgeAt = Infinity;
+  #replayAt = Infinity;
+  /** No Sync is sent before this, because one awaits its reply or was rejected. */
+  #notBefore = 0;
+  /** @type {any} */
+  #timer;
+
+  /** @param {LoginResult} result @param {Hooks["push"]} deliver @param {() => void} resync */
+  constructor({ session, secret }, deliver, resync) {
+    this.id = session;
+    /** Every secret that may be current, newest first. */
+    this.secrets = [secret];
+    this.deliver = deliver;
+    this.resync = resync;
+  }
+
+  /**
+   * Returns the ticket of one resume attempt. Later attempts also offer its new secret, since the attempt may succeed
+   * without a reply. With a full list, the newest secret is reused: any of them may be current.
+   */
+  ticket() {
+    const secrets = [...this.secrets];
+    if (secrets.length < SECRETS_MAX) this.#addSecret();
+    return { session: this.id, secrets, nextSecret: this.secrets[0], received: this.#received };
+  }
+
+  #addSecret() {
+    this.secrets.unshift(globalThis.crypto.getRandomValues(new Uint8Array(SECRET_BYTES)));
+  }
+
+  /**
+   * Handles a successful login or resume, which made the newest secret current.
+   * @type {(connection: Connection, result: LoginResult) => void}
+   */
+  connected(connection, { secretLifeMs }) {
+    const [now, maybeOffered] = [performance.now(), this.secrets.length === SECRETS_MAX];
+    this.#connection = connection;
+    this.secrets.length = 1;
+    this.#rotateEveryMs = secretLifeMs / 2 || Infinity;
+    this.#rotateAt = maybeOffered ? now : now + this.#rotateEveryMs;
+    [this.#acknowledgeAt, this.#replayAt, this.#notBefore] = [Infinity, Infinity, 0];
+    this.#schedule();
+  }
+
+  disconnected() {
+    this.#connection = null;
+    clearTimeout(this.#timer);
+  }
+
+  /** Returns false for an ordinary push. @type {(type: TypeId, body: Uint8Array) => boolean} */
+  receive(type, body) {
+    if (same(type, RELIABLE)) this.#buffer(decodeMessage(RELIABLE.push, body));
+    else if (same(type, RESYNC)) this.#skip(decodeMessage(RESYNC.push, body).dropped);
+    else return false;
+    // A handler may close the client between two pushes.
+    for (let push; this.#connection && (push = this.#take(this.#received + 1n)); ) {
+      this.#received++;
+      this.#replayAt = Infinity;
+      const [module, protocol] = [push.typeId >> 32n, push.typeId].map((part) => Number(BigInt.asIntN(32, part)));
+      this.deliver({ module, protocol }, push.body);
+    }
+    this.#schedule();
+    return true;
+  }
+
+  /** @param {{ number: bigint, typeId: bigint, body: Uint8Array }} push */
+  #buffer(push) {
+    const { number, body } = push;
+    if (number > this.#highest) this.#highest = number;
+    if (number <= this.#received || this.#buffered.has(number)) return;
+    const fits = this.#buffered.size < BUFFERED_MAX && this.#bufferedBytes + body.length <= BUFFERED_BYTES_MAX;
+    if (!fits && number !== this.#received + 1n) return;
+    this.#buffered.set(number, push);
+    this.#bufferedBytes += body.length;
+  }
+
+  /** @param {bigint} number */
+  #take(number) {
+    const push = this.#buffered.get(number);
+    this.#buffered.delete(number);
+    this.#bufferedBytes -= push?.body.length ?? 0;
+    return push;
+  }
+
+  /** @param {bigint} dropped */
+  #skip(dropped) {
+    if (dropped <= this.#received) return;
+    this.#received = dropped;
+    for (const number of this.#buffered.keys()) if (number <= dropped) this.#take(number);
+    this.resync();
+  }
+
+  /** Sets the timer of the next Sync. */
+  #schedule() {
+    clearTimeout(this.#timer);
+    if (!this.#connection) return;
+    const [now, unacknowledged] = [performance.now(), this.#received - this.#acknowledged];
+    const delayMs = unacknowledged >= UNACKNOWLEDGED_MAX ? 0 : SYNC_DELAY_MS;
+    this.#acknowledgeAt = unacknowledged > 0n ? Math.min(this.#acknowledgeAt, now + delayMs) : Infinity;
+    this.#replayAt = this.#highest > this.#received ? Math.min(this.#replayAt, now + SYNC_DELAY_MS) : Infinity;
+    const at = Math.max(Math.min(this.#acknowledgeAt, this.#replayAt, this.#rotateAt), this.#notBefore);
+    // A timer may fire slightly early.
+    const due = () => this.#sync(Math.max(at, performance.now()));
+    if (at < Infinity) this.#timer = setTimeout(due, Math.max(at - now, 0));
+  }
+
+  /** Sends a Sync. A repeated rotation sends the same secret. @param {number} now */
+  #sync(now) {
+    const [received, replay, rotates] = [this.#received, this.#replayAt <= now, this.#rotateAt <= now];
+    if (rotates && this.secrets.length === 1) this.#addSecret();
+    if (replay) this.#replayAt = Infinity;
+    [this.#acknowledgeAt, this.#notBefore] = [Infinity, now + SYNC_TIMEOUT_MS];
+    const body = encodeMessage(SYNC.request, { received, replay, nextSecret: rotates ? this.secrets[0] : undefined });
+    this.#connection?.sync(body, (ok) => {
+      if (ok) this.#acknowledged = received;
+      if (ok && rotates) [this.secrets.length, this.#rotateAt] = [1, now + this.#rotateEveryMs];
+      this.#notBefore = ok ? 0 : performance.now() + SYNC_DELAY_MS;
+      this.#schedule();
+    });
+    this.#schedule();
+  }
+}
+
 /** The wire itself, for tests and tools. A game has no use for it. */
 export const wire = Object.freeze({
   ...{ Reader, Writer, Inbox, BadBytes, encodeFrame, decodePayload, encodeTagged, decodeTagged, decodeReport, refusal },
   ...{ AUTH, KEEP_ALIVE, REPORT_ERROR, REQUEST, RESPONSE, ONE_WAY, HEADER_BYTES, PAYLOAD_BYTES_CEILING },
+  ...{ LOGIN_OPTIONS, LOGIN_RESULT, SYNC, LOGOUT, RELIABLE, RESYNC, QUEUED },
 });
