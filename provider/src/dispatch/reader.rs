@@ -215,9 +215,17 @@ impl RequestReader {
         let opened = message::Opened::decode(body).map_err(|error| bad(error.to_string()))?;
         let account = Account::new(&opened.account).map_err(|error| bad(error.to_string()))?;
         let sid = LinkSid(opened.link_sid);
-        if !matches!(self.conn.session(sid), Err(Dropped::NotOpen)) {
-            self.conn.gateways.common.metrics.dropped(Drop::Ignored);
-            return Ok(());
+        match (self.conn.session(sid), &self.table.presence) {
+            (Err(Dropped::NotOpen), _) => {}
+            // It confirms an Attach of a connection that was already open here.
+            (Ok(_), Some(service)) => {
+                service.opened(account, self.conn.link_ref(sid));
+                return Ok(());
+            }
+            _ => {
+                self.conn.gateways.common.metrics.dropped(Drop::Ignored);
+                return Ok(());
+            }
         }
         let opened = Opened {
             sid,

@@ -7,6 +7,7 @@ use base::{Account, LinkSid};
 use prost::Message;
 use ring::rand::{SecureRandom, SystemRandom};
 use wire::code::{self, Code};
+use wire::hello::Refusal;
 use wire::node::Frame;
 use wire::session::message::{self, Attach, Attached, DynamicBind, LoginOptions, LoginResult};
 use wire::session::{DEVICE_BYTES_MAX, SECRET_BYTES, SECRETS_MAX};
@@ -56,19 +57,10 @@ impl Service {
             };
             // Also after an error, because the outcome of a commit may be unknown.
             service.watches.lock().insert(service.now(), to.clone(), cause, replay);
-            match result {
-                Ok(attached) => {
-                    let _ = link.reply(call, &attached);
-                    // A connection that is already open here gets no second Opened.
-                    if service.account_on(&to.link).as_ref() == Some(&to.account) {
-                        service.opened(to.account, to.link);
-                    }
-                }
-                // The text is not sent: it would help to guess tickets.
-                Err(error) => {
-                    let _ = link.refuse(call, refusal(&to, &request, &error), "");
-                }
-            }
+            let _ = match result {
+                Ok(attached) => link.reply(call, &attached),
+                Err(error) => link.refuse_with(call, &refusal(&to, &request, &error)),
+            };
         });
     }
 
@@ -129,7 +121,7 @@ impl Service {
         Ok(Attached { result, role: session.role, channels: session.channels, binds })
     }
 
-    /// Handles a connection that has opened at this provider.
+    /// Handles a connection that has opened at this provider, or whose Attach the linkd confirms.
     pub fn opened(self: &Arc<Self>, account: Account, link: LinkRef) {
         let of = self.here(account, link);
         let Some(received) = self.watches.lock().opened(&of) else { return };
@@ -227,8 +219,8 @@ impl Service {
     }
 }
 
-/// Logs a failed Attach, and returns the code for the client.
-fn refusal(to: &Attachment, request: &Request, error: &Error) -> &'static Code {
+/// Logs a failed Attach, and returns the reply. It has no text, which would help to guess tickets.
+fn refusal(to: &Attachment, request: &Request, error: &Error) -> Refusal {
     let code = match (error, request) {
         (Error::Framework { code, .. }, _) => code,
         (_, Request::Login { .. }) => &code::AUTH_REFUSED,
@@ -244,7 +236,9 @@ fn refusal(to: &Attachment, request: &Request, error: &Error) -> &'static Code {
     } else {
         tracing::debug!(%account, %link, %error, "refused to attach a connection");
     }
-    code
+    let game =
+        if let (Error::Game { code, .. }, Request::Login { .. }) = (error, request) { *code } else { 0 };
+    Refusal { game, ..net::link::refusal(code, "") }
 }
 
 fn new_secret() -> Result<[u8; SECRET_BYTES], &'static Code> {

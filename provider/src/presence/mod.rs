@@ -23,6 +23,8 @@ mod queue;
 mod records;
 pub(crate) mod service;
 mod shortcuts;
+#[cfg(test)]
+mod tests;
 mod watch;
 
 pub(crate) use machine::Home;

@@ -9,5 +9,6 @@ mod guild;
 mod http;
 mod login_queue;
 mod records;
+mod sessions;
 mod settings;
 mod timers;
