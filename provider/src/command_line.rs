@@ -68,7 +68,7 @@ enum Language {
     Js,
 }
 
-/// Runs a game's whole program, like [`Builder::run`]. `game` builds the provider anew for each one in the
+/// Runs a game's whole program, like [`Builder::run`]. `game` is called once for each provider in the
 /// process, which `dev --providers N` needs.
 ///
 /// ```no_run

@@ -1,5 +1,5 @@
 //! The configuration of a game in an in-process cluster: `[game]`, `[provider]` and `[linkd]` apply as in
-//! production, except for what the cluster itself decides.
+//! production, except for addresses and identities.
 
 use dev::{LinkdConfig, Plan, Ports, Progress};
 use node::config::{Loaded, Sources, schema_of};

@@ -49,7 +49,7 @@ impl ProviderPlan {
         }
     }
 
-    /// Joins provider number `instance` to the service manager, and returns what its start needs.
+    /// Joins provider number `instance` to the service manager, and returns the inputs of its start.
     pub(crate) fn join(&self, services: &Services, instance: u16) -> Result<(Member, Config, Env), Error> {
         let (plan, name) = (services.plan(), format!("game-{}", instance + 1));
         let member = services.join(&name, Role::Provider, plan.ports.provider_ops(instance))?;

@@ -33,7 +33,7 @@ pub struct Root {
     pub provider: Config,
 }
 
-/// Builds the game anew for each provider of a process.
+/// Builds the game, once per provider of a process.
 pub(crate) type Factory = Arc<dyn Fn() -> Builder + Send + Sync>;
 
 /// The parts of a game that only its program uses.
