@@ -21,7 +21,7 @@ use crate::gateway::connection::Conn;
 use crate::gateway::link_ref::LinkRef;
 use crate::shared::error::{Error, Result};
 
-/// What an Attach requests.
+/// The operation that an Attach requests.
 enum Request {
     Login { device: String, secret: Option<[u8; SECRET_BYTES]> },
     Resume { id: u64, offered: Vec<Digest>, next: Digest, received: u64 },

@@ -1,4 +1,4 @@
-//! Cluster-wide sessions: who is online and where, takeover, resume, channels and reliable pushes.
+//! Cluster-wide sessions: presence, takeover, resume, channels and reliable pushes.
 //!
 //! | module | purpose |
 //! |---|---|

@@ -1,7 +1,7 @@
 //! The connections whose state a provider doubts, and the protection periods that it waits for. A session that is
 //! connected and open has no entry.
 //!
-//! Core: it decides when to look at a connection and what the result means. Times are monotonic milliseconds,
+//! Core: it decides when to check a connection, and interprets the result. Times are monotonic milliseconds,
 //! except the end of a protection period, which is game time.
 
 use std::collections::BTreeMap;
@@ -12,7 +12,7 @@ use super::machine::{Attachment, Loss, Remaining};
 const OPENED_WITHIN_MS: u64 = 5_000;
 /// How long a linkd may take to give a connection that still exists another home.
 const REATTACHED_WITHIN_MS: u64 = 60_000;
-/// Interval between two looks at one connection.
+/// Interval between two checks of one connection.
 const RETRY_MS: u64 = 1_000;
 
 /// Why a connection is watched.
@@ -28,7 +28,7 @@ pub(crate) enum Cause {
     },
 }
 
-/// What is known about a connection.
+/// The known state of a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum LinkState {
     /// It is open at this provider, which is its expected home.
@@ -54,13 +54,13 @@ struct Watch {
     /// Replay the reliable pushes after this number once the connection is open.
     replay: Option<u64>,
     since: u64,
-    /// `None` while it is being looked at.
+    /// `None` while it is being checked.
     due: Option<u64>,
     /// Distinguishes it from a later watch of the same connection.
     serial: u64,
 }
 
-/// A watch that is being looked at.
+/// A watch that is being checked.
 #[derive(Debug, Clone)]
 pub(crate) struct Due {
     pub of: Attachment,
@@ -101,7 +101,7 @@ impl Watches {
         self.entries.remove(of)?.replay
     }
 
-    /// Returns the watches to look at. Each is returned once, until it is passed to [`finish`](Self::finish).
+    /// Returns the watches to check. Each is returned once, until it is passed to [`finish`](Self::finish).
     pub fn take_due(&mut self, now: u64, game_now: u64) -> Vec<Due> {
         let mut all = Vec::new();
         for (of, watch) in &mut self.entries {
@@ -118,7 +118,7 @@ impl Watches {
         all
     }
 
-    /// Records the result of a look; `None` if its transaction failed.
+    /// Records the result of a check; `None` if its transaction failed.
     pub fn finish(&mut self, now: u64, due: &Due, remaining: Option<Remaining>) {
         let Some(watch) = self.entries.get_mut(&due.of).filter(|watch| watch.serial == due.serial) else {
             return;

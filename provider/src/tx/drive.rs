@@ -91,17 +91,7 @@ where
         Err(error) => return failed(error),
     };
     let mut tx = attempt.begin();
-    if let Some((service, session)) = Service::find(cx.gateways()).zip(cx.session())
-        && let Err(error) = service.fence(&mut tx, &session.account, &session.link())
-    {
-        return end_before(cx, attempt, tx, Err(error)).await;
-    }
-    let before = match once.map(|once| once.lookup(&mut tx)) {
-        Some(Ok(once::PriorRun::Before(reply))) => Some(Ok(reply)),
-        Some(Err(error)) => Some(Err(error)),
-        Some(Ok(once::PriorRun::New)) | None => None,
-    };
-    if let Some(before) = before {
+    if let Some(before) = prior_result(cx, once, &mut tx).transpose() {
         return end_before(cx, attempt, tx, before).await;
     }
     let slot = Slot::default();
@@ -152,6 +142,17 @@ where
             }
         }
     }
+}
+
+/// Checks the session's fence, and returns the stored reply if the request is a duplicate.
+fn prior_result(cx: &Cx, once: Option<&Once>, tx: &mut tables::Tx) -> Result<Option<Vec<u8>>> {
+    if let Some((service, session)) = Service::find(cx.gateways()).zip(cx.session()) {
+        service.fence(tx, &session.account, &session.link())?;
+    }
+    Ok(match once.map(|once| once.lookup(tx)).transpose()? {
+        Some(once::PriorRun::Before(reply)) => Some(reply),
+        Some(once::PriorRun::New) | None => None,
+    })
 }
 
 /// Ends a duplicate, fenced or unverifiable request. It only read, and ending the attempt validates that read.

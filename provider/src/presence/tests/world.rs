@@ -349,7 +349,10 @@ impl World {
         let (dice, account, client) = (self.below(100), account(at), &self.clients[at]);
         let Some(link) = client.link.clone() else {
             let chance = if client.session.is_some() { 12 } else { 3 };
-            return (self.has_faults && dice < chance).then(|| self.connect(at)).unwrap_or_default();
+            if self.has_faults && dice < chance {
+                self.connect(at);
+            }
+            return;
         };
         match (client.waits_until, client.session) {
             (Some(until), _) if until <= self.now => self.close(at, Loss::Closed),

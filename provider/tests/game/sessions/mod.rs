@@ -1,4 +1,4 @@
-//! Cluster-wide sessions with clients that do not resume: presence, pushes, channels, Transmit and faults.
+//! Cluster-wide sessions with the Rust client: presence, pushes, channels, Transmit and faults.
 
 mod raw;
 mod tickets;
@@ -38,6 +38,45 @@ async fn new_login_replaces_a_half_open_session() -> testing::Result {
     let lines = ["login", "+5", "-5", replaced, "login", replaced, "login", "logout Disconnected"];
     expect_journal(&cluster, "ann", &lines).await?;
     eventually("the channel is empty", async || Ok(members(&cluster, "world").await?.is_empty())).await?;
+    cluster.stop().await
+}
+
+#[tokio::test]
+async fn transaction_of_a_replaced_session_does_not_commit() -> testing::Result {
+    let cluster = Cluster::start(provider).await?;
+    let old = cluster.player("ann").await?;
+    let replace = async {
+        town::LINGERING.notified().await;
+        cluster.player("ann").await
+    };
+    let (_, new) = tokio::join!(old.request(Town::LINGER, Note::default()), replace);
+    town::CONTINUE.notify_one();
+    new?.expect_no_push::<Note>().await?;
+    cluster.stop().await
+}
+
+#[tokio::test]
+async fn resuming_client_gets_each_reliable_push_once() -> testing::Result {
+    let mut cluster = Cluster::builder(provider).providers(2).linkds(2).start().await?;
+    let ann = cluster.player_with(cluster.options("ann").resumable()).await?;
+    ann.request(Town::ENTER, note("", 5)).await?;
+    let (account, home) = (linkstead::Account::new("ann")?, cluster.provider_of(&ann).unwrap());
+    let links = cluster.provider(1 - home)?.links();
+    for number in 0..40 {
+        links.push_reliable(&account, &note("", number)).await?;
+        match number {
+            5 => cluster.stop_linkd_of(&ann).await?,
+            15 => ann.go_offline_silently(),
+            20 => cluster.kill_provider(home).await?,
+            30 => ann.go_online(),
+            _ => {}
+        }
+    }
+    for number in 0..40 {
+        assert_eq!(ann.expect_push::<Note>().await?.number, number);
+    }
+    ann.expect_no_push::<Note>().await?;
+    assert_eq!(ann.request(Town::WHO, Note::default()).await?.number, 5);
     cluster.stop().await
 }
 

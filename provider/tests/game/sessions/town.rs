@@ -5,6 +5,7 @@ use linkstead::{
     Account, Action, Builder, Cx, DbTx, Error, LogoutReason, Presence, Record, Result, Role, SessionHooks,
     SessionInfo, Table, Tx, module,
 };
+use tokio::sync::Notify;
 
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(table = "journal", id = 1, key = String)]
@@ -84,6 +85,9 @@ impl SessionHooks for Hooks {
     }
 }
 
+pub static LINGERING: Notify = Notify::const_new();
+pub static CONTINUE: Notify = Notify::const_new();
+
 pub struct Town {
     inspect: Action<u64>,
 }
@@ -153,6 +157,14 @@ impl Town {
     #[handler]
     async fn quit(&self, cx: &Cx, _: Note) -> Result<()> {
         cx.kick(9, "kicked").await
+    }
+
+    /// Publishes once the test lets it continue.
+    #[handler]
+    async fn linger(&self, tx: &mut Tx, request: Note) -> Result<()> {
+        LINGERING.notify_one();
+        CONTINUE.notified().await;
+        tx.publish("world", &request)
     }
 
     #[handler]
