@@ -1,20 +1,20 @@
 //! The command line of a game's program.
 
 use std::fmt::Display;
-use std::io::Write;
+use std::io::{ErrorKind, Write};
+use std::path::Path;
 use std::sync::Arc;
 
-use clap::{Parser, Subcommand};
+use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 use node::startup::print_warnings;
 use node::{descriptors, output, telemetry};
 
 use crate::dispatch::table::Table;
 use crate::runtime::program::bots::{self, BotArgs};
-use crate::runtime::program::load::SourceArgs;
+use crate::runtime::program::load::{DEV_FILE, SourceArgs};
 use crate::runtime::program::serve::needs_a_fix;
 use crate::runtime::start::Builder;
 use crate::shared::error::{Error, Result};
-use crate::shared::start_error::StartError;
 
 /// A provider of the game's modules.
 #[derive(Debug, Parser)]
@@ -23,6 +23,19 @@ struct Cli {
     command: Option<Command>,
     #[command(flatten)]
     sources: SourceArgs,
+}
+
+impl Cli {
+    /// Accepts the configuration flags before and after the subcommand. clap's global flags would drop those before
+    /// it if there are both.
+    fn read() -> Result<Self, clap::Error> {
+        let matches = Self::command().mut_subcommands(SourceArgs::augment_args).try_get_matches()?;
+        let mut cli = Self::from_arg_matches(&matches)?;
+        if let Some((_, later)) = matches.subcommand() {
+            cli.sources.extend(SourceArgs::from_arg_matches(later)?);
+        }
+        Ok(cli)
+    }
 }
 
 #[derive(Debug, Subcommand)]
@@ -105,7 +118,13 @@ impl Builder {
     /// Fails if the provider cannot start or its shutdown times out. A configuration error is printed, and
     /// exits the process with code 2.
     pub async fn run(mut self) -> Result<()> {
-        let cli = Cli::parse();
+        let cli = Cli::read().unwrap_or_else(|error| error.exit());
+        let shows_config = matches!(cli.command, Some(Command::CheckConfig | Command::PrintConfig));
+        if shows_config && cli.sources.config.is_empty() && Path::new(DEV_FILE).exists() {
+            output::error_line(&format!(
+                "warning: only `dev` reads {DEV_FILE} by default; add --config {DEV_FILE}"
+            ));
+        }
         match cli.command.unwrap_or(Command::Run) {
             Command::Version => print_line(&format!("{} {}", self.name, telemetry::BUILD.version)),
             Command::Protocols => print_line(&Table::lock(&self.modules).join("\n")),
@@ -166,8 +185,12 @@ fn exit(code: i32, error: &dyn Display) -> ! {
     std::process::exit(code)
 }
 
-/// Prints a subcommand's output. Does not panic if the pipe is closed early.
+/// Prints a subcommand's output. A reader that closes the pipe early is no error.
 fn print_line(text: &str) -> Result<()> {
-    let written = writeln!(std::io::stdout().lock(), "{text}");
-    written.map_err(|error| Error::from(StartError::from(error)))
+    match writeln!(std::io::stdout().lock(), "{text}") {
+        Err(error) if error.kind() != ErrorKind::BrokenPipe => {
+            exit(1, &format!("failed to write to standard output: {error}"))
+        }
+        _ => Ok(()),
+    }
 }

@@ -46,8 +46,6 @@ mod pages {
     struct Http;
     #[doc = include_str!("../../docs/guides/timers.md")]
     struct Timers;
-    #[doc = include_str!("../../docs/guides/sessions.md")]
-    struct Sessions;
     #[doc = include_str!("../../docs/guides/modules.md")]
     struct Modules;
 }

@@ -121,7 +121,7 @@ pub async fn run(command: Command) -> Result<(), Failed> {
     for record in &records {
         println!("{:>9.2}/s  {:<40} {}", per_second(record), name(record), state(record));
     }
-    println!("{} records", records.len());
+    println!("{}", crate::record::counted(records.len(), "record"));
     Ok(())
 }
 
@@ -141,6 +141,9 @@ async fn find(Record { table, key, args }: &Record) -> Result<(String, Value), F
     let nodes = nodes(args).await?;
     let mut caches = global_caches(args, &nodes).await?;
     let providers = Providers::query(args, &nodes).await;
+    for node in providers.embedded(table) {
+        eprintln!("warning: {node} has an embedded global cache, so the records that it holds are not shown");
+    }
     let (id, table) = match (providers.table(table), table.parse()) {
         (Ok(table), _) => (table.id, Some(table)),
         (Err(_), Ok(id)) => (id, None),

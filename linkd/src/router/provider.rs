@@ -271,7 +271,7 @@ impl Router {
         if let Some(other) = self.servers.get(&server).filter(|&other| *other != node) {
             return Err((
                 &code::DUPLICATE_SERVER_ID,
-                format!("server id {server} is {other}'s, {node} can't have it"),
+                format!("{other} already has server id {server}; give {node} another provider.server_id"),
             ));
         }
         self.servers.insert(server, conn, node);

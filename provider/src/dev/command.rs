@@ -8,20 +8,17 @@ use dev::{Error, Ports, Progress, Services};
 use node::config::{Log, mask_passwords};
 use tables::backend::{self, LocalKind};
 
-use super::config::ClusterConfig;
+use super::config::{ClusterConfig, DATA_DIR};
 use super::playground::Playground;
 use super::{Cluster, ProviderPlan, interrupted, run_in_foreground};
 use crate::runtime::program::bots;
-use crate::runtime::program::load::SourceArgs;
+use crate::runtime::program::load::{DEV_FILE, SourceArgs};
 use crate::runtime::start::Builder;
 use crate::shared::records_config::BackendKind;
 
-/// The file that is read if there is no `--config`.
-const CONFIG_FILE: &str = "linkstead.toml";
-/// Where records are stored if no setting names another place.
-const DATA_DIR: &str = "data";
-/// Hides the warnings that the service manager is in-memory and that logins are open.
-const LOG: &str = "warn,service_manager=error,linkd::auth::config=error";
+/// Hides the warnings that the service manager is in-memory and that logins are open, and shows every write of an
+/// operator.
+const LOG: &str = "warn,service_manager=error,linkd::auth::config=error,tables::operator=info";
 
 /// Flags of `dev`.
 #[derive(Debug, Clone, clap::Args)]
@@ -71,8 +68,8 @@ pub(crate) fn run(
 }
 
 async fn run_cluster(mut game: Builder, args: DevArgs, mut sources: SourceArgs) -> Result<(), Error> {
-    if sources.config.is_empty() && Path::new(CONFIG_FILE).exists() {
-        sources.config.push(CONFIG_FILE.into());
+    if sources.config.is_empty() && Path::new(DEV_FILE).exists() {
+        sources.config.push(DEV_FILE.into());
     }
     let (ports, progress) = (Ports::new(args.base_port), Progress::unless_json(args.json));
     let config = ClusterConfig::load(&mut game, sources.sources(), ports, progress).map_err(Error::usage)?;
@@ -175,7 +172,7 @@ fn open_storage(args: &DevArgs, config: ClusterConfig) -> Result<(ProviderPlan, 
         BackendKind::Sled => LocalKind::Sled,
     };
     let configured = Some(records.data_dir.clone()).filter(|dir| !dir.as_os_str().is_empty());
-    let dir = args.data_dir.clone().or(configured).unwrap_or_else(|| Path::new(".").join(DATA_DIR));
+    let dir = args.data_dir.clone().or(configured).unwrap_or_else(|| DATA_DIR.into());
     let failed =
         |error| Error::Usage(format!("failed to open the records: {error}; choose another --data-dir"));
     plan.storage = Some(backend::open(kind, &dir).map_err(failed)?);

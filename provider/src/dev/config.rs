@@ -2,13 +2,16 @@
 //! production, except for addresses and identities.
 
 use dev::{LinkdConfig, Plan, Ports, Progress};
-use node::config::{Loaded, Sources, schema_of};
+use node::config::{Loaded, Problem, Sources, schema_of};
 
 use super::ProviderPlan;
 use crate::runtime::program::Root;
 use crate::runtime::program::load::Configuration;
 use crate::runtime::start::Builder;
 use crate::shared::start_error::StartError;
+
+/// Where records are stored if no setting names another place.
+pub(super) const DATA_DIR: &str = "./data";
 
 /// The plans of a cluster, and the configuration that they come from.
 pub(crate) struct ClusterConfig {
@@ -31,7 +34,15 @@ impl ClusterConfig {
         }
         // The cluster has a global cache, so a database server needs no further setting.
         sources.set.push("provider.records.global_cache=service_manager".to_owned());
-        let Configuration { loaded, http } = game.load(&sources, &[("linkd", schema_of::<LinkdConfig>())])?;
+        let more = [("linkd", schema_of::<LinkdConfig>())];
+        let lacks_dir = |problem: &Problem| matches!(problem, Problem::BadValue { key, .. } if key == "provider.records.data_dir");
+        let Configuration { loaded, http } = match game.load(&sources, &more) {
+            Err(StartError::Config(problems)) if problems.iter().any(lacks_dir) => {
+                sources.set.push(format!("provider.records.data_dir={DATA_DIR}"));
+                game.load(&sources, &more)?
+            }
+            loaded => loaded?,
+        };
         let is_set = |key| loaded.is_set(key);
         let mut services = Plan::new(ports, progress);
         let mut linkd: LinkdConfig = loaded.section("linkd").map_err(StartError::Config)?;

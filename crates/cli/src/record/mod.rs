@@ -258,7 +258,7 @@ async fn scan(Scan { target, key, prefix, after, count }: Scan) -> Result<(), Fa
         print(&format!("{:<24} {}", KeyCodec::display(key), value.as_deref().map_or("null", RawValue::get)))?;
     }
     let more = all.next.map(|key| format!("; more follow, continue with --after {}", shell_word(&key)));
-    print(&format!("{} records{}", all.records.len(), more.unwrap_or_default()))
+    print(&format!("{}{}", counted(all.records.len(), "record"), more.unwrap_or_default()))
 }
 
 fn shell_word(text: &str) -> String {
@@ -289,7 +289,7 @@ async fn history(History { record, since, count }: History) -> Result<(), Failed
         let value = change.value.as_deref().map_or("deleted", RawValue::get);
         print(&format!("{}  {}  {}  {value}", change.time, change.node, actor(change)))?;
     }
-    let mut summary = format!("{} changes", all.changes.len());
+    let mut summary = counted(all.changes.len(), "change");
     if omitted > 0 {
         summary += &format!("; {omitted} earlier ones are omitted");
     }
@@ -321,4 +321,9 @@ fn print(line: &str) -> Result<(), Failed> {
         }
         _ => Ok(()),
     }
+}
+
+/// Formats a count with its noun, in the singular for 1.
+pub(crate) fn counted(count: usize, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }

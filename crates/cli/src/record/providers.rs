@@ -109,6 +109,12 @@ impl Providers {
         }
     }
 
+    /// Returns the providers that have this table and do not use the cluster's global cache.
+    pub fn embedded(&self, table: &str) -> Vec<&str> {
+        let found = self.with_table(table).into_iter().filter(|(provider, _)| provider.has_own_storage());
+        found.map(|(provider, _)| provider.node.as_str()).collect()
+    }
+
     /// Finds a table by name or id.
     pub fn table(&self, wanted: &str) -> Result<Table, Failed> {
         self.with_table(wanted).pop().map(|(_, table)| table).ok_or_else(|| self.unknown(wanted))
@@ -120,7 +126,7 @@ impl Providers {
             let names = || self.0.iter().map(|provider| &*provider.node).collect::<Vec<_>>().join(", ");
             let found = self.0.iter().find(|provider| provider.node == node);
             return found.ok_or_else(|| {
-                Failed::Usage(format!("no provider is called {node}; there are {}", names()))
+                Failed::Usage(format!("no provider is called {node}; known providers: {}", names()))
             });
         }
         let found = self.with_table(wanted);

@@ -67,7 +67,10 @@ pub struct Options {
     web: Option<Web>,
     /// Log filter for standard error. The default hides the warnings that the service manager is in-memory and
     /// that logins are open.
-    #[arg(long, default_value = "warn,service_manager=error,linkd::auth::config=error")]
+    #[arg(
+        long,
+        default_value = "warn,service_manager=error,linkd::auth::config=error,tables::operator=info"
+    )]
     pub log: String,
 }
 
@@ -204,6 +207,10 @@ fn greet(services: &Services, page: Option<&Page>, options: &Options) {
         };
         let directory = services.service_manager_addrs().join(",");
         progress.line(&format!("  join:   GAME {security} --set node.directory={directory}"));
+        progress.line(
+            "          each further provider needs its own provider.server_id and node.ops, and shares",
+        );
+        progress.line("          records only through a database server");
     }
     if let Some(page) = page {
         progress.line(&format!("  page:   http://{}", page.addr));

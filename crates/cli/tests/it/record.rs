@@ -73,7 +73,7 @@ fn record_is_written_read_listed_and_deleted() {
         history["changes"].as_array().unwrap().iter().map(|change| &change["reason"]).collect();
     assert_eq!(reasons, ["ticket-7", "cheat"]);
     let latest = bazaar.text("record history visits ann --count 1");
-    assert!(latest.contains("operator 127.0.0.1: \"cheat\"  deleted\n1 changes; 1 earlier"), "{latest}");
+    assert!(latest.contains("operator 127.0.0.1: \"cheat\"  deleted\n1 change; 1 earlier"), "{latest}");
 }
 
 #[test]
@@ -102,7 +102,7 @@ fn bad_input_exits_2_and_changes_nothing() {
         (r#"record set account ann {"coins":"many"} --reason r"#, "field `coins`"),
         ("record set account ann --file /nonexistent/ann.json --reason r", "ann.json can't be read"),
         ("record set offer ann {} --reason r", "key type (text,u64)"),
-        ("record get account ann --node game-9", "there are game-1, game-2"),
+        ("record get account ann --node game-9", "known providers: game-1, game-2"),
         ("lookup record acount ann", "known tables: account, bag,"),
         ("lookup record offer ann", "key type (text,u64)"),
     ] {

@@ -127,7 +127,7 @@ fn a_server_id_has_one_live_provider_and_a_node_one_epoch() {
             done
             > provider game-2
             > announce game-2 1
-            refused DUPLICATE_SERVER_ID: server id 1 is game-1's, game-2 can't have it
+            refused DUPLICATE_SERVER_ID: game-1 already has server id 1; give game-2 another provider.server_id
             > provider game-1 epoch 4
             close game-1 STALE_EPOCH: game-1 has epoch 4, but already connected with epoch 5
             > provider game-1 epoch 6

@@ -18,23 +18,32 @@ use crate::shared::start_error::StartError;
 
 /// The default ops port of a provider.
 pub(super) const OPS_PORT: u16 = 7703;
+/// The file that `dev` reads if there is no `--config`.
+pub(crate) const DEV_FILE: &str = "linkstead.toml";
 /// Sections of other roles, which a shared file may contain.
 const OTHERS: &[&str] = &["service_manager", "linkd", "global_cache", "control", "client", "up"];
 
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct SourceArgs {
     /// A TOML file; may be repeated, later ones win.
-    #[arg(long, global = true, value_name = "FILE")]
+    #[arg(long, value_name = "FILE")]
     pub config: Vec<PathBuf>,
     /// Override one setting, such as provider.server_id=2; may be repeated.
-    #[arg(long, global = true, value_name = "KEY=VALUE")]
+    #[arg(long, value_name = "KEY=VALUE")]
     pub set: Vec<String>,
     /// The profile to apply on top of the files.
-    #[arg(long, global = true, value_name = "NAME")]
+    #[arg(long, value_name = "NAME")]
     pub profile: Option<String>,
 }
 
 impl SourceArgs {
+    /// Adds the flags that follow these.
+    pub fn extend(&mut self, later: Self) {
+        self.config.extend(later.config);
+        self.set.extend(later.set);
+        self.profile = later.profile.or(self.profile.take());
+    }
+
     /// Returns these sources and the process's environment.
     pub fn sources(&self) -> Sources {
         Sources {

@@ -126,3 +126,24 @@ fn game_joins_an_empty_cluster_and_its_bots_play() {
     let (code, _, err) = output(&["up", "--game", "none", "--bots", "1"]);
     assert!(code == 2 && err.contains("`--game none` has no bots"), "{code}: {err}");
 }
+
+#[test]
+fn flags_apply_before_and_after_the_subcommand() {
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::write(dir.path().join("linkstead.toml"), "[node]\ncluster = \"unread\"\n").unwrap();
+    let args =
+        ["--set", "game.parcel_retention=7s", "--set", "node.id=a", "print-config", "--set", "node.id=b"];
+    let (_, out, err) = run("bazaar", dir.path(), &args);
+    assert!(out.contains("parcel_retention = \"7s\"") && out.contains("id = \"b\""), "{out}");
+    assert!(err.contains("add --config linkstead.toml") && !out.contains("unread"), "{err}");
+}
+
+#[test]
+fn file_backend_needs_no_directory_setting() {
+    let dir = tempfile::tempdir().unwrap();
+    for (flags, created) in [(&[][..], "data"), (&["--data-dir", "other"], "other")] {
+        let args = [&DEV[..], &["--set", "provider.records.backend=sled"], flags].concat();
+        Process::spawn(game("bazaar", dir.path(), &args)).wait_for("the cluster is up");
+        assert!(dir.path().join(created).is_dir(), "{created}");
+    }
+}

@@ -44,7 +44,7 @@ impl Path {
 }
 
 impl ValueCodec {
-    /// Encodes an object. An omitted or null field is unset. An error names the field that does not fit.
+    /// Encodes an object. An omitted field is unset, as is an optional one that is null. An error names the field that does not fit.
     pub fn parse(&self, text: &str) -> Result<Parsed, String> {
         let text = text.strip_prefix('\u{feff}').unwrap_or(text);
         let json: &RawValue =
@@ -64,10 +64,12 @@ impl ValueCodec {
                 return Err(path.error("it is also given under another of its names"));
             }
             tags.push(field.tag);
-            if json.get() == "null" {
+            let oneof = self.optional.get(&(message, field.tag));
+            // Elsewhere null is a mismatch: tools print it for a misspelt field, and it would zero the value.
+            if json.get() == "null" && (oneof.is_some() || matches!(field.kind, Kind::One(Value::Message(_))))
+            {
                 continue;
             }
-            let oneof = self.optional.get(&(message, field.tag));
             if let Some(other) = oneof.and_then(|oneof| chosen.insert(*oneof, name(field))) {
                 return Err(path.error(&format!("it is in a oneof with `{other}`; set only one of them")));
             }
