@@ -102,8 +102,16 @@ fn sources(folder: &Path, found: &mut Vec<String>) -> std::io::Result<()> {
 fn types_in_public_signatures_are_exported() {
     let mut all = Vec::new();
     sources(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src"), &mut all).unwrap();
+    // A private type may share its name with an export of another crate, and have methods in any file.
+    let lines = || all.iter().flat_map(|source| source.lines());
+    let name = |line: &str, prefix| paths(line.strip_prefix(prefix)?).next().map(str::to_owned);
+    let public: BTreeSet<_> = lines().filter_map(|line| name(line, "pub struct ")).collect();
+    let private =
+        lines().filter_map(|line| name(line, "pub(crate) struct ")).filter(|it| !public.contains(it));
+    let private: String = private.map(|name| format!("// pub(crate) struct {name} \n")).collect();
+    let lib = include_str!("../../src/lib.rs");
     let missing: BTreeSet<_> =
-        all.iter().flat_map(|source| missing(include_str!("../../src/lib.rs"), source)).collect();
+        all.iter().flat_map(|source| missing(lib, &format!("{source}{private}"))).collect();
     assert!(all.len() > 50 && missing.is_empty(), "export these from lib.rs: {missing:?}");
 }
 

@@ -171,7 +171,7 @@ async fn status_shows_a_refused_provider() {
         providers.push(running);
     }
     let check = move || {
-        let (began, refused) = (Instant::now(), "refused by linkd-1: DUPLICATE_SERVER_ID: server id");
+        let (began, refused) = (Instant::now(), "refused by linkd-1: DUPLICATE_SERVER_ID: game-1 already");
         let line_of =
             |out: &str, node| out.lines().find(|line| line.starts_with(node)).unwrap_or("").to_owned();
         // The linkd publishes its status on a timer.

@@ -282,7 +282,7 @@ async fn operators_see_which_records_are_contended() {
     let bytes = json(&["lookup", "record", "7", "0x726f6c652f31", "--json", "--ops", ops]);
     assert_eq!(bytes["holders"][0]["seq"], held.seq.to_string());
     let (code, out, _) = output(&["locks", "top", "--ops", ops]);
-    assert!(code == 0 && out.contains("/s  7 role/1") && out.ends_with("1 records\n"), "{out}");
+    assert!(code == 0 && out.contains("/s  7 role/1") && out.ends_with("1 record\n"), "{out}");
     let (code, out, _) = output(&["status", "--ops", ops]);
     assert!(code == 0 && out.contains(" global-cache ") && out.contains("sessions 2  records 1"), "{out}");
     // One of 1,024 bytes with its table is a key, one of 1,025 is none.
