@@ -42,5 +42,6 @@ pub(crate) struct ProgramParts {
     pub sections: Vec<settings::Section>,
     pub bots: bots::Scenarios,
     pub has_routes: bool,
+    #[cfg_attr(not(feature = "dev"), allow(dead_code, reason = "only `dev` starts several providers"))]
     pub factory: Option<Factory>,
 }
