@@ -200,6 +200,7 @@ fn unusable(error: impl fmt::Display) -> MaterialError {
     MaterialError::Unusable(error.to_string())
 }
 
+#[allow(deprecated, reason = "newer rustls prefers post-quantum providers, which need a large C build")]
 pub(super) fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }

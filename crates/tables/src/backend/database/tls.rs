@@ -143,6 +143,10 @@ impl Identity {
     fn read(chain: &str, key: &str) -> Result<Self, String> {
         let identity = Self { chain: read("sslcert", chain)?, key: read("sslkey", key)? };
         let (chain, key) = identity.parsed()?;
+        #[allow(
+            deprecated,
+            reason = "newer rustls prefers post-quantum providers, which need a large C build"
+        )]
         let provider = rustls::crypto::ring::default_provider();
         let matched = rustls::sign::CertifiedKey::from_der(chain, key, &provider);
         matched.map_err(|error| format!("sslcert and sslkey are not a usable pair: {error}"))?;

@@ -28,6 +28,7 @@ struct Verifier {
 
 /// Builds the TLS connector for these settings.
 pub(super) fn connector(tls: &Tls, config: &Config) -> Result<MakeRustlsConnect, String> {
+    #[allow(deprecated, reason = "newer rustls prefers post-quantum providers, which need a large C build")]
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let mut store = RootCertStore::empty();
     store.add_parsable_certificates(tls.roots.iter().cloned());
