@@ -72,8 +72,13 @@ impl Login {
     /// Returns the options of an Auth, or `None` if the client uses none.
     pub fn options(&self, resume: Option<Resume>) -> Option<LoginOptions> {
         let queue_notices = self.resumable || self.on_queued.is_some();
-        let options =
-            LoginOptions { resumable: self.resumable, queue_notices, device: self.device.clone(), resume };
+        let options = LoginOptions {
+            resumable: self.resumable,
+            queue_notices,
+            device: self.device.clone(),
+            resume,
+            ..LoginOptions::default()
+        };
         (options != LoginOptions::default()).then_some(options)
     }
 }

@@ -5,7 +5,7 @@
 //! |---|---|---|---|
 //! | client | linkd | frames of 12-byte header and payload, handshake, Auth | [`frame`], [`payload`], [`handshake`], [`auth`] |
 //! | login service | linkd, through the client | tickets | [`ticket`] |
-//! | linkd | client | the same frames, ReportError | [`frame`], [`report`] |
+//! | linkd | client | the same frames, ReportError, retry times | [`frame`], [`report`], [`busy`] |
 //! | node | node | hello, calls, replies, cancels, pings | [`node`], [`hello`] |
 //! | provider | linkd | Announce, Bind, Subscribe, UnBind, Load, Disable, Send, Broadcast, Kick, UserState | [`link`] |
 //! | linkd | provider | Opened, Dispatch, UserState, LinkBroken | [`link`] |
@@ -19,6 +19,7 @@
 //! | operator | node | status, kick, stop | [`admin`] |
 
 pub mod auth;
+pub mod busy;
 pub mod cache;
 pub mod call;
 pub mod code;

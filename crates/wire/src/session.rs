@@ -17,7 +17,7 @@ use crate::auth::Auth;
 use crate::node::Kind;
 use crate::tagged::{Reader, Value, Writer};
 use crate::{Push, Rpc};
-use message::{LoginOptions, LoginResult, Logout, Queued, Reliable, Resume, Resync, Sync};
+use message::{LoginOptions, LoginResult, Logout, Queued, Reconnect, Reliable, Resume, Resync, Sync};
 
 /// Messages of `proto/session.proto`.
 pub mod message {
@@ -60,6 +60,11 @@ impl Push for Resync {
 impl Push for Queued {
     const TYPE_ID: TypeId = TypeId::new(MODULE, ProtocolId(5));
     const NAME: &'static str = "Session.Queued";
+}
+
+impl Push for Reconnect {
+    const TYPE_ID: TypeId = TypeId::new(MODULE, ProtocolId(6));
+    const NAME: &'static str = "Session.Reconnect";
 }
 
 /// Encodes the body of an Auth with options.

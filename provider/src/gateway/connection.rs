@@ -256,7 +256,8 @@ impl Conn {
         };
         // The borrow orders concurrent reports, so that the last one has the current state.
         let unavailable = self.gateways.records_unavailable.borrow();
-        let options = message::LoadOptions { records_unavailable: unavailable.is_some() };
+        let options =
+            message::LoadOptions { records_unavailable: unavailable.is_some(), sheds_requests: false };
         let _ = self.link.notice(link::LOAD, &[], &[load.encode_to_vec(), options.encode_to_vec()].concat());
     }
 }
