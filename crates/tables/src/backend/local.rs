@@ -10,7 +10,7 @@ use base::{Epoch, Fence, NodeId};
 use bytes::Bytes;
 use crossbeam::channel::{Receiver, Sender, TrySendError, bounded};
 use store::{Durability, Kind, Memory, Opened, Store, StoreError, StoreId};
-use tokio::sync::oneshot;
+use tokio::sync::{Semaphore, oneshot};
 
 use super::writer_check::check_writer;
 use super::{Answer, Applied, Backend, BackendError, Batch, Csn, Stored, TableId, layout};
@@ -19,12 +19,15 @@ use super::{Answer, Applied, Backend, BackendError, Batch, Csn, Stored, TableId,
 const WAITING_MAX: usize = 256;
 /// Maximum number of batches per flush.
 const GROUP_MAX: usize = 64;
+/// Maximum number of concurrent reads; further ones wait. Each needs a thread, with its stack and allocator heap.
+const READS_MAX: usize = 8;
 
 /// Keeps records in a store of this process. Several providers of one process share one.
 pub struct Local {
     name: &'static str,
     id: StoreId,
     store: Arc<dyn Store>,
+    reads: Arc<Semaphore>,
     jobs: Option<Sender<Job>>,
     thread: Option<JoinHandle<()>>,
 }
@@ -75,7 +78,8 @@ impl Local {
         let writer = Writer::new(store.clone());
         let work = move || writer.run(&receiver);
         let thread = std::thread::Builder::new().name("backend-writer".into()).spawn(work)?;
-        Ok(Self { name, id, store, jobs: Some(jobs), thread: Some(thread) })
+        let reads = Arc::new(Semaphore::new(READS_MAX));
+        Ok(Self { name, id, store, reads, jobs: Some(jobs), thread: Some(thread) })
     }
 
     fn ask<T: Send + 'static>(
@@ -100,8 +104,10 @@ impl Local {
         &self,
         work: impl FnOnce(&dyn Store) -> Result<T, BackendError> + Send + 'static,
     ) -> Answer<'a, T> {
-        let store = self.store.clone();
+        let (store, reads) = (self.store.clone(), self.reads.clone());
         Box::pin(async move {
+            // The semaphore is never closed.
+            let _permit = reads.acquire().await;
             let reading = tokio::task::spawn_blocking(move || work(&*store)).await;
             reading.unwrap_or_else(|error| Err(BackendError::Storage(StoreError::Failed(error.to_string()))))
         })
