@@ -47,7 +47,8 @@ pub(super) async fn run(kind: Arc<Kind>, cx: Cx) {
             },
             found = &mut scanning => {
                 let found = found.inspect_err(|error| {
-                    tracing::debug!(timer = kind.name, %error, "failed to scan timers; retrying");
+                    metrics::counter!("linkstead_timer_failures_total", "timer" => kind.name).increment(1);
+                    tracing::warn!(timer = kind.name, %error, "failed to scan timers; retrying");
                 });
                 let now = now_millis(common);
                 for (id, pending) in found.unwrap_or_default() {
