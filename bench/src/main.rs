@@ -31,6 +31,7 @@ mod redirect_load;
 mod redis;
 mod report;
 mod rounds;
+mod sessions;
 mod tally;
 mod test_cluster;
 mod timers;
@@ -78,6 +79,12 @@ enum Bench {
     TestCluster(test_cluster::Options),
     /// Measure the memory of pending timers, and the delay of due ones.
     Timers(timers::Options),
+    /// Measure how sessions resume after their linkd is killed, under reliable pushes.
+    Storm(sessions::storm::Options),
+    /// Measure the deliveries per second of a channel, and the servers' CPU time per delivery.
+    Fanout(sessions::fanout::Options),
+    /// Measure a provider's memory per online player.
+    Presence(sessions::presence::Options),
     /// One process of a benchmark; the benchmarks start these themselves.
     #[command(name = "bench-part", subcommand, hide = true)]
     Part(parts::Part),
@@ -114,6 +121,9 @@ fn main() -> ExitCode {
     // Some benchmarks start this program as the nodes of a cluster.
     let ran = match std::env::args_os().nth(1).as_ref().and_then(|first| first.to_str()) {
         Some("service-manager" | "global-cache" | "linkd") => return cli::main(),
+        _ if let Some(game) = std::env::args_os().next().and_then(|name| sessions::game::provider(&name)) => {
+            block_on(async { Ok(game.run().await?) })
+        }
         Some(test_cluster::PROVIDER) => block_on(async { Ok(test_cluster::provider().run().await?) }),
         _ => run(Bench::parse()),
     };
@@ -140,6 +150,9 @@ fn run(bench: Bench) -> anyhow::Result<()> {
         Bench::Rank(options) => rank::run(&options),
         Bench::TestCluster(options) => block_on(test_cluster::run(&options)),
         Bench::Timers(options) => block_on(timers::run(&options)),
+        Bench::Storm(options) => block_on(sessions::storm::run(&options)),
+        Bench::Fanout(options) => block_on(sessions::fanout::run(&options)),
+        Bench::Presence(options) => block_on(sessions::presence::run(&options)),
         Bench::Part(part) => parts::run(part),
     }
 }

@@ -3,6 +3,7 @@
 
 use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Stdio};
+use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use serde::de::DeserializeOwned;
@@ -91,9 +92,24 @@ pub async fn start_silent(mut command: Command, addr: &str) -> Result<Part> {
         if net::Tcp::dial(addr).await.is_ok() {
             return Ok(part);
         }
-        tokio::time::sleep(std::time::Duration::from_millis(25)).await;
+        tokio::time::sleep(Duration::from_millis(25)).await;
     }
     bail!("{:?} does not answer on {addr}", command.get_program())
+}
+
+/// Returns the CPU time that the live threads of these processes have used.
+pub fn cpu_time(pids: &[u32]) -> Result<Duration> {
+    let mut nanos = 0;
+    for pid in pids {
+        for thread in
+            std::fs::read_dir(format!("/proc/{pid}/task")).context("failed to list a process's threads")?
+        {
+            // The thread may have ended.
+            let stat = std::fs::read_to_string(thread?.path().join("schedstat")).unwrap_or_default();
+            nanos += stat.split(' ').next().and_then(|first| first.parse::<u64>().ok()).unwrap_or(0);
+        }
+    }
+    Ok(Duration::from_nanos(nanos))
 }
 
 /// Reserves a free port for a child.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use serde::Serialize;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::load::Measured;
 
@@ -39,6 +39,19 @@ pub fn row(row: &Row<'_>, as_json: bool) {
         m.errors,
         if row.pinned { "  (one core)" } else { "" }
     );
+}
+
+/// Prints a row with further figures, given as a JSON object.
+pub fn row_with(row: &Row<'_>, figures: &Value, as_json: bool) {
+    let figures = figures.as_object().into_iter().flatten();
+    if as_json {
+        let mut all = json!(row);
+        figures.for_each(|(name, value)| all[name] = value.clone());
+        return println!("{all}");
+    }
+    self::row(row, false);
+    let figures: Vec<String> = figures.map(|(name, value)| format!("{name} {value}")).collect();
+    println!("{:<10} {:<10} {}", row.bench, row.subject, figures.join("  "));
 }
 
 /// Prints the ratios of Linkstead to a baseline.
