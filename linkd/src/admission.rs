@@ -115,6 +115,10 @@ impl AdmissionControl {
         Self { caps, inside: Arc::default(), rejections: Arc::default() }
     }
 
+    pub(crate) fn connections_max(&self) -> usize {
+        self.caps.connections_max
+    }
+
     /// Admits a connection or returns the limit that rejects it. The caller counts the rejection.
     pub fn admit(&self, address: IpAddr) -> Result<Admission, Rejection> {
         let mut admission = self.admit_unknown()?;

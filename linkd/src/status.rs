@@ -55,6 +55,7 @@ impl<N: NetIo> Linkd<N> {
             "provider_addr": self.provider_addr.to_string(),
             "workers": self.pool.workers.len(),
             "sessions": summary.sessions,
+            "connections_max": self.limits.connections_max(),
             "authed": summary.authed,
             "providers": providers,
             "modules": modules,

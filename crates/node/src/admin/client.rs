@@ -1,5 +1,6 @@
 //! The client of the operator API.
 
+mod health;
 mod secure;
 
 use std::time::Duration;
@@ -43,6 +44,7 @@ pub enum AdminError {
 pub struct Client {
     addr: String,
     stub: AdminClient<Channel>,
+    channel: Channel,
 }
 
 impl Client {
@@ -51,7 +53,7 @@ impl Client {
         let unreachable = |why: String| AdminError::Unreachable { addr: addr.to_owned(), why };
         let channel =
             directory::channel(addr).await.map_err(|error| unreachable(directory::chain(&error)))?;
-        Ok(Self { addr: addr.to_owned(), stub: AdminClient::new(channel) })
+        Ok(Self { addr: addr.to_owned(), stub: AdminClient::new(channel.clone()), channel })
     }
 
     pub async fn status(&mut self) -> Result<Value, AdminError> {

@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 
 use super::lifecycle_json;
 use crate::admin::Operate;
+use crate::clock::unix_micros;
 use crate::shutdown::Shutdown;
 
 /// The role behind the ops port, set once it has started.
@@ -16,6 +17,8 @@ pub struct RoleSlot<O> {
     serving: OnceLock<Arc<O>>,
     /// `None`: it serves from the beginning.
     waiting: Option<Waiting>,
+    /// Unix time in microseconds. It distinguishes the starts of a service manager, which has no epoch.
+    started_at: u64,
 }
 
 /// A node that is waiting for the service manager.
@@ -28,12 +31,13 @@ struct Waiting {
 impl<O: Operate> RoleSlot<O> {
     /// Creates a slot for a role that has not started.
     pub fn new(node: NodeId, role: Role, shutdown: Shutdown) -> Self {
-        Self { serving: OnceLock::new(), waiting: Some(Waiting { node, role, shutdown }) }
+        let waiting = Some(Waiting { node, role, shutdown });
+        Self { serving: OnceLock::new(), waiting, started_at: unix_micros() }
     }
 
     /// Wraps a role that is already serving.
     pub fn there(operate: Arc<O>) -> Self {
-        Self { serving: OnceLock::from(operate), waiting: None }
+        Self { serving: OnceLock::from(operate), waiting: None, started_at: unix_micros() }
     }
 
     /// From now on operators reach the role. Only the first one counts.
@@ -48,7 +52,7 @@ impl<O: Operate> RoleSlot<O> {
 
     /// Returns the role's status, or that the node is waiting.
     pub fn status(&self) -> Value {
-        match (self.get(), &self.waiting) {
+        let mut status = match (self.get(), &self.waiting) {
             (Some(role), _) => role.status(),
             (None, Some(Waiting { node, role, shutdown })) => json!({
                 "role": role.as_str(),
@@ -57,7 +61,11 @@ impl<O: Operate> RoleSlot<O> {
                 "lifecycle": lifecycle_json(shutdown.statistics()),
             }),
             (None, None) => Value::Null,
+        };
+        if let Some(fields) = status.as_object_mut() {
+            fields.insert("started_at".to_owned(), self.started_at.to_string().into());
         }
+        status
     }
 
     /// Like [`Operate::stop`]. A waiting node stops immediately.

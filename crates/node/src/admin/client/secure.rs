@@ -34,7 +34,7 @@ impl Client {
             addr: addr.to_owned(),
             why: crate::directory::chain(&error),
         })?;
-        Ok(Self { addr: addr.to_owned(), stub: AdminClient::new(channel) })
+        Ok(Self { addr: addr.to_owned(), stub: AdminClient::new(channel.clone()), channel })
     }
 }
 
