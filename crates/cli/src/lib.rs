@@ -22,6 +22,7 @@ mod raft;
 mod record;
 mod regroup;
 mod role;
+mod rollout;
 mod slots;
 mod store;
 mod ticket;
@@ -96,6 +97,9 @@ enum Command {
     Slots(slots::Command),
     /// Stop a node, or the whole cluster in order.
     Stop(control::Stop),
+    /// Plan or run a rolling restart.
+    #[command(subcommand)]
+    Rollout(rollout::Command),
     /// Run a benchmark and its baseline with `linkstead-bench`.
     #[command(disable_help_flag = true)]
     Bench(bench::Arguments),
@@ -211,6 +215,7 @@ async fn run_async(command: Command) -> Result<(), Failed> {
         Command::Locks(command) => locks::run(command).await,
         Command::Raft(command) => raft::run(command).await,
         Command::Slots(command) => slots::run(command).await,
+        Command::Rollout(command) => rollout::run(command).await,
         Command::Stop(stop) => control::stop(&stop).await,
         #[cfg(feature = "examples")]
         Command::Bot(command) => bot::run(command).await,

@@ -79,6 +79,9 @@ pub struct BotArgs {
     /// Seed for the bots' random choices.
     #[arg(long, default_value_t = 1)]
     seed: u64,
+    /// The client version that the bots log in with. Without it, providers of every version serve them.
+    #[arg(long, value_name = "VERSION")]
+    app_version: Option<base::AppVersion>,
     /// Print one JSON object.
     #[arg(long)]
     pub json: bool,
@@ -106,6 +109,7 @@ impl BotArgs {
         let signer = self.ticket_key.as_deref().map(tickets::read_signer).transpose()?;
         let issuer = signer.map(|signer| TicketIssuer::new(signer, &self.audience));
         let mut plan = plan(&self.addrs, self.bots, self.seconds, self.seed, issuer);
+        plan.options.app_version = self.app_version.map(|version| version.to_string()).unwrap_or_default();
         if let Some(path) = &self.tls_ca {
             let refuse = |why: String| format!("--tls-ca {}: {why}", path.display());
             let roots = std::fs::read_to_string(path).map_err(|error| refuse(error.to_string()))?;

@@ -14,5 +14,6 @@ mod players;
 mod preflight;
 mod restarts;
 mod restores;
+mod rollout;
 mod stop;
 mod world;

@@ -1,0 +1,324 @@
+//! The steps of a rollout: surge, restart a batch, wait for its nodes, probe.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use anyhow::{Context, Result, anyhow, bail};
+use base::NodeId;
+use net::hello::Role;
+use node::admin::Change;
+use node::output::print_line;
+use serde_json::json;
+use tokio::time::{Instant, sleep};
+
+use super::RunOptions;
+use super::journal::{Journal, Progress, Restarting};
+use super::plan::{self, Pool};
+use super::shell::Job;
+use super::survey::{self, Node};
+use crate::Failed;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// The pause between two runs of the probe in one observation window.
+const PROBE_INTERVAL: Duration = Duration::from_secs(1);
+
+struct Rollout<'a> {
+    options: &'a RunOptions,
+    journal: Journal,
+    progress: Progress,
+}
+
+pub async fn run(options: &RunOptions) -> Result<(), Failed> {
+    let scope = &options.scope;
+    scope.strategy.check().map_err(Failed::Usage)?;
+    if (scope.strategy.surge > 0) != options.add.is_some() {
+        return Err(Failed::Usage("give --surge, --add and --remove together".to_owned()));
+    }
+    let (journal, saved) =
+        Journal::open(&options.state).map_err(|error| Failed::Usage(format!("{error:#}")))?;
+    let mut rollout = Rollout { options, journal, progress: saved.clone().unwrap_or_default() };
+    if saved.is_some() {
+        rollout.skip_nodes();
+        let text = format!("resuming from {}", options.state.display());
+        rollout.report("resumed", &rollout.progress.done, &text);
+    } else {
+        let nodes = survey::nodes(scope, &[]).await.map_err(Failed::Unreachable)?;
+        let pools = plan::pools(scope, &nodes)?;
+        plan::show(scope, &pools, &nodes)?;
+        rollout.probe(&nodes, &BTreeSet::new()).await.context("the rollout did not start")?;
+        rollout.progress =
+            Progress::new(pools, nodes.into_iter().map(|node| (node.name, node.ops)).collect());
+    }
+    rollout.save()?;
+    if let Err(cause) = rollout.restart_all().await {
+        let state = options.state.display();
+        let advice = format!("run the same command to resume, or remove {state} to abandon the rollout");
+        return Err(anyhow!("the rollout is paused: {cause:#}\n{advice}").into());
+    }
+    let done = &rollout.progress.done;
+    rollout.report("finished", done, &format!("the rollout has restarted {} nodes", done.len()));
+    Ok(rollout.journal.remove()?)
+}
+
+fn list<'a>(names: impl IntoIterator<Item = &'a String>, separator: &str) -> String {
+    names.into_iter().map(String::as_str).collect::<Vec<_>>().join(separator)
+}
+
+impl Rollout<'_> {
+    async fn restart_all(&mut self) -> Result<()> {
+        while let Some(pool) = self.progress.pools.first().cloned() {
+            self.finish_batch(&pool).await?;
+            while self.begin_batch(&pool).await? {
+                self.finish_batch(&pool).await?;
+            }
+            self.remove_surge(&pool).await?;
+            self.progress.pools.remove(0);
+            self.save()?;
+        }
+        Ok(())
+    }
+
+    /// Records the next batch once the cluster can spare it. Returns false if the pool is finished.
+    async fn begin_batch(&mut self, pool: &Pool) -> Result<bool> {
+        if pool.nodes.is_subset(&self.progress.done) {
+            return Ok(false);
+        }
+        let nodes = self.add_surge(pool).await?;
+        let (strategy, done) = (&self.options.scope.strategy, &self.progress.done);
+        if let Some(Err(why)) = pool.estimate(strategy, &nodes).map(|estimate| estimate.verdict()) {
+            bail!("the next batch of {pool} does not fit: {why}");
+        }
+        let Some(batch) = pool.batches(strategy, &nodes, done).into_iter().next() else { return Ok(false) };
+        if let Some(major) = plan::stranded_version(pool, &batch, &nodes, done)
+            && !self.options.retire_old_version
+        {
+            bail!(
+                "the next batch has the last providers of version {major}, and they have players; wait until those \
+                 have left, or add --retire-old-version"
+            );
+        }
+        if let Some(leader) = batch.iter().find(|node| node.is_leader()) {
+            self.transfer_leadership(leader, pool).await?;
+        }
+        self.record_batch(batch.into_iter()).map(|()| true)
+    }
+
+    fn record_batch<'a>(&mut self, nodes: impl Iterator<Item = &'a Node>) -> Result<()> {
+        for node in nodes {
+            let (host, ops, instance) = (node.host.clone(), node.ops.clone(), node.instance().to_owned());
+            self.progress.batch.insert(node.name.clone(), Restarting { host, ops, instance });
+        }
+        self.save()
+    }
+
+    /// Restarts the nodes of the recorded batch that are not running again, and observes them.
+    async fn finish_batch(&mut self, pool: &Pool) -> Result<()> {
+        let batch = self.progress.batch.clone();
+        if batch.is_empty() {
+            return Ok(());
+        }
+        // Time may have passed since the batch was recorded. A single service manager that is down has no list.
+        let nodes = match self.survey().await {
+            Err(_) if pool.role == Role::Directory.service_name() && pool.nodes.len() == 1 => Vec::new(),
+            _ => self.wait(|nodes| self.unready(nodes, |name| !batch.contains_key(name))).await?,
+        };
+        let is_new = |node: &Node| batch.get(&node.name).is_some_and(|old| old.instance != node.instance());
+        let is_back =
+            |name: &str| nodes.iter().any(|node| node.name == name && is_new(node) && node.problem.is_none());
+        let mut jobs = Vec::new();
+        for (name, node) in batch.iter().filter(|(name, _)| !is_back(name)) {
+            self.report("restarting", [name], &format!("restarting {name}"));
+            let (role, host, ops) = (pool.role.as_str(), node.host.as_str(), node.ops.as_str());
+            let variables = [
+                ("ROLLOUT_NODE", name.as_str()),
+                ("ROLLOUT_ROLE", role),
+                ("ROLLOUT_HOST", host),
+                ("ROLLOUT_OPS", ops),
+            ];
+            jobs.push((name, Job::start(&self.options.restart, &variables, self.options.timeout)?));
+        }
+        let mut outcome = Ok(());
+        for (name, job) in jobs {
+            outcome = outcome.and(job.finish().await.with_context(|| format!("--restart failed for {name}")));
+        }
+        outcome?;
+        let is_old =
+            |node: &&Node| batch.contains_key(&node.name) && !is_new(node) && !node.instance().is_empty();
+        let old =
+            |nodes: &[Node]| nodes.iter().find(is_old).map(|node| format!("{} has not restarted", node.name));
+        let nodes = self.wait(|nodes| old(nodes).or_else(|| self.unready(nodes, |_| true))).await?;
+        let names = batch.into_keys().collect();
+        if let Err(cause) = self.observe(&nodes, &names).await {
+            // The next run restarts the batch again, with the release that the operator has corrected.
+            let nodes = self.survey().await.unwrap_or(nodes);
+            self.record_batch(nodes.iter().filter(|node| names.contains(&node.name)))?;
+            return Err(cause);
+        }
+        self.progress.batch.clear();
+        self.progress.done.extend(names);
+        self.save()
+    }
+
+    /// Probes until the observation window is over. No node may fail or restart meanwhile.
+    async fn observe(&self, before: &[Node], batch: &BTreeSet<String>) -> Result<()> {
+        self.report("observing", batch, &format!("observing {}", list(batch, ", ")));
+        let end = Instant::now() + self.options.observe;
+        loop {
+            self.probe(before, batch).await?;
+            let nodes = self.wait(|nodes| self.unready(nodes, |_| true)).await?;
+            let has_restarted = |node: &&Node| {
+                before.iter().any(|old| old.name == node.name && old.instance() != node.instance())
+            };
+            if let Some(node) = nodes.iter().find(has_restarted) {
+                bail!("{} restarted during the observation window; see its log", node.name);
+            }
+            if Instant::now() >= end {
+                self.report_unused(&nodes, batch);
+                return Ok(());
+            }
+            sleep(PROBE_INTERVAL).await;
+        }
+    }
+
+    /// Runs the probe through the batch's linkds, or through all if it has none.
+    async fn probe(&self, nodes: &[Node], batch: &BTreeSet<String>) -> Result<()> {
+        let mut linkds: Vec<&Node> = nodes.iter().filter(|node| node.role == Role::Linkd).collect();
+        if linkds.iter().any(|linkd| batch.contains(&linkd.name)) {
+            linkds.retain(|linkd| batch.contains(&linkd.name));
+        }
+        let (gateways, names) = (list(linkds.iter().map(|linkd| &linkd.client_addr), ","), list(batch, " "));
+        let variables = [("ROLLOUT_GATEWAYS", gateways.as_str()), ("ROLLOUT_NODES", names.as_str())];
+        Job::start(&self.options.probe, &variables, self.options.timeout)?
+            .finish()
+            .await
+            .context("--probe failed")
+    }
+
+    /// Routing may send the probe's bots to other providers, and then the probe proves nothing about this one.
+    fn report_unused(&self, nodes: &[Node], batch: &BTreeSet<String>) {
+        for node in
+            nodes.iter().filter(|node| batch.contains(&node.name) && node.status["counts"]["requests"] == 0)
+        {
+            let text =
+                format!("warning: {} served no request; use more bots, or those of its version", node.name);
+            self.report("unprobed", [&node.name], &text);
+        }
+    }
+
+    async fn transfer_leadership(&self, leader: &Node, pool: &Pool) -> Result<()> {
+        let Some(successor) = pool.nodes.iter().find(|name| **name != leader.name) else { return Ok(()) };
+        let text = format!("transferring the leadership from {} to {successor}", leader.name);
+        self.report("transferring", [&leader.name], &text);
+        let mut client = self.options.scope.credentials.connect(&leader.ops).await?;
+        client
+            .group(Change::Transfer(NodeId::new(successor)?))
+            .await
+            .context("failed to transfer the leadership")?;
+        Ok(())
+    }
+
+    /// Returns the pool's nodes that were not there at the start.
+    fn added(&self, pool: &Pool, nodes: &[Node]) -> Vec<String> {
+        let is_added = |node: &&Node| pool.admits(node) && !self.progress.cluster.contains_key(&node.name);
+        nodes.iter().filter(is_added).map(|node| node.name.clone()).collect()
+    }
+
+    /// Waits until all nodes are ready, including the added ones, and starts those that are missing.
+    async fn add_surge(&mut self, pool: &Pool) -> Result<Vec<Node>> {
+        let nodes = self.wait(|nodes| self.unready(nodes, |_| true)).await?;
+        let surge = self.options.scope.strategy.surge as usize;
+        let missing = surge.saturating_sub(self.added(pool, &nodes).len());
+        let Some(add) = self.options.add.as_ref().filter(|_| missing > 0 && pool.has_players()) else {
+            return Ok(nodes);
+        };
+        self.progress.has_surged = true;
+        self.save()?;
+        self.report("adding", [], &format!("adding {missing} to the {pool}"));
+        let count = missing.to_string();
+        let variables =
+            [("ROLLOUT_ROLE", &*pool.role), ("ROLLOUT_GROUP", &pool.group), ("ROLLOUT_COUNT", &count)];
+        Job::start(add, &variables, self.options.timeout)?.finish().await.context("--add failed")?;
+        let too_few = |nodes: &[Node]| {
+            (self.added(pool, nodes).len() < surge)
+                .then(|| format!("fewer than {surge} added nodes have joined"))
+        };
+        let nodes = self.wait(|nodes| self.unready(nodes, |_| true).or_else(|| too_few(nodes))).await?;
+        self.observe(&nodes, &self.added(pool, &nodes).into_iter().collect()).await?;
+        self.wait(|nodes| self.unready(nodes, |_| true).or_else(|| too_few(nodes))).await
+    }
+
+    async fn remove_surge(&mut self, pool: &Pool) -> Result<()> {
+        if !self.progress.has_surged {
+            return Ok(());
+        }
+        let added = self.added(pool, &self.wait(|nodes| self.unready(nodes, |_| true)).await?);
+        if !added.is_empty() {
+            let names = list(&added, " ");
+            let remove = self.options.remove.as_ref().with_context(|| format!("{names} need --remove"))?;
+            self.report("removing", &added, &format!("removing {names}"));
+            let variables =
+                [("ROLLOUT_ROLE", &*pool.role), ("ROLLOUT_GROUP", &pool.group), ("ROLLOUT_NODES", &names)];
+            Job::start(remove, &variables, self.options.timeout)?
+                .finish()
+                .await
+                .context("--remove failed")?;
+            let remains = |node: &&Node| added.contains(&node.name);
+            self.wait(|nodes| nodes.iter().find(remains).map(|node| format!("{} has not left", node.name)))
+                .await?;
+        }
+        self.progress.has_surged = false;
+        Ok(())
+    }
+
+    /// Describes the first of the selected nodes that is missing or not ready.
+    fn unready(&self, nodes: &[Node], is_selected: impl Fn(&str) -> bool) -> Option<String> {
+        let is_missing = |name: &&String| is_selected(name) && !nodes.iter().any(|node| node.name == **name);
+        if let Some(name) = self.progress.cluster.keys().find(is_missing) {
+            return Some(format!("{name} is not running; start it, or --skip it"));
+        }
+        let mut selected = nodes.iter().filter(|node| is_selected(&node.name));
+        selected.find_map(|node| Some(format!("{} {}", node.name, node.problem.as_ref()?)))
+    }
+
+    /// Polls the nodes until `obstacle` finds none.
+    async fn wait(&self, obstacle: impl Fn(&[Node]) -> Option<String>) -> Result<Vec<Node>> {
+        let end = Instant::now() + self.options.timeout;
+        loop {
+            let why = match self.survey().await {
+                Ok(nodes) => match obstacle(&nodes) {
+                    Some(why) => why,
+                    None => return Ok(nodes),
+                },
+                Err(why) => why,
+            };
+            if Instant::now() >= end {
+                bail!("after {}, {why}", humantime::format_duration(self.options.timeout));
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    async fn survey(&self) -> Result<Vec<Node>, String> {
+        survey::nodes(&self.options.scope, &self.progress.cluster.values().cloned().collect::<Vec<_>>()).await
+    }
+
+    /// Applies a `--skip` that was given only for the resume.
+    fn skip_nodes(&mut self) {
+        for name in self.options.scope.skip.iter().map(|name| name.trim()) {
+            self.progress.cluster.remove(name);
+            self.progress.batch.remove(name);
+            self.progress.pools.iter_mut().for_each(|pool| _ = pool.nodes.remove(name));
+        }
+    }
+
+    fn save(&self) -> Result<()> {
+        self.journal.save(&self.progress)
+    }
+
+    fn report<'a>(&self, event: &str, nodes: impl IntoIterator<Item = &'a String>, text: &str) {
+        match self.options.scope.json {
+            true => print_line(&json!({ "event": event, "nodes": Vec::from_iter(nodes) }).to_string()),
+            false => print_line(text),
+        }
+    }
+}

@@ -1,0 +1,245 @@
+//! `linkstead rollout` against real processes. Its commands print an order, and the test carries it out, as a
+//! supervisor would.
+
+use std::collections::BTreeMap;
+use std::process::Command;
+
+use client::{Client, Options};
+use serde_json::Value;
+use wire::Rpc;
+
+use super::world::game;
+use crate::process::{Process, free_addr, linkstead, output};
+
+const RELEASE: Rpc<(), String> = Rpc::new(1, 1, "Game.release");
+const SURGE: [&str; 8] = [
+    "--max-unavailable=0",
+    "--surge=1",
+    "--add",
+    "echo order add $ROLLOUT_ROLE $ROLLOUT_COUNT",
+    "--remove",
+    "echo order remove $ROLLOUT_NODES",
+    "--role",
+    "provider",
+];
+
+struct Node {
+    command: &'static str,
+    ops: String,
+    settings: Vec<String>,
+    process: Option<Process>,
+}
+
+struct Cluster {
+    dir: tempfile::TempDir,
+    nodes: BTreeMap<String, Node>,
+    managers: Vec<String>,
+    gateways: Vec<String>,
+    /// The settings with which providers start.
+    release: Vec<&'static str>,
+}
+
+impl Cluster {
+    /// Starts Raft groups of `members`, or single instances, with two linkds and `providers`.
+    fn start(members: usize, providers: u32) -> Self {
+        let addrs = |count| (0..count).map(|_| free_addr()).collect::<Vec<_>>();
+        let (dir, managers, gateways) = (tempfile::tempdir().unwrap(), addrs(members), addrs(2));
+        let release = vec!["game.name=old"];
+        let mut cluster = Self { dir, nodes: BTreeMap::new(), managers, gateways, release };
+        cluster.group("sm", "service-manager", "store", &cluster.managers.clone());
+        cluster.group("gc", "global-cache", "mode", &addrs(members));
+        for (number, addr) in (1..).zip(cluster.gateways.clone()) {
+            let settings =
+                format!("linkd.listen={addr} linkd.ws_listen=off linkd.provider_listen=127.0.0.1:0");
+            cluster.add(&format!("linkd-{number}"), "linkd", &settings);
+        }
+        (1..=providers).for_each(|number| cluster.add_provider(number));
+        for node in cluster.nodes.values_mut() {
+            node.process.as_mut().unwrap().wait_for(" ready");
+        }
+        let (began, ops) = (std::time::Instant::now(), cluster.ops());
+        while let (1.., out, err) = output(&["rollout", "plan", "--ops", &ops, "--failures=0"]) {
+            assert!(began.elapsed() < crate::process::PATIENCE, "{out}{err}");
+        }
+        cluster
+    }
+
+    fn group(&mut self, prefix: &str, command: &'static str, mode: &str, addrs: &[String]) {
+        let section = command.replace('-', "_");
+        let peers: Vec<_> =
+            (1..=addrs.len()).map(|number| (format!("{prefix}-{number}"), free_addr())).collect();
+        let members = peers.iter().map(|(name, addr)| format!("{name}={addr}")).collect::<Vec<_>>().join(",");
+        for ((name, peer), addr) in peers.iter().zip(addrs) {
+            let mut settings = format!("{section}.listen={addr}");
+            if addrs.len() > 1 {
+                settings += &format!(
+                    " {section}.{mode}=raft {section}.raft.listen={peer} {section}.raft.data_dir={name} \
+                     {section}.raft.members={members}"
+                );
+            }
+            self.add(name, command, &settings);
+        }
+    }
+
+    fn add_provider(&mut self, number: u32) {
+        self.add(&format!("game-{number}"), "run", &format!("provider.server_id={number}"));
+    }
+
+    fn add(&mut self, name: &str, command: &'static str, settings: &str) {
+        let (ops, managers) = (free_addr(), self.managers.join(","));
+        let all = format!(
+            "node.id={name} node.ops={ops} node.directory={managers} node.insecure=true node.stop.propagation=0s \
+             node.stop.drain=1s node.reconnect.max=500ms {settings}"
+        );
+        let settings = all.split(' ').map(str::to_owned).collect();
+        self.nodes.insert(name.to_owned(), Node { command, ops, settings, process: None });
+        self.restart(name);
+    }
+
+    fn stop(&mut self, name: &str) {
+        if let Some(mut process) = self.nodes.get_mut(name).unwrap().process.take() {
+            process.signal("TERM");
+            process.end();
+        }
+    }
+
+    fn restart(&mut self, name: &str) {
+        self.stop(name);
+        let node = self.nodes.get_mut(name).unwrap();
+        let is_provider = node.command == "run";
+        let mut command = if is_provider { Command::new(game("game_releases")) } else { linkstead(&[]) };
+        command.arg(node.command).current_dir(self.dir.path());
+        let release = self.release.iter().copied().filter(|_| is_provider);
+        for setting in node.settings.iter().map(String::as_str).chain(release) {
+            command.args(["--set", setting]);
+        }
+        node.process = Some(Process::spawn_with_log(command));
+    }
+
+    fn ops(&self) -> String {
+        let managers = self.nodes.values().filter(|node| node.command == "service-manager");
+        managers.map(|node| node.ops.as_str()).collect::<Vec<_>>().join(",")
+    }
+
+    fn leads(&self, name: &str) -> bool {
+        let (_, out, _) = output(&["raft", "status", "--json", "--ops", &self.nodes[name].ops]);
+        serde_json::from_str::<Value>(&out).is_ok_and(|raft| raft["part"] == "leader")
+    }
+
+    /// Runs a rollout to its end, calling `before` ahead of each order. Returns the orders and the last line.
+    fn rollout(&mut self, args: &[&str], mut before: impl FnMut(&mut Self, &str)) -> (Vec<String>, String) {
+        let bots = game("game_releases");
+        let probe = format!("'{}' bots --addrs $ROLLOUT_GATEWAYS --bots 12 --seconds 1", bots.display());
+        let mut command =
+            linkstead(&["rollout", "run", "--ops", &self.ops(), "--observe=0s", "--failures=0"]);
+        command.args(["--restart", "echo order restart $ROLLOUT_NODE", "--probe", &probe]);
+        command.args(args).current_dir(self.dir.path());
+        let (mut rollout, mut orders) = (Process::spawn_with_log(command), Vec::new());
+        loop {
+            let line = rollout.wait_for("");
+            if line.starts_with("the rollout ") {
+                assert_eq!(rollout.end().success(), line.contains("has restarted"), "{line}");
+                assert_eq!(
+                    self.dir.path().join("linkstead-rollout.json").exists(),
+                    line.contains("is paused")
+                );
+                return (orders, line);
+            }
+            let Some(order) = line.strip_prefix("order ") else { continue };
+            before(self, order);
+            match order.split_once(' ').unwrap() {
+                ("restart", name) => self.restart(name),
+                ("remove", name) => self.stop(name),
+                _ => self.add_provider(9),
+            }
+            orders.push(order.to_owned());
+        }
+    }
+
+    async fn player(&self, version: &str) -> Client {
+        let options = Options::new(&self.gateways.join(","), format!("player-{version}"));
+        Client::connect(Options { app_version: version.to_owned(), ..options }).await.unwrap()
+    }
+}
+
+#[test]
+fn every_role_restarts_and_raft_leaders_come_last() {
+    let mut cluster = Cluster::start(3, 2);
+    let leaders: Vec<_> = cluster.nodes.keys().filter(|name| cluster.leads(name)).cloned().collect();
+    let (orders, end) = cluster.rollout(&[], |cluster, order| {
+        assert!(!cluster.leads(order.strip_prefix("restart ").unwrap()), "{order}: it is the leader");
+    });
+    assert_eq!(end, "the rollout has restarted 10 nodes");
+    let names: Vec<_> = orders.iter().map(|order| order.strip_prefix("restart ").unwrap()).collect();
+    assert_eq!([names[5], names[2]], leaders[..], "{names:?}");
+    assert_eq!(names[6..], ["linkd-1", "linkd-2", "game-1", "game-2"]);
+}
+
+/// Holds: G-31.
+#[test]
+fn ready_provider_that_hangs_pauses_the_rollout() {
+    let mut cluster = Cluster::start(1, 2);
+    cluster.release = vec!["game.hangs=true"];
+    let (orders, end) = cluster.rollout(&["--role=provider"], |_, _| {});
+    assert!(end.starts_with("the rollout is paused: --probe failed"), "{end}");
+    assert_eq!(orders, ["restart game-1"]);
+
+    cluster.release = vec!["game.name=fixed"];
+    let (orders, end) = cluster.rollout(&["--role=provider"], |_, _| {});
+    assert_eq!(orders, ["restart game-1", "restart game-2"], "{end}");
+}
+
+/// Holds: G-29.
+#[test]
+fn failure_of_another_node_pauses_the_rollout() {
+    let mut cluster = Cluster::start(1, 3);
+    let args = ["--role=service-manager,provider", "--timeout=20s"];
+    let (orders, end) = cluster.rollout(&args, |cluster, order| {
+        if order == "restart game-1" {
+            cluster.stop("game-3");
+        }
+    });
+    assert!(end.ends_with("game-3 is not running; start it, or --skip it"), "{end}");
+    assert_eq!(orders, ["restart sm-1", "restart game-1"]);
+
+    let (orders, end) = cluster.rollout(&["--skip=game-3"], |_, _| {});
+    assert_eq!(orders, ["restart game-2"], "{end}");
+}
+
+/// Holds: G-30.
+#[tokio::test(flavor = "multi_thread")]
+async fn versions_serve_together_until_the_old_one_is_retired() {
+    let mut cluster = Cluster::start(1, 2);
+    let veteran = cluster.player("1").await;
+    cluster.release = vec!["game.name=new", "provider.app_version=2"];
+    // The player must be on the last old provider when its turn comes.
+    let play = |_: &mut Cluster, _: &str| {
+        let request = veteran.request(RELEASE, ());
+        assert_eq!(tokio::runtime::Handle::current().block_on(request).unwrap(), "old");
+    };
+    let (orders, end) = tokio::task::block_in_place(|| {
+        cluster.rollout(&SURGE, |cluster, order| {
+            if order == "restart game-1" {
+                cluster.stop("game-1");
+                play(cluster, order);
+            }
+        })
+    });
+    assert!(end.contains("the last providers of version 1"), "{end}");
+    assert_eq!(orders, ["add provider 1", "restart game-1"]);
+    assert_eq!(veteran.request(RELEASE, ()).await.unwrap(), "old");
+    assert_eq!(cluster.player("2").await.request(RELEASE, ()).await.unwrap(), "new");
+
+    let args = [&SURGE[..], &["--retire-old-version"]].concat();
+    let (orders, end) = tokio::task::block_in_place(|| cluster.rollout(&args, |_, _| {}));
+    assert_eq!(orders, ["restart game-2", "remove game-9"], "{end}");
+}
+
+#[test]
+fn plan_without_a_cluster_refuses_too_high_a_load() {
+    let plan = |load| output(&["rollout", "plan", "--nodes=20", "--max-unavailable=2", "--load", load]);
+    let (code, out, _) = plan("60%");
+    assert!(code == 0 && out.contains("111 % of the present load"), "{code}: {out}");
+    let (code, _, err) = plan("70");
+    assert!(code == 1 && err.contains("107 % of their capacity"), "{code}: {err}");
+}
