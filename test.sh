@@ -10,7 +10,7 @@ usage="usage: ./test.sh [quick | release | long | PACKAGE [FILTER...]]
   quick      the same without the script lints, the docs and the browser
   PACKAGE    the tests of one package, such as linkd or provider, whose names contain a FILTER
   release    the release build, every benchmark, MySQL 8 and PgBouncer, other feature sets, a new project,
-             the install checks
+             the files in deploy/, the install checks
   long       many rounds of kills, power cuts, full disks and seeds; fuzzing; mutation testing"
 
 # rustup and Debian put programs where a bare PATH does not look.
@@ -29,6 +29,10 @@ bench_packages=(haproxy:haproxy redis-server:redis-server nats-server:nats-serve
 
 # The connection pooler that the backend tests also run through.
 pooler_packages=(pgbouncer:pgbouncer)
+
+# The programs that deploy/ configures. The Kubernetes tools come from conda-forge.
+deploy_packages=(prometheus:promtool nginx-light:nginx libnginx-mod-stream:/usr/lib/nginx/modules/ngx_stream_module.so
+    openssl:openssl)
 
 # The name of a test that needs root ends with one of these.
 declare -A needs_root=(
@@ -149,7 +153,8 @@ benchmarks() {
         "$target/release/linkstead" bench $benchmark --seconds 0.2 --json || status=1
     done
     for benchmark in "acquire --workload memory --keys 100000" "connections --count 2000" "failover --rounds 2" \
-        test-cluster "timers --count 20000 --seconds 1"; do
+        test-cluster "timers --count 20000 --seconds 1" "storm --sessions 500 --others 500 --seconds 1" \
+        "fanout --workload 100 --seconds 0.2" "presence --count 2000"; do
         "$target/release/linkstead" bench $benchmark --json || status=1
     done
     return $status
@@ -189,8 +194,13 @@ through_pgbouncer() {
     LINKSTEAD_TEST_PGBOUNCER=1 backend_tests --skip mariadb --skip local:: --skip faults:: --skip tls::
 }
 
+deploy_files() {
+    build --workspace --bins --examples && tests/scripts/deploy.sh "$target/debug"
+}
+
 release_lane() {
-    stage packages install_packages "${common_packages[@]}" "${bench_packages[@]}" "${pooler_packages[@]}"
+    stage packages install_packages "${common_packages[@]}" "${bench_packages[@]}" "${pooler_packages[@]}" \
+        "${deploy_packages[@]}"
     stage build cargo build --release -p linkstead-cli -p linkstead-bench
     stage up cargo run --release -- up --base-port 0 --bots 200 --seconds 10 --json
     stage bench benchmarks
@@ -198,6 +208,7 @@ release_lane() {
     stage mysql mysql_8
     stage pgbouncer through_pgbouncer
     stage features feature_sets
+    stage deploy deploy_files
     stage new tests/scripts/new_game.sh "$target/release/linkstead" cold
     stage install tests/scripts/install.sh
 }

@@ -38,11 +38,11 @@ report() {
     [[ $failed -eq 0 ]]
 }
 
-# Installs the Debian packages, given as PACKAGE:PROGRAM, whose program is missing.
+# Installs the Debian packages, given as PACKAGE:PROGRAM or PACKAGE:/FILE, whose program or file is missing.
 install_packages() {
     local missing=() pair
     for pair in "$@"; do
-        command -v "${pair#*:}" > /dev/null || missing+=("${pair%:*}")
+        command -v "${pair#*:}" > /dev/null || [[ $pair == *:/* && -e ${pair#*:} ]] || missing+=("${pair%:*}")
     done
     # Debian ships this part of Python separately, and it has no program to look for.
     python3 -c 'import ensurepip' 2> /dev/null || missing+=(python3-venv)

@@ -1,0 +1,28 @@
+# The `linkstead` command. Build it in the root of the repository:
+#   docker build -f deploy/Dockerfile -t linkstead .
+# `--target bazaar` builds the example game's provider instead.
+
+FROM rust:1.95-bookworm AS build
+WORKDIR /src
+COPY . .
+RUN --mount=type=cache,target=/usr/local/cargo/registry \
+    --mount=type=cache,target=/src/target \
+    cargo build --locked --release -p linkstead-cli -p bazaar && \
+    cp target/release/linkstead target/release/bazaar /usr/local/bin/
+
+FROM debian:bookworm-slim AS runtime
+# The CA certificates verify a database server and a JWKS endpoint. A new volume inherits its directory's owner.
+RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates && rm -rf /var/lib/apt/lists/* && \
+    install -d -o 65532 -g 65532 /var/lib/linkstead /etc/linkstead/certs /etc/linkstead/private
+# A number, so that Kubernetes can verify `runAsNonRoot`.
+USER 65532:65532
+WORKDIR /var/lib/linkstead
+
+FROM runtime AS bazaar
+COPY --from=build /usr/local/bin/bazaar /usr/local/bin/
+ENTRYPOINT ["bazaar"]
+
+FROM runtime AS linkstead
+COPY --from=build /usr/local/bin/linkstead /usr/local/bin/
+# Without a shell in between, so that SIGTERM reaches the node.
+ENTRYPOINT ["linkstead"]

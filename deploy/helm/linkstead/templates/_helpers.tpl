@@ -1,0 +1,42 @@
+{{- define "linkstead.selector" -}}
+app.kubernetes.io/name: linkstead
+app.kubernetes.io/instance: {{ .root.Release.Name | quote }}
+app.kubernetes.io/component: {{ .component | quote }}
+{{- end }}
+
+{{- define "linkstead.labels" -}}
+{{ include "linkstead.selector" . }}
+app.kubernetes.io/managed-by: {{ .root.Release.Service }}
+helm.sh/chart: {{ .root.Chart.Name }}-{{ .root.Chart.Version }}
+{{- end }}
+
+{{/* A TOML array with each pod's address on a port. With `named`, an entry is POD=ADDRESS. */}}
+{{- define "linkstead.addresses" -}}
+{{- $set := printf "%s-%s" .root.Release.Name .component }}
+{{- $all := list }}
+{{- range $index := until (int .replicas) }}
+{{- $pod := printf "%s-%d" $set $index }}
+{{- $address := printf "%s.%s.%s.svc:%d" $pod $set $.root.Release.Namespace $.port }}
+{{- $all = append $all (ternary (printf "%s=%s" $pod $address) $address (default false $.named)) }}
+{{- end }}
+{{- toJson $all }}
+{{- end }}
+
+{{/* The settings that every node has. */}}
+{{- define "linkstead.nodeConfig" -}}
+{{- $managers := dict "root" .root "component" "service-manager" "replicas" .root.Values.serviceManager.replicas "port" 7720 -}}
+[node]
+cluster = {{ toJson .root.Values.cluster }}
+service_manager = {{ include "linkstead.addresses" $managers }}
+ops = "0.0.0.0:{{ .ports.ops }}"
+probes = "0.0.0.0:7792"
+grace = "{{ .grace }}s"
+
+[node.stop]
+{{- range $stage, $seconds := .stop }}
+{{ $stage }} = "{{ int $seconds }}s"
+{{- end }}
+
+[node.tls]
+dir = "/etc/linkstead/certs"
+{{- end }}

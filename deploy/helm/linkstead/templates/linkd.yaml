@@ -1,0 +1,56 @@
+{{- define "linkstead.linkdConfig" }}
+[linkd]
+listen = "0.0.0.0:7710"
+ws_listen = "{{ if .websocketOrigins }}0.0.0.0:7711{{ else }}off{{ end }}"
+provider_listen = "0.0.0.0:7712"
+auth = {{ toJson .auth }}
+insecure_client = {{ .insecureClient }}
+{{- with .websocketOrigins }}
+
+[linkd.websocket]
+origins = {{ toJson . }}
+{{- end }}
+{{- if eq .auth "ticket" }}
+
+[linkd.ticket]
+keys = [{{ range .ticketKeys }}{{ printf "/etc/linkstead/tickets/%s" . | toJson }},{{ end }}]
+{{- end }}
+{{- if .tlsSecret }}
+
+[linkd.tls]
+cert = "/etc/linkstead/clients/tls.crt"
+key = "/etc/linkstead/clients/tls.key"
+{{- end }}
+{{- end }}
+
+{{- $linkd := .Values.linkd }}
+{{- $secrets := dict }}
+{{- if eq $linkd.auth "ticket" }}{{ $_ := set $secrets "tickets" $linkd.ticketKeysSecret }}{{ end }}
+{{- if $linkd.tlsSecret }}
+{{- $_ := set $secrets "clients" $linkd.tlsSecret }}
+{{- else if not $linkd.insecureClient }}
+{{- fail "clients have no certificate; set linkd.tlsSecret, or linkd.insecureClient if the load balancer terminates TLS" }}
+{{- end }}
+{{- include "linkstead.workload" (dict
+  "root" . "component" "linkd" "command" "linkd" "values" $linkd "secrets" $secrets
+  "ports" (dict "ops" 7702 "tcp" 7710 "websocket" 7711 "providers" 7712)
+  "settings" (include "linkstead.linkdConfig" $linkd)) }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ .Release.Name }}-clients
+  labels: {{- include "linkstead.labels" (dict "root" . "component" "clients") | nindent 4 }}
+  annotations: {{ toJson $linkd.service.annotations }}
+spec:
+  type: {{ $linkd.service.type }}
+  {{- if ne $linkd.service.type "ClusterIP" }}
+  # Preserves the clients' addresses, which the gateways' limits need.
+  externalTrafficPolicy: Local
+  {{- end }}
+  selector: {{- include "linkstead.selector" (dict "root" . "component" "linkd") | nindent 4 }}
+  ports:
+    - { name: tcp, port: 7710 }
+    {{- if $linkd.websocketOrigins }}
+    - { name: websocket, port: 7711 }
+    {{- end }}

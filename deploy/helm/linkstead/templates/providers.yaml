@@ -1,0 +1,31 @@
+{{- define "linkstead.providerConfig" }}
+[provider.mesh]
+listen = "0.0.0.0:7740"
+{{- with .backend }}
+
+[provider.records]
+backend = {{ toJson . }}
+global_cache = "service_manager"
+{{- end }}
+{{- end }}
+
+{{- $serverId := dict "fieldRef" (dict "fieldPath" "metadata.labels['apps.kubernetes.io/pod-index']") }}
+{{- $env := list (dict "name" "LINKSTEAD_PROVIDER__SERVER_ID" "valueFrom" $serverId) }}
+{{- if .Values.database.backend }}
+{{- $url := dict "secretKeyRef" (dict "name" .Values.database.urlSecret "key" "url") }}
+{{- $env = append $env (dict "name" "LINKSTEAD_PROVIDER__RECORDS__URL" "valueFrom" $url) }}
+{{- end }}
+
+{{- range $name, $set := .Values.providers }}
+{{- $first := int $set.firstServerId }}
+{{- range $otherName, $other := $.Values.providers }}
+{{- $otherFirst := int $other.firstServerId }}
+{{- if and (ne $name $otherName) (ge $first $otherFirst) (lt $first (add $otherFirst $other.replicas)) }}
+{{- fail (printf "the providers %s and %s both have server id %d; change a firstServerId" $name $otherName $first) }}
+{{- end }}
+{{- end }}
+{{- include "linkstead.workload" (dict
+  "root" $ "component" $name "command" "run" "values" $set "env" $env
+  "ports" (dict "ops" 7703 "mesh" 7740)
+  "settings" (include "linkstead.providerConfig" $.Values.database)) }}
+{{- end }}

@@ -1,0 +1,82 @@
+# See docs/guides/containers.md.
+
+# The name in the certificates and tickets.
+cluster: linkstead
+
+# The image of deploy/Dockerfile. None is published, so push it to your registry.
+image:
+  repository: ""
+  tag: ""
+imagePullSecrets: []
+
+# Defaults for every role. A role or a set of providers overrides them under the same names.
+defaults:
+  # The Secret with ca.pem, and POD.pem and POD.key of each pod. Empty: RELEASE-ROLE-certs.
+  certificatesSecret: ""
+  # Seconds per stop stage. They determine node.stop, node.grace and terminationGracePeriodSeconds.
+  stop: { propagation: 5, close: 2, drain: 15, save: 5 }
+  # OnDelete leaves the restarts to `linkstead rollout run`.
+  updateStrategy: RollingUpdate
+  # How long a restarted pod must be ready before the next one stops.
+  minReadySeconds: 10
+  # Further configuration, as TOML. Addresses, ids and the stop stages are set by the chart.
+  config: ""
+  # Further variables, volumes and mounts, as in a pod.
+  env: []
+  volumes: []
+  volumeMounts: []
+  resources: {}
+  nodeSelector: {}
+  tolerations: []
+  podAnnotations: {}
+
+# The members of a Raft group are fixed at its first start; change them with `linkstead raft`.
+serviceManager:
+  replicas: 3
+  storage: { size: 1Gi, className: "" }
+
+globalCache:
+  replicas: 3
+  storage: { size: 10Gi, className: "" }
+
+linkd:
+  replicas: 3
+  # Clients need longer to move than requests need to finish.
+  stop: { drain: 60 }
+  # ticket, jwt or provider. Configure the last two in `config`.
+  auth: ticket
+  # The Secret with the public ticket keys, and their names in it.
+  ticketKeysSecret: ticket-keys
+  ticketKeys: [ticket-1.pub]
+  # The kubernetes.io/tls Secret that clients see. It may be empty if insecureClient is true.
+  tlsSecret: ""
+  # Accept plaintext, for a load balancer that terminates TLS.
+  insecureClient: false
+  # The origins of the pages that may connect over WebSocket, or "*". Empty: no WebSocket port.
+  websocketOrigins: []
+  service:
+    type: LoadBalancer
+    annotations: {}
+
+# Sets of providers, by name. Use a second set for another major version or provider group.
+providers: {}
+#  game:
+#    image: { repository: registry.example/my-game, tag: "1.0.0" }
+#    replicas: 3
+#    # The set uses this server id and the following ones. The ranges of two sets must not overlap.
+#    firstServerId: 1
+#    config: |
+#      [provider]
+#      app_version = "1.0"
+
+database:
+  # postgres or mysql. Empty: the game has no records.
+  backend: postgres
+  # The Secret whose key `url` holds the database's URL.
+  urlSecret: database
+
+# Needs the Prometheus Operator.
+serviceMonitor:
+  enabled: false
+  interval: 15s
+  labels: {}

@@ -1,0 +1,114 @@
+# Alert rules for nodes that are scraped as the job `linkstead`. See docs/guides/operating.md#alerts.
+groups:
+  - name: linkstead
+    rules:
+      - alert: LinksteadNodeDown
+        expr: up{job="linkstead"} == 0
+        for: 3m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} does not respond. Check its log and exit code."
+      - alert: LinksteadCertificateExpiring
+        expr: linkstead_certificate_expires_seconds < 14 * 86400
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has a certificate that expires within 14 days. Issue a new one; the node reloads it."
+      - alert: LinksteadCertificateReloadFailed
+        expr: increase(linkstead_tls_reload_failed_total[10m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} failed to reload a certificate. See the warnings in its /status."
+      - alert: LinksteadNodeUnreachable
+        expr: linkstead_directory_unreachable > 0
+        for: 3m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot connect to an advertised address. Its log names the node; check node.host and the firewall."
+      - alert: LinksteadRaftLeaderless
+        expr: linkstead_raft_leaderless > 0
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} knows of no Raft leader. Run linkstead raft status at the other members."
+      - alert: LinksteadRaftMemberSilent
+        expr: linkstead_raft_members_silent > 0
+        for: 3m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} leads a Raft group with a failed member. linkstead raft status names the member."
+      - alert: LinksteadRaftDiskFull
+        expr: linkstead_raft_disk_full > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} rejects Raft entries because its disk is full. Free space on its disk."
+      - alert: LinksteadRaftDiskSlow
+        expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(linkstead_raft_write_seconds_bucket[5m]))) > 0.1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} writes its Raft log slowly. Check its disk."
+      - alert: LinksteadProviderEvicted
+        expr: increase(linkstead_arbiter_evicted_total[10m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} evicted a provider. Its log names the provider and the cause."
+      - alert: LinksteadNoProvider
+        expr: sum by (job, instance) (rate(linkstead_linkd_refused_total{code="NO_PROVIDER"}[2m])) > 0
+        for: 3m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} has no provider for a module. Run linkstead status."
+      - alert: LinksteadConnectionLimit
+        expr: sum by (job, instance) (rate(linkstead_linkd_turned_away_total{cause="too_many_connections"}[2m])) > 0
+        for: 3m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} rejects clients at linkd.connections_max. Add gateways."
+      - alert: LinksteadOutOfFileDescriptors
+        expr: increase(linkstead_accept_errors_total[5m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} failed to accept connections. Raise its limit of open files."
+      - alert: LinksteadProviderOverloaded
+        expr: >-
+          sum by (job, instance) (rate(linkstead_provider_refused_total{code="BUSY"}[2m]))
+          > 0.01 * sum by (job, instance) (rate(linkstead_provider_requests_total[2m]))
+        for: 3m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} sheds more than 1 % of its requests. Add providers, or look for slow handlers."
+      - alert: LinksteadHandlerPanics
+        expr: increase(linkstead_provider_panics_total[10m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has a handler that panics. Its log names the protocol."
+      - alert: LinksteadStorageFailing
+        expr: linkstead_records_failing > 0
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} cannot write its records. Check the database; its /status gives the cause."
+      - alert: LinksteadProviderWithoutLease
+        expr: linkstead_records_without_lease > 0
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} cannot commit without the global cache. Check the global cache and the network."
+      - alert: LinksteadCommitsLost
+        expr: increase(linkstead_records_lost_commits_total[10m]) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} lost grouped commits with its lease. See its log and that of the global cache."
+      - alert: LinksteadOutboxFailing
+        expr: linkstead_records_outbox_failing > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} fails to deliver outbox entries. Its /status gives the cause."
+      - alert: LinksteadTimersFailing
+        expr: sum by (job, instance) (rate(linkstead_timer_failures_total[5m])) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} fails to fire timers. Its log names the timer."

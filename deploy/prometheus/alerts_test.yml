@@ -1,0 +1,200 @@
+# Each alert fires for the instance `bad` and not for `good`: promtool test rules alerts_test.yml
+rule_files: [alerts.yml]
+evaluation_interval: 30s
+tests:
+  - interval: 1m
+    input_series:
+      - { series: 'up{job="linkstead",instance="bad"}', values: 0x30 }
+      - { series: 'up{job="linkstead",instance="good"}', values: 1x18 0 0 1x10 }
+    alert_rule_test:
+      - alertname: LinksteadNodeDown
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: linkstead, instance: bad }
+            exp_annotations: { summary: "bad does not respond. Check its log and exit code." }
+  - interval: 1m
+    input_series:
+      - { series: 'linkstead_certificate_expires_seconds{job="linkstead",instance="bad"}', values: 86400x30 }
+      - { series: 'linkstead_certificate_expires_seconds{job="linkstead",instance="good"}', values: 2592000x30 }
+    alert_rule_test:
+      - alertname: LinksteadCertificateExpiring
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: linkstead, instance: bad }
+            exp_annotations: { summary: "bad has a certificate that expires within 14 days. Issue a new one; the node reloads it." }
+  - interval: 1m
+    input_series:
+      - { series: 'linkstead_tls_reload_failed_total{job="linkstead",instance="bad"}', values: 0+5x30 }
+      - { series: 'linkstead_tls_reload_failed_total{job="linkstead",instance="good"}', values: 3x30 }
+    alert_rule_test:
+      - alertname: LinksteadCertificateReloadFailed
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: linkstead, instance: bad }
+            exp_annotations: { summary: "bad failed to reload a certificate. See the warnings in its /status." }
+  - interval: 1m
+    input_series:
+      - { series: 'linkstead_directory_unreachable{job="linkstead",instance="bad"}', values: 1x30 }
+      - { series: 'linkstead_directory_unreachable{job="linkstead",instance="good"}', values: 0x30 }
+    alert_rule_test:
+      - alertname: LinksteadNodeUnreachable
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: linkstead, instance: bad }
+            exp_annotations: { summary: "bad cannot connect to an advertised address. Its log names the node; check node.host and the firewall." }
+  - interval: 1m
+    input_series:
+      - { series: 'linkstead_raft_leaderless{job="linkstead",instance="bad"}', values: 1x30 }
+      - { series: 'linkstead_raft_leaderless{job="linkstead",instance="good"}', values: 0x19 1 0x10 }
+    alert_rule_test:
+      - alertname: LinksteadRaftLeaderless
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: linkstead, instance: bad }
+            exp_annotations: { summary: "bad knows of no Raft leader. Run linkstead raft status at the other members." }
+  - interval: 1m
+    input_series:
+      - { series: 'linkstead_raft_members_silent{job="linkstead",instance="bad"}', values: 1x30 }
+      - { series: 'linkstead_raft_members_silent{job="linkstead",instance="good"}', values: 0x18 1 1 0x10 }
+    alert_rule_test:
+      - alertname: LinksteadRaftMemberSilent
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: linkstead, instance: bad }
+            exp_annotations: { summary: "bad leads a Raft group with a failed member. linkstead raft status names the member." }
+  - interval: 1m
+    input_series:
+      - { series: 'linkstead_raft_disk_full{job="linkstead",instance="bad"}', values: 1x30 }
+      - { series: 'linkstead_raft_disk_full{job="linkstead",instance="good"}', values: 0x30 }
+    alert_rule_test:
+      - alertname: LinksteadRaftDiskFull
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: linkstead, instance: bad }
+            exp_annotations: { summary: "bad rejects Raft entries because its disk is full. Free space on its disk." }
+  - interval: 1m
+    input_series:
+      - { series: 'linkstead_raft_write_seconds_bucket{le="0.05",job="linkstead",instance="bad"}', values: 0x30 }
+      - { series: 'linkstead_raft_write_seconds_bucket{le="0.05",job="linkstead",instance="good"}', values: 0+100x30 }
+      - { series: 'linkstead_raft_write_seconds_bucket{le="10",job="linkstead",instance="bad"}', values: 0+100x30 }
+      - { series: 'linkstead_raft_write_seconds_bucket{le="10",job="linkstead",instance="good"}', values: 0+100x30 }
+      - { series: 'linkstead_raft_write_seconds_bucket{le="+Inf",job="linkstead",instance="bad"}', values: 0+100x30 }
+      - { series: 'linkstead_raft_write_seconds_bucket{le="+Inf",job="linkstead",instance="good"}', values: 0+100x30 }
+    alert_rule_test:
+      - alertname: LinksteadRaftDiskSlow
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: linkstead, instance: bad }
+            exp_annotations: { summary: "bad writes its Raft log slowly. Check its disk." }
+  - interval: 1m
+    input_series:
+      - { series: 'linkstead_arbiter_evicted_total{job="linkstead",instance="bad"}', values: 0+5x30 }
+      - { series: 'linkstead_arbiter_evicted_total{job="linkstead",instance="good"}', values: 3x30 }
+    alert_rule_test:
+      - alertname: LinksteadProviderEvicted
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: linkstead, instance: bad }
+            exp_annotations: { summary: "bad evicted a provider. Its log names the provider and the cause." }
+  - interval: 1m
+    input_series:
+      - { series: 'linkstead_linkd_refused_total{code="NO_PROVIDER",job="linkstead",instance="bad"}', values: 0+5x30 }
+      - { series: 'linkstead_linkd_refused_total{code="NO_PROVIDER",job="linkstead",instance="good"}', values: 3x30 }
+    alert_rule_test:
+      - alertname: LinksteadNoProvider
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: linkstead, instance: bad }
+            exp_annotations: { summary: "bad has no provider for a module. Run linkstead status." }
+  - interval: 1m
+    input_series:
+      - { series: 'linkstead_linkd_turned_away_total{cause="too_many_connections",job="linkstead",instance="bad"}', values: 0+5x30 }
+      - { series: 'linkstead_linkd_turned_away_total{cause="too_many_connections",job="linkstead",instance="good"}', values: 3x30 }
+    alert_rule_test:
+      - alertname: LinksteadConnectionLimit
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: linkstead, instance: bad }
+            exp_annotations: { summary: "bad rejects clients at linkd.connections_max. Add gateways." }
+  - interval: 1m
+    input_series:
+      - { series: 'linkstead_accept_errors_total{job="linkstead",instance="bad"}', values: 0+5x30 }
+      - { series: 'linkstead_accept_errors_total{job="linkstead",instance="good"}', values: 3x30 }
+    alert_rule_test:
+      - alertname: LinksteadOutOfFileDescriptors
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: linkstead, instance: bad }
+            exp_annotations: { summary: "bad failed to accept connections. Raise its limit of open files." }
+  - interval: 1m
+    input_series:
+      - { series: 'linkstead_provider_refused_total{code="BUSY",job="linkstead",instance="bad"}', values: 0+50x30 }
+      - { series: 'linkstead_provider_refused_total{code="BUSY",job="linkstead",instance="good"}', values: 0+1x30 }
+      - { series: 'linkstead_provider_requests_total{job="linkstead",instance="bad"}', values: 0+1000x30 }
+      - { series: 'linkstead_provider_requests_total{job="linkstead",instance="good"}', values: 0+1000x30 }
+    alert_rule_test:
+      - alertname: LinksteadProviderOverloaded
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: linkstead, instance: bad }
+            exp_annotations: { summary: "bad sheds more than 1 % of its requests. Add providers, or look for slow handlers." }
+  - interval: 1m
+    input_series:
+      - { series: 'linkstead_provider_panics_total{job="linkstead",instance="bad"}', values: 0+5x30 }
+      - { series: 'linkstead_provider_panics_total{job="linkstead",instance="good"}', values: 3x30 }
+    alert_rule_test:
+      - alertname: LinksteadHandlerPanics
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: linkstead, instance: bad }
+            exp_annotations: { summary: "bad has a handler that panics. Its log names the protocol." }
+  - interval: 1m
+    input_series:
+      - { series: 'linkstead_records_failing{job="linkstead",instance="bad"}', values: 1x30 }
+      - { series: 'linkstead_records_failing{job="linkstead",instance="good"}', values: 0x30 }
+    alert_rule_test:
+      - alertname: LinksteadStorageFailing
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: linkstead, instance: bad }
+            exp_annotations: { summary: "bad cannot write its records. Check the database; its /status gives the cause." }
+  - interval: 1m
+    input_series:
+      - { series: 'linkstead_records_without_lease{job="linkstead",instance="bad"}', values: 1x30 }
+      - { series: 'linkstead_records_without_lease{job="linkstead",instance="good"}', values: 0x19 1 0x10 }
+    alert_rule_test:
+      - alertname: LinksteadProviderWithoutLease
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: linkstead, instance: bad }
+            exp_annotations: { summary: "bad cannot commit without the global cache. Check the global cache and the network." }
+  - interval: 1m
+    input_series:
+      - { series: 'linkstead_records_lost_commits_total{job="linkstead",instance="bad"}', values: 0+5x30 }
+      - { series: 'linkstead_records_lost_commits_total{job="linkstead",instance="good"}', values: 3x30 }
+    alert_rule_test:
+      - alertname: LinksteadCommitsLost
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: linkstead, instance: bad }
+            exp_annotations: { summary: "bad lost grouped commits with its lease. See its log and that of the global cache." }
+  - interval: 1m
+    input_series:
+      - { series: 'linkstead_records_outbox_failing{job="linkstead",instance="bad"}', values: 1x30 }
+      - { series: 'linkstead_records_outbox_failing{job="linkstead",instance="good"}', values: 0x30 }
+    alert_rule_test:
+      - alertname: LinksteadOutboxFailing
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: linkstead, instance: bad }
+            exp_annotations: { summary: "bad fails to deliver outbox entries. Its /status gives the cause." }
+  - interval: 1m
+    input_series:
+      - { series: 'linkstead_timer_failures_total{timer="t",job="linkstead",instance="bad"}', values: 0+5x30 }
+      - { series: 'linkstead_timer_failures_total{timer="t",job="linkstead",instance="good"}', values: 3x30 }
+    alert_rule_test:
+      - alertname: LinksteadTimersFailing
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: linkstead, instance: bad }
+            exp_annotations: { summary: "bad fails to fire timers. Its log names the timer." }

@@ -1,0 +1,160 @@
+"""Runs the compose file and the Helm chart as processes, with bots, load balancers and Prometheus."""
+
+import json
+import re
+import socket
+import tempfile
+import urllib.parse
+from pathlib import Path
+
+from apiserver import ApiServer, Object
+from chart import Pod, Release, pods_of
+from machine import Machine, check_config, database_url, get, replace_all, run, wait
+
+DEPLOY = Path("deploy").resolve()
+
+
+def check_compose(machine: Machine) -> None:
+    command = [
+        "docker-compose",
+        "-f",
+        str(DEPLOY / "compose.yaml"),
+        "--profile=tools",
+        "config",
+        "--format=json",
+    ]
+    services = json.loads(run(*command, env={"POSTGRES_PASSWORD": "secret"}))["services"]
+    nodes = [name for name in services if name not in ("certs", "postgres", "bots")]
+
+    def mounted(name: str, text: str) -> str:
+        mounts = {one["target"]: str(machine.directory / one["source"]) for one in services[name]["volumes"]}
+        for directory in mounts.values():
+            Path(directory).mkdir(exist_ok=True)
+        return replace_all(text, mounts | {"$$": "$"})
+
+    def local(name: str, text: str) -> str:
+        hosts = {f"{node}:": f"{machine.address(node)}:" for node in nodes}
+        return replace_all(mounted(name, text), hosts | {"0.0.0.0": machine.address(name)})
+
+    # The second run finds the files of the first.
+    for _ in range(2):
+        run(*[local("certs", word) for word in services["certs"]["entrypoint"]])
+    url = database_url("compose")
+    for name in nodes:
+        program, (command,) = services[name]["build"]["target"], services[name]["command"]
+        settings = services[name]["environment"].items()
+        check_config(program, command, [], {key: mounted(name, value) for key, value in settings})
+        env = {key: local(name, value) for key, value in settings}
+        # Each container has its own loopback interface and name.
+        env |= {"LINKSTEAD_NODE__OPS": f"{machine.address(name)}:7700"}
+        for key, value in [("NODE__HOST", machine.address(name)), ("PROVIDER__RECORDS__URL", url)]:
+            if f"LINKSTEAD_{key}" in env:
+                env[f"LINKSTEAD_{key}"] = value
+        machine.start(name, [program, command], env)
+    machine.wait_until_ready(nodes, 7700)
+    print(run("linkstead", *[local("bots", word) for word in services["bots"]["command"]]), end="")
+
+
+def render(machine: Machine, certs: Path) -> list[Object]:
+    """Returns the chart's objects and its certificate Secrets, as the API server has validated them."""
+    server, helm = ApiServer(machine), DEPLOY / "helm"
+    values = f"--values={helm / 'example-values.yaml'}"
+    objects = server.dry_run_all(
+        run("helm", "template", "prod", helm / "linkstead", "--namespace=game", values)
+    )
+    pods = pods_of(objects)
+    for name, role in {(pod.name.rpartition("-")[0], pod.role) for pod in pods}:
+        ordinals = [str(pod.ordinal) for pod in pods if pod.name.rpartition("-")[0] == name]
+        secret = run(helm / "issue-certificates.sh", certs, name, role, ordinals[0], ordinals[-1])
+        objects += server.dry_run_all(secret)
+    print(f"kube-apiserver accepts {len(objects)} objects")
+    return objects
+
+
+def bots(certs: Path, addresses: list[str]) -> None:
+    addrs = ",".join(f"{address}:7710" for address in addresses)
+    login = [f"--tls-ca={certs / 'ca.pem'}", f"--ticket-key={certs / 'ticket-1.key'}"]
+    print(run("bazaar", "bots", f"--addrs={addrs}", "--bots=10", "--seconds=3", *login), end="")
+
+
+def check_monitoring(machine: Machine, release: Release) -> None:
+    """Prometheus must accept every query, and every metric must be one that the nodes document."""
+    rules, address = DEPLOY / "prometheus/alerts.yml", f"{machine.address('prometheus')}:9090"
+    targets = [f"{machine.address(pod.name)}:7792" for pod in release.pods]
+    job = {"job_name": "linkstead", "scrape_interval": "1s", "static_configs": [{"targets": targets}]}
+    config = {"rule_files": [str(rules)], "scrape_configs": [job]}
+    (machine.directory / "prometheus.yml").write_text(json.dumps(config))
+    flags = ["--config.file=prometheus.yml", "--storage.tsdb.path=tsdb", f"--web.listen-address={address}"]
+    machine.start("prometheus", ["prometheus", *flags])
+
+    def query(expression: str) -> list[Object]:
+        expression = expression.replace("$instance", ".*").replace("$__rate_interval", "1m")
+        reply = get(f"http://{address}/api/v1/query?query={urllib.parse.quote(expression)}")
+        return list(json.loads(reply)["data"]["result"])
+
+    wait("Prometheus to scrape every node", lambda: len(query("rate(up[1m]) and up == 1")) == len(targets))
+    panels = json.loads((DEPLOY / "grafana/linkstead.json").read_text())["panels"]
+    expressions = [target["expr"] for panel in panels for target in panel["targets"]]
+    with_data = sum(bool(query(expression)) for expression in expressions)
+    print(f"{with_data} of the dashboard's {len(expressions)} queries have data")
+    documented = Path("docs/reference/metrics.md").read_text()
+    for metric in re.findall(r"linkstead_\w+", " ".join([rules.read_text(), *expressions])):
+        if f"`{metric.removesuffix('_bucket')}`" not in documented:
+            raise RuntimeError(f"no node has the metric {metric}")
+    if firing := query('ALERTS{alertstate="firing"}'):
+        raise RuntimeError(f"a healthy cluster raises alerts: {firing}")
+
+
+def check_load_balancers(machine: Machine, release: Release, certs: Path) -> None:
+    linkds, balancer = release.of("linkd")[:2], machine.address("balancer")
+    release.stop(linkds)
+    for pod in linkds:
+        proxy = {"LINKSTEAD_LINKD__PROXY_PROTOCOL": "required", "LINKSTEAD_LINKD__PROXY_FROM": "127.0.0.0/8"}
+        release.start(pod, proxy)
+    machine.wait_until_ready([pod.name for pod in linkds], 7792)
+
+    def is_served(pod: Pod) -> bool:
+        status = json.loads(get(f"http://{machine.address(pod.name)}:7702/status"))
+        return len(status["providers"]) == len(release.of("provider"))
+
+    wait("the providers to connect", lambda: all(map(is_served, linkds)))
+    addresses = {f"10.0.0.{11 + index}": machine.address(pod.name) for index, pod in enumerate(linkds)}
+    nginx = ["nginx", "-p", ".", "-e", "stderr", "-g", "daemon off; pid nginx.pid;", "-c"]
+    for command, file in [(["haproxy", "-f"], "haproxy/haproxy.cfg"), (nginx, "nginx/nginx.conf")]:
+        config = machine.directory / Path(file).name
+        config.write_text(replace_all((DEPLOY / file).read_text(), addresses | {"10.0.0.1": balancer}))
+        machine.start(command[0], [*command, str(config)])
+        wait(command[0], lambda: socket.create_connection((balancer, 7710)))
+        print(command[0], end=": ")
+        bots(certs, [balancer])
+        machine.processes[command[0]].terminate()
+        machine.processes[command[0]].wait()
+
+
+def check_chart(machine: Machine) -> None:
+    certs = machine.directory / "certs"
+    run("linkstead", "cert", "init", "--dir", certs)
+    run("linkstead", "cert", "issue", "--dir", certs, "--role=linkd", "--node=clients", "--name=localhost")
+    run("linkstead", "ticket", "keygen", "--kid=1", "--dir", certs)
+    with Machine(machine.directory / "kubernetes") as control_plane:
+        objects = render(control_plane, certs)
+    tls = {"tls.crt": (certs / "clients.pem").read_text(), "tls.key": (certs / "clients.key").read_text()}
+    tickets = {"ticket-1.pub": (certs / "ticket-1.pub").read_text()}
+    secrets = {"clients-tls": tls, "ticket-keys": tickets, "database": {"url": database_url("chart")}}
+    release = Release(machine, objects, secrets)
+    for pod in release.pods:
+        release.start(pod)
+    machine.wait_until_ready([pod.name for pod in release.pods], 7792)
+    bots(certs, [machine.address(pod.name) for pod in release.of("linkd")])
+    check_monitoring(machine, release)
+    check_load_balancers(machine, release, certs)
+    for role in ["provider", "linkd", "global-cache", "service-manager"]:
+        release.stop(release.of(role))
+    print(f"{len(release.pods)} pods stopped within their grace periods")
+
+
+if __name__ == "__main__":
+    with tempfile.TemporaryDirectory() as directory:
+        for check in (check_compose, check_chart):
+            with Machine(Path(directory) / check.__name__) as processes:
+                check(processes)
