@@ -16,7 +16,7 @@
  * `retry` says whether asking again can help. Numbers of 64 bits are BigInt. Nothing is thrown out of a socket's event.
  *
  * Parts: 1 codes, 2 errors, 3 bytes, 4 frames, 5 tagged fields, 6 messages, 7 one connection, 8 the client,
- * 9 resumable sessions.
+ * 9 resumable sessions, 10 leaving a draining linkd.
  */
 
 // ---- 1. Codes -------------------------------------------------------------------------------------------------------
@@ -183,6 +183,7 @@ export class LinksteadError extends Error {
     this.gameName = more.gameName ?? "";
     /** @type {Retry} */
     this.retry = more.retry ?? "never";
+    /** How long to wait before a retry: the time in the reply, if it has one, or else the code's default. */
     this.retryAfterMs = more.retryAfterMs ?? 0;
   }
 
@@ -210,6 +211,20 @@ function nameIn(body) {
   }
 }
 
+/** The tagged field of a refusal's body that has the retry time, and that time's limit. */
+const [RETRY_FIELD, RETRY_MAX_MS] = [2, 60_000];
+
+/** Returns the retry time in a refusal's body, or 0 if there is no valid one. @param {Uint8Array} body */
+function retryIn(body) {
+  try {
+    const ms = decodeTagged(body).get(RETRY_FIELD);
+    return typeof ms === "bigint" && ms > 0n ? Math.min(Number(ms), RETRY_MAX_MS) : 0;
+  } catch (error) {
+    if (error instanceof BadBytes) return 0;
+    throw error;
+  }
+}
+
 /** @param {bigint} result not 0 @param {Uint8Array} [body] @returns {LinksteadError} */
 function refusal(result, body) {
   const module = Number(result >> 32n);
@@ -226,7 +241,7 @@ function refusal(result, body) {
     code: number,
     codeName: name,
     retry,
-    retryAfterMs,
+    retryAfterMs: (retry === "after" && body && retryIn(body)) || retryAfterMs,
   });
 }
 
@@ -1072,6 +1087,7 @@ function skip(reader, tag, wire, depth) {
  * @typedef {object} Hooks
  * @property {(result: LoginResult | null) => void} opened the login is accepted
  * @property {(queued: Queued) => void} queued
+ * @property {(delayMs: number) => void} hint the linkd is draining
  * @property {(type: TypeId, body: Uint8Array) => void} push
  * @property {(report: Report) => void} report
  * @property {(cause: Cause) => void} ended exactly once, last
@@ -1101,6 +1117,12 @@ class Connection {
     /** The Sync that awaits its reply. @type {{ session: bigint, replied: (ok: boolean) => void } | null} */
     this.pendingSync = null;
     this.loggingOut = false;
+    /** The client has tried to resume elsewhere, so SESSION_REPLACED here may be the result of that. */
+    this.ticketUsed = false;
+    [this.hinted, this.notified] = [false, false];
+    /** Called when no request is in flight any more. */
+    this.onIdle = () => {};
+    this.onEnd = () => {};
     /** The report that nothing has followed so far: if the connection ends now, that is why. @type {Report | null} */
     this.lastWords = null;
     [this.heard, this.spoke, this.asked] = [true, true, false];
@@ -1120,7 +1142,7 @@ class Connection {
   logIn(token, options) {
     const { account, version, queueToken } = this.settings;
     const fields = [account, token, version].map((text) => utf8Encoder.encode(text));
-    this.socket.onopen = () => this.#guarded(() => {
+    const send = () => this.#guarded(() => {
       const session = ++this.session;
       const answered = (/** @type {Uint8Array} */ body) => {
         const result = loginResult(body);
@@ -1138,6 +1160,53 @@ class Connection {
       this.waiting.set(session, { resolve: answered, reject: refused, timer: undefined, type: AUTH });
       this.#write(encodeFrame(AUTH, REQUEST, session, encodeTagged([...fields, queueToken, options])));
     });
+    if (this.socket.readyState === 1) send();
+    else this.socket.onopen = send;
+  }
+
+  /**
+   * Returns the result of `work`, or undefined after `ms` or once the connection ends. One caller may wait at a time.
+   * @type {<T>(ms: number, work?: Promise<T>) => Promise<T | undefined>}
+   */
+  within(ms, work) {
+    if (this.over) return Promise.resolve(undefined);
+    return new Promise((resolve) => {
+      const done = (/** @type {any} */ value) => (clearTimeout(timer), resolve(value));
+      const timer = setTimeout(done, Math.min(ms, 2 ** 31 - 1));
+      // A result that arrives in the same event as the end still counts.
+      this.onEnd = () => queueMicrotask(() => done(undefined));
+      work?.then(done);
+    });
+  }
+
+  /**
+   * Resolves once no request is in flight. A resume would fence the one-way messages that are still on their way, so
+   * an empty Sync follows them.
+   * @returns {Promise<boolean>} false if that Sync got no reply
+   */
+  async settled() {
+    if (this.waiting.size > 0) await new Promise((resolve) => (this.onIdle = () => resolve(null)));
+    if (!this.notified || !this.hasSession) return true;
+    const replied = this.request(SYNC, new Uint8Array(0), REPLIES_WAIT_MAX_MS);
+    return replied.then(() => true, ({ kind }) => kind === "refused");
+  }
+
+  /** Closes after one more round trip, because a closing WebSocket discards the pushes that are on their way. */
+  async drain() {
+    await this.request(KEEP_ALIVE, new Uint8Array(1), DRAIN_TIMEOUT_MS).catch(() => {});
+    this.end(BY_US);
+  }
+
+  /** Sends a one-way message. @param {Uint8Array<ArrayBuffer>} frame */
+  notify(frame) {
+    this.send(frame);
+    this.notified = true;
+  }
+
+  /** @param {bigint} session */
+  #remove(session) {
+    this.waiting.delete(session);
+    if (this.waiting.size === 0) this.onIdle();
   }
 
   /** @type {(type: TypeId, body: Uint8Array, timeoutMs: number) => Promise<Uint8Array>} */
@@ -1149,7 +1218,7 @@ class Connection {
       const session = ++this.session;
       this.send(encodeFrame(type, REQUEST, session, body));
       const late = () => {
-        this.waiting.delete(session);
+        this.#remove(session);
         const text = `no answer within ${timeoutMs} ms; the outcome is unknown`;
         reject(new LinksteadError("timeout", text, { retry: "unknown" }));
       };
@@ -1188,12 +1257,8 @@ class Connection {
 
   /** Throws when there is no room, and nothing is sent then. @param {Uint8Array<ArrayBuffer>} frame */
   send(frame) {
-    const { payloadBytesMax, outBytesMax } = this.settings;
-    const size = frame.length - HEADER_BYTES;
-    if (size > payloadBytesMax) {
-      const text = `the message has ${size} bytes, at most ${payloadBytesMax} may be sent; send less`;
-      throw new LinksteadError("too_large", text);
-    }
+    const { outBytesMax } = this.settings;
+    checkSize(frame.length - HEADER_BYTES, this.settings);
     // A socket that is closing would throw it away without a word.
     if (this.over || this.socket.readyState !== 1) throw notConnected();
     const queued = this.socket.bufferedAmount;
@@ -1225,6 +1290,7 @@ class Connection {
       reject(new LinksteadError("lost", `${LOST} (${why.text})`, { ...more, retry: "unknown" }));
     }
     this.waiting.clear();
+    this.onEnd();
     this.hooks.ended(why);
   }
 
@@ -1272,6 +1338,8 @@ class Connection {
       // A provider ends a session with a kick, whose code is otherwise the game's.
       const name = this.hasSession && report.from === 1 ? findCode(report.code)?.name : undefined;
       if (name === "SESSION_REPLACED" || name === "SESSION_ENDED") report.name = name;
+      // If another login is the cause, the next resume finds that out.
+      if (report.name === "SESSION_REPLACED" && this.ticketUsed) return this.end(LEFT);
       if (report.name === "SESSION_REPLACED") this.replaced = true;
       this.lastWords = report;
       this.hooks.report(report);
@@ -1279,21 +1347,26 @@ class Connection {
       // Over TCP a gateway greets; here it need not, and what else it may say later is passed over.
       if (!same(frame, SERVER_HELLO)) this.stats.unexpected++;
     } else if (!this.opened && same(frame, QUEUED)) this.#queued(body);
-    else this.hooks.push(frame, body);
+    else if (!same(frame, RECONNECT)) this.hooks.push(frame, body);
+    else if (!this.hinted) {
+      this.hinted = true;
+      this.hooks.hint(decodeMessage(RECONNECT.push, body).delayMs);
+    }
   }
 
   /** @param {TypeId} type @param {bigint} code @param {bigint} session @param {Uint8Array} body */
   #response(type, code, session, body) {
-    if (same(type, KEEP_ALIVE)) return;
-    if (code < 0n && refusal(code).codeName === "SESSION_REPLACED") this.replaced = true;
+    if (same(type, KEEP_ALIVE) && !this.waiting.has(session)) return;
+    const fenced = code < 0n && refusal(code).codeName === "SESSION_REPLACED";
+    if (fenced && !this.ticketUsed) this.replaced = true;
     if (same(type, SYNC) && session === this.pendingSync?.session) return this.pendingSync.replied(code === 0n);
     const waiting = this.waiting.get(session);
     // An answer belongs to a request of the same protocol on this very connection.
     if (!waiting || !same(waiting.type, type)) return void this.stats.lateReplies++;
-    this.waiting.delete(session);
+    this.#remove(session);
     clearTimeout(waiting.timer);
     if (code === 0n) waiting.resolve(body);
-    else waiting.reject(refusal(code, body));
+    else waiting.reject(fenced && this.ticketUsed ? notConnected() : refusal(code, body));
   }
 
   /** The server asks us: only whether we live. @param {TypeId} type @param {bigint} session */
@@ -1333,6 +1406,13 @@ class Connection {
   }
 }
 
+/** @type {(size: number, settings: Settings) => void} */
+function checkSize(size, { payloadBytesMax }) {
+  if (size <= payloadBytesMax) return;
+  const text = `the message has ${size} bytes, at most ${payloadBytesMax} may be sent; send less`;
+  throw new LinksteadError("too_large", text);
+}
+
 const SOON = Object.freeze({ retry: /** @type {Retry} */ ("after"), retryAfterMs: 200 });
 
 const notConnected = () => new LinksteadError("not_connected", "there is no connection now; nothing was sent", SOON);
@@ -1352,7 +1432,8 @@ const notConnected = () => new LinksteadError("not_connected", "there is no conn
  * @property {Uint8Array} [queueToken] what a login queue gave this account
  * @property {boolean} [reconnect] dial again when the connection is lost; default true
  * @property {boolean} [resume] resume the session after a lost connection, if the game has cluster-wide sessions, and
- *   receive reliable pushes once and in order; default false
+ *   receive reliable pushes once and in order. The client then also leaves a draining linkd without failing a
+ *   request; default false
  * @property {string} [device] at most 64 bytes; distinguishes an account's sessions if the game allows several
  * @property {boolean} [queueNotices] receive `queued` events while the login waits; `resume` implies it
  * @property {number} [triesMax] dials in a row that may fail before the client closes; 0 is for ever; default 20
@@ -1385,7 +1466,7 @@ const notConnected = () => new LinksteadError("not_connected", "there is no conn
 /**
  * `connecting`: the first dial. `open`: logged in; `reconnected` tells that it was open before, and that to the game
  * this is a new session unless `resumed` is true. `reconnecting`: lost, dials again after `waitMs`.
- * `closed`: at its end.
+ * `closed`: at its end. A move off a draining linkd is one more `open`, without `reconnecting`.
  * @typedef {object} StateEvent
  * @property {"connecting" | "open" | "reconnecting" | "closed"} state
  * @property {string} url the gateway that is or was used
@@ -1552,6 +1633,10 @@ export class Client {
   #connection = null;
   /** The session to resume. @type {Session | null} */
   #session = null;
+  /** During a move: the new connection, and the messages that wait for it. @type {Connection | null} */
+  #next = null;
+  /** @type {Held | null} */
+  #held = null;
   /** @type {Map<string, Set<(event: any) => void>>} */
   #handlers = new Map();
   /** @type {(value: null) => void} */
@@ -1668,7 +1753,8 @@ export class Client {
         if (isSuperseded(error) && !unknown) numbered = undefined;
         else if (error.retry === "never") throw unknown ?? error;
         else if (error.retry === "unknown" && numbered) unknown = error;
-        const waitMs = error.retryAfterMs || SOON.retryAfterMs;
+        // The jitter keeps clients that were rejected together from returning together.
+        const waitMs = (error.retryAfterMs || SOON.retryAfterMs) * (1 + Math.random() / 2);
         if (error.codeName === "EXCEPTION") exceptions++;
         if (performance.now() + waitMs >= until || exceptions >= EXCEPTIONS_MAX) throw unknown ?? error;
         await new Promise((resolve) => setTimeout(resolve, waitMs));
@@ -1730,7 +1816,7 @@ export class Client {
 
   /**
    * Returns the module's range, and requests one if there is none. Concurrent callers share that request.
-   * @type {(connection: Connection, module: number, timeoutMs: number) => Promise<Range>}
+   * @type {(connection: Connection | Held, module: number, timeoutMs: number) => Promise<Range>}
    */
   #range(connection, module, timeoutMs) {
     const issued = (/** @type {Uint8Array} */ body) => {
@@ -1759,7 +1845,7 @@ export class Client {
   send(protocol, message) {
     if (!protocol?.notify) throw badMessage(protocol?.name ?? "this", "is not a one-way message; see `request`");
     const body = encodeMessage(protocol.notify, message ?? /** @type {Input<Q>} */ ({}));
-    this.#open().send(encodeFrame(protocol, ONE_WAY, 0n, body));
+    this.#open().notify(encodeFrame(protocol, ONE_WAY, 0n, body));
   }
 
   /**
@@ -1809,15 +1895,17 @@ export class Client {
     this.#closing = true;
     this.#end(null);
     this.#wake();
-    if (this.#session && this.#connection?.opened) this.#connection.logOut();
+    const current = this.#next?.opened ? this.#next : this.#connection;
+    if (this.#session && current?.opened) current.logOut();
+    this.#next?.end(BY_US);
     this.#connection?.end(BY_US);
   }
 
-  /** @returns {Connection} */
+  /** @returns {Connection | Held} */
   #open() {
     if (this.state === "closed") throw this.#closedError();
     if (this.state !== "open" || !this.#connection) throw notConnected();
-    return this.#connection;
+    return this.#held ?? this.#connection;
   }
 
   #closedError() {
@@ -1873,19 +1961,18 @@ export class Client {
       const hooks = {
         opened: (/** @type {LoginResult | null} */ result) => {
           const [connection, resumed] = [/** @type {Connection} */ (this.#connection), this.#session !== null];
-          // An old linkd ignores the ticket, and may accept a login without the credential.
-          if (resumed && !result?.resumed) return connection.end(cause("refused", "the linkd cannot resume", "never"));
-          if (!resumed && this.#settings.resume && result?.secret.length === SECRET_BYTES) {
-            const deliver = (/** @type {TypeId} */ type, /** @type {Uint8Array} */ body) => this.#pushed(type, body);
-            this.#session = new Session(result, deliver, () => this.#emit("resync", undefined));
+          if (!this.#loggedIn(connection, result)) {
+            return connection.end(cause("refused", "the linkd cannot resume", "never"));
           }
-          if (result) this.#session?.connected(connection, result);
           openAt = performance.now();
           if (wasOpen) this.#stats.reconnects++;
           this.#change("open", { reconnected: wasOpen, tries, ...(this.#settings.resume && { resumed }) });
         },
         push: (/** @type {TypeId} */ type, /** @type {Uint8Array} */ body) => {
           if (!this.#session?.receive(type, body)) this.#pushed(type, body);
+        },
+        hint: (/** @type {number} */ delayMs) => {
+          if (takesHints(this.#settings) && this.#connection) void this.#move(this.#connection, delayMs);
         },
         queued: (/** @type {Queued} */ queued) => this.#emit("queued", queued),
         report: (/** @type {Report} */ report) => this.#emit("report", report),
@@ -1904,6 +1991,80 @@ export class Client {
         resolve({ why: cause("unreachable", text, "never"), openMs: null });
       }
     });
+  }
+
+  /**
+   * Handles an accepted Auth. Returns false if an old linkd has ignored the ticket, and accepted a login without the
+   * credential.
+   * @type {(connection: Connection, result: LoginResult | null) => boolean}
+   */
+  #loggedIn(connection, result) {
+    if (this.#session && !result?.resumed) return false;
+    if (!this.#session && this.#settings.resume && result?.secret.length === SECRET_BYTES) {
+      const deliver = (/** @type {TypeId} */ type, /** @type {Uint8Array} */ body) => this.#pushed(type, body);
+      this.#session = new Session(result, deliver, () => this.#emit("resync", undefined));
+    }
+    if (result) this.#session?.connected(connection, result);
+    return true;
+  }
+
+  /** Leaves a draining linkd, trying the other addresses in turn. @type {(old: Connection, delayMs: number) => void} */
+  async #move(old, delayMs) {
+    const { firstWaitMs, waitMaxMs } = this.#settings;
+    let [at, waitMs, bound] = [this.#at, delayMs, firstWaitMs];
+    for (let tries = 1; ; tries++) {
+      await old.within(waitMs);
+      const token = this.#session || old.over ? "" : await this.#token();
+      if (old.over) return;
+      at = (at + 1) % this.#urls.length;
+      // A single address is a load balancer's.
+      if (at === this.#at) at = (at + 1) % this.#urls.length;
+      if (typeof token === "string") await this.#tryMove(old, at, token, tries);
+      waitMs = (bound * (1 + Math.random())) / 2;
+      bound = Math.min(bound * 2, Math.max(waitMaxMs, firstWaitMs));
+    }
+  }
+
+  /**
+   * One attempt to move. If it fails, `old` gets the held messages.
+   * @type {(old: Connection, at: number, token: string, tries: number) => Promise<void>}
+   */
+  async #tryMove(old, at, token, tries) {
+    const [{ hooks }, resumed] = [old, this.#session !== null];
+    const successor = new Successor(old);
+    let next;
+    try {
+      next = this.#next = new Connection(this.#settings, this.#urls[at], this.#stats, successor.hooks);
+    } catch {
+      // The browser forbids this address, and the next attempt takes another.
+      return;
+    }
+    const dialled = new Promise((resolve) => (next.socket.onopen = resolve));
+    await old.within(Infinity, next.within(Infinity, dialled));
+    const held = (this.#held = old.over || next.over ? null : new Held(this.#settings, old.ranges));
+    let moved = false;
+    if (held && (await old.within(REPLIES_WAIT_MAX_MS, old.settled())) && !next.over) {
+      // The resume makes the provider close the old connection, which must not count as a loss.
+      old.hooks = { ...hooks, ended: (why) => (successor.oldEnd = why) };
+      [old.ticketUsed, old.pendingSync] = [resumed, null];
+      next.logIn(token, loginOptions(this.#settings, this.#session));
+      const login = await next.within(MOVE_LOGIN_MAX_MS, successor.login);
+      moved = login !== undefined && this.#loggedIn(next, login);
+      if (moved) await old.drain();
+      else if (!old.over) this.#session?.stayed();
+    }
+    this.#next = this.#held = null;
+    if (!moved) {
+      next.end(BY_US);
+      old.hooks = hooks;
+      held?.release(old);
+      return successor.oldEnd ? hooks.ended(successor.oldEnd) : undefined;
+    }
+    [this.#connection, this.#at, next.hooks] = [next, at, hooks];
+    this.#stats.reconnects++;
+    held?.release(next);
+    if (!this.#closing) this.#change("open", { reconnected: true, tries, resumed });
+    successor.replay(hooks);
   }
 
   /** A token for one dial, or why there is none. @returns {Promise<string | Cause>} */
@@ -2032,6 +2193,7 @@ const RESUME = sessionMessage("Resume", {
 });
 const LOGIN_OPTIONS = sessionMessage("LoginOptions", {
   ...{ resumable: "bool", queueNotices: "bool", device: "string", resume: { type: () => RESUME } },
+  reconnectHints: "bool",
 });
 const LOGIN_RESULT = sessionMessage("LoginResult", {
   ...{ session: "fixed64", secret: "bytes", resumed: "bool", protectionMs: "uint32", secretLifeMs: "uint32" },
@@ -2051,6 +2213,7 @@ const QUEUED = {
   ...{ module: SESSION_MODULE, protocol: 5 },
   push: sessionMessage("Queued", { position: "uint32", estimatedWaitMs: "uint32" }),
 };
+const RECONNECT = { module: SESSION_MODULE, protocol: 6, push: sessionMessage("Reconnect", { delayMs: "uint32" }) };
 
 const SECRET_BYTES = 32;
 /** Secrets that one resume may offer. */
@@ -2080,9 +2243,10 @@ const needsLogin = ({ name, retry }) =>
   name === "SESSION_ENDED" || (retry === "never" && name !== "SESSION_REPLACED" && name !== "KICKED");
 
 /** Encodes the options of one Auth; empty if none is set. @type {(from: Settings, to: Session | null) => Uint8Array} */
-function loginOptions({ resume, queueNotices, device }, session) {
+function loginOptions(settings, session) {
+  const { resume, queueNotices, device } = settings;
   const options = { resumable: resume, queueNotices: resume || queueNotices, device, resume: session?.ticket() };
-  return encodeMessage(LOGIN_OPTIONS, options);
+  return encodeMessage(LOGIN_OPTIONS, { ...options, reconnectHints: takesHints(settings) });
 }
 
 /** Returns the session in the reply to Auth, if there is one. @param {Uint8Array} body @returns {LoginResult | null} */
@@ -2132,6 +2296,9 @@ class Session {
    */
   ticket() {
     const secrets = [...this.secrets];
+    // A Sync on the old connection would race with the resume for the secret.
+    this.#notBefore = Infinity;
+    clearTimeout(this.#timer);
     if (secrets.length < SECRETS_MAX) this.#addSecret();
     return { session: this.id, secrets, nextSecret: this.secrets[0], received: this.#received };
   }
@@ -2151,6 +2318,15 @@ class Session {
     this.#rotateEveryMs = secretLifeMs / 2 || Infinity;
     this.#rotateAt = maybeOffered ? now : now + this.#rotateEveryMs;
     [this.#acknowledgeAt, this.#replayAt, this.#notBefore] = [Infinity, Infinity, 0];
+    this.#schedule();
+  }
+
+  /**
+   * Handles a failed resume while the old connection is open. Making the attempt's secret current there voids the
+   * attempt, in case it is only delayed.
+   */
+  stayed() {
+    [this.#rotateAt, this.#notBefore] = [0, 0];
     this.#schedule();
   }
 
@@ -2233,9 +2409,111 @@ class Session {
   }
 }
 
+// ---- 10. Leaving a draining linkd -----------------------------------------------------------------------------------
+
+/** How long new requests are held for the replies in flight, and then for the resume. The attempt fails after that. */
+const [REPLIES_WAIT_MAX_MS, MOVE_LOGIN_MAX_MS] = [2000, 5000];
+/** How long the old connection may take to deliver its last pushes. */
+const DRAIN_TIMEOUT_MS = 1000;
+/** Events of the new connection that may wait for those pushes. The old connection is closed then. */
+const EARLY_EVENTS_MAX = 1024;
+const LEFT = Object.freeze(cause("broken", "the session has left this connection", "now"));
+
+/** @param {Settings} settings */
+const takesHints = ({ resume, reconnect }) => resume && reconnect;
+
+/** Collects the events of the new connection until the move is complete. */
+class Successor {
+  /** Why the old connection ended during the resume. @type {Cause | null} */
+  oldEnd = null;
+  /** @type {((hooks: Hooks) => void)[]} */
+  #early = [];
+
+  /** @param {Connection} old */
+  constructor(old) {
+    const keep = (/** @type {(hooks: Hooks) => void} */ event) => {
+      if (this.#early.push(event) >= EARLY_EVENTS_MAX) old.end(LEFT);
+    };
+    /** @type {Hooks} */
+    this.hooks = {
+      opened: () => {},
+      queued: () => {},
+      hint: (delayMs) => keep((hooks) => hooks.hint(delayMs)),
+      push: (type, body) => keep((hooks) => hooks.push(type, body)),
+      report: (report) => keep((hooks) => hooks.report(report)),
+      ended: (why) => keep((hooks) => hooks.ended(why)),
+    };
+    /** @type {Promise<LoginResult | null>} */
+    this.login = new Promise((resolve) => (this.hooks.opened = resolve));
+  }
+
+  /** @param {Hooks} hooks */
+  replay(hooks) {
+    for (const event of this.#early) event(hooks);
+  }
+}
+
+/** Takes the place of the connection during a move, and keeps messages in order, within the connection's limits. */
+class Held {
+  /** @type {Set<(connection: Connection) => void>} */
+  #messages = new Set();
+  #requests = 0;
+  #bytes = 0;
+
+  /** @param {Settings} settings @param {Connection["ranges"]} ranges */
+  constructor(settings, ranges) {
+    this.settings = settings;
+    this.ranges = ranges;
+  }
+
+  /** @type {Connection["request"]} */
+  request(type, body, timeoutMs) {
+    return new Promise((resolve, reject) => {
+      if (this.#requests >= this.settings.inFlightMax) {
+        throw new LinksteadError("busy", `${this.#requests} requests wait already; nothing was sent`, SOON);
+      }
+      this.#reserve(body.length);
+      this.#requests++;
+      const until = performance.now() + timeoutMs;
+      const send = (/** @type {Connection} */ connection) => {
+        clearTimeout(timer);
+        connection.request(type, body, Math.max(Math.ceil(until - performance.now()), 1)).then(resolve, reject);
+      };
+      const timer = setTimeout(() => (this.#messages.delete(send), reject(notConnected())), timeoutMs);
+      this.#messages.add(send);
+    });
+  }
+
+  /** @type {Connection["notify"]} */
+  notify(frame) {
+    this.#reserve(frame.length - HEADER_BYTES);
+    this.#messages.add((connection) => connection.notify(frame));
+  }
+
+  /** @param {number} size */
+  #reserve(size) {
+    checkSize(size, this.settings);
+    if (this.#bytes > 0 && this.#bytes + HEADER_BYTES + size > this.settings.outBytesMax) {
+      throw new LinksteadError("busy", `${this.#bytes} bytes wait to be sent already; nothing was sent`, SOON);
+    }
+    this.#bytes += HEADER_BYTES + size;
+  }
+
+  /** @param {Connection} connection */
+  release(connection) {
+    for (const send of this.#messages) {
+      try {
+        send(connection);
+      } catch {
+        // The connection has failed, so this one-way message is lost like any in its send buffer.
+      }
+    }
+  }
+}
+
 /** The wire itself, for tests and tools. A game has no use for it. */
 export const wire = Object.freeze({
   ...{ Reader, Writer, Inbox, BadBytes, encodeFrame, decodePayload, encodeTagged, decodeTagged, decodeReport, refusal },
   ...{ AUTH, KEEP_ALIVE, REPORT_ERROR, REQUEST, RESPONSE, ONE_WAY, HEADER_BYTES, PAYLOAD_BYTES_CEILING },
-  ...{ LOGIN_OPTIONS, LOGIN_RESULT, SYNC, LOGOUT, RELIABLE, RESYNC, QUEUED },
+  ...{ LOGIN_OPTIONS, LOGIN_RESULT, SYNC, LOGOUT, RELIABLE, RESYNC, QUEUED, RECONNECT },
 });

@@ -6,7 +6,7 @@ import { after, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { CODES, connect, decodeMessage, encodeMessage, wire } from "../linkstead.js";
-import { Gateways, next } from "./double.js";
+import { Gateways, failure, next } from "./double.js";
 
 /** @type {any} */
 const TEXT = { name: "Text", fields: [{ tag: 1, name: "text", kind: "string" }] };
@@ -77,7 +77,7 @@ describe("a resumable client", { concurrency: true }, () => {
   it("sends login options only if it opts in", async () => {
     assert.equal((await attempt(dial({}).gateways)).fields.has(5), false);
     const { fields } = await attempt(dial({ resume: true, device: "tv" }).gateways);
-    assert.deepEqual([...fields.get(5)], [0x08, 1, 0x10, 1, 0x1a, 2, 0x74, 0x76]);
+    assert.deepEqual([...fields.get(5)], [0x08, 1, 0x10, 1, 0x1a, 2, 0x74, 0x76, 0x28, 1]);
     assert.throws(() => dial({ device: "x".repeat(65) }), { kind: "bad_options" });
   });
 
@@ -207,4 +207,145 @@ describe("a resumable client", { concurrency: true }, () => {
       else assert.equal((await next(client, "closed")).kind, "connect_timeout");
     }
   });
+});
+
+/** @param {any} far */
+const hint = (far, delayMs = 0) => far.push(wire.RECONNECT, encodeMessage(wire.RECONNECT.push, { delayMs }));
+
+/** Replies to the next request with its own text, and returns that. @param {any} far */
+async function echo(far) {
+  const request = await far.next();
+  far.answer(request, request.body);
+  return decodeMessage(TEXT, request.body).text;
+}
+
+describe("a client of a draining linkd", { concurrency: true }, () => {
+  const NOTE = { name: "Rooms.note", module: 2, protocol: 3, notify: TEXT };
+
+  it("moves with its requests and pushes in order", async () => {
+    const { gateways, client, far: old, log } = await open();
+    client.on("report", () => log.push("report"));
+    const slow = client.request(SAY, { text: "slow" });
+    hint(old, 5);
+    const dialled = attempt(gateways);
+    while (gateways.dials.length < 2) await sleep(1);
+    await sleep(1);
+    const first = client.request(SAY, { text: "first" });
+    client.send(NOTE, { text: "note" });
+    assert.deepEqual([gateways.last?.frames, old.frames.length], [[], 1], "the resume waits for the reply in flight");
+    await echo(old);
+    const resume = await dialled;
+    assert.notEqual(resume.far.url, old.url);
+    const second = client.request(SAY, { text: "second" });
+    reliable(resume.accept(), [1]);
+    const roundTrip = await old.next();
+    old.push(SAID, encodeMessage(TEXT, { text: "late" }));
+    old.answer(roundTrip);
+    assert.equal(await echo(resume.far), "first");
+    assert.equal((await resume.far.next()).protocol, NOTE.protocol);
+    assert.equal(await echo(resume.far), "second");
+    assert.deepEqual((await Promise.all([slow, first, second])).map(({ text }) => text), ["slow", "first", "second"]);
+    assert.deepEqual(log, ["new", "late", "resumed", "1"]);
+    assert.deepEqual([gateways.closedByClient, client.url], [[old.socket], resume.far.url]);
+  });
+
+  it("ignores the kick of the old connection", async () => {
+    const { gateways, client, far: old, log } = await open();
+    client.on("report", () => log.push("report"));
+    client.on("state", ({ state }) => state !== "open" && log.push(state));
+    client.send(NOTE);
+    hint(old);
+    await old.next();
+    await sync(old);
+    const resume = await attempt(gateways);
+    old.report(1, 150, "replaced");
+    old.close();
+    await sleep(1);
+    const held = client.request(SAY, { text: "held" });
+    await echo(resume.accept());
+    assert.deepEqual([await held, log], [{ text: "held" }, ["new", "resumed"]]);
+  });
+
+  it("stays while the move fails, and avoids the draining address", async () => {
+    const { gateways, client, far: old } = await open();
+    hint(old);
+    (await gateways.next()).close();
+    for (const refusal of ["BUSY", "RESUME_REFUSED"]) {
+      const resume = await attempt(gateways);
+      const held = client.request(SAY, { text: "held" });
+      resume.far.answer(resume.auth, undefined, result(refusal));
+      await echo(old);
+      assert.deepEqual(await held, { text: "held" });
+      assert.deepEqual((await sync(old)).nextSecret, resume.options.resume.nextSecret);
+    }
+    assert.equal(gateways.dials.lastIndexOf(old.url), 0);
+    client.close();
+  });
+
+  it("does not take its own resume for a newer login", async () => {
+    const { gateways, client, far: old, log } = await open();
+    hint(old);
+    const lost = await attempt(gateways);
+    const held = failure(client.request(SAY));
+    lost.far.close();
+    old.answer(await old.next(), undefined, result("SESSION_REPLACED"));
+    old.report(1, 150, "replaced");
+    assert.equal((await held).kind, "not_connected");
+    const resume = await attempt(gateways);
+    assert.deepEqual(resume.options.resume.secrets[0], lost.options.resume.nextSecret);
+    resume.accept();
+    await client.ready();
+    assert.deepEqual(log, ["new", "resumed"]);
+  });
+
+  it("bounds held requests, and does not send one that has timed out", async () => {
+    const { gateways, client, far: old } = await open();
+    hint(old);
+    const resume = await attempt(gateways);
+    assert.equal((await failure(client.request(SAY, { text: "late" }, { timeoutMs: 1 }))).kind, "not_connected");
+    for (let count = 1; count < 64; count++) client.request(SAY, { text: "held" }).catch(() => {});
+    assert.equal((await failure(client.request(SAY))).kind, "busy");
+    old.close();
+    assert.equal(await echo(resume.accept()), "held");
+  });
+
+  it("closes both connections if it is closed during the move", async () => {
+    const { gateways, client, far: old } = await open();
+    hint(old);
+    const resume = await attempt(gateways);
+    const held = failure(client.request(SAY));
+    client.close();
+    assert.equal((await next(client, "closed")).kind, "by_us");
+    assert.deepEqual([(await held).kind, gateways.closedByClient], ["not_connected", [resume.far.socket]]);
+  });
+
+  it("logs in again in a game without sessions", async () => {
+    const { gateways, client, log } = dial({ resume: true, url: "ws://balancer:1/" });
+    const old = await gateways.next();
+    await old.letIn();
+    hint(old);
+    const login = await (await gateways.next()).letIn();
+    old.answer(await old.next());
+    await next(client, "state");
+    assert.deepEqual([wire.decodeTagged(login.body).has(2), log], [true, ["new", "new"]]);
+  });
+});
+
+it("honours the retry time of a BUSY reply", async () => {
+  const { client, far } = await open();
+  const shed = async (/** @type {number[]} */ body) =>
+    far.answer(await far.next(), Uint8Array.from(body), result("BUSY"));
+  // Field 2 is 400, absent, and cut short.
+  const timed = [0x20, 0x41, 0x90, 0];
+  for (const [body, ms] of /** @type {[number[], number][]} */ ([[timed, 400], [[], 200], [[0x20], 200]])) {
+    const [error] = await Promise.all([failure(client.request(SAY)), shed(body)]);
+    assert.equal(error.retryAfterMs, ms);
+  }
+  const reply = client.requestOnce(SAY);
+  far.answer(await far.next(), Uint8Array.of(0x08, 50, 0x10, 10, 0x18, 1));
+  await shed(timed);
+  const began = performance.now();
+  await echo(far);
+  assert.ok(performance.now() - began >= 390);
+  await reply;
 });

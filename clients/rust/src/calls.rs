@@ -24,6 +24,18 @@ struct Table {
     /// Ordered, so that requests fail in creation order on disconnect and simulations are deterministic.
     waiting: BTreeMap<i64, (TypeId, oneshot::Sender<Answer>)>,
     closed: Option<Cause>,
+    /// Dropped when the last request ends.
+    busy: Option<oneshot::Sender<()>>,
+}
+
+impl Table {
+    fn remove(&mut self, session: i64) -> Option<(TypeId, oneshot::Sender<Answer>)> {
+        let removed = self.waiting.remove(&session);
+        if self.waiting.is_empty() {
+            self.busy = None;
+        }
+        removed
+    }
 }
 
 /// A request's entry in the table; dropping it removes the entry.
@@ -64,7 +76,7 @@ impl Calls {
         if table.waiting.get(&session).is_none_or(|(asked, _)| *asked != type_id) {
             return false;
         }
-        let sender = table.waiting.remove(&session);
+        let sender = table.remove(session);
         drop(table);
         sender.is_some_and(|(_, sender)| sender.send(Ok((code, Bytes::copy_from_slice(body)))).is_ok())
     }
@@ -81,6 +93,16 @@ impl Calls {
         }
     }
 
+    /// Waits until no request is in flight. Only one task may wait.
+    pub async fn idle(&self) {
+        let (busy, idle) = oneshot::channel();
+        {
+            let mut table = self.0.lock();
+            table.busy = (!table.waiting.is_empty()).then_some(busy);
+        }
+        let _ = idle.await;
+    }
+
     pub fn in_flight(&self) -> usize {
         self.0.lock().waiting.len()
     }
@@ -95,7 +117,7 @@ impl Waiting {
 
 impl Drop for Waiting {
     fn drop(&mut self) {
-        self.calls.0.lock().waiting.remove(&self.session);
+        self.calls.0.lock().remove(self.session);
     }
 }
 

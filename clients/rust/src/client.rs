@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use base::TypeId;
+use base::{Retry, TypeId};
 use bytes::Bytes;
 use net::{NetIo, Tcp};
 use parking_lot::Mutex;
@@ -15,8 +15,10 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use wire::payload::Head;
 use wire::{Notify, Rpc};
 
+use crate::calls::Waiting;
 use crate::connector::Connector;
 use crate::event::Queue;
+use crate::held::{Held, Sent};
 use crate::link::{Link, Outgoing};
 use crate::{Cause, Error, Events, Options, Pushes};
 
@@ -42,13 +44,15 @@ pub(crate) struct Shared {
     /// The id of the cluster-wide session, or 0.
     pub session: AtomicU64,
     state: Mutex<State>,
+    /// The code and the retry time of the latest temporary refusal, if it had a time.
+    retry: Mutex<Option<(i64, Duration)>>,
     events: Queue,
 }
 
-#[derive(Debug, Clone)]
+#[derive(Debug)]
 pub(crate) enum State {
-    /// The link and the address it leads to.
-    Open(Arc<Link>, String),
+    /// The link, the address it leads to, and the messages that wait during a move.
+    Open(Arc<Link>, String, Option<Held>),
     Reconnecting,
     Closed(Cause),
 }
@@ -85,13 +89,42 @@ impl Shared {
         *self.state.lock() = state;
     }
 
+    /// Holds new messages until the next change of the state.
+    pub fn hold(&self) {
+        if let State::Open(_, _, held) = &mut *self.state.lock() {
+            held.get_or_insert_default();
+        }
+    }
+
+    /// Sends the held messages on `link`, and all later ones.
+    pub fn open(&self, link: &Arc<Link>, addr: &str) {
+        // The lock keeps new messages behind the held ones.
+        let mut state = self.state.lock();
+        let before = std::mem::replace(&mut *state, State::Open(link.clone(), addr.to_owned(), None));
+        if let State::Open(_, _, Some(held)) = before {
+            held.release(link, &self.options);
+        }
+    }
+
     fn link(&self) -> Result<Arc<Link>, Error> {
-        match &*self.state.lock() {
-            State::Open(link, _) => Ok(link.clone()),
+        Ok(self.state.lock().open()?.0.clone())
+    }
+}
+
+impl State {
+    fn open(&mut self) -> Result<(&Arc<Link>, Option<&mut Held>), Error> {
+        match self {
+            State::Open(link, _, held) => Ok((link, held.as_mut())),
             State::Reconnecting => Err(Error::Reconnecting),
             State::Closed(cause) => Err(Error::Closed(cause.clone())),
         }
     }
+}
+
+/// A request that the client has accepted.
+enum Begun {
+    Sent(Waiting),
+    Held(Sent),
 }
 
 impl Client {
@@ -126,6 +159,7 @@ impl Client {
             ended: CancellationToken::new(),
             session: AtomicU64::new(0),
             state: Mutex::new(State::Reconnecting),
+            retry: Mutex::new(None),
             events: Arc::new(tokio::sync::Mutex::new(receiver)),
         });
         let cancel = CancellationToken::new();
@@ -177,24 +211,83 @@ impl Client {
 
     /// Sends a message that gets no reply. `Ok` only means that it is queued on this connection.
     pub fn notify<M: Message>(&self, rpc: Notify<M>, message: M) -> Result<(), Error> {
-        let shared = &self.0.shared;
-        shared.link()?.send(rpc.type_id, Head::PROTOCOL, &message, shared.options.payload_bytes_max)
+        let Shared { options, state, .. } = &*self.0.shared;
+        match state.lock().open()? {
+            (_, Some(held)) => held.notify(rpc.type_id, &message, options),
+            (link, None) => link.notify(rpc.type_id, &message, options.payload_bytes_max),
+        }
     }
 
     /// Sends a request by type id, for tools that know only a protocol's id. The reply is returned undecoded.
     pub async fn call(&self, type_id: TypeId, body: &impl Message, within: Duration) -> Result<Bytes, Error> {
-        let Shared { options, .. } = &*self.0.shared;
-        let link = self.0.shared.link()?;
-        let mut waiting =
-            link.calls.begin(type_id, options.in_flight_max).map_err(|error| self.not_sent(error))?;
+        let begun = self.begin(type_id, body)?;
+        let reply = async {
+            let mut waiting = match begun {
+                Begun::Sent(waiting) => waiting,
+                Begun::Held(sent) => {
+                    let dropped = |_| self.closed().map_or(Error::Reconnecting, Error::Closed);
+                    sent.await.map_err(dropped)?.map_err(|error| self.not_sent(error))?
+                }
+            };
+            waiting.wait().await.map_err(Error::Lost)
+        };
+        match timeout(within, reply).await.map_err(|_| Error::Timeout(within))?? {
+            (0, body) => Ok(body),
+            (code, body) => Err(self.refused(code, &body)),
+        }
+    }
+
+    fn begin(&self, type_id: TypeId, body: &impl Message) -> Result<Begun, Error> {
+        let Shared { options, state, .. } = &*self.0.shared;
+        // Registered under the lock, so that a move waits for every request that it does not hold.
+        let (link, waiting) = match state.lock().open()? {
+            (_, Some(held)) => return held.request(type_id, body, options).map(Begun::Held),
+            (link, None) => (link.clone(), link.calls.begin(type_id, options.in_flight_max)),
+        };
+        let waiting = waiting.map_err(|error| self.not_sent(error))?;
         link.send(type_id, Head::request(waiting.session), body, options.payload_bytes_max)
             .map_err(|error| self.not_sent(error))?;
-        match timeout(within, waiting.wait()).await {
-            Ok(Ok((0, body))) => Ok(body),
-            Ok(Ok((code, body))) => Err(Error::refused(code).named(&body)),
-            Ok(Err(cause)) => Err(Error::Lost(cause)),
-            Err(_) => Err(Error::Timeout(within)),
+        Ok(Begun::Sent(waiting))
+    }
+
+    fn refused(&self, code: i64, body: &[u8]) -> Error {
+        let error = Error::refused(code).named(body);
+        if matches!(error.retry(), Retry::After(_)) {
+            *self.0.shared.retry.lock() = wire::busy::decode_retry(body).map(|time| (code, time));
         }
+        // A resume that seemed to fail may have fenced this connection. The request did not run.
+        let may_have_moved = || match self.link() {
+            Ok(link) => link.ticket_used.load(Ordering::Relaxed),
+            Err(error) => error == Error::Reconnecting,
+        };
+        let is_fenced = code == wire::code::SESSION_REPLACED.result();
+        if is_fenced && self.options().takes_hints() && may_have_moved() {
+            Error::Reconnecting
+        } else {
+            error
+        }
+    }
+
+    /// Returns how long to wait before retrying after `error`, or `None` if waiting does not help. This is the
+    /// time in the latest reply with the error's code, such as `BUSY`, or else that of [`Error::retry`]. Add
+    /// jitter, so that rejected clients do not return together.
+    ///
+    /// ```no_run
+    /// # async fn example(client: linkstead_client::Client, error: linkstead_client::Error) {
+    /// if let Some(wait) = client.retry_after(&error) {
+    ///     tokio::time::sleep(wait).await;
+    /// }
+    /// # }
+    /// ```
+    pub fn retry_after(&self, error: &Error) -> Option<Duration> {
+        let Retry::After(default) = error.retry() else { return None };
+        Some(self.requested_wait(error).unwrap_or(default.into()))
+    }
+
+    /// Returns the retry time that the server sent with the code of `error`.
+    pub(crate) fn requested_wait(&self, error: &Error) -> Option<Duration> {
+        let (latest, time) = (*self.0.shared.retry.lock())?;
+        matches!(error, Error::Refused { code, .. } if *code == latest).then_some(time)
     }
 
     pub(crate) fn link(&self) -> Result<Arc<Link>, Error> {
@@ -209,7 +302,7 @@ impl Client {
     fn not_sent(&self, error: Error) -> Error {
         match error {
             Error::Closed(cause)
-                if self.0.shared.options.reconnect.is_some() && cause.retry() != base::Retry::Never =>
+                if self.0.shared.options.reconnect.is_some() && cause.retry() != Retry::Never =>
             {
                 Error::Reconnecting
             }
@@ -243,7 +336,7 @@ impl Client {
     /// The linkd it leads to now; `None` while it is down.
     pub fn addr(&self) -> Option<String> {
         match &*self.0.shared.state.lock() {
-            State::Open(_, addr) => Some(addr.clone()),
+            State::Open(_, addr, _) => Some(addr.clone()),
             _ => None,
         }
     }

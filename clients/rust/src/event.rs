@@ -30,7 +30,7 @@ pub enum Event {
         tries: u32,
     },
     /// A [resumable](crate::Options::resumable) client has resumed its session at `addr`, with its role, binds
-    /// and channels. Missed reliable pushes follow.
+    /// and channels. Missed reliable pushes follow. After a move off a draining linkd, no `Lost` precedes it.
     Resumed {
         /// The linkd's address.
         addr: String,

@@ -35,7 +35,8 @@
 //! | `calls` | in-flight requests of one connection |
 //! | `reader` | decodes incoming frames |
 //! | `link` | the lifecycle of one connection |
-//! | `connector` | connects and reconnects |
+//! | `connector` | connects, reconnects, and leaves a draining linkd |
+//! | `held` | messages that wait during such a move |
 //! | [`bots`] | scripted players with assertions and percentiles |
 
 #![warn(missing_docs)]
@@ -47,6 +48,7 @@ mod connector;
 pub mod error;
 pub mod event;
 pub mod game_code;
+mod held;
 mod link;
 pub mod once;
 pub mod options;

@@ -69,7 +69,7 @@ impl<A> Numbered<A> {
 
 /// A message that is encoded already, so that every attempt sends the same bytes.
 #[derive(Debug)]
-struct Encoded(Vec<u8>);
+pub(crate) struct Encoded(pub Vec<u8>);
 
 impl Message for Encoded {
     fn encode_raw(&self, out: &mut impl BufMut) {
@@ -98,7 +98,8 @@ impl Message for Encoded {
 impl Client {
     /// Numbers a request of a `once` handler and sends it; leave the message's id field 0. After a lost reply, a
     /// lost connection or a temporary refusal, it resends the request with the same number, for up to three times
-    /// [`Options::deadline`](crate::Options::deadline). The handler's changes are committed at most once.
+    /// [`Options::deadline`](crate::Options::deadline). It waits for the retry time of a `BUSY` reply.
+    /// The handler's changes are committed at most once.
     ///
     /// # Errors
     ///
@@ -134,7 +135,7 @@ impl Client {
                     PAUSE
                 }
                 Retry::Never => return Err(unknown.unwrap_or(error)),
-                Retry::After(wait) => wait.into(),
+                Retry::After(wait) => self.requested_wait(&error).map_or(wait.into(), with_jitter),
                 Retry::Now => PAUSE,
                 Retry::Unknown => {
                     unknown = numbered.is_some().then(|| error.clone());
@@ -226,6 +227,11 @@ impl Bot {
         let reply = self.timed(rpc.name, client.request_once(rpc, message)).await;
         reply.map_err(|error| Failure::Request { step: rpc.name, error })
     }
+}
+
+/// Adds up to a half, so that clients that were rejected together do not return together.
+fn with_jitter(wait: Duration) -> Duration {
+    wait + wait.mul_f64(f64::from(getrandom::u32().unwrap_or(0)) / f64::from(u32::MAX)) / 2
 }
 
 /// Returns whether the handler produced this outcome, so that a resend would produce it again.

@@ -3,14 +3,18 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use base::TypeId;
 use bytes::{Bytes, BytesMut};
+use prost::Message;
+use tokio::sync::oneshot;
 use wire::code::{SESSION_ENDED, SESSION_REPLACED};
 use wire::frame::{self, Decoded, Frame};
 use wire::handshake;
 use wire::payload::{self, Family, Head};
 use wire::report::{self, REPORT_ERROR, ReportError};
+use wire::session::message::Reconnect;
 use wire::varint::{read_long, read_uint};
 
 use crate::client::Counters;
@@ -34,10 +38,12 @@ pub(crate) struct Reader {
     pub replaced: bool,
     /// The login has a cluster-wide session.
     has_session: bool,
+    /// Receives the delay of the first reconnect hint, if the client has requested hints.
+    hinted: Option<oneshot::Sender<Duration>>,
 }
 
 impl Reader {
-    pub fn new(link: Arc<Link>, counters: Arc<Counters>) -> Self {
+    pub fn new(link: Arc<Link>, counters: Arc<Counters>, hinted: Option<oneshot::Sender<Duration>>) -> Self {
         Self {
             link,
             counters,
@@ -47,6 +53,7 @@ impl Reader {
             session_replies: Vec::new(),
             replaced: false,
             has_session: false,
+            hinted,
         }
     }
 
@@ -83,7 +90,7 @@ impl Reader {
 
     fn response(&mut self, type_id: TypeId, head: Head, body: &[u8]) {
         self.has_session |= type_id == wire::auth::AUTH && wire::session::decode_result(body).is_some();
-        self.replaced |= head.code == SESSION_REPLACED.result();
+        self.replaced |= head.code == SESSION_REPLACED.result() && !self.ticket_used();
         if type_id == handshake::KEEP_ALIVE || self.link.calls.answer(head.session, type_id, head.code, body)
         {
             return;
@@ -93,6 +100,10 @@ impl Reader {
         }
         self.counters.late_replies.fetch_add(1, Ordering::Relaxed);
         tracing::debug!(target: "client", %type_id, session = head.session, "ignoring a reply that matches no request");
+    }
+
+    fn ticket_used(&self) -> bool {
+        self.link.ticket_used.load(Ordering::Relaxed)
     }
 
     /// Replies to a server request; only keep-alives are supported.
@@ -124,12 +135,23 @@ impl Reader {
                         && [SESSION_REPLACED, SESSION_ENDED].iter().any(|end| i64::from(end.number) == code);
                     let from = if ends_session { report::From::Link as i64 } else { from };
                     let report = Report { from, number: code, text };
+                    if report.code() == Some(&SESSION_REPLACED) && self.ticket_used() {
+                        // If another login is the cause, the next resume finds that out.
+                        return Err(Cause::Broken("the session has left this connection".into()));
+                    }
                     self.replaced |= report.code() == Some(&SESSION_REPLACED);
                     self.last_report = Some(report.clone());
                     self.events.push(Event::Report(report));
                 }
                 Err(error) => return Err(Cause::BadFrame(error.to_string())),
             },
+            <Reconnect as wire::Push>::TYPE_ID => {
+                let hint = Reconnect::decode(body).map_err(|error| Cause::BadFrame(error.to_string()))?;
+                if let Some(hinted) = self.hinted.take() {
+                    // The receiver is gone only if the connection is ending.
+                    let _ = hinted.send(Duration::from_millis(hint.delay_ms.into()));
+                }
+            }
             framework if framework.module().0 == 0 => {
                 self.counters.unexpected.fetch_add(1, Ordering::Relaxed);
                 tracing::debug!(target: "client", type_id = %framework, "ignoring an unknown framework message");

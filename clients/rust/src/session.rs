@@ -24,6 +24,9 @@
 //! - closes permanently after `SESSION_REPLACED`;
 //! - delivers reliable pushes once and in order, as [`Event::Push`]. It buffers up to 1,024 pushes or 1 MiB behind
 //!   a gap, and requests a replay if the gap lasts for a second;
+//! - leaves a draining linkd without failing a request: it dials its next address, holds new messages until the
+//!   replies in flight have arrived, and resumes there. The only event is [`Event::Resumed`], or
+//!   [`Event::Reconnected`] in a game without sessions. Until an attempt succeeds, it uses the old connection;
 //! - logs out when it is closed or dropped.
 //!
 //! [`Client::request_once`](crate::Client::request_once) resends an unanswered request after a resume. Other
@@ -66,21 +69,9 @@ pub(crate) struct Login {
     pub resumable: bool,
     pub device: String,
     pub on_queued: Option<Arc<dyn Fn(Queued) + Send + Sync>>,
-}
-
-impl Login {
-    /// Returns the options of an Auth, or `None` if the client uses none.
-    pub fn options(&self, resume: Option<Resume>) -> Option<LoginOptions> {
-        let queue_notices = self.resumable || self.on_queued.is_some();
-        let options = LoginOptions {
-            resumable: self.resumable,
-            queue_notices,
-            device: self.device.clone(),
-            resume,
-            ..LoginOptions::default()
-        };
-        (options != LoginOptions::default()).then_some(options)
-    }
+    /// Called after a reconnect or a move, with whether the session was resumed and how long requests could
+    /// not be sent.
+    pub on_back: Option<Arc<dyn Fn(bool, Duration) + Send + Sync>>,
 }
 
 /// These options are stored with [`token`](Options#structfield.token): [`Options::token`] preserves them, but
@@ -105,6 +96,19 @@ impl Options {
     pub fn on_queued(mut self, notify: impl Fn(Queued) + Send + Sync + 'static) -> Self {
         self.token.login.on_queued = Some(Arc::new(notify));
         self
+    }
+
+    pub(crate) fn takes_hints(&self) -> bool {
+        self.token.login.resumable && self.reconnect.is_some()
+    }
+
+    /// Returns the options of an Auth, or `None` if the client uses none.
+    pub(crate) fn login_options(&self, resume: Option<Resume>) -> Option<LoginOptions> {
+        let Login { resumable, device, on_queued, .. } = &self.token.login;
+        let mut options = LoginOptions { resume, device: device.clone(), ..LoginOptions::default() };
+        (options.resumable, options.queue_notices) = (*resumable, *resumable || on_queued.is_some());
+        options.reconnect_hints = self.takes_hints();
+        (options != LoginOptions::default()).then_some(options)
     }
 }
 
@@ -135,6 +139,8 @@ pub(crate) struct Session {
     pending: Option<PendingSync>,
     /// No Sync is sent before this, so that rejections are not retried in a tight loop.
     not_before: Instant,
+    /// A resume is in progress, so a Sync would race with it for the secret.
+    is_resuming: bool,
 }
 
 impl Session {
@@ -154,6 +160,7 @@ impl Session {
             replay_at: None,
             pending: None,
             not_before: now,
+            is_resuming: false,
         };
         session.connected(result, now);
         (result.secret.len() == SECRET_BYTES).then_some(session)
@@ -163,6 +170,7 @@ impl Session {
     /// may succeed without a reply. With a full list, the newest secret is reused: any of them may be current.
     pub fn ticket(&mut self) -> Result<Resume, Error> {
         let secrets = self.secrets.clone();
+        (self.pending, self.is_resuming) = (None, true);
         self.add_secret()?;
         Ok(Resume {
             session: self.id,
@@ -190,9 +198,15 @@ impl Session {
         let life = result.secret_life_ms;
         self.rotate_every = (life > 0).then(|| Duration::from_millis(life.into()) / 2);
         self.rotate_at = if maybe_offered { Some(now) } else { self.rotate_every.map(|every| now + every) };
-        (self.pending, self.not_before) = (None, now);
+        (self.pending, self.not_before, self.is_resuming) = (None, now, false);
         self.acknowledge_at = (self.received > self.acknowledged).then(|| now + SYNC_DELAY);
         self.replay_at = (self.highest > self.received).then(|| now + SYNC_DELAY);
+    }
+
+    /// Handles a failed resume while the old connection is open. Making the attempt's secret current there
+    /// voids the attempt, in case it is only delayed.
+    pub fn stayed(&mut self, now: Instant) {
+        (self.rotate_at, self.is_resuming) = (Some(now), false);
     }
 
     /// Appends the events for the application that result from `push`.
@@ -252,6 +266,9 @@ impl Session {
 
     /// Returns when the next Sync is due.
     pub fn sync_at(&self) -> Option<Instant> {
+        if self.is_resuming {
+            return None;
+        }
         if let Some(pending) = &self.pending {
             return Some(pending.sent + SYNC_TIMEOUT);
         }

@@ -174,8 +174,8 @@ impl Bot {
     }
 
     /// Like [`request`](Self::request), but if the error specifies a retry delay, waits and retries up to
-    /// `retries_max` times, as a well-behaved client does with a busy cluster. The summary counts these as
-    /// `retried`.
+    /// `retries_max` times, as a well-behaved client does with a busy cluster. If the reply has a retry
+    /// time, it waits for that and up to a half more. The summary counts these as `retried`.
     pub async fn request_with_retry<Q, A>(
         &mut self,
         rpc: Rpc<Q, A>,
@@ -191,7 +191,8 @@ impl Bot {
                 Err(Failure::Request { error, .. }) if let Retry::After(wait) = error.retry() => {
                     self.run.tally.retried();
                     let wait = Duration::from(wait);
-                    self.think_for(wait / 2..wait).await;
+                    let requested = self.client.requested_wait(&error);
+                    self.think_for(requested.map_or(wait / 2..wait, |wait| wait..wait * 3 / 2)).await;
                 }
                 answered => return answered,
             }

@@ -20,7 +20,7 @@ pub struct Plan {
     pub think: Range<Duration>,
     /// The same seed makes each bot draw the same numbers.
     pub seed: u64,
-    /// Linkds; bots spread over them by their accounts.
+    /// Linkds, separated by commas; bots spread over them by their accounts.
     pub addrs: String,
     /// Bot n plays as account `{account}{n}`.
     pub account: String,
@@ -80,6 +80,13 @@ impl Plan {
     pub fn ramped_within_a_fifth(mut self) -> Self {
         let seconds = u32::try_from(self.seconds.div_ceil(5)).unwrap_or(u32::MAX).max(1);
         self.ramp = self.bots.div_ceil(seconds);
+        self
+    }
+
+    /// Makes the bots [resumable](Options::resumable): they resume on any of [`addrs`](Self::addrs), and leave
+    /// a draining linkd. See [`Summary::resumes`](crate::bots::Summary::resumes).
+    pub fn resumable(mut self) -> Self {
+        self.options = self.options.resumable();
         self
     }
 

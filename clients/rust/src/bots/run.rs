@@ -27,7 +27,9 @@ type Dialling = std::pin::Pin<Box<dyn Future<Output = Result<Client, Error>> + S
 impl Run {
     /// Connects a bot; a login that succeeds is counted and timed.
     pub async fn connect(&self, index: u32) -> Result<Client, Failure> {
-        let connected = (self.dial)(self.plan.options(index)).await;
+        let (mut options, returns) = (self.plan.options(index), self.tally.returns.clone());
+        options.token.login.on_back = Some(Arc::new(move |resumed, away| returns.record(resumed, away)));
+        let connected = (self.dial)(options).await;
         match &connected {
             Ok(_) => self.tally.logged_in(),
             Err(error) => tracing::debug!(target: "client", index, %error, "bot failed to connect"),

@@ -36,7 +36,8 @@ pub struct Summary {
     pub pushes_forgotten: u64,
     /// Requests that were temporarily rejected and retried.
     pub retried: u64,
-    /// Latencies by step: a protocol's name, or a name that the scenario chose.
+    /// Latencies by step: a protocol's name, a name that the scenario chose, [`RESUMED`](Self::RESUMED) or
+    /// [`LOGIN_LOST`](Self::LOGIN_LOST).
     pub steps: BTreeMap<String, Step>,
     /// The first failures, at most the plan's `failures_max`.
     pub failures: Vec<String>,
@@ -63,13 +64,20 @@ impl From<&Histogram<u64>> for Step {
 }
 
 impl Summary {
+    /// The step that counts resumes. Its latency is how long the bot could not send.
+    pub const RESUMED: &str = "(resumed)";
+    /// The same for reconnects that needed a new login.
+    pub const LOGIN_LOST: &str = "(login lost)";
+
     pub(crate) fn new(bots: u32, took: Duration, tally: &Tally) -> Self {
-        let merged = tally.merged();
+        let mut merged = tally.merged();
         let mut all = histogram();
         for times in merged.values() {
             all.add(times).expect("their bounds are the same");
         }
         let Step { p50_us, p99_us, .. } = Step::from(&all);
+        // Added only now, because they are not request latencies.
+        merged.extend(tally.returns.0.lock().clone());
         let get = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
         Self {
             bots,
@@ -87,6 +95,16 @@ impl Summary {
             steps: merged.iter().map(|(step, times)| ((*step).to_owned(), Step::from(times))).collect(),
             failures: tally.failures(),
         }
+    }
+
+    /// Returns how often bots resumed their sessions, after a lost connection or to leave a draining linkd.
+    pub fn resumes(&self) -> u64 {
+        self.steps.get(Self::RESUMED).map_or(0, |step| step.count)
+    }
+
+    /// Returns how often bots reconnected by themselves and had to log in again.
+    pub fn lost_logins(&self) -> u64 {
+        self.steps.get(Self::LOGIN_LOST).map_or(0, |step| step.count)
     }
 
     /// Returns whether no bot failed and at least one played. Determines the exit code.

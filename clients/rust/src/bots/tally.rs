@@ -2,6 +2,7 @@
 //! for one lock nor need a thousand histograms.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
@@ -9,7 +10,7 @@ use hdrhistogram::Histogram;
 use parking_lot::Mutex;
 
 use crate::Client;
-use crate::bots::Failure;
+use crate::bots::{Failure, Summary};
 
 const SHARDS: usize = 16;
 /// Latencies are capped at this.
@@ -27,8 +28,21 @@ pub(crate) struct Tally {
     pub retried: AtomicU64,
     pub errors: AtomicU64,
     pub failed_assertions: AtomicU64,
+    pub returns: Arc<Returns>,
     failures: Mutex<Vec<String>>,
     failures_max: usize,
+}
+
+/// How long bots could not send before a resume or a new login, by step name.
+#[derive(Debug, Default)]
+pub(crate) struct Returns(pub Mutex<BTreeMap<&'static str, Histogram<u64>>>);
+
+impl Returns {
+    pub fn record(&self, resumed: bool, away: Duration) {
+        let step = if resumed { Summary::RESUMED } else { Summary::LOGIN_LOST };
+        let micros = u64::try_from(away.as_micros()).unwrap_or(LONGEST_US);
+        self.0.lock().entry(step).or_insert_with(histogram).saturating_record(micros.max(1));
+    }
 }
 
 /// Microseconds at three significant digits.
@@ -48,6 +62,7 @@ impl Tally {
             retried: AtomicU64::new(0),
             errors: AtomicU64::new(0),
             failed_assertions: AtomicU64::new(0),
+            returns: Arc::default(),
             failures: Mutex::default(),
             failures_max,
         }

@@ -18,45 +18,50 @@ use crate::client::Counters;
 use crate::{Cause, Error, Event, Options, Queued};
 
 impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection<S> {
-    /// Handshakes and logs in or resumes on a fresh stream, until `give_up`. A resume needs no credential.
-    pub async fn open(
+    /// Waits for the server's greeting on a fresh stream, until `give_up`.
+    pub async fn greeted(
         stream: S,
         addr: &str,
         options: &Options,
         counters: Arc<Counters>,
         give_up: Instant,
-        resume: impl FnOnce() -> Result<Option<Resume>, Error>,
-    ) -> Result<(Self, Option<LoginResult>), Error> {
+    ) -> Result<Self, Error> {
         let mut connection = Self::new(stream, options, counters);
-        let late = || Error::ConnectTimeout { addr: addr.to_owned(), within: options.connect_timeout };
-        let ended = |cause| match cause {
-            Cause::BadFrame(reason) => Error::NotLinkd { addr: addr.to_owned(), reason },
-            cause => Error::Closed(cause),
-        };
-        let resume = resume()?;
+        while options.handshake && !connection.reader.greeted {
+            let received = timeout_at(give_up, connection.receive()).await;
+            received.map_err(|_| late(addr, options))?.map_err(|cause| ended(addr, cause))?;
+        }
+        Ok(connection)
+    }
+
+    /// Logs in or resumes, until `give_up`. A resume needs no credential.
+    pub async fn log_in(
+        &mut self,
+        addr: &str,
+        options: &Options,
+        give_up: Instant,
+        resume: Option<Resume>,
+    ) -> Result<Option<LoginResult>, Error> {
+        let (late, ended) = (|| late(addr, options), |cause| ended(addr, cause));
         let token = match resume {
             Some(_) => Secret::default(),
             None => {
                 timeout_at(give_up, options.token.get()).await.map_err(|_| late())?.map_err(Error::NoToken)?
             }
         };
-        let sent = connection.send_auth(options, &token, options.token.login.options(resume));
-        let auth = timeout_at(give_up, sent).await.map_err(|_| late())?.map_err(ended)?;
-        match connection.auth_reply(auth, options, give_up).await.ok_or_else(late)?.map_err(ended)? {
-            (0, body) => Ok((connection, decode_result(&body))),
+        let auth = self.send_auth(options, &token, options.login_options(resume)).map_err(ended)?;
+        match self.auth_reply(auth, options, give_up).await.ok_or_else(late)?.map_err(ended)? {
+            (0, body) => Ok(decode_result(&body)),
             (code, body) => Err(Error::refused(code).named(&body)),
         }
     }
 
-    async fn send_auth(
-        &mut self,
+    fn send_auth(
+        &self,
         options: &Options,
         token: &Secret,
         login: Option<LoginOptions>,
     ) -> Result<Waiting, Cause> {
-        while options.handshake && !self.reader.greeted {
-            self.receive().await?;
-        }
         let Ok(answer) = self.link.calls.begin(AUTH, 1) else { return Err(Cause::ByUs) };
         let auth = Auth {
             account: options.account.as_bytes(),
@@ -133,5 +138,16 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection<S> {
             {}
         };
         let _ = timeout(CLOSE_TIMEOUT, replied).await;
+    }
+}
+
+fn late(addr: &str, options: &Options) -> Error {
+    Error::ConnectTimeout { addr: addr.to_owned(), within: options.connect_timeout }
+}
+
+fn ended(addr: &str, cause: Cause) -> Error {
+    match cause {
+        Cause::BadFrame(reason) => Error::NotLinkd { addr: addr.to_owned(), reason },
+        cause => Error::Closed(cause),
     }
 }

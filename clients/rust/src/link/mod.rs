@@ -1,9 +1,10 @@
 //! The lifecycle of one connection.
 
+mod handover;
 mod login;
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use base::TypeId;
@@ -12,10 +13,9 @@ use net::inbox::Inbox;
 use net::outbox::{self, NotQueued, Outbox};
 use prost::Message;
 use tokio::io::{AsyncRead, AsyncWrite, ReadHalf};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep_until, timeout};
-use tokio_util::sync::CancellationToken;
 use wire::handshake;
 use wire::payload::{self, Head};
 
@@ -47,6 +47,9 @@ pub(crate) struct Link {
     pub outbox: Outbox,
     pub calls: Calls,
     pub ranges: Ranges,
+    /// The client has tried to resume elsewhere, so `SESSION_REPLACED` here may be the result of that.
+    pub ticket_used: AtomicBool,
+    has_notified: AtomicBool,
     since: Instant,
     /// Microseconds after `since`.
     last_sent: AtomicU64,
@@ -62,11 +65,7 @@ impl Link {
         message: &impl Message,
         payload_bytes_max: u32,
     ) -> Result<(), Error> {
-        let len = message.encoded_len();
-        if len + HEAD_BYTES_MAX > payload_bytes_max as usize {
-            return Err(Error::TooLarge { bytes: len + HEAD_BYTES_MAX, bytes_max: payload_bytes_max });
-        }
-        let whole = wire::frame::HEADER_BYTES + HEAD_BYTES_MAX + len;
+        let whole = checked_len(message, payload_bytes_max)?;
         let write = |out: &mut BytesMut| {
             payload::encode_frame(out, type_id, head, |out| {
                 // `BytesMut` grows as needed, so encoding cannot fail.
@@ -86,6 +85,12 @@ impl Link {
         Ok(())
     }
 
+    /// Queues a message that gets no reply.
+    pub fn notify(&self, type_id: TypeId, body: &impl Message, payload_bytes_max: u32) -> Result<(), Error> {
+        self.has_notified.store(true, Ordering::Relaxed);
+        self.send(type_id, Head::PROTOCOL, body, payload_bytes_max)
+    }
+
     fn last_sent(&self) -> Instant {
         self.since + Duration::from_micros(self.last_sent.load(Ordering::Relaxed))
     }
@@ -99,6 +104,15 @@ impl Link {
     }
 }
 
+/// Returns the largest size of the message's frame, or an error if its payload is too large.
+pub(crate) fn checked_len(message: &impl Message, payload_bytes_max: u32) -> Result<usize, Error> {
+    let bytes = message.encoded_len() + HEAD_BYTES_MAX;
+    if bytes > payload_bytes_max as usize {
+        return Err(Error::TooLarge { bytes, bytes_max: payload_bytes_max });
+    }
+    Ok(wire::frame::HEADER_BYTES + bytes)
+}
+
 /// The receiving side, held by the task that serves the connection.
 pub(crate) struct Connection<S> {
     pub link: Arc<Link>,
@@ -109,6 +123,9 @@ pub(crate) struct Connection<S> {
     writer: JoinHandle<std::io::Result<()>>,
     last_received: Instant,
     last_keep_alive: Instant,
+    hint: oneshot::Receiver<Duration>,
+    /// Set if it has ended during a move.
+    end_cause: Option<Cause>,
 }
 
 impl<S> Drop for Connection<S> {
@@ -128,12 +145,27 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection<S> {
             outbox,
             calls: Calls::default(),
             ranges: Ranges::default(),
+            ticket_used: AtomicBool::new(false),
+            has_notified: AtomicBool::new(false),
             since: now,
             last_sent: AtomicU64::new(0),
         });
-        let reader = Reader::new(link.clone(), counters);
+        let (hinted, hint) = oneshot::channel();
+        let reader = Reader::new(link.clone(), counters, options.takes_hints().then_some(hinted));
         let (inbox, scratch) = (Inbox::default(), vec![0; READ_BYTES]);
-        Self { link, read, inbox, scratch, reader, writer, last_received: now, last_keep_alive: now }
+        let (last_received, last_keep_alive) = (now, now);
+        Self {
+            link,
+            read,
+            inbox,
+            scratch,
+            reader,
+            writer,
+            last_received,
+            last_keep_alive,
+            hint,
+            end_cause: None,
+        }
     }
 
     /// Reads once and decodes everything received.
@@ -157,25 +189,19 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection<S> {
         self.reader.last_report.take().filter(|_| fresh).map_or(otherwise, Cause::Reported)
     }
 
-    /// Serves the connection to its end. Every request still in flight fails then.
-    pub async fn run(
-        mut self,
-        events: &Outgoing,
-        cancel: &CancellationToken,
-        mut session: Option<&mut Session>,
-    ) -> Cause {
+    /// Restarts the server's timeout, after a time in which the connection was not read.
+    pub fn restart_silence(&mut self) {
         self.last_received = Instant::now();
-        let mut cause = tokio::select! {
-            biased;
-            () = cancel.cancelled() => Cause::ByUs,
-            cause = self.serve(events, session.as_deref_mut()) => cause,
-        };
+    }
+
+    /// Ends the connection, and returns the cause to report. Every request still in flight fails.
+    pub async fn end(mut self, mut cause: Cause, has_session: bool) -> Cause {
         if self.reader.replaced && cause.retry() != base::Retry::Never {
             cause = Cause::replaced();
         }
         self.link.calls.close(&cause);
         if cause == Cause::ByUs {
-            if session.is_some() {
+            if has_session {
                 self.log_out().await;
             }
             self.close_gracefully().await;
@@ -183,16 +209,25 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection<S> {
         cause
     }
 
-    async fn serve(&mut self, events: &Outgoing, mut session: Option<&mut Session>) -> Cause {
+    /// Serves the connection until `work` is done. Fails if the connection ends first.
+    pub async fn serve<T>(
+        &mut self,
+        events: &Outgoing,
+        mut session: Option<&mut Session>,
+        work: impl Future<Output = T>,
+    ) -> Result<T, Cause> {
+        let mut work = std::pin::pin!(work);
         let mut timer = std::pin::pin!(sleep_until(self.next_keep_alive()));
         loop {
             self.deliver(events, session.as_deref_mut()).await;
+            self.check_open()?;
             let sync_at = session.as_deref_mut().and_then(|session| self.sync_if_due(session));
             tokio::select! {
                 biased;
+                done = &mut work => return Ok(done),
                 () = &mut timer => {
                     if self.last_received.elapsed() >= SILENCE_MAX {
-                        return Cause::Silent(SILENCE_MAX);
+                        return Err(Cause::Silent(SILENCE_MAX));
                     }
                     self.keep_alive_if_due();
                     timer.as_mut().reset(self.next_keep_alive());
@@ -200,7 +235,7 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection<S> {
                 received = self.receive() => {
                     if let Err(cause) = received {
                         self.deliver(events, session).await;
-                        return cause;
+                        return Err(cause);
                     }
                 }
                 () = async { sleep_until(sync_at.unwrap_or_else(Instant::now)).await }, if sync_at.is_some() => {}

@@ -8,6 +8,8 @@ mod bots;
 mod connect;
 mod events;
 mod fake_network;
+mod handover;
 mod reconnect;
 mod requests;
 mod resume;
+mod retry_time;

@@ -19,17 +19,17 @@ use wire::{Push, code, report};
 use crate::fake_network::{Dials, SAY, Server, Text, network, text};
 
 const FIRST_SECRET: Bytes = Bytes::from_static(&[7; 32]);
-const SECOND: Duration = Duration::from_secs(1);
+pub const SECOND: Duration = Duration::from_secs(1);
 
 /// A connection whose Auth awaits its reply.
-struct Attempt {
-    server: Server,
+pub struct Attempt {
+    pub server: Server,
     request: i64,
-    options: LoginOptions,
+    pub options: LoginOptions,
     token: Vec<u8>,
 }
 
-async fn attempt(dials: &mut Dials) -> Attempt {
+pub async fn attempt(dials: &mut Dials) -> Attempt {
     let mut server = dials.recv().await.unwrap();
     server.greet().await;
     server.next().await.unwrap();
@@ -44,10 +44,11 @@ async fn attempt(dials: &mut Dials) -> Attempt {
 }
 
 impl Attempt {
-    async fn accept(mut self, session: u64) -> Server {
+    pub async fn accept(mut self, session: u64) -> Server {
         let resumed = self.options.resume.is_some();
         let secret = if resumed { Bytes::new() } else { FIRST_SECRET };
-        let result = LoginResult { session, secret, resumed, protection_ms: 30_000, secret_life_ms: 20_000 };
+        let result =
+            LoginResult { session, secret, resumed, secret_life_ms: 20_000, ..LoginResult::default() };
         let head = Head::response(self.request, 0);
         let write =
             |out: &mut _| payload::encode_frame(out, AUTH, head, |out| session::encode_result(&result, out));
@@ -55,7 +56,7 @@ impl Attempt {
         self.server
     }
 
-    async fn reply(mut self, code: i64) {
+    pub async fn reply(mut self, code: i64) {
         self.server.send(|out| payload::encode_refusal(out, AUTH, self.request, code)).await;
     }
 }
@@ -64,15 +65,15 @@ async fn send(server: &mut Server, type_id: TypeId, head: Head, message: impl Me
     server.send(|out| payload::encode_frame(out, type_id, head, |out| message.encode(out).unwrap())).await;
 }
 
-async fn push<P: Push>(server: &mut Server, message: P) {
+pub async fn push<P: Push>(server: &mut Server, message: P) {
     send(server, P::TYPE_ID, Head::PROTOCOL, message).await;
 }
 
-async fn kick(server: &mut Server, code: i32) {
+pub async fn kick(server: &mut Server, code: i32) {
     server.send(|out| report::encode(out, report::From::Provider, code, "ended")).await;
 }
 
-async fn reliable(server: &mut Server, numbers: impl IntoIterator<Item = u64>) {
+pub async fn reliable(server: &mut Server, numbers: impl IntoIterator<Item = u64>) {
     for number in numbers {
         let body = text(&number.to_string()).encode_to_vec().into();
         push(server, Reliable { number, type_id: Text::TYPE_ID.0.cast_unsigned(), body }).await;
@@ -80,7 +81,7 @@ async fn reliable(server: &mut Server, numbers: impl IntoIterator<Item = u64>) {
 }
 
 /// Receives a Sync and replies with `code`.
-async fn sync(server: &mut Server, code: i64) -> Sync {
+pub async fn sync(server: &mut Server, code: i64) -> Sync {
     let request = server.next().await.unwrap();
     assert_eq!(request.type_id, SYNC.type_id);
     send(server, SYNC.type_id, Head::response(request.head.session, code), ()).await;
@@ -88,7 +89,7 @@ async fn sync(server: &mut Server, code: i64) -> Sync {
 }
 
 /// Describes the events that have arrived.
-fn events(client: &Client) -> Vec<String> {
+pub fn events(client: &Client) -> Vec<String> {
     let describe = |event| match event {
         Event::Push(push) => push.decode::<Text>().unwrap().unwrap().text,
         other => format!("{other:?}").chars().take_while(char::is_ascii_alphabetic).collect(),
@@ -96,7 +97,7 @@ fn events(client: &Client) -> Vec<String> {
     std::iter::from_fn(|| client.events().ready()).map(describe).collect()
 }
 
-async fn connected() -> (Client, Server, Dials) {
+pub async fn connected() -> (Client, Server, Dials) {
     let (net, mut dials) = network(64 * 1024);
     let token = Token::fresh(|| async { Ok("ticket".into()) });
     let options = Options::new("a:1,b:2", "alice").resumable().device("phone").token(token);

@@ -1,7 +1,10 @@
 //! The connection task: opens the first connection, serves it, and reconnects when it is lost.
 
+mod handover;
+
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use base::{Retry, hash};
 use net::dial::Backoff;
@@ -9,6 +12,7 @@ use net::{NetIo, Secured};
 use tokio::time::{Instant, sleep, timeout_at};
 use tokio_util::sync::CancellationToken;
 use wire::code;
+use wire::session::message::LoginResult;
 
 use crate::client::{Shared, State};
 use crate::link::{Connection, Outgoing};
@@ -54,7 +58,13 @@ impl<N: NetIo> Connector<N> {
     /// occurs.
     pub async fn run(mut self, mut connection: Connection<Secured<N::Stream>>) {
         let cause = loop {
-            let cause = Box::pin(connection.run(&self.events, &self.cancel, self.session.as_mut())).await;
+            let cancel = self.cancel.clone();
+            let cause = tokio::select! {
+                biased;
+                () = cancel.cancelled() => Cause::ByUs,
+                cause = Box::pin(self.serve(&mut connection)) => cause,
+            };
+            let cause = Box::pin(connection.end(cause, self.session.is_some())).await;
             let reconnect = self.shared.options.reconnect.clone();
             let Some(reconnect) = reconnect.filter(|_| cause.retry() != Retry::Never) else { break cause };
             self.shared.set(State::Reconnecting);
@@ -98,8 +108,7 @@ impl<N: NetIo> Connector<N> {
         lost: Cause,
         reconnect: &Reconnect,
     ) -> Result<Connection<Secured<N::Stream>>, Cause> {
-        let seed = hash::bytes(self.shared.options.account.as_bytes()) ^ self.session_id().unwrap_or(0);
-        let mut backoff = Backoff::new(reconnect.first_wait, reconnect.wait_max, seed);
+        let (mut backoff, began) = (self.backoff(reconnect), Instant::now());
         let (mut tries, lost_session) = (0u32, self.session_id());
         if lost_session.is_some() {
             // Spreads the resumes of all clients of a failed linkd.
@@ -109,16 +118,9 @@ impl<N: NetIo> Connector<N> {
             self.next_addr();
             tries = tries.saturating_add(1);
             match self.resume_or_log_in().await {
-                Ok(connection) => {
-                    self.shared.counters.reconnects.fetch_add(1, Ordering::Relaxed);
-                    let addr = self.shared.options.addrs[self.addr].clone();
-                    let resumed = lost_session.is_some() && lost_session == self.session_id();
-                    let event = if resumed {
-                        Event::Resumed { addr, tries }
-                    } else {
-                        Event::Reconnected { addr, tries }
-                    };
-                    self.events.put(event).await;
+                Ok(mut connection) => {
+                    self.announce(lost_session, tries, began.elapsed()).await;
+                    connection.restart_silence();
                     return Ok(connection);
                 }
                 Err(error) if is_final(&error) => return Err(last_cause(error)),
@@ -133,6 +135,23 @@ impl<N: NetIo> Connector<N> {
                 }
             }
         }
+    }
+
+    fn backoff(&self, reconnect: &Reconnect) -> Backoff {
+        let seed = hash::bytes(self.shared.options.account.as_bytes()) ^ self.session_id().unwrap_or(0);
+        Backoff::new(reconnect.first_wait, reconnect.wait_max, seed)
+    }
+
+    /// Reports a new connection. `before` is the session of the previous one.
+    async fn announce(&mut self, before: Option<u64>, tries: u32, away: Duration) {
+        self.shared.counters.reconnects.fetch_add(1, Ordering::Relaxed);
+        let addr = self.shared.options.addrs[self.addr].clone();
+        let resumed = before.is_some() && before == self.session_id();
+        if let Some(notify) = &self.shared.options.token.login.on_back {
+            notify(resumed, away);
+        }
+        let event = if resumed { Event::Resumed { addr, tries } } else { Event::Reconnected { addr, tries } };
+        self.events.put(event).await;
     }
 
     fn session_id(&self) -> Option<u64> {
@@ -165,53 +184,63 @@ impl<N: NetIo> Connector<N> {
         self.dial().await
     }
 
-    /// Dials, handshakes and logs in once. The client's requests then use the new connection.
+    /// Dials, handshakes and logs in once.
     async fn dial(&mut self) -> Result<Connection<Secured<N::Stream>>, Error> {
         let options = &self.shared.options;
         let addr = &options.addrs[self.addr];
         let give_up = Instant::now() + options.connect_timeout;
-        let stream = match timeout_at(give_up, self.io.connect(addr)).await {
-            Ok(Ok(stream)) => stream,
-            Ok(Err(error)) => {
-                return Err(Error::Unreachable { addr: addr.clone(), reason: error.to_string() });
-            }
-            Err(_) => {
-                return Err(Error::ConnectTimeout { addr: addr.clone(), within: options.connect_timeout });
-            }
-        };
-        let stream = self.secure(stream, addr, give_up).await?;
-        let ticket = || self.session.as_mut().map(Session::ticket).transpose();
-        let (connection, result) =
-            Connection::open(stream, addr, options, self.shared.counters.clone(), give_up, ticket).await?;
-        let now = Instant::now();
-        match (&mut self.session, &result) {
+        let mut connection = greet(&self.io, &self.shared, addr, give_up).await?;
+        let ticket = self.session.as_mut().map(Session::ticket).transpose()?;
+        let result = connection.log_in(addr, options, give_up, ticket).await?;
+        self.logged_in(&connection, self.addr, result.as_ref())?;
+        Ok(connection)
+    }
+
+    /// Handles an accepted Auth. The client's requests then use the new connection.
+    fn logged_in(
+        &mut self,
+        connection: &Connection<Secured<N::Stream>>,
+        addr: usize,
+        result: Option<&LoginResult>,
+    ) -> Result<(), Error> {
+        let (options, now) = (&self.shared.options, Instant::now());
+        match (&mut self.session, result) {
             (Some(session), Some(result)) if result.resumed => session.connected(result, now),
             // An old linkd ignored the ticket, and accepted a login without the credential.
             (Some(_), _) => return Err(Error::refused(code::RESUME_REFUSED.result())),
             (None, Some(result)) if options.token.login.resumable => self.session = Session::new(result, now),
             (None, _) => {}
         }
+        self.addr = addr;
         self.shared.session.store(result.map_or(0, |result| result.session), Ordering::Relaxed);
-        self.shared.set(State::Open(connection.link.clone(), addr.clone()));
-        Ok(connection)
+        self.shared.open(&connection.link, &options.addrs[addr]);
+        Ok(())
     }
+}
 
-    /// Wraps the stream in TLS if configured.
-    async fn secure(
-        &self,
-        stream: N::Stream,
-        addr: &str,
-        give_up: Instant,
-    ) -> Result<Secured<N::Stream>, Error> {
-        let Some(tls) = &self.shared.options.tls else { return Ok(Secured::Plain(stream)) };
-        let left = give_up.saturating_duration_since(Instant::now());
-        tls.connect(stream, left).await.map_err(|error| match error.cause {
-            net::tls::Cause::Deadline => {
-                Error::ConnectTimeout { addr: addr.to_owned(), within: self.shared.options.connect_timeout }
-            }
-            _ => Error::Unproven { addr: addr.to_owned(), reason: error.to_string() },
-        })
-    }
+/// Dials, starts TLS if configured, and waits for the greeting.
+async fn greet<N: NetIo>(
+    io: &N,
+    shared: &Shared,
+    addr: &str,
+    give_up: Instant,
+) -> Result<Connection<Secured<N::Stream>>, Error> {
+    let options = &shared.options;
+    let late = || Error::ConnectTimeout { addr: addr.to_owned(), within: options.connect_timeout };
+    let stream = timeout_at(give_up, io.connect(addr)).await.map_err(|_| late())?;
+    let stream =
+        stream.map_err(|error| Error::Unreachable { addr: addr.to_owned(), reason: error.to_string() })?;
+    let stream = match &options.tls {
+        None => Secured::Plain(stream),
+        Some(tls) => {
+            let left = give_up.saturating_duration_since(Instant::now());
+            tls.connect(stream, left).await.map_err(|error| match error.cause {
+                net::tls::Cause::Deadline => late(),
+                _ => Error::Unproven { addr: addr.to_owned(), reason: error.to_string() },
+            })?
+        }
+    };
+    Connection::greeted(stream, addr, options, shared.counters.clone(), give_up).await
 }
 
 /// Returns whether a retry or another address would fail the same way.

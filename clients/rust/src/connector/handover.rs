@@ -1,0 +1,109 @@
+//! Moves the client off a draining linkd. The old connection serves until the new one has the session.
+
+use std::future::pending;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use net::{NetIo, Secured};
+use tokio::time::{Instant, sleep, timeout};
+
+use super::{Connector, greet};
+use crate::link::Connection;
+use crate::session::Session;
+use crate::{Cause, Error, Reconnect};
+
+/// How long new requests are held for the replies in flight. The attempt is abandoned then.
+const REPLIES_WAIT_MAX: Duration = Duration::from_secs(2);
+
+impl<N: NetIo> Connector<N> {
+    /// Serves `connection` until it ends, and replaces it after each reconnect hint.
+    pub(super) async fn serve(&mut self, connection: &mut Connection<Secured<N::Stream>>) -> Cause {
+        loop {
+            let hint = connection.take_hint();
+            let due = async {
+                match hint.await {
+                    Ok(delay) => sleep(delay).await,
+                    Err(_) => pending().await,
+                }
+            };
+            if let Err(cause) = connection.serve(&self.events, self.session.as_mut(), due).await {
+                return cause;
+            }
+            // Boxed, because most clients never move.
+            if let Err(cause) = Box::pin(self.hand_over(connection)).await {
+                return cause;
+            }
+        }
+    }
+
+    /// Tries the other addresses in turn. Fails if the old connection ends first.
+    async fn hand_over(&mut self, connection: &mut Connection<Secured<N::Stream>>) -> Result<(), Cause> {
+        let mut backoff =
+            self.backoff(self.shared.options.reconnect.as_ref().unwrap_or(&Reconnect::default()));
+        let (count, before) = (self.shared.options.addrs.len(), self.session_id());
+        let (mut addr, mut tries) = (self.addr, 0u32);
+        loop {
+            tries = tries.saturating_add(1);
+            addr = (addr + 1) % count;
+            // A single address is a load balancer's.
+            if addr == self.addr {
+                addr = (addr + 1) % count;
+            }
+            match self.try_hand_over(connection, addr).await? {
+                Ok((next, held_for)) => {
+                    let old = std::mem::replace(connection, next);
+                    connection.read_during(old.drain(&self.events, self.session.as_mut())).await;
+                    self.announce(before, tries, held_for).await;
+                    connection.restart_silence();
+                    return Ok(());
+                }
+                Err(error) => {
+                    let wait = backoff.wait();
+                    tracing::debug!(target: "client", %error, ?wait, "failed to leave a draining linkd; retrying");
+                    connection.serve(&self.events, self.session.as_mut(), sleep(wait)).await?;
+                }
+            }
+        }
+    }
+
+    /// Returns the new connection and how long requests were held. The outer error is the end of `old`.
+    async fn try_hand_over(
+        &mut self,
+        old: &mut Connection<Secured<N::Stream>>,
+        addr: usize,
+    ) -> Result<Result<(Connection<Secured<N::Stream>>, Duration), Error>, Cause> {
+        let shared = self.shared.clone();
+        let (name, within) = (&shared.options.addrs[addr], shared.options.connect_timeout);
+        let dial = greet(&self.io, &shared, name, Instant::now() + within);
+        let mut next = match old.serve(&self.events, self.session.as_mut(), dial).await? {
+            Ok(next) => next,
+            Err(error) => return Ok(Err(error)),
+        };
+        shared.hold();
+        let (link, began) = (old.link.clone(), Instant::now());
+        let replies = timeout(REPLIES_WAIT_MAX, link.settled(self.session.is_some()));
+        if old.serve(&self.events, self.session.as_mut(), replies).await?.is_err() {
+            shared.open(&old.link, &shared.options.addrs[self.addr]);
+            return Ok(Err(Error::Timeout(REPLIES_WAIT_MAX)));
+        }
+        old.link.ticket_used.store(self.session.is_some(), Ordering::Relaxed);
+        let ticket = self.session.as_mut().map(Session::ticket).transpose();
+        // The login queue must not extend the wait, because requests are held.
+        let login = async {
+            let login = timeout(within, next.log_in(name, &shared.options, Instant::now() + within, ticket?));
+            login.await.unwrap_or_else(|_| Err(Error::ConnectTimeout { addr: name.clone(), within }))
+        };
+        let result = old.serve_during(&self.events, self.session.as_mut(), login).await;
+        match result.and_then(|result| self.logged_in(&next, addr, result.as_ref())) {
+            Ok(()) => Ok(Ok((next, began.elapsed()))),
+            Err(error) => {
+                old.check_open()?;
+                if let Some(session) = &mut self.session {
+                    session.stayed(Instant::now());
+                }
+                shared.open(&old.link, &shared.options.addrs[self.addr]);
+                Ok(Err(error))
+            }
+        }
+    }
+}
