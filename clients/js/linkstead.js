@@ -1138,9 +1138,14 @@ class Connection {
     this.dialTimer = setTimeout(() => this.end(cause("connect_timeout", late, "now")), settings.connectTimeoutMs);
   }
 
-  /** Logs in as soon as the socket is open. @param {string} token @param {Uint8Array} options */
-  logIn(token, options) {
-    const { account, version, queueToken } = this.settings;
+  /**
+   * Logs in, or resumes `session`, as soon as the socket is open. `follows` is a session that could not be resumed.
+   * @type {(token: string, session: Session | null, follows?: bigint) => void}
+   */
+  logIn(token, session, follows) {
+    const { version, queueToken } = this.settings;
+    const account = session?.account || this.settings.account;
+    const options = loginOptions(this.settings, session, follows);
     const fields = [account, token, version].map((text) => utf8Encoder.encode(text));
     const send = () => this.#guarded(() => {
       const session = ++this.session;
@@ -1424,7 +1429,7 @@ const notConnected = () => new LinksteadError("not_connected", "there is no conn
  * @typedef {object} Options
  * @property {string | readonly string[]} url one gateway or several, as `ws://` or `wss://` addresses. The account's
  *   hash decides which is tried first, so that players spread; the others follow in order
- * @property {string} account 1 to 128 bytes of UTF-8 without control characters
+ * @property {string} account 1 to 128 bytes of UTF-8 without control characters; may be empty if the token names it
  * @property {string | (() => string | null | Promise<string | null>)} [token] proof of the account. A function is asked
  *   before each dial, since a ticket is good for one login: it returns a fresh one, or null when there is none any more,
  *   which closes the client. When it fails, it is asked again later, as after a failed dial
@@ -1585,7 +1590,7 @@ function checkUrl(url) {
 function checkSettings(settings) {
   const { account, version, token, queueToken } = settings;
   const bytes = typeof account === "string" ? utf8Encoder.encode(account).length : 0;
-  if (bytes < 1 || bytes > 128 || /[\p{Cc}\p{Surrogate}]/u.test(account)) {
+  if ((bytes < 1 && !(account === "" && token)) || bytes > 128 || /[\p{Cc}\p{Surrogate}]/u.test(account)) {
     throw badOptions("account must have 1 to 128 bytes without control characters");
   }
   if (version !== "") {
@@ -1633,6 +1638,8 @@ export class Client {
   #connection = null;
   /** The session to resume. @type {Session | null} */
   #session = null;
+  /** The session that could not be resumed, until a login succeeds. */
+  #follows = 0n;
   /** During a move: the new connection, and the messages that wait for it. @type {Connection | null} */
   #next = null;
   /** @type {Held | null} */
@@ -1922,8 +1929,8 @@ export class Client {
     for (;;) {
       tries++;
       let { why, openMs } = await this.#dial(wasOpen, tries);
-      if (this.#session && openMs === null && !this.#closing && needsLogin(why)) {
-        this.#session = null;
+      while (this.#session && openMs === null && !this.#closing && needsLogin(why)) {
+        if (!this.#session.refused()) [this.#follows, this.#session] = [this.#session.id, null];
         ({ why, openMs } = await this.#dial(wasOpen, tries));
       }
       if (this.#closing) return BY_US;
@@ -1984,7 +1991,7 @@ export class Client {
       };
       try {
         this.#connection = new Connection(this.#settings, this.url, this.#stats, hooks);
-        this.#connection.logIn(token, loginOptions(this.#settings, this.#session));
+        this.#connection.logIn(token, this.#session, this.#follows);
       } catch (error) {
         // A page that came by https may not dial ws://, for one.
         const text = `${this.url} can't be dialled: ${error instanceof Error ? error.message : error}`;
@@ -2005,6 +2012,7 @@ export class Client {
       this.#session = new Session(result, deliver, () => this.#emit("resync", undefined));
     }
     if (result) this.#session?.connected(connection, result);
+    this.#follows = 0n;
     return true;
   }
 
@@ -2047,7 +2055,7 @@ export class Client {
       // The resume makes the provider close the old connection, which must not count as a loss.
       old.hooks = { ...hooks, ended: (why) => (successor.oldEnd = why) };
       [old.ticketUsed, old.pendingSync] = [resumed, null];
-      next.logIn(token, loginOptions(this.#settings, this.#session));
+      next.logIn(token, this.#session);
       const login = await next.within(MOVE_LOGIN_MAX_MS, successor.login);
       moved = login !== undefined && this.#loggedIn(next, login);
       if (moved) await old.drain();
@@ -2168,7 +2176,10 @@ export function hash32(name) {
 
 // ---- 9. Resumable sessions ------------------------------------------------------------------------------------------
 
-/** @typedef {{ session: bigint, secret: Uint8Array, resumed: boolean, secretLifeMs: number }} LoginResult */
+/**
+ * @typedef {{ session: bigint, secret: Uint8Array, resumed: boolean, secretLifeMs: number, account: string }}
+ *   LoginResult
+ */
 
 /**
  * @typedef {object} Queued
@@ -2193,10 +2204,11 @@ const RESUME = sessionMessage("Resume", {
 });
 const LOGIN_OPTIONS = sessionMessage("LoginOptions", {
   ...{ resumable: "bool", queueNotices: "bool", device: "string", resume: { type: () => RESUME } },
-  reconnectHints: "bool",
+  ...{ reconnectHints: "bool", follows: "fixed64" },
 });
 const LOGIN_RESULT = sessionMessage("LoginResult", {
   ...{ session: "fixed64", secret: "bytes", resumed: "bool", protectionMs: "uint32", secretLifeMs: "uint32" },
+  account: "string",
 });
 const SESSION_MODULE = 11_100;
 const SYNC = {
@@ -2242,11 +2254,14 @@ const REPLACED = Object.freeze(reported({ from: 0, code: 150, name: "SESSION_REP
 const needsLogin = ({ name, retry }) =>
   name === "SESSION_ENDED" || (retry === "never" && name !== "SESSION_REPLACED" && name !== "KICKED");
 
-/** Encodes the options of one Auth; empty if none is set. @type {(from: Settings, to: Session | null) => Uint8Array} */
-function loginOptions(settings, session) {
+/**
+ * Encodes the options of one Auth; empty if none is set.
+ * @type {(from: Settings, to: Session | null, follows?: bigint) => Uint8Array}
+ */
+function loginOptions(settings, session, follows) {
   const { resume, queueNotices, device } = settings;
   const options = { resumable: resume, queueNotices: resume || queueNotices, device, resume: session?.ticket() };
-  return encodeMessage(LOGIN_OPTIONS, { ...options, reconnectHints: takesHints(settings) });
+  return encodeMessage(LOGIN_OPTIONS, { ...options, reconnectHints: takesHints(settings), follows });
 }
 
 /** Returns the session in the reply to Auth, if there is one. @param {Uint8Array} body @returns {LoginResult | null} */
@@ -2282,8 +2297,12 @@ class Session {
   #timer;
 
   /** @param {LoginResult} result @param {Hooks["push"]} deliver @param {() => void} resync */
-  constructor({ session, secret }, deliver, resync) {
+  constructor({ session, secret, account }, deliver, resync) {
     this.id = session;
+    /** The account that the linkd authenticated; empty if the cluster did not report it. */
+    this.account = account;
+    /** The latest ticket reused the newest secret. */
+    this.hasReused = false;
     /** Every secret that may be current, newest first. */
     this.secrets = [secret];
     this.deliver = deliver;
@@ -2299,8 +2318,19 @@ class Session {
     // A Sync on the old connection would race with the resume for the secret.
     this.#notBefore = Infinity;
     clearTimeout(this.#timer);
-    if (secrets.length < SECRETS_MAX) this.#addSecret();
+    this.hasReused = secrets.length === SECRETS_MAX;
+    if (!this.hasReused) this.#addSecret();
     return { session: this.id, secrets, nextSecret: this.secrets[0], received: this.#received };
+  }
+
+  /**
+   * Handles a refused resume, and returns whether another ticket may succeed. A reused secret is refused as the next
+   * one if it is current, and no other secret can be current then.
+   */
+  refused() {
+    const { hasReused } = this;
+    [this.secrets.length, this.hasReused] = [1, false];
+    return hasReused;
   }
 
   #addSecret() {

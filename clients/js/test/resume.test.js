@@ -28,7 +28,8 @@ async function attempt(gateways) {
   const fields = /** @type {Map<number, any>} */ (wire.decodeTagged(auth.body));
   const options = decodeMessage(wire.LOGIN_OPTIONS, fields.get(5) ?? new Uint8Array(0));
   const accept = (secretLifeMs = 60_000) => {
-    const reply = { session: 9n, secretLifeMs, ...(options.resume ? { resumed: true } : { secret: FIRST_SECRET }) };
+    const outcome = options.resume ? { resumed: true } : { secret: FIRST_SECRET, account: "ann" };
+    const reply = { session: 9n, secretLifeMs, ...outcome };
     far.answer(auth, wire.encodeTagged([encodeMessage(wire.LOGIN_RESULT, reply)]));
     return far;
   };
@@ -122,11 +123,30 @@ describe("a resumable client", { concurrency: true }, () => {
       const resume = await attempt(gateways);
       resume.far.answer(resume.auth, new Uint8Array(1), code);
       const login = await attempt(gateways);
-      assert.deepEqual([login.options.resume, login.fields.has(2)], [undefined, true]);
+      assert.deepEqual([login.options.resume, login.fields.has(2), login.options.follows], [undefined, true, 9n]);
       reliable(login.accept(), [1]);
       await next(client, SAID);
       assert.deepEqual(log, ["new", "1", "new", "1"]);
     }
+  });
+
+  it("offers another ticket if a reused secret is refused", async () => {
+    const { gateways, far } = await open();
+    far.close();
+    for (let tries = 1; tries < 8; tries++) (await attempt(gateways)).far.close();
+    const reuse = await attempt(gateways);
+    reuse.far.answer(reuse.auth, undefined, result("RESUME_REFUSED"));
+    const retry = await attempt(gateways);
+    assert.deepEqual(retry.options.resume.secrets, [reuse.options.resume.nextSecret]);
+    assert.notDeepEqual(retry.options.resume.nextSecret, reuse.options.resume.nextSecret);
+    retry.far.answer(retry.auth, undefined, result("RESUME_REFUSED"));
+    assert.equal((await attempt(gateways)).options.resume, undefined);
+  });
+
+  it("resumes with the account of a token-only login", async () => {
+    const { gateways } = dial({ resume: true, account: "" });
+    (await attempt(gateways)).accept().close();
+    assert.equal(new TextDecoder().decode((await attempt(gateways)).fields.get(1)), "ann");
   });
 
   it("never reconnects after SESSION_REPLACED", async () => {

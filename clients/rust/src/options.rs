@@ -24,7 +24,8 @@ pub struct Options {
     /// One or more linkds as `host:port`. The account's hash decides which is tried first, so that players spread;
     /// the others follow in order.
     pub addrs: Vec<String>,
-    /// 1 to 128 bytes of UTF-8 without control characters.
+    /// 1 to 128 bytes of UTF-8 without control characters. It may be empty if the token names the account; all
+    /// such clients try the same address first.
     pub account: String,
     /// The account's credential, as the linkd requires it. Empty for `open` authentication.
     pub token: Token,
@@ -123,7 +124,8 @@ impl Options {
         if self.addrs.is_empty() {
             return bad("no address is given; name at least one linkd as host:port".into());
         }
-        if let Err(error) = base::Account::new(&self.account) {
+        let is_token_only = self.account.is_empty() && !self.token.is_empty();
+        if !is_token_only && let Err(error) = base::Account::new(&self.account) {
             return bad(error.to_string());
         }
         if let Err(error) = self.app_version.parse::<base::AppVersion>() {

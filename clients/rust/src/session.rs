@@ -21,7 +21,7 @@
 //! A [resumable](Options::resumable) client of a game with cluster-wide sessions:
 //!
 //! - resumes on any of its addresses without its credential, and logs in again if the resume is rejected;
-//! - closes permanently after `SESSION_REPLACED`;
+//! - closes permanently after `SESSION_REPLACED`, which such a login gets if it would replace a newer one;
 //! - delivers reliable pushes once and in order, as [`Event::Push`]. It buffers up to 1,024 pushes or 1 MiB behind
 //!   a gap, and requests a replay if the gap lasts for a second;
 //! - leaves a draining linkd without failing a request: it dials its next address, holds new messages until the
@@ -103,9 +103,9 @@ impl Options {
     }
 
     /// Returns the options of an Auth, or `None` if the client uses none.
-    pub(crate) fn login_options(&self, resume: Option<Resume>) -> Option<LoginOptions> {
+    pub(crate) fn login_options(&self, resume: Option<Resume>, follows: u64) -> Option<LoginOptions> {
         let Login { resumable, device, on_queued, .. } = &self.token.login;
-        let mut options = LoginOptions { resume, device: device.clone(), ..LoginOptions::default() };
+        let mut options = LoginOptions { resume, follows, device: device.clone(), ..LoginOptions::default() };
         (options.resumable, options.queue_notices) = (*resumable, *resumable || on_queued.is_some());
         options.reconnect_hints = self.takes_hints();
         (options != LoginOptions::default()).then_some(options)
@@ -123,6 +123,8 @@ struct PendingSync {
 /// The state of a resumable session, which outlasts its connections. Does no I/O and reads no clock.
 pub(crate) struct Session {
     pub id: u64,
+    /// The account that the linkd authenticated; empty if the cluster did not report it.
+    pub account: String,
     /// Every secret that may be current, newest first.
     secrets: Vec<Bytes>,
     /// `None` if secrets do not expire.
@@ -141,6 +143,8 @@ pub(crate) struct Session {
     not_before: Instant,
     /// A resume is in progress, so a Sync would race with it for the secret.
     is_resuming: bool,
+    /// The latest ticket reused the newest secret.
+    has_reused: bool,
 }
 
 impl Session {
@@ -148,6 +152,7 @@ impl Session {
     pub fn new(result: &LoginResult, now: Instant) -> Option<Self> {
         let mut session = Self {
             id: result.session,
+            account: result.account.clone(),
             secrets: vec![result.secret.clone()],
             rotate_every: None,
             rotate_at: None,
@@ -161,6 +166,7 @@ impl Session {
             pending: None,
             not_before: now,
             is_resuming: false,
+            has_reused: false,
         };
         session.connected(result, now);
         (result.secret.len() == SECRET_BYTES).then_some(session)
@@ -171,6 +177,7 @@ impl Session {
     pub fn ticket(&mut self) -> Result<Resume, Error> {
         let secrets = self.secrets.clone();
         (self.pending, self.is_resuming) = (None, true);
+        self.has_reused = secrets.len() == SECRETS_MAX;
         self.add_secret()?;
         Ok(Resume {
             session: self.id,
@@ -178,6 +185,13 @@ impl Session {
             next_secret: self.secrets[0].clone(),
             received: self.received,
         })
+    }
+
+    /// Handles a refused resume, and returns whether another ticket may succeed. A reused secret is refused as
+    /// the next one if it is current, and no other secret can be current then.
+    pub fn refused(&mut self) -> bool {
+        self.secrets.truncate(1);
+        std::mem::take(&mut self.has_reused)
     }
 
     fn add_secret(&mut self) -> Result<(), Error> {

@@ -59,6 +59,10 @@ impl Token {
         })))
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        matches!(&self.credential, Inner::Fixed(secret) if secret.expose().is_empty())
+    }
+
     pub(crate) async fn get(&self) -> Result<Secret, String> {
         match &self.credential {
             Inner::Fixed(secret) => Ok(secret.clone()),

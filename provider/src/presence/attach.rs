@@ -23,7 +23,7 @@ use crate::shared::error::{Error, Result};
 
 /// The operation that an Attach requests.
 enum Request {
-    Login { device: String, secret: Option<[u8; SECRET_BYTES]> },
+    Login { device: String, follows: u64, secret: Option<[u8; SECRET_BYTES]> },
     Resume { id: u64, offered: Vec<Digest>, next: Digest, received: u64 },
     Reattach { id: u64 },
 }
@@ -67,7 +67,7 @@ impl Service {
     fn read(&self, conn: &Conn, body: &[u8]) -> Result<(Attachment, Request), &'static Code> {
         let attach = Attach::decode(body).map_err(|_| &code::DECODE_ERROR)?;
         let account = Account::new(&attach.account).map_err(|_| &code::DECODE_ERROR)?;
-        let LoginOptions { resumable, device, resume, .. } = attach.options.unwrap_or_default();
+        let LoginOptions { resumable, device, resume, follows, .. } = attach.options.unwrap_or_default();
         let request = match resume {
             _ if attach.session != 0 => Request::Reattach { id: attach.session },
             Some(resume)
@@ -78,7 +78,7 @@ impl Service {
                 Request::Resume { id: resume.session, offered, next, received: resume.received }
             }
             None if device.len() <= DEVICE_BYTES_MAX => {
-                Request::Login { device, secret: resumable.then(new_secret).transpose()? }
+                Request::Login { device, follows, secret: resumable.then(new_secret).transpose()? }
             }
             _ => return Err(&code::DECODE_ERROR),
         };
@@ -102,9 +102,10 @@ impl Service {
             self.accounts.prefetch_mut(machine.store.tx, std::slice::from_ref(&to.account))?;
         }
         match request {
-            Request::Login { device, secret } => {
+            Request::Login { device, follows, secret } => {
                 let id = self.ids.next(machine.store.tx)?;
-                machine.login(to, id, device, secret.map(|secret| digest(&secret)).as_ref())?;
+                machine.login(to, id, *follows, device, secret.map(|secret| digest(&secret)).as_ref())?;
+                result.account = to.account.to_string();
                 result.secret = secret.map(Vec::from).unwrap_or_default().into();
             }
             Request::Resume { id, offered, next, .. } => {

@@ -98,7 +98,17 @@ pub(crate) struct Machine<S> {
 impl<S: Store> Machine<S> {
     /// Begins session `id`. It replaces that of the same device and, at the limit, the oldest; a disconnected one
     /// goes first.
-    pub fn login(&mut self, to: &Attachment, id: u64, device: &str, digest: Option<&Digest>) -> Result<()> {
+    ///
+    /// `follows` is 0, or the session that the client has failed to resume. The player did not choose such a login,
+    /// so it replaces only that session, or an earlier attempt whose reply was lost.
+    pub fn login(
+        &mut self,
+        to: &Attachment,
+        id: u64,
+        follows: u64,
+        device: &str,
+        digest: Option<&Digest>,
+    ) -> Result<()> {
         let Attachment { account, link, .. } = to;
         let mut sessions = loop {
             let sessions = self.store.sessions(account)?;
@@ -107,12 +117,16 @@ impl<S: Store> Machine<S> {
             let Some(old) = same.or(oldest.filter(|_| sessions.len() >= self.rules.devices_max)) else {
                 break sessions;
             };
+            if follows != 0 && old.id != follows && old.follows != follows {
+                return Err(Error::framework(&code::SESSION_REPLACED, "the account has a newer login"));
+            }
             if old.is_connected() && !old.is_on(link) {
                 self.store.emit(account, old, Event::Close(Closing::Replaced))?;
             }
             self.end(account, old.id, LogoutReason::Replaced)?;
         };
-        let mut session = Session { id, device: device.to_owned(), since: self.now, ..Session::default() };
+        let mut session =
+            Session { id, device: device.to_owned(), since: self.now, follows, ..Session::default() };
         session.move_to(to);
         digest.inspect(|digest| self.set_secret(&mut session, digest));
         // The record stays cached while the player is online.

@@ -53,6 +53,9 @@ pub(crate) struct Session {
     /// The part of the protection period that earlier disconnects have used.
     #[prost(uint64, tag = "15")]
     pub absent_ms: u64,
+    /// The session that its client had failed to resume, or 0.
+    #[prost(uint64, tag = "16")]
+    pub follows: u64,
 }
 
 /// The provider that a dynamic module is bound to.

@@ -88,9 +88,12 @@ impl<N: NetIo> Connector<N> {
         }
         old.link.ticket_used.store(self.session.is_some(), Ordering::Relaxed);
         let ticket = self.session.as_mut().map(Session::ticket).transpose();
+        let account = self.session.as_ref().map(|session| session.account.clone());
         // The login queue must not extend the wait, because requests are held.
         let login = async {
-            let login = timeout(within, next.log_in(name, &shared.options, Instant::now() + within, ticket?));
+            let session = account.as_deref().zip(ticket?);
+            let login =
+                timeout(within, next.log_in(name, &shared.options, Instant::now() + within, session, 0));
             login.await.unwrap_or_else(|_| Err(Error::ConnectTimeout { addr: name.clone(), within }))
         };
         let result = old.serve_during(&self.events, self.session.as_mut(), login).await;

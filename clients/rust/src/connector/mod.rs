@@ -29,12 +29,14 @@ pub(crate) struct Connector<N: NetIo> {
     addr: usize,
     /// The session to resume.
     session: Option<Session>,
+    /// The session that could not be resumed, until a login succeeds; otherwise 0.
+    follows: u64,
 }
 
 impl<N: NetIo> Connector<N> {
     pub fn new(io: N, shared: Arc<Shared>, events: Outgoing, cancel: CancellationToken) -> Self {
         let addr = shared.options.first_addr();
-        Self { io, shared, events, cancel, addr, session: None }
+        Self { io, shared, events, cancel, addr, session: None, follows: 0 }
     }
 
     /// Opens the first connection, trying each address once in order. Returns the last error, or the first
@@ -161,10 +163,14 @@ impl<N: NetIo> Connector<N> {
     /// Resumes the session if there is one. If it cannot be resumed, logs in on a new connection.
     async fn resume_or_log_in(&mut self) -> Result<Connection<Secured<N::Stream>>, Error> {
         let resuming = self.session.is_some();
-        match self.dial().await {
+        let mut outcome = self.dial().await;
+        if outcome.as_ref().is_err_and(needs_login) && self.session.as_mut().is_some_and(Session::refused) {
+            outcome = self.dial().await;
+        }
+        match outcome {
             Err(error) if resuming && needs_login(&error) => {
                 tracing::info!(target: "client", %error, "failed to resume the session; logging in again");
-                self.session = None;
+                self.follows = self.session.take().map_or(0, |session| session.id);
                 self.dial().await
             }
             outcome => outcome,
@@ -191,7 +197,8 @@ impl<N: NetIo> Connector<N> {
         let give_up = Instant::now() + options.connect_timeout;
         let mut connection = greet(&self.io, &self.shared, addr, give_up).await?;
         let ticket = self.session.as_mut().map(Session::ticket).transpose()?;
-        let result = connection.log_in(addr, options, give_up, ticket).await?;
+        let account = self.session.as_ref().map(|session| session.account.as_str());
+        let result = connection.log_in(addr, options, give_up, account.zip(ticket), self.follows).await?;
         self.logged_in(&connection, self.addr, result.as_ref())?;
         Ok(connection)
     }
@@ -211,7 +218,7 @@ impl<N: NetIo> Connector<N> {
             (None, Some(result)) if options.token.login.resumable => self.session = Session::new(result, now),
             (None, _) => {}
         }
-        self.addr = addr;
+        (self.addr, self.follows) = (addr, 0);
         self.shared.session.store(result.map_or(0, |result| result.session), Ordering::Relaxed);
         self.shared.open(&connection.link, &options.addrs[addr]);
         Ok(())

@@ -34,22 +34,28 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection<S> {
         Ok(connection)
     }
 
-    /// Logs in or resumes, until `give_up`. A resume needs no credential.
+    /// Logs in or resumes, until `give_up`. A resume needs its account and ticket, and no credential.
+    /// `follows` is the session that could not be resumed, or 0.
     pub async fn log_in(
         &mut self,
         addr: &str,
         options: &Options,
         give_up: Instant,
-        resume: Option<Resume>,
+        session: Option<(&str, Resume)>,
+        follows: u64,
     ) -> Result<Option<LoginResult>, Error> {
         let (late, ended) = (|| late(addr, options), |cause| ended(addr, cause));
+        let (account, resume) = session.unzip();
+        let account = account.filter(|account| !account.is_empty()).unwrap_or(&options.account);
         let token = match resume {
             Some(_) => Secret::default(),
             None => {
                 timeout_at(give_up, options.token.get()).await.map_err(|_| late())?.map_err(Error::NoToken)?
             }
         };
-        let auth = self.send_auth(options, &token, options.login_options(resume)).map_err(ended)?;
+        let auth = self
+            .send_auth(options, account, &token, options.login_options(resume, follows))
+            .map_err(ended)?;
         match self.auth_reply(auth, options, give_up).await.ok_or_else(late)?.map_err(ended)? {
             (0, body) => Ok(decode_result(&body)),
             (code, body) => Err(Error::refused(code).named(&body)),
@@ -59,12 +65,13 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection<S> {
     fn send_auth(
         &self,
         options: &Options,
+        account: &str,
         token: &Secret,
         login: Option<LoginOptions>,
     ) -> Result<Waiting, Cause> {
         let Ok(answer) = self.link.calls.begin(AUTH, 1) else { return Err(Cause::ByUs) };
         let auth = Auth {
-            account: options.account.as_bytes(),
+            account: account.as_bytes(),
             token: token.expose(),
             app_version: options.app_version.as_bytes(),
             queue_token: options.queue_token.expose(),

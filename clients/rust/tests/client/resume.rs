@@ -27,6 +27,7 @@ pub struct Attempt {
     request: i64,
     pub options: LoginOptions,
     token: Vec<u8>,
+    account: Vec<u8>,
 }
 
 pub async fn attempt(dials: &mut Dials) -> Attempt {
@@ -34,12 +35,13 @@ pub async fn attempt(dials: &mut Dials) -> Attempt {
     server.greet().await;
     server.next().await.unwrap();
     let auth = server.next().await.unwrap();
-    let token = Auth::decode(&auth.body).unwrap().token.to_vec();
+    let Auth { token, account, .. } = Auth::decode(&auth.body).unwrap();
     Attempt {
         server,
         request: auth.head.session,
         options: session::decode_options(&auth.body).unwrap(),
-        token,
+        token: token.to_vec(),
+        account: account.to_vec(),
     }
 }
 
@@ -47,8 +49,15 @@ impl Attempt {
     pub async fn accept(mut self, session: u64) -> Server {
         let resumed = self.options.resume.is_some();
         let secret = if resumed { Bytes::new() } else { FIRST_SECRET };
-        let result =
-            LoginResult { session, secret, resumed, secret_life_ms: 20_000, ..LoginResult::default() };
+        let account = "alice".to_owned();
+        let result = LoginResult {
+            session,
+            secret,
+            resumed,
+            account,
+            secret_life_ms: 20_000,
+            ..LoginResult::default()
+        };
         let head = Head::response(self.request, 0);
         let write =
             |out: &mut _| payload::encode_frame(out, AUTH, head, |out| session::encode_result(&result, out));
@@ -157,6 +166,7 @@ async fn rejected_resume_falls_back_to_a_login() {
         attempt(&mut dials).await.reply(reply).await;
         let login = attempt(&mut dials).await;
         assert_eq!((&login.options.resume, &login.token[..]), (&None, &b"ticket"[..]));
+        assert_eq!(login.options.follows, 9);
         let mut server = login.accept(10).await;
         reliable(&mut server, [1]).await;
         sync(&mut server, 0).await;
@@ -275,4 +285,33 @@ async fn queue_notices_postpone_the_connect_timeout() {
             (Err(error), _) => assert!(!admitted && matches!(error, Error::ConnectTimeout { .. })),
         }
     }
+}
+
+/// Only the attempt that filled the list of secrets reached the provider.
+#[tokio::test(start_paused = true)]
+async fn refusal_of_a_reused_secret_gets_another_ticket() {
+    let (client, server, mut dials) = connected().await;
+    drop(server);
+    for _ in 1..SECRETS_MAX {
+        attempt(&mut dials).await;
+    }
+    let reuse = attempt(&mut dials).await;
+    let current = reuse.options.resume.clone().unwrap().next_secret;
+    reuse.reply(code::RESUME_REFUSED.result()).await;
+    let retry = attempt(&mut dials).await;
+    let ticket = retry.options.resume.clone().unwrap();
+    assert!(ticket.next_secret != current && ticket.secrets == [current]);
+    retry.reply(code::RESUME_REFUSED.result()).await;
+    assert_eq!((attempt(&mut dials).await.options.resume, client.closed()), (None, None));
+}
+
+#[tokio::test(start_paused = true)]
+async fn resume_names_the_account_of_a_token_only_login() {
+    let (net, mut dials) = network(4096);
+    let options = Options::new("a:1", "").resumable().token("ticket");
+    let serve = async { attempt(&mut dials).await.accept(9).await };
+    let (client, server) = tokio::join!(Client::connect_over(net, options), serve);
+    let _client = client.unwrap();
+    drop(server);
+    assert_eq!(attempt(&mut dials).await.account, b"alice");
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use linkstead::testing::{self, Cluster};
 use prost::Message;
-use wire::session::message::{Logout, Reliable, Resync, Sync};
+use wire::session::message::{LoginOptions, Logout, Reliable, Resync, Sync};
 use wire::session::{LOGOUT, SYNC};
 
 use super::raw::{Raw, resumable, secret, ticket};
@@ -160,5 +160,19 @@ async fn reliable_pushes_survive_client_and_provider() -> testing::Result {
         Raw::connect(&cluster, 0, "ann", &ticket(login.session, &secret(1), 2, 3)).await.unwrap();
     assert_eq!(ann.push::<Resync>().await.dropped, 5);
     assert_eq!(mail(&mut ann).await, (6, 60));
+    cluster.stop().await
+}
+
+/// The second login repeats one whose reply was lost.
+#[tokio::test]
+async fn automatic_login_replaces_only_its_own_sessions() -> testing::Result {
+    let cluster = Cluster::start(provider).await?;
+    let (_old, login) = Raw::connect(&cluster, 0, "ann", &resumable("")).await.unwrap();
+    assert_eq!(login.account, "ann");
+    let automatic = LoginOptions { follows: login.session, ..resumable("") };
+    let _first = Raw::connect(&cluster, 0, "ann", &automatic).await.unwrap();
+    let _second = Raw::connect(&cluster, 0, "ann", &automatic).await.unwrap();
+    let _chosen = Raw::connect(&cluster, 0, "ann", &resumable("")).await.unwrap();
+    assert_eq!(Raw::connect(&cluster, 0, "ann", &automatic).await.err(), Some("SESSION_REPLACED"));
     cluster.stop().await
 }

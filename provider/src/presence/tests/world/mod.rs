@@ -290,7 +290,7 @@ impl World {
                     return;
                 }
                 (
-                    self.transact(|it| it.login(to, id, &device, secret.as_ref())).map(|()| id),
+                    self.transact(|it| it.login(to, id, 0, &device, secret.as_ref())).map(|()| id),
                     Cause::Unopened,
                     None,
                 )
