@@ -76,7 +76,7 @@ impl Router {
         if options.resume.is_some() {
             let authing = authing(version);
             return match account {
-                Some(account) => self.resume(now, frame.sid, Login { authing, account, options }, actions),
+                Some(account) => self.resume(now, frame.sid, Login::new(authing, account, options), actions),
                 None => self.auth_failed(frame.sid, authing, (&code::NAME_INVALID).into(), actions),
             };
         }
@@ -131,7 +131,7 @@ impl Router {
         actions: &mut Vec<Action>,
     ) {
         let options = self.attachments.options.remove(&sid).unwrap_or_default();
-        self.enqueue(now, sid, Login { authing, account, options }, actions);
+        self.enqueue(now, sid, Login::new(authing, account, options), actions);
     }
 
     /// Refuses an Auth. A transient server-side failure leaves the connection open for a retry; any other

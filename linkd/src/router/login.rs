@@ -2,15 +2,20 @@
 //! takes the same steps, and its home verifies it.
 
 use base::{Account, LinkSid, Mono, hash};
+use bytes::Bytes;
 use wire::code::{self, Code};
 use wire::session::MODULE;
 use wire::session::message::LoginOptions;
 
-use super::attach::{AttachError, SessionAction};
+use super::attach::{AttachError, Attachments, SessionAction};
 use super::auth::PendingAuth;
 use super::queue::{Applicant, LoginKind};
 use super::session::{Player, Session};
 use super::{Action, Router, Verifier};
+
+/// The publishes that one login holds until its reply. Further ones are dropped and counted.
+const PUBLISHES_MAX: usize = 64;
+const PUBLISHES_BYTES_MAX: usize = 64 * 1024;
 
 /// A verified login, or a resume, that has no reply yet.
 #[derive(Debug, Clone)]
@@ -18,9 +23,15 @@ pub(super) struct Login {
     pub authing: PendingAuth,
     pub account: Account,
     pub options: LoginOptions,
+    /// Frames published to the channels that its login hook has joined.
+    pub publishes: Vec<Bytes>,
 }
 
 impl Login {
+    pub fn new(authing: PendingAuth, account: Account, options: LoginOptions) -> Self {
+        Self { authing, account, options, publishes: Vec::new() }
+    }
+
     /// Returns the inputs to provider selection that the session will have after this login.
     pub fn player(&self, session: &Session) -> Player {
         let account_hash = hash::bytes(self.account.as_str().as_bytes());
@@ -46,6 +57,32 @@ impl Router {
     /// Returns whether a login waits for the server, in which case the login timeout does not apply.
     pub(super) fn login_is_waiting(&self, sid: LinkSid) -> bool {
         self.attachments.queued.contains_key(&sid) || self.attachments.calls.contains_key(&sid)
+    }
+
+    /// Returns whether a provider is attaching the connection for its login or resume.
+    pub(super) fn is_logging_in(&self, sid: LinkSid) -> bool {
+        self.attachments.calls.get(&sid).is_some_and(|call| call.login.is_some())
+    }
+
+    /// Takes the connections whose Auth has no reply yet out of `sids`, and holds the frame for them.
+    pub(super) fn hold_publish(&mut self, sids: &mut Vec<LinkSid>, frame: &Bytes) {
+        let Attachments { calls, actions, .. } = &mut self.attachments;
+        if calls.is_empty() {
+            return;
+        }
+        sids.retain(|sid| {
+            let Some(Login { publishes, .. }) = calls.get_mut(sid).and_then(|call| call.login.as_mut())
+            else {
+                return true;
+            };
+            let bytes: usize = publishes.iter().map(Bytes::len).sum();
+            if publishes.len() < PUBLISHES_MAX && bytes < PUBLISHES_BYTES_MAX {
+                publishes.push(frame.clone());
+            } else {
+                actions.push_back(SessionAction::HeldFull);
+            }
+            false
+        });
     }
 
     pub(super) fn resume(&mut self, now: Mono, sid: LinkSid, login: Login, actions: &mut Vec<Action>) {
@@ -94,7 +131,7 @@ impl Router {
             }
             return;
         }
-        let Login { authing, account, options: LoginOptions { device, .. } } = login;
+        let Login { authing, account, options: LoginOptions { device, .. }, .. } = login;
         if !device.is_empty() {
             // For the Attach, if a provider binds the session module later.
             self.attachments.options.insert(sid, LoginOptions { device, ..LoginOptions::default() });
@@ -120,6 +157,7 @@ impl Router {
         if self.attachments.has_queue {
             self.emit(SessionAction::Unauthenticated { sid });
         }
+        self.channels.replace(sid, &[]);
         self.auth_failed(sid, authing, error, actions);
     }
 }

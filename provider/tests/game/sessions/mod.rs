@@ -270,3 +270,32 @@ async fn second_provider_needs_shared_records() -> testing::Result {
     services.stop().await;
     Ok(())
 }
+
+#[tokio::test]
+async fn client_receives_the_publish_of_its_login_hook() -> testing::Result {
+    let cluster = Cluster::start(provider).await?;
+    for number in 0..10 {
+        let herald = cluster.player("herald").await?;
+        herald.request(Town::WHISPER, note("herald", 2)).await?;
+        let mut received =
+            [herald.expect_push::<Note>().await?.number, herald.expect_push::<Note>().await?.number];
+        received.sort_unstable();
+        assert_eq!(received, [1, 2], "login {number}");
+    }
+    cluster.stop().await
+}
+
+/// Holds: G-23.
+#[tokio::test]
+async fn client_replaced_while_offline_displaces_no_login() -> testing::Result {
+    let cluster = Cluster::start(provider).await?;
+    let phone = cluster.player_with(cluster.options("ann").resumable()).await?;
+    phone.go_offline();
+    expect_journal(&cluster, "ann", &["login", "disconnect"]).await?;
+    let desktop = cluster.player("ann").await?;
+    phone.go_online();
+    assert_eq!(phone.expect_closed().await?.code(), Some(&code::SESSION_REPLACED));
+    desktop.request(Town::WHO, Note::default()).await?;
+    expect_journal(&cluster, "ann", &["login", "disconnect", "logout Replaced", "login"]).await?;
+    cluster.stop().await
+}

@@ -54,7 +54,11 @@ impl SessionHooks for Hooks {
         if session.account.as_str().starts_with("quiet") {
             return self.journals.remove(tx, &session.account.to_string()).map(drop).map_err(Error::from);
         }
-        self.presence.join(tx, session, "world").map(drop)
+        self.presence.join(tx, session, "world")?;
+        match session.account.as_str() {
+            "herald" => self.presence.publish(tx, "world", &note("herald", 1)),
+            _ => Ok(()),
+        }
     }
 
     fn logout(&self, tx: &mut DbTx, session: &SessionInfo, reason: LogoutReason) -> Result<()> {
