@@ -207,9 +207,12 @@ impl Router {
         match (self.take_call(sid), result) {
             (Some(Call { login, held }), Ok((result, attached))) => {
                 let id = result.session;
-                if let Some(Login { authing, account, .. }) = login {
+                if let Some(Login { authing, account, publishes, .. }) = login {
                     self.set_logged_in(sid, authing, account);
                     self.emit(SessionAction::Authed { sid, rpc: authing.session, result });
+                    for frame in publishes {
+                        self.emit(SessionAction::Deliver { sids: vec![sid], frame });
+                    }
                 }
                 self.set_home(sid, to, id, attached.role.map(Role), actions);
                 self.restore_binds(sid, &attached.binds, actions);

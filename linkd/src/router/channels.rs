@@ -166,6 +166,11 @@ impl Router {
 
     pub(super) fn change_membership(&mut self, membership: Membership, actions: &mut Vec<Action>) {
         let sid = LinkSid(membership.link_sid);
+        // Applied at once too, so that a login gets the publishes of its own hook.
+        if self.is_logging_in(sid) {
+            membership.leave.iter().for_each(|channel| self.channels.leave(sid, channel));
+            membership.join.iter().for_each(|channel| self.channels.join(sid, channel));
+        }
         let change = self.hold_change(sid, Change::Membership(membership), actions);
         let Some(Change::Membership(Membership { join, leave, .. })) = change else { return };
         if self.sessions.get(sid).is_none_or(|session| session.account.is_none()) {
@@ -210,6 +215,7 @@ impl Router {
         let mut sids = members.to_vec();
         sids.retain(|_| !self.sheds(now, pushed));
         actions.extend(std::iter::repeat_n(Action::Dropped(Loss::OutShed), members.len() - sids.len()));
+        self.hold_publish(&mut sids, &publish.frame);
         if !sids.is_empty() {
             self.emit(SessionAction::Deliver { sids, frame: publish.frame.clone() });
         }

@@ -71,3 +71,12 @@ fn publish_is_shed_beyond_the_egress_limit() {
     game.script(&format!("{LOGGED_IN}\npublish world 1000\nfan\nwait 100\npublish world 1"));
     assert_eq!(game.run("fan"), ["dropped out_shed"]);
 }
+
+#[test]
+fn publish_during_a_login_follows_its_reply() {
+    let mut game =
+        Game::after(&format!("{LOGGED_IN}\nlogin b\npublish world 1\njoin b world\npublish world 2"));
+    assert_eq!(game.run("fan"), ["deliver 1 to a", "deliver 2 to a"]);
+    let shown = game.run("attached b");
+    assert!(shown[0].starts_with("authed b") && shown[1] == "deliver 2 to b", "{shown:?}");
+}
