@@ -1,6 +1,7 @@
 //! A seeded simulation of the production cores ([`Machine`], [`Watches`], [`Queue`](super::records::Queue)) with
 //! model clients, linkds and a network that loses, delays, reorders and duplicates messages.
 
+mod checkers;
 mod store;
 mod world;
 
