@@ -101,6 +101,17 @@ impl Cx {
         Presence(self.gateways().clone())
     }
 
+    /// Returns whether this provider has sessions; see [`Builder::sessions_if_shared`](crate::Builder::sessions_if_shared).
+    pub fn has_sessions(&self) -> bool {
+        self.gateways().presence.get().is_some()
+    }
+
+    /// Runs [`Presence::log_out`], and waits until that is durable.
+    pub async fn log_out(&self, who: impl Into<Recipient>, code: i32, text: &str) -> Result<usize> {
+        let (who, presence) = (who.into(), self.presence());
+        Service::of(self.gateways())?.db.run(|tx| presence.log_out(tx, who.clone(), code, text)).await
+    }
+
     /// See [`Links::is_online`].
     pub async fn is_online(&self, who: impl Into<Recipient>) -> Result<bool> {
         self.links().is_online(who).await

@@ -22,7 +22,7 @@ use crate::presence::service::Service;
 use crate::shared::config::{Choice, Config};
 use crate::shared::descriptor::Descriptor;
 use crate::shared::error::Result;
-use crate::shared::records_config::Arbiter;
+use crate::shared::records_config::{Arbiter, BackendKind};
 use crate::shared::start_error::StartError;
 
 /// Metadata key of a provider whose records no other provider can use.
@@ -30,8 +30,21 @@ const EXTRA_PRIVATE: &str = "private_records";
 /// Interval between looks at the list of providers.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
+type Build = Box<dyn FnOnce(&Setup) -> Result<Box<dyn SessionHooks>> + Send>;
+
 /// Builds the game's hooks.
-pub(crate) type MakeHooks = Box<dyn FnOnce(&Setup) -> Result<Box<dyn SessionHooks>> + Send>;
+pub(crate) struct MakeHooks {
+    build: Build,
+    only_if_shared: bool,
+}
+
+impl MakeHooks {
+    /// Returns whether sessions are enabled. `has_storage` means that the provider's host supplies the storage.
+    pub(super) fn applies(&self, config: &Config, has_storage: bool) -> bool {
+        let is_server = matches!(config.records.backend, BackendKind::Postgres | BackendKind::Mysql);
+        !self.only_if_shared || !is_private(config) && (has_storage || is_server)
+    }
+}
 
 impl Builder {
     /// Enables cluster-wide sessions: one session per account, presence, resume, channels, reliable pushes and
@@ -47,8 +60,25 @@ impl Builder {
         mut self,
         make: impl FnOnce(&Setup) -> Result<H> + Send + 'static,
     ) -> Self {
-        self.sessions = Some(Box::new(move |setup| Ok(Box::new(make(setup)?))));
+        let build: Build = Box::new(move |setup| Ok(Box::new(make(setup)?)));
+        self.sessions = Some(MakeHooks { build, only_if_shared: false });
         self
+    }
+
+    /// Like [`sessions`](Self::sessions), but only where providers share their records: under `dev`, in a test
+    /// cluster, or with a database server and the cluster's global cache. It lets a game adopt sessions while some of
+    /// its deployments have no database. Modules check [`Setup::has_sessions`].
+    ///
+    /// ```
+    /// linkstead::provider("game").sessions_if_shared(|_| Ok(()));
+    /// ```
+    pub fn sessions_if_shared<H: SessionHooks>(
+        self,
+        make: impl FnOnce(&Setup) -> Result<H> + Send + 'static,
+    ) -> Self {
+        let mut builder = self.sessions(make);
+        builder.sessions.iter_mut().for_each(|hooks| hooks.only_if_shared = true);
+        builder
     }
 }
 
@@ -56,6 +86,11 @@ impl Setup {
     /// Returns the operations on cluster-wide sessions. They need [`Builder::sessions`].
     pub fn presence(&self) -> Presence {
         self.links().presence()
+    }
+
+    /// Returns whether this provider has cluster-wide sessions; see [`Builder::sessions_if_shared`].
+    pub fn has_sessions(&self) -> bool {
+        Service::find(&self.parts.gateways).is_some()
     }
 }
 
@@ -70,7 +105,7 @@ pub(super) fn make(hooks: MakeHooks, config: &Config, modules: &[Descriptor]) ->
         let failed = |why: &dyn ToString| StartError::Module { name: "with sessions", why: why.to_string() };
         let db = setup.db().map_err(|error| failed(&error))?;
         let service = Service::open(&setup.parts.gateways, db).map_err(|error| failed(&error))?;
-        let hooks = hooks(setup).map_err(|error| failed(&error))?;
+        let hooks = (hooks.build)(setup).map_err(|error| failed(&error))?;
         service.hooks.get_or_init(|| hooks);
         table.enable_sessions(service, choice);
         Ok(())
