@@ -230,7 +230,7 @@ impl Builder {
         }
         let Env { cluster, node, reconnect, budgets, security, linkds, storage } = env;
         let (directory, epoch, linkds) = linkds.found().await?;
-        if let Some(hooks) = self.sessions {
+        if let Some(hooks) = self.sessions.filter(|hooks| hooks.applies(&config, storage.is_some())) {
             sessions::check_peers(directory.as_ref(), &node, &config).await?;
             self.makes.insert(0, sessions::make(hooks, &config, &self.modules));
         }
