@@ -102,6 +102,32 @@ describe("the tavern's page", { timeout: 300_000 }, () => {
     await hears(bob, "welcome back");
   });
 
+  it("resumes after a dropped connection, and shows every line once and in order", async () => {
+    const ann = await guest("ann", { room: "porch" });
+    const bob = await guest("bob", { room: "porch" });
+    await say(ann, "before");
+    await hears(bob, "before");
+    await bob.getByRole("button", { name: "Go offline" }).click();
+    await bob.locator("#state[data-state=reconnecting]").waitFor();
+    for (const text of ["first while away", "second while away"]) {
+      await say(ann, text);
+      await hears(ann, text);
+    }
+    await say(ann, "/whisper bob third, in private");
+    await hears(ann, "third, in private");
+    await guest("cid", { room: "porch" });
+    await picture(bob, "offline", 1100, 600, "light");
+    await bob.getByRole("button", { name: "Go online" }).click();
+    await bob.locator("#state", { hasText: "Resumed" }).waitFor();
+    await bob.locator("#people bdi", { hasText: "cid" }).waitFor();
+    await say(ann, "after");
+    await hears(bob, "after");
+    const lines = ["before", "first while away", "second while away", "third, in private", "after"];
+    assert.deepEqual(await bob.locator("#log .line .text").allTextContents(), lines);
+    assert.equal(await ann.locator(".note", { hasText: "bob left" }).count(), 0);
+    await picture(bob, "resumed", 1100, 600, "light");
+  });
+
   it("shows names and words of strangers as text, whatever they hold", async () => {
     const evil = "<img src=x onerror=alert(1)>";
     const ann = await guest("ann");

@@ -1,6 +1,7 @@
 //! The tavern's error codes. The client receives the number and the name; the text is only logged.
 
 pub use crate::compat::codes::*;
+use crate::hall::NAME_BYTES_MAX;
 
 /// Why the tavern rejects a request or ends a session.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, linkstead::ErrorCode)]
@@ -24,6 +25,12 @@ pub enum Refusal {
     NotKeeper = 8,
     /// the keeper has shown you out
     ShownOut = 9,
+}
+
+/// Rejects a room name that is empty, too long or contains control characters.
+pub(crate) fn validate_room(name: &str) -> Result<(), Refusal> {
+    let fine = (1..=NAME_BYTES_MAX).contains(&name.len()) && !name.chars().any(char::is_control);
+    if fine { Ok(()) } else { Err(Refusal::BadRoomName) }
 }
 
 /// Rejects text that is empty, too long or contains control characters.

@@ -1,5 +1,6 @@
 //! Module `Guests`: requests that target another guest. Each is routed by the target's account, with the same
-//! hash as `hash_account`, so it reaches the provider that has the target's session.
+//! hash as `hash_account`, so it reaches the provider that has the target's connection. With
+//! cluster-wide sessions, any provider finds the target.
 
 use linkstead::{Account, Cx, ErrorCode, LinkRef, Result, module};
 
@@ -16,8 +17,12 @@ impl Guests {
     #[handler(route_by = "to")]
     async fn whisper(&self, cx: &Cx, request: Whisper) -> Result<()> {
         codes::validate_text(&request.text)?;
-        let to = find(cx, &request.to)?;
-        cx.push_to(&to, &Whispered { from: cx.account().to_string(), text: request.text })
+        let to = Account::new(&request.to).map_err(|_| Refusal::NotHere)?;
+        let whispered = Whispered { from: cx.account().to_string(), text: request.text };
+        if cx.has_sessions() {
+            return found(cx.push_reliable(to, &whispered).await?);
+        }
+        cx.push_to(&find(cx, &to)?, &whispered)
     }
 
     /// Ends a guest's session. The response is sent after the session has ended.
@@ -26,13 +31,19 @@ impl Guests {
         if cx.account().as_str() != KEEPER {
             return Err(Refusal::NotKeeper.into());
         }
-        let guest = find(cx, &request.account)?;
+        let guest = Account::new(&request.account).map_err(|_| Refusal::NotHere)?;
         let reason = Refusal::ShownOut.describe();
-        cx.kick_link(&guest, reason.code, reason.text).await
+        if cx.has_sessions() {
+            return found(cx.log_out(guest, reason.code, reason.text).await?);
+        }
+        cx.kick_link(&find(cx, &guest)?, reason.code, reason.text).await
     }
 }
 
-fn find(cx: &Cx, account: &str) -> Result<LinkRef> {
-    let account = Account::new(account).ok();
-    account.and_then(|account| cx.online().account(&account)).ok_or_else(|| Refusal::NotHere.into())
+fn found(sessions: usize) -> Result<()> {
+    if sessions > 0 { Ok(()) } else { Err(Refusal::NotHere.into()) }
+}
+
+fn find(cx: &Cx, account: &Account) -> Result<LinkRef> {
+    cx.online().account(account).ok_or_else(|| Refusal::NotHere.into())
 }

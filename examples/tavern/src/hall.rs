@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::codes::Refusal;
+use crate::codes::{Refusal, validate_room};
 
 /// Maximum members per room.
 pub const MEMBERS_MAX: usize = 200;
@@ -57,9 +57,7 @@ impl<L> Default for Hall<L> {
 impl<L: Ord + Clone> Hall<L> {
     /// Adds a member. Fails without changes with BAD_ROOM_NAME, ROOM_FULL, NO_MORE_ROOMS or TOO_MANY_ROOMS.
     pub fn join(&mut self, room: &str, account: &str, link: &L) -> Result<Entry<L>, Refusal> {
-        if !(1..=NAME_BYTES_MAX).contains(&room.len()) || room.chars().any(char::is_control) {
-            return Err(Refusal::BadRoomName);
-        }
+        validate_room(room)?;
         let here = self.links.get(link).is_some_and(|rooms| rooms.contains(room));
         let before = self.rooms.get(room).and_then(|room| room.members.get(account)).cloned();
         match self.rooms.get(room) {

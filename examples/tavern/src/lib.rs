@@ -6,6 +6,7 @@
 //! | [`messages`] | client protocol messages |
 //! | [`codes`] | error codes |
 //! | [`hall`] | the rooms of one provider: no I/O, tested without a network |
+//! | `seats` | the rooms of the whole cluster, where providers share records and sessions |
 //! | [`login`] | module `Tavern`: login, announcements |
 //! | [`rooms`] | module `Rooms`: enter, leave, say, who |
 //! | [`guests`] | module `Guests`: whisper, kick |
@@ -22,6 +23,7 @@ pub mod hall;
 pub mod login;
 pub mod messages;
 pub mod rooms;
+mod seats;
 pub mod web;
 
 pub use bots::bots;
@@ -32,12 +34,13 @@ pub use rooms::Rooms;
 /// The account that may announce and kick.
 pub const KEEPER: &str = "keeper";
 
-/// Builds the tavern's provider.
+/// Builds the tavern's provider. Without shared records it has no sessions, and rooms are in memory.
 pub fn provider() -> linkstead::Builder {
     linkstead::provider("tavern")
         .descriptors(messages::DESCRIPTORS)
+        .sessions_if_shared(seats::Seats::new)
         .module(|_| Ok(Tavern::default()))
-        .module(|_| Ok(Rooms::default()))
+        .module(Rooms::new)
         .module(|_| Ok(Guests))
         .bots(bots)
 }

@@ -26,7 +26,12 @@ impl Tavern {
     async fn login(&self, cx: &Cx, _request: Login) -> Result<Welcome> {
         let account = cx.account().as_str();
         // The role ID is a hash of the account name, so all sessions of an account share one role.
-        cx.set_role(Some(Role(base::hash::bytes(account.as_bytes()))))?;
+        let role = Some(Role(base::hash::bytes(account.as_bytes())));
+        if cx.has_sessions() {
+            cx.change_role(role).await?
+        } else {
+            cx.set_role(role)?
+        }
         let mut guests = self.guests.lock();
         guests.insert(account.to_owned(), cx.link());
         let others = guests.keys().filter(|name| *name != account).take(ONLINE_SHOWN_MAX).cloned();

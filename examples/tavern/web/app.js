@@ -69,8 +69,10 @@ async function enterTavern(name, first) {
     const { gateways: url, ticket } = await cluster();
     const token = ticket ? () => ticketFor(ticket, name) : "";
     const wanted = Number(asked.get("gateway")) - 1;
+    const start = url[wanted] ? { first: wanted } : {};
+    setOffline(false);
     me = name;
-    client = connect({ url, account: name, token, ...(url[wanted] ? { first: wanted } : {}) });
+    client = connect({ url, account: name, token, resume: true, WebSocket: Socket, ...start });
   } catch (error) {
     return openDoor(/** @type {any} */ (error).kind === "bad_options" ? nameError(error) : "This page's server does not answer. Is the cluster up?");
   }
@@ -87,13 +89,37 @@ const newRoom = (name) => ({ name, log: new Log(name), members: [], unread: 0 })
 
 // ---- the connection ----
 
+let offline = false;
+/** @type {WebSocket | undefined} */
+let socket;
+
+/** A WebSocket that fails while the page is offline. A game needs none: it only lets a visitor try a resume. */
+class Socket extends WebSocket {
+  /** @param {string | URL} url */
+  constructor(url) {
+    super(url);
+    socket = this;
+    if (offline) this.close();
+  }
+}
+
+/** @param {boolean} is */
+function setOffline(is) {
+  offline = is;
+  at("drop").textContent = is ? "Go online" : "Go offline";
+  if (is) socket?.close();
+  // The client skips its backoff on this event.
+  else dispatchEvent(new Event("online"));
+}
+
 /** @param {import("./linkstead.js").Client} client */
 function listen(client) {
   client.on("state", changed);
   client.on("closed", closed);
+  client.on("resync", () => note("odd", "Too much was said while you were away, so some lines are missing."));
   client.on("report", ({ name }) => {
     // The connection lives, but who served it is gone.
-    if (name === "PROVIDER_BROKEN") comeIn(true);
+    if (name === "PROVIDER_BROKEN") comeIn("");
   });
   client.on(Rooms.Said, ({ room, from, text }) => {
     const into = rooms.get(room);
@@ -126,22 +152,28 @@ function moved(room, account, here) {
 }
 
 /** @param {import("./linkstead.js").StateEvent} event */
-function changed({ state, url, reconnected, waitMs, cause }) {
+function changed({ state, url, reconnected, resumed, waitMs, cause }) {
   const gateway = new URL(url).host;
   if (state === "connecting") showState(state, "Connecting…", gateway);
   else if (state === "open") {
-    showState(state, "Connected", gateway);
+    showState(state, resumed ? "Resumed" : "Connected", gateway);
     showBanner("");
-    comeIn(reconnected);
+    if (resumed) for (const { log } of rooms.values()) log.note("", `Session resumed, by ${gateway}. No line is lost.`);
+    comeIn(reconnected && !resumed ? `You are back, by ${gateway}. What was said meanwhile is not shown.` : "");
   } else if (state === "reconnecting") {
     const when = waitMs >= 1000 ? ` in ${Math.round(waitMs / 1000)} s` : "";
     showState(state, "Reconnecting…", gateway);
-    showBanner(`${whyLost(cause)} Trying ${gateway}${when}. What you write stays here until then.`);
+    const why = offline ? "You are offline." : `${whyLost(cause)} Trying ${gateway}${when}.`;
+    showBanner(`${why} What you write stays here until you are back.`);
   } else showState(state, "Closed", "");
 }
 
-/** Logs in and enters every room. To the providers a new connection is a new session. @param {boolean} again */
-async function comeIn(again) {
+/**
+ * Logs in and enters every room. After a resume this only refreshes the members, since a protected session misses
+ * the publishes of its channels.
+ * @param {string} words a note for each room, or empty
+ */
+async function comeIn(words) {
   const turn = ++coming;
   const stale = () => turn !== coming;
   if (!(await insist(stale, () => client?.request(Tavern.login, {})))) return;
@@ -150,10 +182,7 @@ async function comeIn(again) {
   }
   if (stale()) return;
   if (rooms.size === 0) return;
-  if (again) {
-    const words = `You are back, by ${new URL(client?.url ?? "").host}. What was said meanwhile is not shown.`;
-    for (const { log } of rooms.values()) log.note("", words);
-  }
+  if (words) for (const { log } of rooms.values()) log.note("", words);
   sessionStorage.setItem("tavern", JSON.stringify({ name: me, rooms: [...rooms.keys()] }));
   if (at("tavern").hidden) {
     at("door").hidden = true;
@@ -393,6 +422,9 @@ at("join").addEventListener("submit", (/** @type {Event} */ event) => {
 
 at("text").addEventListener("input", count);
 at("leave").addEventListener("click", () => leaveTavern());
+at("drop").addEventListener("click", () => setOffline(!offline));
+// Without a logout, the guest would keep its seats for the protection period.
+addEventListener("pagehide", ({ persisted }) => persisted || client?.close());
 at("to-cancel").addEventListener("click", () => aim(""));
 at("show-rooms").addEventListener("click", () => slide("rooms"));
 at("show-people").addEventListener("click", () => slide("people"));

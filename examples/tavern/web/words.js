@@ -31,6 +31,7 @@ const FRAMEWORK = {
   SLOW_READER: "Your connection was too slow for the talk here.",
   SHUTTING_DOWN: "The gateway is being restarted.",
   IDLE_TIMEOUT: "Nothing was heard from you for too long.",
+  SESSION_REPLACED: "Your name has logged in somewhere else.",
   KICKED: "The keeper of this cluster has ended your visit.",
 };
 
