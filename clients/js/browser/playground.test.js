@@ -138,7 +138,8 @@ describe("the playground of a new project", { timeout: 300_000 }, () => {
     assert.match(await send(page), /^NOT_ENOUGH_COINS .*The purse has too few coins\. \(code 1 of Mine\)/);
     await rows(page, /"ann".*"2".*"bob".*"8"/);
     assert.match(await page.locator("#timing").innerText(), /^4 replies · median \d/);
-    await card(page, "ann").getByText("5 sent · 1 error · 2 pushes").waitFor();
+    await card(page, "ann").getByText("5 sent · 1 error · 0 pushes").waitFor();
+    await card(page, "bob").getByText("2 pushes").waitFor();
     await picture(page, "template");
     await page.emulateMedia({ colorScheme: "dark" });
     await picture(page, "dark");

@@ -11,10 +11,12 @@ use crate::Failed;
 use source::Source;
 
 /// The project's files. Cargo would leave the template out of this package if it had a `Cargo.toml`, and
-/// would apply its `.gitignore`, so those two are stored under other names.
+/// would apply its `.gitignore`, so those and `.dockerignore` are stored under other names.
 const FILES: &[(&str, &str)] = &[
     ("Cargo.toml", include_str!("../../template/Cargo.toml.in")),
     (".gitignore", include_str!("../../template/gitignore.in")),
+    (".dockerignore", include_str!("../../template/dockerignore.in")),
+    ("Dockerfile", include_str!("../../template/Dockerfile")),
     ("README.md", include_str!("../../template/README.md")),
     ("build.rs", include_str!("../../template/build.rs")),
     ("linkstead.toml", include_str!("../../template/linkstead.toml")),
@@ -136,7 +138,11 @@ mod tests {
         let project = scratch.path().join("games/deep/gold-rush");
         run(&options(project.clone())).unwrap();
         let template = Path::new(env!("CARGO_MANIFEST_DIR")).join("template");
-        let renamed = |file: String| file.replace("gitignore", ".gitignore").replace(".in", "");
+        let renamed = |file: String| {
+            file.replace("gitignore", ".gitignore")
+                .replace(".in", "")
+                .replace("dockerignore", ".dockerignore")
+        };
         assert_eq!(files(&project, &project), files(&template, &template).into_iter().map(renamed).collect());
         let read = |file: &str| std::fs::read_to_string(project.join(file)).unwrap();
         let manifest: toml::Table = read("Cargo.toml").parse().unwrap();
@@ -146,6 +152,7 @@ mod tests {
             options(project.clone()).git.as_deref()
         );
         assert!(read("src/main.rs").contains("gold_rush::provider"));
+        assert!(read("Dockerfile").contains(r#"ENTRYPOINT ["/usr/local/bin/gold-rush"]"#));
     }
 
     #[test]

@@ -10,9 +10,10 @@ pub struct Miner;
 impl Scenario for Miner {
     /// Plays one round. Rounds repeat until the time is up.
     async fn run(&self, bot: &mut Bot) -> Result<(), Failure> {
-        let before = bot.request(Mine::DIG, Dig {}).await?;
+        // An overloaded provider replies BUSY, so a client retries.
+        let before = bot.request_with_retry(Mine::DIG, Dig {}, 20).await?;
         bot.think().await;
-        let after = bot.request(Mine::DIG, Dig {}).await?;
+        let after = bot.request_with_retry(Mine::DIG, Dig {}, 20).await?;
         bot.check(after.coins >= before.coins, "digging loses no coins")?;
         if bot.random.below(20) == 0 {
             let receiver = bot.random.below(bot.bots().into()) as u32;

@@ -27,6 +27,8 @@ pub fn provider() -> linkstead::Builder {
     linkstead::provider("my-game")
         .descriptors(include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin")))
         .settings::<Settings>("game")
+        // One login per account in the cluster, pushes to any player, and resume.
+        .sessions(|_| Ok(()))
         .module(mine::Mine::new)
         .bots(|| bot::Miner)
 }

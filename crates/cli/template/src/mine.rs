@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use linkstead::{Account, Audience, ErrorCode, Record, Result, Setup, Table, Tx, module};
+use linkstead::{Account, ErrorCode, Record, Result, Setup, Table, Tx, module};
 
 use crate::Settings;
 use crate::messages::{Balance, Dig, Gift, Give};
@@ -51,7 +51,7 @@ impl Mine {
     /// With `once`, a repeated request gets the first reply and does not pay twice.
     #[handler(once = "request_id")]
     async fn give(&self, tx: &mut Tx, Give { to, coins, .. }: Give) -> Result<Balance> {
-        Account::new(&to).map_err(|_| MineError::InvalidReceiver)?;
+        let receiver = Account::new(&to).map_err(|_| MineError::InvalidReceiver)?;
         let from = tx.account().to_string();
         let purse = self.purses.get_or_default(tx, &from)?;
         if purse.coins < coins {
@@ -60,7 +60,8 @@ impl Mine {
         purse.coins -= coins;
         self.purses.get_or_default(tx, &to)?.coins += coins;
         let left = self.purses.get_or_default(tx, &from)?.coins;
-        tx.broadcast(Audience::Everybody, &Gift { from, to, coins });
+        // Reaches the receiver on any provider, even through a reconnect.
+        tx.push_reliable(receiver, &Gift { from, to, coins })?;
         Ok(Balance { coins: left })
     }
 }

@@ -14,7 +14,7 @@ fn give(to: &str, coins: u64) -> Give {
 }
 
 #[tokio::test]
-async fn gift_moves_coins_and_is_announced() -> Result {
+async fn gift_moves_coins_and_notifies_its_receiver() -> Result {
     let cluster = Cluster::start(my_game::provider).await?;
     let ann = cluster.player("ann").await?;
     let bob = cluster.player("bob").await?;
@@ -25,6 +25,22 @@ async fn gift_moves_coins_and_is_announced() -> Result {
     assert_eq!(balance.coins, 6);
     assert_eq!(bob.expect_push::<Gift>().await?.from, "ann");
     assert_eq!(cluster.record("bob").await?, Some(Purse { coins: 4 }));
+    Ok(())
+}
+
+#[tokio::test]
+async fn gift_arrives_after_a_reconnect() -> Result {
+    let cluster = Cluster::start(my_game::provider).await?;
+    let ann = cluster.player("ann").await?;
+    let resumable = cluster.options("bob").resumable();
+    let bob = cluster.player_with(resumable).await?;
+
+    bob.go_offline();
+    ann.request(Mine::DIG, Dig {}).await?;
+    ann.request_once(Mine::GIVE, give("bob", 4)).await?;
+    bob.go_online();
+
+    assert_eq!(bob.expect_push::<Gift>().await?.coins, 4);
     Ok(())
 }
 

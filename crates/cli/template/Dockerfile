@@ -1,0 +1,16 @@
+# The production provider: docker build -t my-game .
+# Cargo.toml must depend on Linkstead by git URL, or by a path inside this directory.
+FROM rust:1.95-bookworm AS build
+WORKDIR /src
+COPY . .
+RUN cargo build --release --no-default-features
+
+FROM debian:bookworm-slim
+COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
+COPY --from=build /src/target/release/my-game /usr/local/bin/my-game
+# Numeric, so that Kubernetes can verify `runAsNonRoot`.
+USER 10001:10001
+# The exec form delivers SIGTERM to the provider, which then stops gracefully.
+ENTRYPOINT ["/usr/local/bin/my-game"]
+# Mount the configuration and the certificates here. The project's own linkstead.toml is for loopback only.
+CMD ["--config", "/etc/linkstead/linkstead.toml"]
