@@ -1,4 +1,4 @@
-//! The bazaar's processes on loopback, started one at a time by the test.
+//! A game's processes on loopback, started one at a time by the test.
 
 use std::path::Path;
 use std::process::Command;
@@ -57,6 +57,12 @@ impl Node {
         assert!(shown.is_ok(), "{path} does not show {text:?}: {last}");
     }
 
+    /// Returns a counter's value; 0 if it has none yet.
+    pub async fn counter(&self, name: &str) -> u64 {
+        let metrics = get(&self.ops, "/metrics").await.1;
+        metrics.lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok()).unwrap_or(0)
+    }
+
     pub async fn has_metric(&self, line: &str) -> bool {
         get(&self.ops, "/metrics").await.1.lines().any(|shown| shown == line)
     }
@@ -69,6 +75,8 @@ fn is_ready_line(line: &str) -> bool {
 
 pub struct Deployment {
     pub profile: &'static str,
+    /// The providers' program.
+    pub game: &'static str,
     directory: String,
     /// The linkd's client address.
     pub players: String,
@@ -76,7 +84,7 @@ pub struct Deployment {
 
 impl Deployment {
     pub fn new() -> Self {
-        Self { profile: "dev", directory: free_addr(), players: free_addr() }
+        Self { profile: "dev", game: "bazaar", directory: free_addr(), players: free_addr() }
     }
 
     fn spawn(&self, mut command: Command, own: &[String], more: &[&str]) -> Node {
@@ -101,6 +109,11 @@ impl Deployment {
     pub fn service_manager_from(&self, command: Command) -> Node {
         let listen = format!("service_manager.listen={}", self.directory);
         self.spawn(command, &[listen], &["service_manager.warming=0s"]).ready()
+    }
+
+    pub fn service_manager_with(&self, sets: &[&str]) -> Node {
+        let own = [format!("service_manager.listen={}", self.directory), "service_manager.warming=0s".into()];
+        self.spawn(linkstead(&["service-manager"]), &own, sets).ready()
     }
 
     pub fn global_cache(&self, sets: &[&str]) -> Node {
@@ -128,8 +141,13 @@ impl Deployment {
     }
 
     pub fn linkd(&self) -> Node {
+        self.linkd_at(1, &self.players)
+    }
+
+    pub fn linkd_at(&self, number: usize, players: &str) -> Node {
+        let own = [format!("node.id=linkd-{number}"), format!("linkd.listen={players}")];
         let ports = ["linkd.ws_listen=127.0.0.1:0", "linkd.provider_listen=127.0.0.1:0"];
-        self.spawn(linkstead(&["linkd"]), &[format!("linkd.listen={}", self.players)], &ports).ready()
+        self.spawn(linkstead(&["linkd"]), &own, &ports).ready()
     }
 
     /// Starts a provider on a database, without waiting for it.
@@ -145,7 +163,7 @@ impl Deployment {
             format!("provider.server_id={number}"),
             "provider.max_online_new=10000".to_owned(),
         ];
-        self.spawn(Command::new(game("bazaar")), &own, sets)
+        self.spawn(Command::new(game(self.game)), &own, sets)
     }
 
     pub async fn login(&self, account: &str) -> Client {

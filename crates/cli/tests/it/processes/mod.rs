@@ -15,5 +15,6 @@ mod preflight;
 mod restarts;
 mod restores;
 mod rollout;
+mod sessions;
 mod stop;
 mod world;
