@@ -2016,7 +2016,10 @@ export class Client {
     return true;
   }
 
-  /** Leaves a draining linkd, trying the other addresses in turn. @type {(old: Connection, delayMs: number) => void} */
+  /**
+   * Leaves a draining linkd, trying the other addresses in turn.
+   * @type {(old: Connection, delayMs: number) => Promise<void>}
+   */
   async #move(old, delayMs) {
     const { firstWaitMs, waitMaxMs } = this.#settings;
     let [at, waitMs, bound] = [this.#at, delayMs, firstWaitMs];
