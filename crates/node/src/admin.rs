@@ -134,6 +134,18 @@ pub trait Operate: Send + Sync + 'static {
         std::future::ready(Err(OperateError::NoProvider))
     }
 
+    /// Begins to move this node's sessions to other nodes. A linkd closes those that remain within `deadline`.
+    /// [`drain(false)`](Self::drain) ends it.
+    fn evacuate(&self, _deadline: Duration) -> impl Future<Output = Result<(), OperateError>> + Send {
+        let why = "this node has no sessions to move; only a linkd or a provider can be drained";
+        std::future::ready(Err(OperateError::Refused(why.to_owned())))
+    }
+
+    /// Prepares for a stop of the whole cluster, in which no session can move.
+    fn announce_stop(&self) -> impl Future<Output = ()> + Send {
+        std::future::ready(())
+    }
+
     /// Returns the matching sessions as an array of objects.
     fn lookup(&self, _target: Target) -> impl Future<Output = Result<Value, OperateError>> + Send {
         std::future::ready(Err(OperateError::NotThisRole))

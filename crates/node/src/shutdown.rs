@@ -1,10 +1,12 @@
 //! The I/O shell of [`Lifecycle`]: request admission, and the task that runs a stop's hooks in order. The
 //! core makes all decisions.
 
+mod report;
+
 use std::future::Future;
 use std::pin::Pin;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use base::Mono;
 use parking_lot::Mutex;
@@ -14,6 +16,8 @@ use tokio_util::sync::CancellationToken;
 
 use crate::clock::Clock;
 use crate::lifecycle::{Action, BadBudgets, Budgets, Event, Lifecycle, Outcome, Stage, StageEnd, Statistics};
+pub use report::RequestCounts;
+use report::{Counter, Report};
 
 /// The node is stopping. Nothing was executed; retry at another node immediately.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -39,6 +43,8 @@ pub struct Shutdown {
 #[derive(Debug)]
 struct Inner {
     clock: Clock,
+    budgets: Budgets,
+    counter: OnceLock<Counter>,
     core: Mutex<Core>,
     /// The core has actions for the runner.
     changed: Notify,
@@ -90,6 +96,8 @@ impl Shutdown {
         let core = Mutex::new(Core { lifecycle, actions: Vec::new(), outcome: Outcome::default() });
         let inner = Inner {
             clock,
+            budgets,
+            counter: OnceLock::new(),
             core,
             changed: Notify::new(),
             running: AtomicBool::new(false),
@@ -97,6 +105,17 @@ impl Shutdown {
             closed: CancellationToken::new(),
         };
         Ok(Self { inner: Arc::new(inner) })
+    }
+
+    /// Returns the time limits of the stages.
+    pub fn budgets(&self) -> Budgets {
+        self.inner.budgets
+    }
+
+    /// Sets the source of the stop metrics, for a role that counts its requests itself and holds one [`Pass`] for
+    /// all of them. `count` must not block. Only the first call has an effect.
+    pub fn count_requests_with(&self, count: impl Fn() -> RequestCounts + Send + Sync + 'static) {
+        let _ = self.inner.counter.set(Counter(Box::new(count)));
     }
 
     /// Admits a request, or rejects it immediately.
@@ -155,13 +174,19 @@ impl Shutdown {
         let (mut close, mut save) = (Some(close), Some(save));
         let mut closing: Hook<'_, ()> = Box::pin(std::future::pending());
         let mut saving: Hook<'_, Result<(), String>> = Box::pin(std::future::pending());
+        let mut report = Report::default();
         loop {
             let (actions, due) = {
                 let mut core = self.inner.core.lock();
                 (std::mem::take(&mut core.actions), core.lifecycle.due())
             };
+            let statistics = self.statistics();
+            if !statistics.ready {
+                report.update(self.inner.clock.now(), statistics, self.inner.counter.get());
+            }
             for action in actions {
                 log(&action);
+                report.follow(self.inner.clock.now(), &action);
                 match action {
                     Action::CloseListeners => {
                         if let Some(close) = close.take() {
@@ -182,6 +207,7 @@ impl Shutdown {
                 }
             }
             let due = due.map_or_else(far, |due| self.inner.clock.instant(due));
+            let due = if statistics.ready { due } else { due.min(Instant::now() + report::UPDATE_EVERY) };
             let event = tokio::select! {
                 biased;
                 () = &mut closing => {
@@ -242,10 +268,7 @@ fn log(action: &Action) {
             tracing::info!(stage = stage_name(*stage), %took, how = end_name(*how), "stop: stage ended")
         }
         Action::ReadinessOff => tracing::info!("stop: readiness off"),
-        Action::Exit(outcome) => {
-            tracing::info!(cut_off = outcome.cut_off, save_error = outcome.save_error, "stop: finished");
-        }
-        Action::CloseListeners | Action::Save => {}
+        Action::CloseListeners | Action::Save | Action::Exit(_) => {}
     }
 }
 

@@ -3,10 +3,10 @@
 //!
 //! | kind | from | head | body |
 //! |---|---|---|---|
-//! | [`ANNOUNCE`] [`BIND`] [`SUBSCRIBE`] [`UNBIND`] [`DISABLE`] [`KICK`] [`CHECK`] | provider, a call | – | message |
-//! | [`LOAD`] | provider | – | message |
+//! | [`ANNOUNCE`] [`BIND`] [`SUBSCRIBE`] [`UNBIND`] [`DISABLE`] [`KICK`] [`CHECK`] [`MOVE`] | provider, a call | – | message |
+//! | [`LOAD`] [`RELEASED`] | provider | – | message |
 //! | [`AUTHENTICATE`] | linkd, a call | – | message |
-//! | [`OPENED`] | linkd | – | message |
+//! | [`OPENED`] [`RELEASE`] | linkd | – | message |
 //! | [`DISPATCH`] | linkd | link sid u64, type id i64 | the client's payload, from the family byte on |
 //! | [`SEND`] | provider, also as a call | link sids u64 × n | one whole client frame |
 //! | [`BROADCAST`] | provider | app version u64; 0 matches all | one whole client frame |
@@ -48,6 +48,9 @@ pub const KICK: Kind = Kind(27);
 pub const USER_STATE: Kind = Kind(28);
 pub const AUTHENTICATE: Kind = Kind(29);
 pub const CHECK: Kind = Kind(30);
+pub const MOVE: Kind = Kind(34);
+pub const RELEASE: Kind = Kind(35);
+pub const RELEASED: Kind = Kind(36);
 
 /// Link sids one Send may name.
 pub const SEND_SIDS_MAX: usize = 4_096;

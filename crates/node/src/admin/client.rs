@@ -88,6 +88,23 @@ impl Client {
         Ok(Drained { acknowledged, failed })
     }
 
+    /// Begins to move the sessions of a linkd or a provider to other nodes. A linkd closes those that remain
+    /// within `deadline`. `drain` in the node's status has the progress.
+    pub async fn evacuate(&mut self, deadline: Duration) -> Result<(), AdminError> {
+        let deadline_ms = u32::try_from(deadline.as_millis()).unwrap_or(u32::MAX);
+        let reply = self.stub.evacuate(request(msg::EvacuateRequest { deadline_ms })).await;
+        reply.map(drop).map_err(|status| self.refused(&status))
+    }
+
+    /// Notifies the node that the whole cluster is about to stop. Returns false if its version is too old for that.
+    pub async fn announce_stop(&mut self) -> Result<bool, AdminError> {
+        match self.stub.announce_stop(request(msg::AnnounceStopRequest {})).await {
+            Ok(_) => Ok(true),
+            Err(status) if status.code() == Code::Unimplemented => Ok(false),
+            Err(status) => Err(self.refused(&status)),
+        }
+    }
+
     /// Returns the matching sessions of a linkd as an array of objects.
     pub async fn lookup(&mut self, target: Target) -> Result<Value, AdminError> {
         let target = match target {

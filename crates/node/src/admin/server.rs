@@ -93,6 +93,27 @@ impl<O: Operate> Admin for Server<O> {
         Ok(Response::new(msg::DrainReply { acknowledged, failed }))
     }
 
+    async fn evacuate(
+        &self,
+        request: Request<msg::EvacuateRequest>,
+    ) -> Result<Response<msg::EvacuateReply>, Status> {
+        authorize(&request)?;
+        let deadline = Duration::from_millis(request.into_inner().deadline_ms.into());
+        self.serving()?.evacuate(deadline).await.map_err(refused)?;
+        Ok(Response::new(msg::EvacuateReply {}))
+    }
+
+    async fn announce_stop(
+        &self,
+        request: Request<msg::AnnounceStopRequest>,
+    ) -> Result<Response<msg::AnnounceStopReply>, Status> {
+        authorize(&request)?;
+        if let Some(role) = self.role.get() {
+            role.announce_stop().await;
+        }
+        Ok(Response::new(msg::AnnounceStopReply {}))
+    }
+
     async fn lookup(
         &self,
         request: Request<msg::LookupRequest>,
