@@ -187,7 +187,12 @@ async fn run_with<N: NetIo + std::fmt::Debug>(
     }
     let stop = async {
         // There is nothing to drain, and everything acknowledged is already saved.
-        if let Err(error) = parts.shutdown.run(|| async {}, || async { Ok(()) }).await {
+        let resign = || async {
+            if let Some(group) = &group {
+                group.resign().await;
+            }
+        };
+        if let Err(error) = parts.shutdown.run(resign, || async { Ok(()) }).await {
             tracing::warn!(%error, "shutdown was not clean");
         }
     };
