@@ -1,5 +1,6 @@
 //! A provider's database: its tables, record cache, storage backend and global-cache session.
 
+mod release;
 mod status;
 
 use std::collections::BTreeMap;

@@ -62,6 +62,17 @@ impl Cache {
         }
     }
 
+    /// Examines up to `count` records, and evicts those that were not used since they were last examined.
+    pub(crate) fn evict_unused(&self, count: usize) {
+        let count = count.min(self.evictor.lock().ring.len());
+        for _ in 0..count {
+            let Some(cell) = self.evictor.lock().ring.pop_front() else { return };
+            if !self.try_evict(&cell) {
+                self.evictor.lock().ring.push_back(cell);
+            }
+        }
+    }
+
     #[deprecated(note = "renamed to `evict`")]
     #[doc(hidden)]
     pub fn make_room(&self) {
