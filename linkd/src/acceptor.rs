@@ -13,7 +13,7 @@ use net::hello::{LocalIdentity, Role};
 use net::{NetIo, Security, preface};
 use node::Directory;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, watch};
 use wire::code::Code;
 use wire::report;
 
@@ -24,6 +24,7 @@ use crate::worker::{Command, PendingProvider, Transport};
 
 /// Pause after a failed accept, such as when file descriptors run out.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
+const REOPEN_BACKOFF: Duration = Duration::from_secs(1);
 /// Maximum refusals being written at once. Further rejected connections are closed without one.
 const REFUSALS_MAX: usize = 256;
 const REFUSAL_TIMEOUT: Duration = Duration::from_secs(1);
@@ -104,6 +105,34 @@ pub(crate) async fn clients_behind<N: NetIo>(
         if worker.mailbox.post(Command::Client { stream, addr, admission, transport }).is_err() {
             // The returned command drops the stream; the client sees a reset and reconnects.
             limits.count_rejection(Rejection::Handover);
+        }
+    }
+}
+
+/// Runs `serve` on a client port whenever `open` is true, and closes the port otherwise.
+pub(crate) async fn while_open<N: NetIo, F: Future<Output = ()>>(
+    io: N,
+    (listener, addr): (N::Listener, SocketAddr),
+    mut open: watch::Receiver<bool>,
+    serve: impl Fn(N::Listener) -> F,
+) {
+    let mut first = Some(listener);
+    while open.wait_for(|open| *open).await.is_ok() {
+        let listener = match first.take() {
+            Some(listener) => Ok(listener),
+            None => io.bind(addr).await,
+        };
+        match listener {
+            // Accepting comes first, because closing resets the connections in the kernel's queue.
+            Ok(listener) => tokio::select! {
+                biased;
+                () = serve(listener) => {}
+                _ = open.wait_for(|open| !*open) => {}
+            },
+            Err(error) => {
+                tracing::error!(%addr, %error, "failed to reopen a client port; retrying");
+                tokio::time::sleep(REOPEN_BACKOFF).await;
+            }
         }
     }
 }

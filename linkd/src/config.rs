@@ -11,7 +11,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use wire::frame::{HEADER_BYTES, PAYLOAD_BYTES_CEILING};
 
-pub use extra::{Extra, ForwardedHeader, JwtExtra, LoginQueueConfig, TlsExtra, WebSocketExtra};
+pub use extra::{DrainConfig, Extra, ForwardedHeader, JwtExtra, LoginQueueConfig, TlsExtra, WebSocketExtra};
 pub use listen::Listen;
 pub use modules::Module;
 pub use proxy::{Net, ProxyProtocol};

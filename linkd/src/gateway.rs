@@ -128,6 +128,24 @@ impl<N: NetIo> Open<N> {
         };
         listen.await.map_err(|error| StartError::Listen { key, error })
     }
+
+    /// Starts the task that accepts clients here, except during a drain.
+    fn serve(
+        self,
+        net: &N,
+        port: acceptor::Port,
+        proxies: Vec<Net>,
+        limits: &AdmissionControl,
+        pool: &Arc<WorkerPool<N>>,
+    ) -> JoinHandle<()> {
+        let parts = (net.clone(), port, proxies, limits.clone(), pool.clone());
+        let serve = move |listener| {
+            let (net, port, proxies, limits, pool) = parts.clone();
+            acceptor::clients_behind(net, listener, port, proxies, limits, pool)
+        };
+        let is_open = pool.drain.ports_open.subscribe();
+        tokio::spawn(acceptor::while_open(net.clone(), (self.listener, self.addr), is_open, serve))
+    }
 }
 
 struct Ports<N: NetIo> {
@@ -154,7 +172,15 @@ pub async fn start(config: &Config, env: Env) -> Result<Linkd, StartError> {
 
 /// Like [`start`], with the further keys of the `[linkd]` section.
 pub async fn start_with(config: &Config, extra: &Extra, env: Env) -> Result<Linkd, StartError> {
-    start_over_tcp(config, extra, env).await
+    start_over_tcp(config, extra, env, true).await
+}
+
+/// Like [`start_with`], but serves no client until the registered providers have connected, for at most 2 s. Clients
+/// that arrive earlier wait instead of getting NO_PROVIDER.
+pub async fn start_connected(config: &Config, extra: &Extra, env: Env) -> Result<Linkd, StartError> {
+    let linkd = start_over_tcp(config, extra, env, false).await?;
+    linkd.open_when_connected().await;
+    Ok(linkd)
 }
 
 /// Boxed and never inlined, so that the server is compiled once, in this crate and with its optimisation level.
@@ -163,14 +189,15 @@ fn start_over_tcp<'a>(
     config: &'a Config,
     extra: &'a Extra,
     env: Env,
+    is_open: bool,
 ) -> Pin<Box<dyn Future<Output = Result<Linkd, StartError>> + Send + 'a>> {
-    Box::pin(begin(Tcp, Placement::Threads, config, extra, env))
+    Box::pin(begin(Tcp, Placement::Threads, config, extra, env, is_open))
 }
 
 /// Starts a linkd without threads, in the caller's `LocalSet` on a current-thread runtime. With a simulated
 /// network, the run is deterministic.
 pub async fn start_over<N: NetIo>(net: N, config: &Config, env: Env) -> Result<Linkd<N>, StartError> {
-    begin(net, Placement::Here, config, &Extra::default(), env).await
+    begin(net, Placement::Here, config, &Extra::default(), env, true).await
 }
 
 async fn begin<N: NetIo>(
@@ -179,6 +206,7 @@ async fn begin<N: NetIo>(
     config: &Config,
     extra: &Extra,
     mut env: Env,
+    is_open: bool,
 ) -> Result<Linkd<N>, StartError> {
     validate(config, extra, &env.security)?;
     env.tls = env.tls.map(|tls| if extra.tls.require_tls13 { tls.tls13_only() } else { tls });
@@ -191,6 +219,7 @@ async fn begin<N: NetIo>(
     let shared = Shared::new(config.worker_count(), gate);
     let (pool, ends) = start_workers_with(&net, home, config, extra, &env, &shared)?;
     let pool = Arc::new(pool);
+    pool.drain.ports_open.send_replace(is_open);
     let limits = AdmissionControl::new(config.caps());
     let greeting = acceptor::Greeting {
         cluster: env.cluster,
@@ -200,10 +229,8 @@ async fn begin<N: NetIo>(
         strangers: HandshakeLimit::new(config.strangers_max, config.strangers_per_address_max),
     };
     let tls = env.tls.is_some();
-    let spawn_acceptor = |Open { listener, .. }: Open<N>, transport| {
-        let port = port(config, tls, transport);
-        let (proxies, limits) = (proxies(extra, transport), limits.clone());
-        tokio::spawn(acceptor::clients_behind(net.clone(), listener, port, proxies, limits, pool.clone()))
+    let spawn_acceptor = |open: Open<N>, transport| {
+        open.serve(&net, port(config, tls, transport), proxies(extra, transport), &limits, &pool)
     };
     let mut accepting = vec![
         spawn_acceptor(clients, Transport::Tcp),
@@ -323,8 +350,9 @@ impl<N: NetIo> Linkd<N> {
         self.pool.totals()
     }
 
-    /// Closes the ports, closes every session with SHUTTING_DOWN, waits for the final frames to be written
-    /// and stops the workers. The node stays registered until its process leaves the service manager.
+    /// Closes the ports, fails the requests in flight, closes every session with SHUTTING_DOWN, waits for the final
+    /// frames to be written and stops the workers. [`run_until_stopped`](Self::run_until_stopped) drains first. The
+    /// node stays registered until its process leaves the service manager.
     pub async fn stop(&self) {
         self.close_port();
         self.watching.iter().for_each(JoinHandle::abort);

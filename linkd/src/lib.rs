@@ -5,6 +5,7 @@
 //! |---|---|
 //! | [`config`] | the `[linkd]` section |
 //! | [`gateway`] | one linkd instance: start, status, kick, stop |
+//! | `drain` | the graceful stop, and the drain without a stop |
 //! | [`pool`] | the worker pool |
 //! | [`acceptor`] | the listeners |
 //! | [`auth`] | authentication by ticket, token or provider |
@@ -22,6 +23,7 @@ pub mod admission;
 pub mod auth;
 pub mod config;
 pub mod counters;
+mod drain;
 mod export;
 pub mod gateway;
 mod groups;
@@ -34,7 +36,7 @@ mod status;
 pub mod worker;
 
 pub use config::Config;
-pub use gateway::{Env, Linkd, StartError, check, start, start_over, start_with};
+pub use gateway::{Env, Linkd, StartError, check, start, start_connected, start_over, start_with};
 pub use operator::Operator;
 
 #[deprecated(note = "renamed to `pool`")]

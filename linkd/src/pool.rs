@@ -11,6 +11,7 @@ use tokio::sync::oneshot;
 
 use crate::config::{Config, Extra, Handshake, ProxyProtocol};
 use crate::counters::{Counters, Totals};
+use crate::drain::SharedDrain;
 use crate::gateway::{Env, StartError};
 use crate::login_queue::SharedLoginQueue;
 use crate::mailbox::Mailbox;
@@ -32,6 +33,7 @@ pub struct WorkerPool<N: NetIo> {
     refusals: Arc<[ArcSwap<Refusals>]>,
     generations: AtomicU64,
     pub(crate) login_queue: Option<Arc<SharedLoginQueue>>,
+    pub(crate) drain: Arc<SharedDrain>,
 }
 
 impl<N: NetIo> WorkerPool<N> {
@@ -97,8 +99,8 @@ pub(crate) fn start_workers_with<N: NetIo>(
         workers.push(handle);
         ends.push(end);
     }
-    let Options { refusals, login_queue, .. } = options;
-    Ok((WorkerPool { workers, refusals, generations: AtomicU64::new(0), login_queue }, ends))
+    let Options { refusals, login_queue, drain, .. } = options;
+    Ok((WorkerPool { workers, refusals, generations: AtomicU64::new(0), login_queue, drain }, ends))
 }
 
 fn settings(config: &Config, judge: Verifier, env: &Env, worker: u8) -> Settings {

@@ -65,6 +65,7 @@ impl<N: NetIo> Linkd<N> {
             "auth_failures": self.shared.gate.failures(),
             "totals": self.totals(),
             "turned_away": self.limits.rejections(),
+            "drain": self.drain_status(),
         });
         if let Some(queue) = &self.pool.login_queue {
             status["login_queue"] = queue.status();

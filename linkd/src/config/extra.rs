@@ -30,6 +30,28 @@ pub struct Extra {
     pub tls: TlsExtra,
     /// Limits the rate of logins and resumes. Clients beyond it wait in order.
     pub login_queue: LoginQueueConfig,
+    /// How clients leave when this linkd stops or is drained.
+    pub drain: DrainConfig,
+}
+
+/// The keys of `[linkd.drain]`.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct DrainConfig {
+    /// Clients that get a reconnect hint or are closed per second. The linkd goes faster if it would otherwise need
+    /// more than half of the drain's time; 0 always takes that half.
+    pub clients_per_second: u32,
+    /// The maximum of the random delay in a reconnect hint.
+    pub jitter: Time,
+    /// How long after its turn and the jitter a client is still served. Its new requests then get SHUTTING_DOWN.
+    pub patience: Time,
+}
+
+impl Default for DrainConfig {
+    fn default() -> Self {
+        Self { clients_per_second: 100, jitter: Time::millis(500), patience: Time::secs(5) }
+    }
 }
 
 /// The keys of `[linkd.login_queue]`. The rates apply to one linkd, with all its workers.
@@ -138,6 +160,7 @@ impl Default for Extra {
             jwt: JwtExtra::default(),
             tls: TlsExtra::default(),
             login_queue: LoginQueueConfig::default(),
+            drain: DrainConfig::default(),
         }
     }
 }

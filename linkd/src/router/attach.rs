@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
 
-use base::{Blame, LinkSid, ModuleId, Mono, Role, Span};
+use base::{Blame, Generation, LinkSid, ModuleId, Mono, Role, Span};
 use bytes::Bytes;
 use wire::code::{self, Code};
 use wire::link::message::Opened;
@@ -26,7 +26,7 @@ pub(super) const MOVES_MAX: usize = 64;
 /// The interval between attempts to find a new home.
 const RETRY_EVERY: Span = Span::secs(1);
 
-/// An input about cluster-wide sessions or the login queue.
+/// An input about cluster-wide sessions, the login queue, moves or a drain.
 #[derive(Debug)]
 pub(crate) enum SessionEvent {
     /// The result of [`SessionAction::Enqueue`].
@@ -37,6 +37,10 @@ pub(crate) enum SessionEvent {
     Channel(ChannelOp),
     /// Membership changes were lost on their way to this worker.
     MembershipLost,
+    /// The response to [`SessionAction::Release`].
+    Released { conn: Generation, sid: LinkSid },
+    /// Time has passed in a drain.
+    DrainTick,
 }
 
 /// Why an Attach failed.
@@ -53,7 +57,7 @@ impl From<&'static Code> for AttachError {
     }
 }
 
-/// An instruction to the shell about cluster-wide sessions or the login queue.
+/// An instruction to the shell about cluster-wide sessions, the login queue, moves or a drain.
 #[derive(Debug)]
 pub(crate) enum SessionAction {
     /// An ordinary action that must keep its order among these.
@@ -76,11 +80,16 @@ pub(crate) enum SessionAction {
     Deliver { sids: Vec<LinkSid>, frame: Bytes },
     /// A frame was dropped because too many are held.
     HeldFull,
+    /// Send the provider a Release for a session that moves.
+    Release { to: ProviderRef, sid: LinkSid, close: bool },
+    /// Send the client a reconnect hint.
+    Hint { sid: LinkSid, delay: Span },
 }
 
 /// An Attach in flight. A connection has at most one.
 #[derive(Debug)]
 pub(super) struct Call {
+    pub to: ProviderRef,
     /// `None` if the connection is already logged in.
     pub login: Option<Login>,
     pub held: Held,
@@ -116,12 +125,24 @@ impl Router {
         match event {
             SessionEvent::Admitted { sid, result } => self.admitted(now, sid, result, actions),
             SessionEvent::Attached { to, attach, result } => {
+                let sid = LinkSid(attach.link_sid);
                 self.attach_ended(now, to, *attach, result, actions);
+                self.defer(actions);
+                self.move_attached(now, sid);
                 self.start_moves(now);
             }
             SessionEvent::Channel(op) => self.queue_channel_op(op, actions),
             // An Attach restores the channels from the session's record.
             SessionEvent::MembershipLost => drop(self.leave_homes(|_| true)),
+            SessionEvent::Released { conn, sid } => {
+                let later = self.attachments.actions.len();
+                self.released(now, conn, sid, actions);
+                // The new provider must know the session before it gets the held frames.
+                let routes = self.attachments.actions.split_off(later);
+                self.defer(actions);
+                self.attachments.actions.extend(routes);
+            }
+            SessionEvent::DrainTick => self.tick_drain(now, actions),
         }
         self.defer(actions);
     }
@@ -132,6 +153,19 @@ impl Router {
 
     pub(crate) fn next_session_action(&mut self) -> Option<SessionAction> {
         self.attachments.actions.pop_front()
+    }
+
+    /// Returns whether frames of this connection are no longer held and not routed yet.
+    pub(super) fn has_routes_for(&self, sid: LinkSid) -> bool {
+        // A drain emits its hints after any such frames, and there may be many.
+        let mut actions =
+            self.attachments.actions.iter().take_while(|it| !matches!(it, SessionAction::Hint { .. }));
+        actions.any(|action| matches!(action, SessionAction::Route { sid: of, .. } if *of == sid))
+    }
+
+    /// Returns whether a connection has left a provider in a planned move.
+    pub(crate) fn has_moved(&self, sid: LinkSid) -> bool {
+        self.sessions.get(sid).is_some_and(|session| session.has_moved)
     }
 
     /// Returns the id of a connection's cluster-wide session, or 0.
@@ -157,6 +191,8 @@ impl Router {
     ) -> Result<(), &'static Code> {
         let session = self.sessions.get(sid).ok_or(&code::UNKNOWN_SESSION)?;
         let (addr, id) = (session.addr, session.cluster_session);
+        // The providers' login rates do not limit a planned move.
+        let purpose = if session.has_moved { ChoicePurpose::Request } else { ChoicePurpose::Bind };
         let (player, account, options) = match login {
             Some(login) => (login.player(session), Some(&login.account), Some(login.options.clone())),
             None => {
@@ -173,11 +209,20 @@ impl Router {
             session: id,
         });
         let busy = |code| if code == &code::PROVIDER_BUSY { &code::BUSY } else { code };
-        let to = self.choose(now, player, MODULE, None, ChoicePurpose::Bind).map_err(busy)?;
+        let to = self.choose(now, player, MODULE, None, purpose).map_err(busy)?;
         self.attachments.moves += usize::from(login.is_none());
-        self.attachments.calls.insert(sid, Call { login: login.cloned(), held: Held::default() });
+        self.attachments.calls.insert(sid, Call { to, login: login.cloned(), held: Held::default() });
         self.emit(SessionAction::Attach { to, attach, addr });
         Ok(())
+    }
+
+    /// Attaches a connection that has left its home. Returns false if that must be retried later.
+    pub(super) fn attach_again(&mut self, now: Mono, sid: LinkSid) -> bool {
+        let is_attaching = self.attachments.calls.contains_key(&sid) || self.attach(now, sid, None).is_ok();
+        if !is_attaching {
+            self.attachments.failed.insert(sid);
+        }
+        is_attaching
     }
 
     fn take_call(&mut self, sid: LinkSid) -> Option<Call> {
@@ -205,7 +250,7 @@ impl Router {
             Ok((result, attached))
         });
         match (self.take_call(sid), result) {
-            (Some(Call { login, held }), Ok((result, attached))) => {
+            (Some(Call { login, held, .. }), Ok((result, attached))) => {
                 let id = result.session;
                 if let Some(Login { authing, account, publishes, .. }) = login {
                     self.set_logged_in(sid, authing, account);
@@ -221,11 +266,11 @@ impl Router {
                 self.defer(actions);
                 requests.into_iter().for_each(|frame| self.emit(SessionAction::Route { sid, frame }));
             }
-            (Some(Call { login: Some(login), held }), Err(error)) => {
+            (Some(Call { login: Some(login), held, .. }), Err(error)) => {
                 held.discard(actions);
                 self.login_failed(sid, login.authing, error, actions);
             }
-            (Some(Call { login: None, held }), Err(error)) => {
+            (Some(Call { login: None, held, .. }), Err(error)) => {
                 self.move_failed(now, sid, held, error, actions)
             }
             // The client is gone, and its home has recorded it as connected.
@@ -274,7 +319,7 @@ impl Router {
     fn restore_binds(&mut self, sid: LinkSid, binds: &[DynamicBind], actions: &mut Vec<Action>) {
         for bind in binds {
             let module = ModuleId(bind.module);
-            let provider = self.providers.iter().find(|p| p.node.as_str() == bind.node);
+            let provider = self.providers.iter().find(|p| p.node.as_str() == bind.node && !p.is_closing());
             if let Some(to) = provider.filter(|p| p.dynamic_modules.contains(&module)).map(|p| p.reference())
             {
                 // The session is logged in, so this cannot fail.
@@ -343,12 +388,8 @@ impl Router {
         while self.attachments.moves < MOVES_MAX
             && let Some(sid) = self.attachments.due.pop_first()
         {
-            let is_homeless = self.sessions.get(sid).is_some_and(|session| !session.has_home);
-            if is_homeless
-                && !self.attachments.calls.contains_key(&sid)
-                && self.attach(now, sid, None).is_err()
-            {
-                self.attachments.failed.insert(sid);
+            if self.sessions.get(sid).is_some_and(|session| !session.has_home) {
+                self.attach_again(now, sid);
             }
         }
     }

@@ -8,6 +8,7 @@ use wire::code::{self, Code};
 use wire::handshake::{CHANDSHAKE, CHANDSHAKE_DONE, KEEP_ALIVE, is_plain};
 use wire::payload::{self, Family, Head};
 use wire::report::From;
+use wire::session::decode_options;
 use wire::skim;
 use wire::{Frame, Level};
 
@@ -60,6 +61,9 @@ impl Router {
                 self.idle_deadlines.insert((session.idle_due, sid));
             }
         }
+        if let Some(drain) = &mut self.drain {
+            drain.add(sid);
+        }
         self.unauthed.insert((since + self.rules.auth_timeout, sid));
         actions.push(Action::Accept { token, sid });
     }
@@ -90,7 +94,7 @@ impl Router {
             frame.whole.len() as u64,
         ));
         let authed = session.account.is_some();
-        let lacks_home = self.attachments.enabled && !session.has_home;
+        let is_ordinary = !session.is_diverted && (session.has_home || !self.attachments.enabled);
         let Ok((head, body)) = payload::decode(frame.payload) else {
             return self.close(sid, &code::BAD_FRAME, actions);
         };
@@ -105,15 +109,43 @@ impl Router {
         } else if module == ModuleId(0) {
             self.framework_frame(inbound, actions);
         } else if frame.type_id == AUTH {
+            if !authed && session.authing.is_none() {
+                session.wants_hint = decode_options(body).is_some_and(|options| options.reconnect_hints);
+            }
             self.auth(now, inbound, actions);
         } else if PROVIDER_MODULES.contains(&module) {
             self.close(sid, &code::ROLE_VIOLATION, actions);
         } else if !authed {
             self.before_login(inbound, actions);
-        } else if lacks_home {
-            self.route_without_home(now, inbound, frame.whole, actions);
-        } else {
+        } else if is_ordinary {
             self.route(now, inbound, actions);
+        } else if !self.refuse_for_drain(inbound, actions) {
+            self.hold_or_route(now, inbound, frame.whole, actions);
+        }
+    }
+
+    /// Routes a frame of a session that may be moving or have no home.
+    #[cold]
+    pub(super) fn hold_or_route(
+        &mut self,
+        now: Mono,
+        frame: Inbound<'_>,
+        whole: &[u8],
+        actions: &mut Vec<Action>,
+    ) {
+        let Some(session) = self.sessions.get(frame.sid) else { return };
+        let lacks_home = self.attachments.enabled && !session.has_home;
+        let is_diverted = self.may_move(session) || self.is_closing(frame.sid);
+        if let Some(session) = self.sessions.get_mut(frame.sid) {
+            session.is_diverted = is_diverted;
+        }
+        if is_diverted && self.hold_for_move(now, frame, whole, actions) {
+            return;
+        }
+        if lacks_home {
+            self.route_without_home(now, frame, whole, actions)
+        } else {
+            self.route(now, frame, actions)
         }
     }
 
@@ -226,8 +258,8 @@ impl Router {
     /// Binds all static modules of the chosen provider that are not bound yet; existing binds win.
     pub(super) fn bind_static(&mut self, sid: LinkSid, to: ProviderRef) {
         let Some(provider) = self.providers.get_mut(to) else { return };
-        provider.bound_since_load = provider.bound_since_load.saturating_add(1);
         let Some(session) = self.sessions.get_mut(sid) else { return };
+        provider.bound_since_load = provider.bound_since_load.saturating_add((!session.has_moved).into());
         for &module in &provider.static_modules {
             if session.bound(module).is_none() {
                 session.binds.push((module, to));
@@ -342,6 +374,7 @@ impl Router {
         let Some(session) = self.sessions.remove(sid) else { return };
         self.idle_deadlines.remove(&(session.idle_due, sid));
         self.detach(sid, actions);
+        actions.extend(self.moves.remove(sid).iter().map(|_| Action::Dropped(Loss::SessionGone)));
         for &to in &session.opened {
             actions.push(Action::LinkBroken { to, sid, cause });
         }
@@ -351,7 +384,7 @@ impl Router {
         self.stopping = true;
         let sids: Vec<_> = self.sessions.iter().map(|s| s.sid).collect();
         for sid in sids {
-            self.close(sid, &code::SHUTTING_DOWN, actions);
+            self.close_for_stop(sid, actions);
         }
     }
 
@@ -359,6 +392,7 @@ impl Router {
         self.held_loads(now);
         self.hot.tick(now);
         self.tick_attachments(now, actions);
+        self.tick_moves(now, actions);
         while let Some(&(due, sid)) = self.unauthed.first() {
             let waiting = self.sessions.get(sid).filter(|s| s.account.is_none());
             if waiting.is_some() && due > now {

@@ -17,9 +17,9 @@ use super::{Action, Loss, ProviderRef, Pushed, Router};
 /// Frames that one connection holds, in both directions. State changes may take as many places again.
 pub(super) const HELD_MAX: usize = 256;
 /// A connection that holds this much holds no further frame.
-const HELD_BYTES_MAX: usize = 256 * 1024;
+pub(super) const HELD_BYTES_MAX: usize = 256 * 1024;
 /// The same for all connections of a worker.
-const HELD_TOTAL_BYTES_MAX: usize = 32 * 1024 * 1024;
+pub(super) const HELD_TOTAL_BYTES_MAX: usize = 32 * 1024 * 1024;
 /// Held pushes are retained like broadcasts, under numbers from here.
 const FIRST_NUMBER: u64 = 1 << 63;
 
@@ -42,6 +42,11 @@ pub(super) struct Held {
 }
 
 impl Held {
+    /// Removes and returns the client's frames.
+    pub fn take_requests(&mut self) -> Vec<Bytes> {
+        std::mem::take(&mut self.requests)
+    }
+
     pub fn discard(self, actions: &mut Vec<Action>) {
         for (broadcast, _) in self.pushes {
             actions.extend([Action::Forget { broadcast }, Action::Dropped(Loss::SessionGone)]);
@@ -180,8 +185,8 @@ impl Router {
         frame: Frame<'_>,
         actions: &mut Vec<Action>,
     ) {
-        if let Some(frame) = inbound(sid, frame) {
-            self.route(now, frame, actions);
+        if let Some(inbound) = inbound(sid, frame) {
+            self.hold_or_route(now, inbound, frame.whole, actions);
         }
     }
 

@@ -53,6 +53,11 @@ impl InFlight {
         lost
     }
 
+    /// Removes and returns all requests.
+    pub fn take_all(&mut self) -> Vec<Request> {
+        std::mem::take(&mut self.0).into_iter().map(|(_, request)| request).collect()
+    }
+
     /// The connection of each in-flight request.
     pub fn conns(&self) -> impl Iterator<Item = Generation> + '_ {
         self.0.iter().map(|&(conn, _)| conn)

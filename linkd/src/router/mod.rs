@@ -7,6 +7,7 @@
 //! selection), `provider` (announce, bind), `clash`, `load`, `health`, `push` (outbound frames), `rate` and `guard`
 //! (rate limits and load shedding), `session`, `in_flight`, `module` and `allowlist` (state), `hot` and `show`
 //! (status for operators). Cluster-wide sessions are in `login`, `queue`, `attach`, `held` and `channels`.
+//! `moves` takes sessions from a provider that stops, and `drain` takes the clients from this linkd.
 
 mod allowlist;
 pub(crate) mod attach;
@@ -16,6 +17,7 @@ pub(crate) mod channels;
 mod choice;
 mod clash;
 mod client;
+pub(crate) mod drain;
 mod guard;
 mod health;
 mod held;
@@ -24,6 +26,7 @@ mod in_flight;
 mod load;
 mod login;
 mod module;
+mod moves;
 mod provider;
 mod push;
 pub(crate) mod queue;
@@ -60,8 +63,10 @@ use attach::Attachments;
 use channels::Channels;
 use clash::Clashes;
 use client::NewClient;
+use drain::{Drain, DrainCounts};
 use guard::EgressLimiter;
 use module::Module;
+use moves::Moves;
 use provider::Providers;
 use push::{Broadcast, Broadcasts, Send};
 use session::Sessions;
@@ -139,7 +144,7 @@ pub enum Event<'a> {
     /// The modules registered at the service manager, to distinguish NO_PROVIDER from UNKNOWN_MODULE. `None`
     /// while the list may be incomplete.
     Registered { modules: Option<Arc<BTreeSet<ModuleId>>> },
-    /// This linkd stops: every session is closed.
+    /// This linkd stops: every open request gets an error, and every session is closed.
     Stop,
     /// Time passed.
     Tick,
@@ -402,6 +407,9 @@ pub struct Router {
     broadcasts: Broadcasts,
     attachments: Attachments,
     channels: Channels,
+    moves: Moves,
+    drain: Option<Drain>,
+    drained: DrainCounts,
     line: EgressLimiter,
     hot: Hot,
     stopping: bool,
@@ -423,6 +431,9 @@ impl Router {
             broadcasts: Broadcasts::default(),
             attachments: Attachments::default(),
             channels: Channels::default(),
+            moves: Moves::default(),
+            drain: None,
+            drained: DrainCounts::default(),
             line: EgressLimiter::default(),
             hot: Hot::default(),
             unauthed: BTreeSet::new(),
@@ -475,6 +486,7 @@ impl Router {
     pub fn check(&self) {
         self.sessions.check();
         self.check_attachments();
+        self.check_moves();
         let watched = if self.rules.idle_timeout == Span::ZERO { 0 } else { self.sessions.len() };
         assert_eq!(self.idle_deadlines.len(), watched, "idle deadlines do not match the sessions");
         for session in self.sessions.iter() {

@@ -10,6 +10,7 @@ use wire::session::MODULE;
 use super::health::Health;
 use super::held::Change;
 use super::module::Module;
+use super::moves::Leaving;
 use super::rate::Bucket;
 use super::{Action, Answer, Loss, Request, RequestKey, Router, SessionSelector};
 
@@ -79,6 +80,8 @@ pub struct Provider {
     /// The prefix of the group it belongs to.
     pub group: String,
     pub disabled: bool,
+    /// Set while its sessions move to other providers.
+    pub leaving: Option<Leaving>,
     pub health: Health,
     /// Whether it authenticates logins.
     pub authenticator: bool,
@@ -142,6 +145,7 @@ impl Providers {
             region: String::new(),
             group: String::new(),
             disabled: true,
+            leaving: None,
             health: Health::default(),
             authenticator: false,
             load: Load::default(),
@@ -244,7 +248,7 @@ impl Router {
             Request::Subscribe(subscribe) => self.serve(conn, &subscribe.modules, true, actions),
             Request::UnBind(unbind) => self.unbind(conn, &unbind, actions),
             Request::Disable(disable) => {
-                self.with(conn, |provider| provider.disabled = disable.disabled);
+                self.with(conn, |provider| (provider.disabled, provider.leaving) = (disable.disabled, None));
                 Ok(Answer::Done)
             }
             Request::Kick(kick) => self.provider_kick(kick, actions),
@@ -473,6 +477,7 @@ impl Router {
         let Some(gone) = self.providers.remove(conn) else { return };
         self.forget_broadcasts(conn);
         self.leave_homes(|home| home == provider);
+        self.end_moves_from(provider);
         self.clashes.gone(&gone.node);
         self.nodes.remove(&gone.node, conn);
         self.servers.remove(&gone.server, conn);

@@ -117,6 +117,7 @@ impl Router {
             return true;
         }
         session.sent = self.sends;
+        let is_diverted = session.is_diverted;
         if let Some(request) = pushed.reply {
             session.owed.settle(from, request);
         }
@@ -125,6 +126,10 @@ impl Router {
             return false;
         }
         actions.push(Action::Forward { sid });
+        if is_diverted && pushed.reply.is_some() {
+            self.continue_move(now, sid, actions);
+            self.close_if_idle(sid, actions);
+        }
         true
     }
 

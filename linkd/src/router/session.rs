@@ -43,6 +43,12 @@ pub struct Session {
     pub cluster_session: u64,
     /// It is attached to a provider of the session module.
     pub has_home: bool,
+    /// A move or a drain may concern its frames, so they take the slow path.
+    pub is_diverted: bool,
+    /// It has left a provider in a planned move, so providers do not count it as a login.
+    pub has_moved: bool,
+    /// The client understands reconnect hints.
+    pub wants_hint: bool,
     pub account_hash: u64,
     pub role: Option<Role>,
     pub app_version: AppVersion,
@@ -99,6 +105,11 @@ impl Session {
 
     pub fn bound(&self, module: ModuleId) -> Option<ProviderRef> {
         self.binds.iter().find(|(m, _)| *m == module).map(|&(_, to)| to)
+    }
+
+    /// Returns the modules that are bound to this provider.
+    pub fn bound_at(&self, at: ProviderRef) -> impl Iterator<Item = ModuleId> + '_ {
+        self.binds.iter().filter(move |(_, to)| *to == at).map(|&(module, _)| module)
     }
 
     /// The hash of the client's address, port left out; an IPv4-mapped address is its IPv4 one.
@@ -171,6 +182,9 @@ impl Sessions {
             authing: None,
             cluster_session: 0,
             has_home: false,
+            is_diverted: false,
+            has_moved: false,
+            wants_hint: false,
             account_hash: 0,
             role: None,
             app_version: AppVersion::default(),

@@ -3,6 +3,7 @@
 
 mod bursts;
 mod client;
+mod drain;
 mod entry;
 mod perform;
 mod provider;
@@ -33,6 +34,7 @@ use crate::admission::{Admission, Rejection};
 use crate::auth::Authenticator;
 use crate::config::{Config, Extra, Net};
 use crate::counters::Counters;
+use crate::drain::SharedDrain;
 use crate::login_queue::SharedLoginQueue;
 use crate::mailbox::Mailbox;
 use crate::router::{Bounds, Event, Found, Refusals, Rules, SessionSelector, Summary};
@@ -148,6 +150,7 @@ pub(crate) struct Options {
     /// By worker.
     inboxes: Arc<[RelayInbox]>,
     pub(crate) login_queue: Option<Arc<SharedLoginQueue>>,
+    pub(crate) drain: Arc<SharedDrain>,
 }
 
 impl Options {
@@ -161,6 +164,7 @@ impl Options {
             ping_every: extra.websocket.ping_every(config),
             inboxes: (0..config.worker_count()).map(|_| RelayInbox::default()).collect(),
             login_queue: SharedLoginQueue::new(&extra.login_queue).map(Arc::new),
+            drain: Arc::new(SharedDrain::new(config.worker_count(), extra.drain.clone())),
         }
     }
 
@@ -210,8 +214,10 @@ pub(crate) async fn run_with<N: NetIo>(
 ) {
     let worker = Worker::new(settings, options, counters, shared.gate.clone());
     let relay = tokio::task::spawn_local(relay::receive(worker.clone()));
+    let drain = tokio::task::spawn_local(drain::follow(worker.clone()));
     receive(io, worker, shared, mailbox).await;
     relay.abort();
+    drain.abort();
 }
 
 /// The worker's loop.
@@ -249,6 +255,7 @@ async fn receive<N: NetIo>(io: N, worker: Rc<Worker>, shared: Shared, mailbox: M
                 Command::Stop(done) => {
                     worker.closing.cancel();
                     worker.step(Event::Stop);
+                    drain::publish(&worker);
                     stopping.push(done);
                 }
             },

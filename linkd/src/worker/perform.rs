@@ -98,7 +98,7 @@ impl State {
                 let link = &provider.link;
                 let sent = match answer {
                     Answer::Done if provider.announce_call == Some(call) => {
-                        link.reply(call, &AnnounceResult { sessions: true })
+                        link.reply(call, &AnnounceResult { sessions: true, moves: true })
                     }
                     Answer::Done => link.reply(call, &()),
                     Answer::Bound(result) => link.reply(call, &result),

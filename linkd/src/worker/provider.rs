@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use base::{AppVersion, Generation, Mono};
+use base::{AppVersion, Generation, LinkSid, Mono};
 use bytes::Bytes;
 use net::hello::{self, HELLO_TIMEOUT, HelloError, Role};
 use net::link::{self, Closed, Handler, Link};
@@ -12,10 +12,10 @@ use prost::Message;
 use tokio::io::{AsyncRead, AsyncWrite};
 use wire::code;
 use wire::frame::{self, BadFrame, Decoded, PAYLOAD_BYTES_CEILING};
-use wire::link::message::LoadOptions;
+use wire::link::message::{LoadOptions, Move, Released};
 use wire::link::{
-    ANNOUNCE, BIND, BROADCAST, CHECK, DISABLE, KICK, LOAD, SEND, SUBSCRIBE, UNBIND, USER_STATE, UserState,
-    broadcast_version,
+    ANNOUNCE, BIND, BROADCAST, CHECK, DISABLE, KICK, LOAD, MOVE, RELEASED, SEND, SUBSCRIBE, UNBIND,
+    USER_STATE, UserState, broadcast_version,
 };
 use wire::node::{Frame, Kind};
 use wire::payload::{self, Family, Head};
@@ -25,6 +25,7 @@ use wire::session::{CHANNEL_BYTES_MAX, MEMBERSHIP, PUBLISH};
 use super::PendingProvider;
 use super::state::Worker;
 use crate::acceptor::provider_refused;
+use crate::router::attach::SessionEvent;
 use crate::router::channels::Publish;
 use crate::router::{Event, Loss, Pushed, Request, RequestKey};
 
@@ -135,6 +136,11 @@ impl Handler for Inbound {
                     state.step(now, Event::Loaded { conn, load }, &[]);
                 });
             }
+            MOVE => self.move_sessions(now, frame.meta.call, &decode(frame)?),
+            RELEASED => {
+                let sid = LinkSid(decode::<Released>(frame)?.link_sid);
+                self.worker.with(|state| state.step_session(now, SessionEvent::Released { conn, sid }));
+            }
             MEMBERSHIP | PUBLISH => self.channel_op(now, frame)?,
             kind => {
                 let (call, request) = (frame.meta.call, request(kind, frame)?);
@@ -162,6 +168,22 @@ impl Handler for Inbound {
 }
 
 impl Inbound {
+    /// Passes a Move to the router, and replies with the progress.
+    fn move_sessions(&self, now: Mono, call: u64, request: &Move) {
+        self.worker.with(|state| {
+            let result = state.router.move_sessions(now, self.conn, request);
+            state.perform_session_actions(now);
+            let Some(provider) = state.providers.iter().flatten().find(|p| p.conn == self.conn) else {
+                return;
+            };
+            // The provider repeats a call that times out.
+            let _ = match result {
+                Ok(progress) => provider.link.reply(call, &progress),
+                Err((code, text)) => provider.link.refuse(call, code, text),
+            };
+        });
+    }
+
     /// Validates a Membership or a Publish, and passes it to the workers that it concerns.
     fn channel_op(&self, now: Mono, frame: Frame<'_>) -> Result<(), Closed> {
         let too_long = || bad(format!("a channel's name has at most {CHANNEL_BYTES_MAX} bytes"));

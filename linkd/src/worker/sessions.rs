@@ -1,4 +1,4 @@
-//! Performs the router's actions for cluster-wide sessions and the login queue.
+//! Performs the router's actions for cluster-wide sessions, the login queue, moves and drains.
 
 use std::net::SocketAddr;
 use std::rc::Weak;
@@ -8,10 +8,11 @@ use base::{LinkSid, Mono};
 use net::calls::CallError;
 use prost::Message;
 use wire::frame::{self, Decoded};
-use wire::link::{OPENED, message::Opened};
+use wire::link::message::{Opened, Release};
+use wire::link::{OPENED, RELEASE};
 use wire::node::Meta;
 use wire::payload::{self, Head};
-use wire::session::message::{Attach, Attached, OpenedOptions, Queued};
+use wire::session::message::{Attach, Attached, OpenedOptions, Queued, Reconnect};
 use wire::{Push, auth, code, session};
 
 use super::perform::OWN_FRAME_BYTES;
@@ -80,16 +81,28 @@ impl State {
                 sids.into_iter().for_each(|sid| self.forward(sid, &frame))
             }
             SessionAction::HeldFull => self.counters.held_full(),
+            SessionAction::Release { to, sid, close } => {
+                let release = Release { link_sid: sid.0, close };
+                self.queue_for_provider(to, |provider| {
+                    provider.link.push_message(&Meta::notice(RELEASE), &release)
+                });
+            }
+            SessionAction::Hint { sid, delay } => {
+                self.send_notice(
+                    sid,
+                    Reconnect { delay_ms: delay.as_millis().try_into().unwrap_or(u32::MAX) },
+                );
+            }
         }
     }
 
     /// Sends Opened, followed by the id of the cluster-wide session if there is one.
     pub(super) fn introduce(&mut self, to: ProviderRef, opened: &Opened, session: u64) {
-        let meta = Meta::notice(OPENED);
-        self.queue_for_provider(to, |provider| match session {
-            0 => provider.link.push_message(&meta, opened),
-            session => {
-                let body = [opened.encode_to_vec(), OpenedOptions { session }.encode_to_vec()].concat();
+        let (meta, moved) = (Meta::notice(OPENED), self.router.has_moved(LinkSid(opened.link_sid)));
+        self.queue_for_provider(to, |provider| match (OpenedOptions { session, moved }) {
+            OpenedOptions { session: 0, moved: false } => provider.link.push_message(&meta, opened),
+            options => {
+                let body = [opened.encode_to_vec(), options.encode_to_vec()].concat();
                 provider.link.push(&meta, &[], &body)
             }
         });
@@ -163,10 +176,10 @@ impl State {
         }
     }
 
-    fn send_notice(&mut self, sid: LinkSid, notice: Queued) {
+    fn send_notice<P: Push>(&mut self, sid: LinkSid, notice: P) {
         self.queue_for_client(sid, OWN_FRAME_BYTES, |out| {
             let write = |out: &mut bytes::BytesMut| out.extend_from_slice(&notice.encode_to_vec());
-            payload::encode_frame(out, Queued::TYPE_ID, Head::PROTOCOL, write);
+            payload::encode_frame(out, P::TYPE_ID, Head::PROTOCOL, write);
         });
     }
 

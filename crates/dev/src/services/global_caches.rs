@@ -42,7 +42,7 @@ impl Services {
         })?);
         server.announce(&directory);
         let stopping = server.clone();
-        let shutdown = stop_on_request(directory.clone(), || {}, || async move { stopping.stop().await })?;
+        let shutdown = stop_on_request(directory.clone(), || async move { stopping.stop().await })?;
         member.serve_ops(shutdown.clone(), Operator { node, server: server.clone(), directory, shutdown });
         plan.progress.line(&format!("{name:<17} ready   providers {}  ops {}", server.addr, member.ops_addr));
         self.global_caches.push((member, server));

@@ -2,13 +2,32 @@
 
 use std::sync::Arc;
 
+use base::Span;
 use linkd::StartError;
 use net::hello::Role;
+use node::lifecycle::Budgets;
+use node::{Clock, Shutdown};
 
-use super::{Services, stop_on_request};
+use super::Services;
 use crate::{Error, LinkdConfig, Listen, within};
 
+/// No load balancer has to notice the stop of a gateway here.
+const BUDGETS: Budgets = Budgets {
+    propagation: Span::ZERO,
+    close: Span::secs(1),
+    drain: Span::secs(8),
+    save: Span::secs(3),
+    grace: Span::secs(13),
+};
+
 impl Services {
+    /// Begins to drain the gateway with this TCP address, and returns it.
+    pub fn drain_linkd(&self, addr: &str, budget: std::time::Duration) -> Option<Arc<linkd::Linkd>> {
+        let (_, linkd) = self.linkds.iter().find(|(_, linkd)| linkd.client_addr.to_string() == addr)?;
+        linkd.drain(std::time::Duration::ZERO, budget);
+        Some(linkd.clone())
+    }
+
     pub(super) async fn start_linkd(&mut self, instance: u16) -> Result<(), Error> {
         let (plan, name) = (&self.plan, format!("linkd-{}", instance + 1));
         let mut member = self.join(&name, Role::Linkd, plan.ports.linkd_ops(instance))?;
@@ -30,9 +49,15 @@ impl Services {
             StartError::Listen { .. } => Error::port_in_use(error),
             error => Error::usage(error),
         })?);
-        let (closing, stopping) = (linkd.clone(), linkd.clone());
-        let stop = || async move { stopping.stop().await };
-        let shutdown = stop_on_request(directory.clone(), move || closing.close_port(), stop)?;
+        linkd.show_drain_in(member.readiness.clone());
+        let shutdown = Shutdown::new(BUDGETS, Clock::start()).map_err(Error::failed_to("set up a node"))?;
+        let (stopping, requested, leaving) = (linkd.clone(), shutdown.clone(), directory.clone());
+        tokio::spawn(async move {
+            if let Err(error) = stopping.run_until_stopped(&requested).await {
+                tracing::warn!(%error, "failed to stop gracefully; stopping anyway");
+            }
+            leaving.leave().await;
+        });
         member.serve_ops(shutdown.clone(), linkd::Operator { linkd: linkd.clone(), directory, shutdown });
         plan.progress.line(&format!(
             "{name:<17} ready   clients {}{}  providers {}  ops {}",

@@ -188,16 +188,15 @@ fn listen(addr: SocketAddr) -> Result<(TcpListener, SocketAddr), Error> {
     Ok((listener, addr))
 }
 
-/// Returns a node's lifecycle. When an operator stops it, that node alone closes, stops and leaves.
+/// Returns a node's lifecycle. When an operator stops it, that node alone stops and leaves.
 fn stop_on_request<F: Future<Output = ()> + Send>(
     directory: Directory,
-    close: impl FnOnce() + Send + 'static,
     stop: impl FnOnce() -> F + Send + 'static,
 ) -> Result<Shutdown, Error> {
     let shutdown = Shutdown::new(Budgets::NONE, Clock::start()).map_err(Error::failed_to("set up a node"))?;
     let requested = shutdown.clone();
     tokio::spawn(async move {
-        if let Err(error) = requested.run(|| async { close() }, || async { Ok(()) }).await {
+        if let Err(error) = requested.run(|| async {}, || async { Ok(()) }).await {
             tracing::warn!(%error, "failed to stop gracefully; stopping anyway");
         }
         stop().await;

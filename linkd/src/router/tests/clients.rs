@@ -231,6 +231,7 @@ fn stop_closes_sessions_and_refuses_new_ones() {
             opened game-1 ann
             dispatch game-1 ann 7:1
             > stop
+            refuse ann call 9 TIMEOUT
             close ann Link 114 SHUTTING_DOWN
             broken game-1 ann 114
             > client bob

@@ -1,8 +1,11 @@
-//! Cluster-wide sessions: login, resume, the loss of a home, held frames and channels.
+//! Cluster-wide sessions: login, resume, the loss of a home, held frames and channels. Also moves and
+//! drains, which have session actions too.
 
 mod channels;
+mod drains;
 mod homes;
 mod logins;
+mod moves;
 
 use bytes::Bytes;
 use expect_test::expect;
@@ -21,6 +24,8 @@ use crate::router::{ProviderRef, SLOTS_PER_TURN};
 struct Game {
     world: World,
     calls: BTreeMap<LinkSid, (ProviderRef, Box<Attach>)>,
+    /// The reply to the last Move.
+    progress: message::MoveResult,
 }
 
 impl Game {
@@ -62,6 +67,21 @@ impl Game {
                 self.step(SessionEvent::Channel(ChannelOp::Publish(publish)))
             }
             ["membership-lost"] => self.step(SessionEvent::MembershipLost),
+            ["move", node, ref scope @ ..] => {
+                let movable = scope.iter().filter_map(|word| word.parse().ok()).collect();
+                let request = message::Move { movable, all: scope.contains(&"all") };
+                self.progress = self
+                    .world
+                    .router
+                    .move_sessions(self.world.now, self.world.conns[node], &request)
+                    .unwrap();
+                Vec::new()
+            }
+            ["released", _, node] => self.step(SessionEvent::Released { conn: self.world.conns[node], sid }),
+            ["drain-tick", ms] => {
+                self.world.now += Span::millis(ms.parse().unwrap());
+                self.step(SessionEvent::DrainTick)
+            }
             _ => self.world.run(line),
         };
         let mut shown: Vec<_> = actions.iter().map(|action| self.show(action)).collect();
@@ -143,6 +163,10 @@ impl Game {
                 )
             }
             SessionAction::HeldFull => "dropped held_full".into(),
+            SessionAction::Release { to, sid, close } => {
+                format!("{} {} {}", if close { "end" } else { "release" }, conn(to), client(sid))
+            }
+            SessionAction::Hint { sid, .. } => format!("hint {}", client(sid)),
         }
     }
 
