@@ -73,6 +73,7 @@ impl Handler for RequestReader {
             link::OPENED => self.opened(frame.body),
             link::USER_STATE => self.user_state(frame.head),
             link::LINK_BROKEN => self.broken(frame.head),
+            link::RELEASE => self.conn.release(frame.body),
             link::AUTHENTICATE => {
                 auth::authenticate(&self.conn.gateways, &self.conn.link, &frame);
                 Ok(())
@@ -233,6 +234,7 @@ impl RequestReader {
             role: opened.role.map(Role),
             client_addr: opened.client_addr,
             app_version: AppVersion(opened.app_version),
+            moved: wire::session::message::OpenedOptions::decode(body).is_ok_and(|options| options.moved),
         };
         let state = Session::open(self.conn.clone(), opened);
         let account = state.account.clone();

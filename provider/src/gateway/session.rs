@@ -8,6 +8,7 @@ use wire::code;
 
 use super::connection::Conn;
 use super::link_ref::LinkRef;
+use super::moves::OneWayCount;
 use super::send;
 use super::session_data::SessionData;
 use crate::shared::error::{Error, Result};
@@ -23,6 +24,7 @@ pub(crate) struct Session {
     pub client_addr: String,
     pub app_version: AppVersion,
     pub data: SessionData,
+    pub one_way: OneWayCount,
     login: Mutex<Login>,
 }
 
@@ -40,13 +42,15 @@ pub(crate) struct Opened {
     pub role: Option<Role>,
     pub client_addr: String,
     pub app_version: AppVersion,
+    /// It comes from another provider, so it is not a login.
+    pub moved: bool,
 }
 
 impl Session {
     /// Registers it as online.
     pub fn open(conn: Arc<Conn>, opened: Opened) -> Arc<Self> {
         let generation = conn.gateways.common.next_generation();
-        let Opened { sid, account, role, client_addr, app_version } = opened;
+        let Opened { sid, account, role, client_addr, app_version, moved } = opened;
         let login = Mutex::new(Login { role, end: None });
         let session = Arc::new(Self {
             conn,
@@ -56,6 +60,7 @@ impl Session {
             client_addr,
             app_version,
             data: SessionData::default(),
+            one_way: OneWayCount::default(),
             login,
         });
         let gateways = &session.conn.gateways;
@@ -63,7 +68,7 @@ impl Session {
         if let Some(role) = role {
             gateways.online.play(role, generation, session.link());
         }
-        gateways.common.metrics.logins.add(1);
+        gateways.common.metrics.logins.add((!moved).into());
         session
     }
 

@@ -13,11 +13,10 @@ use tokio_util::sync::CancellationToken;
 
 use super::dial::Target;
 use super::parts::Parts;
-use super::{health, lifecycle};
+use super::{health, leave, lifecycle};
 use crate::dispatch::table::Lifecycle;
 use crate::gateway::dial_plan::{self, Key, Linkd, Linkds};
 use crate::gateway::load::{self, Load};
-use crate::gateway::request_queue::Event;
 use crate::gateway::state::Gateways;
 use crate::gateway::{disable, kick_sender, kick_tracker};
 
@@ -74,6 +73,7 @@ pub(crate) async fn control(control: Control) -> Result<(), node::shutdown::Stop
         stop_dialling.clone(),
     ));
     let measuring = tokio::task::spawn_local(measure(parts.clone(), directory.clone()));
+    let leaving = tokio::task::spawn_local(leave::watch(parts.clone(), services.clone(), shutdown.clone()));
     // Ends when the shutdown begins.
     tokio::task::spawn_local(health::watch(parts.clone(), services, shutdown.clone()));
     let hurrying = tokio::task::spawn_local(hurry(shutdown.clone(), cancel));
@@ -87,16 +87,8 @@ pub(crate) async fn control(control: Control) -> Result<(), node::shutdown::Stop
         // In a short shutdown nothing else waits for the linkds' acknowledgements; in a long one they are
         // already in.
         let _ = disabling.await;
-        if let Some(directory) = &directory {
-            // The hash ring moves this provider's groups to others while it finishes the calls it has
-            // accepted.
-            directory.register(Vec::new());
-        }
-        drain(&parts.gateways);
-        // An idle provider must not report a drain timeout, however short the budget is.
-        if !is_idle(&parts) {
-            tokio::task::spawn_local(hold_until_idle(parts.clone(), pass));
-        }
+        leaving.abort();
+        leave::close(&parts, shutdown.budgets(), pass).await;
     };
     let save = || async {
         measuring.abort();
@@ -280,35 +272,4 @@ async fn shut(gateways: Arc<Gateways>, stopping: CancellationToken) {
         });
     }
     while calls.join_next().await.is_some() {}
-}
-
-/// Stops accepting new requests.
-fn drain(gateways: &Arc<Gateways>) {
-    gateways.common.draining.store(true, Ordering::Release);
-    for conn in gateways.conns.all() {
-        conn.step(Event::Drain);
-    }
-}
-
-/// Returns whether no request and no redirect call is running.
-fn is_idle(parts: &Parts) -> bool {
-    parts.gateways.in_flight() == 0 && parts.redirects.executor.len() == 0
-}
-
-async fn hold_until_idle(parts: Arc<Parts>, pass: Pass) {
-    loop {
-        let idle = parts.gateways.idle.notified();
-        tokio::pin!(idle);
-        idle.as_mut().enable();
-        if is_idle(&parts) {
-            break;
-        }
-        tokio::select! {
-            biased;
-            () = idle => {}
-            // Closed connections and finished calls lower the count without a notification.
-            () = tokio::time::sleep(POLL_INTERVAL) => {}
-        }
-    }
-    drop(pass);
 }
