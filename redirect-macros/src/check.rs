@@ -82,6 +82,12 @@ fn module(block: &Block, errors: &mut Errors) {
         }
         _ => {}
     }
+    if args.dynamic.is_on() && args.movable.is_on() {
+        errors.add(
+            &block.item.self_ty,
+            "a `dynamic` module cannot be `movable`: the game chooses its provider",
+        );
+    }
     if let Some(choice) = &args.choice {
         one_of(&choice.as_ref().0, CHOICES, "choice", choice.span(), errors);
     }

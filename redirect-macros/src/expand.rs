@@ -72,6 +72,11 @@ fn module(block: &Block) -> TokenStream {
     let (id, name) = (block.id(), &block.name);
     let choice = block.args.choice.as_ref().map_or(CHOICES[0], |choice| choice.as_ref().0.as_str());
     let dynamic = block.args.dynamic.is_on();
+    let movable = block.args.movable.is_on().then(|| {
+        quote!(
+            const MOVABLE: bool = true;
+        )
+    });
     let protocols = protocols(block);
     let (handlers, rest) = protocols.split_at(block.handlers.len());
     let (pushes, methods) = rest.split_at(block.args.pushes.len());
@@ -116,6 +121,7 @@ fn module(block: &Block) -> TokenStream {
                 #recurring
             }
 
+            #movable
             #errors
             #fields
             #methods

@@ -45,6 +45,7 @@ mod shape;
 /// | `id = 7` | the module's id in the cluster; not 0, 10000 or 11000–11999 | required |
 /// | `choice = "…"` | how a gateway chooses a provider: `request`, `hash_account`, `hash_role`, `hash_source`, `feed_full`, `load` | `request` |
 /// | `dynamic` | bound to a session only by `Cx::bind`, instead of by the first request | static |
+/// | `movable` | its sessions may move to another provider without notice, because their state is in records | a move reports PROVIDER_BROKEN |
 /// | `name = "…"` | the prefix of its protocol names, from which their ids are hashed | the type's name |
 /// | `pushes(A, B)` | messages that it pushes to clients | none |
 /// | `sheddable(A)` | pushes that are dropped first when a gateway exceeds its egress limit | none |

@@ -31,6 +31,8 @@ pub struct ModuleArgs {
     #[darling(default)]
     pub dynamic: Switch,
     #[darling(default)]
+    pub movable: Switch,
+    #[darling(default)]
     pub name: Option<SpannedValue<Text>>,
     #[darling(default)]
     pub pushes: PathList,

@@ -10,7 +10,7 @@ use crate::store::{Store, who};
 
 pub struct Bank(pub(crate) Store);
 
-#[module(id = 11, choice = "hash_account", pushes(Received), errors(Refusal))]
+#[module(id = 11, choice = "hash_account", movable, pushes(Received), errors(Refusal))]
 impl Bank {
     /// Logs in. The visit counter uses group commit, so the response does not wait for the disk.
     #[handler(level = "critical")]

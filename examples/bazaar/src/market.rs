@@ -16,7 +16,7 @@ pub struct Market(pub(crate) Store);
 /// An offer ID: the seller and the seller's offer number.
 type Id = (String, u64);
 
-#[module(id = 12, choice = "hash_account", pushes(Sold), errors(Refusal))]
+#[module(id = 12, choice = "hash_account", movable, pushes(Sold), errors(Refusal))]
 impl Market {
     #[handler(once = "request")]
     async fn offer(&self, tx: &mut Tx, request: MakeOffer) -> Result<Offered> {

@@ -26,7 +26,7 @@ pub struct Post {
     parcels: Outbox<Step>,
 }
 
-#[module(id = 13, choice = "hash_account", pushes(Arrived, Returned), errors(Refusal))]
+#[module(id = 13, choice = "hash_account", movable, pushes(Arrived, Returned), errors(Refusal))]
 impl Post {
     #[handler(once = "request")]
     async fn send(&self, tx: &mut Tx, request: SendParcel) -> Result<ParcelSent> {

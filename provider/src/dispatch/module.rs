@@ -16,6 +16,7 @@ use super::interceptor::Interceptors;
 use super::methods::Methods;
 use crate::api::cx::Cx;
 use crate::gateway::job::Work;
+use crate::gateway::moves::OneWay;
 use crate::gateway::reply::Answer;
 use crate::shared::descriptor::{Descriptor, Protocol};
 use crate::shared::error::{Error, Result};
@@ -33,6 +34,10 @@ pub trait Module: Send + Sync + Sized + 'static {
 
     /// The codes of each enum in `errors(…)`.
     const ERROR_CODES: &'static [&'static [GameCode]] = &[];
+
+    /// Whether a session may move to another provider between two messages without notice, because the module has no
+    /// state of the session that exists only in this provider's memory. Applies to static modules.
+    const MOVABLE: bool = false;
 
     /// Registers the handlers.
     fn handlers(handlers: &mut Handlers<Self>);
@@ -120,7 +125,9 @@ impl<M: Module> Handlers<M> {
         let start: Start = Box::new(move |cx, answer, body| {
             let request = Q::decode(body)?;
             let (module, interceptors) = (module.clone(), interceptors.clone());
+            let one_way = count_one_way(&cx, answer);
             Ok(Box::pin(async move {
+                let _one_way = one_way;
                 let (cx, result) = handler(module, cx, request).await;
                 if let Some(interceptors) = interceptors {
                     interceptors.after(&cx, protocol, answer, result.as_ref().err());
@@ -154,7 +161,9 @@ impl<M: Module> Handlers<M> {
             let body = once::Body::new(field, body);
             let mut first = Some(Q::decode(body.bytes.as_slice())?);
             let (module, interceptors) = (module.clone(), interceptors.clone());
+            let one_way = count_one_way(&cx, answer);
             Ok(Box::pin(async move {
+                let _one_way = one_way;
                 let run = |tx| {
                     // The first attempt reuses the request that was decoded for validation.
                     let request = first.take().map_or_else(|| Q::decode(body.bytes.as_slice()), Ok);
@@ -247,4 +256,9 @@ impl<M: Module> Handlers<M> {
         let module = self.module.clone();
         self.hook = Some(Arc::new(move |cx| Box::pin(handler(module.clone(), cx))));
     }
+}
+
+/// Makes a move of the session wait for a message that gets no reply.
+fn count_one_way(cx: &Cx, answer: Answer) -> Option<OneWay> {
+    if answer.request.is_some() { None } else { cx.session().map(OneWay::begin) }
 }

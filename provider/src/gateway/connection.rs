@@ -14,6 +14,7 @@ use super::dial_plan::Key;
 use super::job::{self, Job};
 use super::link_ref::LinkRef;
 use super::load::Report;
+use super::moves::LinkMoves;
 use super::reply::Answer;
 use super::request_queue::{Action, Dropped, Event, Refused, Sessions};
 use super::session::Session;
@@ -48,6 +49,7 @@ pub(crate) struct Conn {
     load_seq: AtomicU64,
     /// The disabled state that the linkd has acknowledged; `None` while a call is in flight.
     pub acked_disabled: tokio::sync::Mutex<Option<bool>>,
+    pub moves: LinkMoves,
 }
 
 std::thread_local! {
@@ -72,6 +74,7 @@ impl Conn {
             introduced: AtomicBool::new(false),
             load_seq: AtomicU64::new(0),
             acked_disabled: tokio::sync::Mutex::default(),
+            moves: LinkMoves::default(),
         })
     }
 

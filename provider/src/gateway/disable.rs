@@ -8,6 +8,7 @@ use base::NodeId;
 use wire::link::{self, message};
 
 use super::connection::Conn;
+use super::moves::Scope;
 use super::state::Gateways;
 use crate::shared::error::{Error, Result};
 
@@ -23,6 +24,9 @@ pub struct Acknowledged {
 pub(crate) async fn set(gateways: &Arc<Gateways>, disabled: bool, timeout: Duration) -> Acknowledged {
     // Stored before the list is read: a connection that is added later reads the flag itself.
     gateways.closed.store(disabled, Ordering::SeqCst);
+    if !disabled && !gateways.stopping.load(Ordering::SeqCst) {
+        gateways.moves.scope.send_replace(Scope::None);
+    }
     let mut told = Acknowledged::default();
     let mut asked = Vec::new();
     for conn in gateways.conns.announced() {
@@ -48,11 +52,22 @@ pub(crate) async fn set(gateways: &Arc<Gateways>, disabled: bool, timeout: Durat
 }
 
 /// Sends the current state to one linkd until it has acknowledged it. One call at a time, so that an older
-/// state never arrives last.
+/// state never arrives last. While sessions move, this also updates their progress.
 pub(crate) async fn sync_state(conn: &Arc<Conn>, timeout: Duration) -> Result<()> {
     let telling = async {
         let mut told = conn.acked_disabled.lock().await;
+        let mut sent = None;
         loop {
+            if let Some(request) = conn.move_request() {
+                if sent.as_ref() == Some(&request) {
+                    return Ok(());
+                }
+                *told = None;
+                let progress = conn.link.call(link::MOVE, &request, timeout).await?;
+                (*conn.moves.progress.lock(), sent) = (Some(progress), Some(request));
+                continue;
+            }
+            *conn.moves.progress.lock() = None;
             let disabled = conn.gateways.is_disabled();
             if *told == Some(disabled) {
                 return Ok(());

@@ -11,6 +11,7 @@ use wire::link::message;
 use super::auth::AuthHandler;
 use super::kick_sender::KickSender;
 use super::load::Report;
+use super::moves::Moves;
 use super::online::Online;
 use super::registry::ConnectionRegistry;
 use crate::shared::common::Common;
@@ -28,6 +29,7 @@ pub(crate) struct Gateways {
     pub closed: AtomicBool,
     /// The provider is shutting down and stays disabled.
     pub stopping: AtomicBool,
+    pub moves: Moves,
     /// Sessions that are being kicked.
     pub kicks: KickSender,
     /// A connection has become idle while draining.
@@ -45,7 +47,7 @@ pub(crate) struct Gateways {
 }
 
 impl Gateways {
-    pub fn new(common: Arc<Common>, auth_handler: Option<AuthHandler>) -> Arc<Self> {
+    pub fn new(common: Arc<Common>, auth_handler: Option<AuthHandler>, movable: Vec<i32>) -> Arc<Self> {
         Arc::new(Self {
             online: Online::default(),
             auth_handler,
@@ -53,6 +55,7 @@ impl Gateways {
             conns: ConnectionRegistry::default(),
             closed: AtomicBool::new(common.config.initially_disabled),
             stopping: AtomicBool::new(false),
+            moves: Moves { movable, ..Moves::default() },
             kicks: KickSender::new(),
             idle: Notify::new(),
             goodbye: CancellationToken::new(),

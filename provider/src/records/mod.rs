@@ -76,6 +76,11 @@ impl Records {
         &self.db
     }
 
+    /// Returns whether other providers can acquire these records.
+    pub fn is_shared(&self) -> bool {
+        self.client.is_some()
+    }
+
     /// Waits until all tables are registered in the storage, however long it is unavailable. The provider is
     /// not advertised before that.
     ///

@@ -196,13 +196,14 @@ async fn introduce(conn: Arc<Conn>, table: Arc<Table>) {
         gateways.announce(announced.get())
     };
     let accepted = call_until_accepted(&conn, &mut backoff, "Announce", link::ANNOUNCE, announce).await;
-    let Some(AnnounceResult { sessions }) = accepted else { return };
+    let Some(AnnounceResult { sessions, moves }) = accepted else { return };
     if table.presence.is_some() && !sessions {
         return tracing::error!(
             linkd = %conn.link.peer.node,
             "failed to register with the linkd: its release has no cluster-wide sessions; upgrade the linkds first"
         );
     }
+    conn.moves.is_supported.store(moves, std::sync::atomic::Ordering::SeqCst);
     *conn.acked_disabled.lock().await = Some(announced.get());
     conn.set_announced();
     // A change of the disabled state in the meantime skipped this connection.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use node::Shutdown;
@@ -19,6 +20,7 @@ use crate::dispatch::table::Table;
 use crate::gateway::connection::Conn;
 use crate::gateway::dial_plan::Key;
 use crate::gateway::disable::{self, Acknowledged};
+use crate::gateway::moves::Scope;
 use crate::shared::descriptor::Descriptor;
 use crate::shared::error::{Error, Result};
 
@@ -139,7 +141,7 @@ impl Running {
         &self.shutdown
     }
 
-    /// Stops gracefully: linkds stop choosing the provider, in-flight requests finish, connections close, the
+    /// Stops gracefully: linkds move its sessions elsewhere, in-flight requests finish, connections close, the
     /// hooks of ended sessions run, and the provider deregisters from the service manager. Calling it again
     /// waits for the same shutdown.
     ///
@@ -185,6 +187,20 @@ impl Status {
     /// As [`Links::set_disabled`].
     pub async fn set_disabled(&self, disabled: bool, timeout: Duration) -> Acknowledged {
         disable::set(&self.parts.gateways, disabled, timeout).await
+    }
+
+    /// Disables the provider and begins to move the sessions of its movable modules to other providers, until it is
+    /// enabled again. `drain` in the [status](Self::status) has the progress.
+    pub async fn move_sessions(&self, timeout: Duration) -> Acknowledged {
+        let gateways = &self.parts.gateways;
+        gateways.closed.store(true, Ordering::SeqCst);
+        gateways.moves.scope.send_modify(|scope| *scope = Scope::Movable.max(*scope));
+        disable::set(gateways, true, timeout).await
+    }
+
+    /// Notifies the provider's players that the game is shutting down.
+    pub(crate) fn notify_players(&self) {
+        self.parts.gateways.notify_players();
     }
 
     /// Calls an operable method of a service of this provider, as an operator.
@@ -242,6 +258,7 @@ impl Status {
             "in_flight": parts.gateways.in_flight(),
             "overload": parts.common.gauge.pressure() as u8,
             "disabled": parts.gateways.is_disabled(),
+            "drain": super::leave::status(&parts.gateways),
             "lifecycle": node::ops::lifecycle_json(statistics),
             "records": parts.records.get().map(|records| records.json()),
             "tables": self.tables().iter().map(table).collect::<Vec<_>>(),

@@ -9,6 +9,7 @@ pub(crate) mod handle;
 pub(crate) mod health;
 pub(crate) mod js_types;
 pub(crate) mod leaderboard;
+mod leave;
 mod lifecycle;
 pub(crate) mod operator;
 pub(crate) mod outbox;

@@ -39,6 +39,18 @@ impl Operate for Operator {
         })
     }
 
+    async fn evacuate(&self, _: Duration) -> Result<(), OperateError> {
+        // The request is repeated, so a linkd that has not acknowledged shows in the progress.
+        self.status.move_sessions(ACKNOWLEDGED).await;
+        Ok(())
+    }
+
+    async fn announce_stop(&self) {
+        self.status.notify_players();
+        // A disabled provider takes no sessions from the others when they stop.
+        self.status.set_disabled(true, ACKNOWLEDGED).await;
+    }
+
     async fn call(&self, call: Call) -> Result<Result<String, CallFailure>, OperateError> {
         Ok(self.status.call(call).await)
     }

@@ -30,8 +30,8 @@ pub(crate) struct Parts {
 }
 
 impl Parts {
-    pub fn new(common: Arc<Common>, auth_handler: Option<AuthHandler>) -> Arc<Self> {
-        let gateways = Gateways::new(common.clone(), auth_handler);
+    pub fn new(common: Arc<Common>, auth_handler: Option<AuthHandler>, movable: Vec<i32>) -> Arc<Self> {
+        let gateways = Gateways::new(common.clone(), auth_handler, movable);
         Arc::new(Self {
             common,
             redirects: Redirects::new(gateways.clone()),

@@ -108,6 +108,8 @@ pub struct Builder {
     pub(crate) modules: Vec<Descriptor>,
     /// One per entry of `modules`.
     pub(crate) details: Vec<ModuleDetails>,
+    /// The ids of the movable modules.
+    movable: Vec<i32>,
     interceptors: Vec<MakeInterceptor>,
     /// The message descriptors, for the `types` subcommand.
     pub(crate) descriptors: Option<&'static [u8]>,
@@ -125,6 +127,7 @@ impl Builder {
             program: ProgramParts::default(),
             modules: Vec::new(),
             details: Vec::new(),
+            movable: Vec::new(),
             interceptors: Vec::new(),
             descriptors: None,
             auth_handler: None,
@@ -135,6 +138,7 @@ impl Builder {
     /// Adds a module, built once at the start. An error of `make` fails the start.
     pub fn module<M: Module>(mut self, make: impl FnOnce(&Setup) -> Result<M> + Send + 'static) -> Self {
         self.modules.push(M::DESCRIPTOR);
+        self.movable.extend((M::MOVABLE && !M::DESCRIPTOR.dynamic).then_some(M::DESCRIPTOR.id));
         self.details.push(ModuleDetails {
             id: M::DESCRIPTOR.id,
             codes: M::ERROR_CODES,
@@ -239,7 +243,7 @@ impl Builder {
         let pool = Pool::new(home, config.worker_count())?;
         let common =
             Common::new(identity, security, directory.clone(), config, self.game, pool.handle.clone());
-        let parts = Parts::new(common, self.auth_handler);
+        let parts = Parts::new(common, self.auth_handler, self.movable);
         // Half of the save budget; the rest is for leaving the service manager.
         let settle = std::time::Duration::from(budgets.save) / 2;
         let plan = Plan { makes: self.makes, interceptors: self.interceptors, storage, settle };

@@ -183,6 +183,10 @@ impl Cluster {
         Ok(&self.running_host(index)?.provider.running)
     }
 
+    pub(super) fn services(&self) -> &Services {
+        &self.services
+    }
+
     fn running_host(&self, index: usize) -> Result<&Host> {
         self.providers.get(index).and_then(Option::as_ref).ok_or_else(|| self.not_running(index))
     }

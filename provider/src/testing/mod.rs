@@ -50,6 +50,7 @@
 mod builder;
 mod cluster;
 mod database;
+mod drain;
 mod host;
 mod network;
 mod player;

@@ -9,6 +9,7 @@ mod guild;
 mod http;
 mod login_queue;
 mod records;
+mod restarts;
 mod sessions;
 mod settings;
 mod timers;
