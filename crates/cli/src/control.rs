@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use base::{Account, LinkSid};
 use clap::Args;
-use node::admin::Target;
+use node::admin::{Drained, Target};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
@@ -13,15 +13,17 @@ use crate::Failed;
 use crate::locks;
 use crate::operate::{OpsArgs, nodes, text, unreachable};
 
-/// Shutdown order by role, starting with the gateways. The service manager stops after these.
-const TIERS: [&str; 3] = ["linkd", "provider", "arbiter"];
+/// The roles that are notified before any node stops: linkds close their client ports, providers notify their players.
+const ANNOUNCED: [&str; 2] = ["linkd", "provider"];
+/// Shutdown order by role. The service manager stops after these.
+const TIERS: [&str; 3] = ["provider", "linkd", "arbiter"];
 /// Interval for polling the node list.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Options of `drain` and `undrain`.
 #[derive(Debug, Clone, Args)]
 pub struct Drain {
-    /// The provider's node id, as `topology` shows it.
+    /// The node id, as `topology` shows it.
     pub node: String,
     #[command(flatten)]
     pub args: OpsArgs,
@@ -49,8 +51,8 @@ pub struct Stop {
     /// The node id, as `topology` shows it.
     #[arg(required_unless_present = "all")]
     pub node: Option<String>,
-    /// Stop the whole cluster: linkds, providers, global caches, then the service manager. `--ops` must be
-    /// the service manager's.
+    /// Stop the whole cluster: client ports, providers, linkds, global caches, then the service manager. `--ops`
+    /// must be the service manager's.
     #[arg(long, conflicts_with = "node")]
     pub all: bool,
     /// Skip the waits, as a second signal does.
@@ -64,7 +66,7 @@ pub struct Stop {
 }
 
 /// Returns the ops address of a registered node.
-async fn address(args: &OpsArgs, wanted: &str) -> Result<String, Failed> {
+pub async fn address(args: &OpsArgs, wanted: &str) -> Result<String, Failed> {
     let nodes = nodes(args).await?;
     let found = nodes.iter().find(|node| text(node, "node") == wanted);
     let names = || nodes.iter().map(|node| text(node, "node")).collect::<Vec<_>>().join(", ");
@@ -85,10 +87,17 @@ pub async fn drain(drain: &Drain, closed: bool) -> Result<(), Failed> {
             "{}",
             json!({"node": drain.node, "closed": closed, "acknowledged": told.acknowledged, "failed": failed})
         );
+    } else if !closed && told.acknowledged == 0 {
+        println!("{} is open", drain.node);
     } else {
         let state = if closed { "closed to new players" } else { "open" };
         println!("{} is {state}; acknowledged by {} linkd workers", drain.node, told.acknowledged);
     }
+    acknowledged(&told)
+}
+
+/// Fails if a linkd has not acknowledged a drain.
+pub fn acknowledged(told: &Drained) -> Result<(), Failed> {
     if told.failed.is_empty() {
         return Ok(());
     }
@@ -165,6 +174,14 @@ async fn stop_all(stop: &Stop) -> Result<(), Failed> {
             stop.args.ops
         );
         return Err(Failed::Usage(text));
+    }
+    let listed = nodes(&stop.args).await?;
+    for role in ANNOUNCED {
+        for node in listed.iter().filter(|node| text(node, "role") == role) {
+            let mut client = stop.args.credentials.connect(text(node, "ops")).await.map_err(unreachable)?;
+            // A node of an older release still stops in its turn.
+            client.announce_stop().await.map_err(unreachable)?;
+        }
     }
     let mut stopped = Vec::new();
     for tier in TIERS {

@@ -11,6 +11,7 @@ pub mod cert;
 pub mod config;
 mod control;
 mod credentials;
+mod drain;
 #[cfg(feature = "examples")]
 mod game;
 mod locks;
@@ -75,9 +76,9 @@ enum Command {
     Topology(operate::OpsArgs),
     /// Disconnect an account's sessions on all gateways.
     Kick(operate::Kick),
-    /// Stop routing new players to a provider. Existing sessions stay.
-    Drain(control::Drain),
-    /// Resume routing new players to a provider.
+    /// Stop routing new players to a provider, and optionally move the sessions of a provider or a linkd.
+    Drain(drain::Options),
+    /// Resume routing new players to a provider or a linkd.
     Undrain(control::Drain),
     /// Call a provider's operable method.
     Call(call::Call),
@@ -200,14 +201,14 @@ fn run(command: Command) -> Result<(), Failed> {
 async fn run_async(command: Command) -> Result<(), Failed> {
     match command {
         #[cfg(feature = "examples")]
-        Command::Up(options) => up::run(options).await,
+        Command::Up(options) => Box::pin(up::run(options)).await,
         Command::ServiceManager(given) => role::service_manager(&given).await,
         Command::GlobalCache(given) => role::global_cache(&given).await,
         Command::Linkd(given) => role::linkd(&given).await,
         Command::Status(args) => operate::status(&args).await,
         Command::Topology(args) => operate::topology(&args).await,
         Command::Kick(kick) => operate::kick(&kick).await,
-        Command::Drain(drain) => control::drain(&drain, true).await,
+        Command::Drain(options) => drain::run(&options).await,
         Command::Undrain(drain) => control::drain(&drain, false).await,
         Command::Call(call) => call::run(&call).await,
         Command::Record(command) => record::run(command).await,

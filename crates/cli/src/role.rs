@@ -82,10 +82,11 @@ pub async fn linkd(given: &ConfigSources) -> Result<(), Failed> {
     let serving = tokio::spawn(ops::serve_secured(ops_listener, ops, late.clone(), security, cancel.clone()));
     let started = tokio::select! {
         biased;
-        started = linkd::start_with(&config.linkd, &extra.linkd, env) => started,
+        started = linkd::start_connected(&config.linkd, &extra.linkd, env) => started,
         () = shutdown.stopping().cancelled_owned() => return Ok(()),
     };
     let linkd = Arc::new(started.map_err(not_started)?);
+    linkd.show_drain_in(readiness.clone());
     readiness.met("epoch");
     late.serve(linkd::Operator {
         linkd: linkd.clone(),
@@ -96,12 +97,9 @@ pub async fn linkd(given: &ConfigSources) -> Result<(), Failed> {
     let ws = linkd.ws_addr.map_or(String::new(), |addr| format!(", WebSocket on {addr}"));
     let (clients, providers) = (linkd.client_addr, linkd.provider_addr);
     output::print_line(&format!("linkd ready, clients on {clients}{ws}, providers on {providers}"));
-    let close = || async { linkd.close_port() };
-    let save = || async { Ok(()) };
-    if let Err(error) = shutdown.run(close, save).await {
+    if let Err(error) = linkd.run_until_stopped(&shutdown).await {
         tracing::warn!(%error, "failed to stop gracefully; exiting anyway");
     }
-    linkd.stop().await;
     directory.leave().await;
     cancel.cancel();
     // The ops port ends last, so that the stop can be watched.
@@ -157,8 +155,12 @@ pub async fn global_cache(given: &ConfigSources) -> Result<(), Failed> {
             shutdown.stop();
         }
     });
-    let (close, save) = (|| async {}, || async { Ok(()) });
-    if let Err(error) = shutdown.run(close, save).await {
+    let resign = || async {
+        if let Some(group) = server.group() {
+            group.resign().await;
+        }
+    };
+    if let Err(error) = shutdown.run(resign, || async { Ok(()) }).await {
         tracing::warn!(%error, "failed to stop gracefully; exiting anyway");
     }
     let ended_by_itself = watching.is_finished();

@@ -1,0 +1,142 @@
+//! `drain`: takes the sessions from a linkd or a provider, and shows the progress.
+
+use std::time::Duration;
+
+use clap::Args;
+use node::admin::Client;
+use node::config::Time;
+use serde_json::{Value, json};
+use tokio::time::Instant;
+
+use crate::Failed;
+use crate::control::{self, Drain};
+use crate::operate::{text, unreachable};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// The minimum interval between two progress lines.
+const PRINT_INTERVAL: Duration = Duration::from_secs(1);
+/// How long `--move` waits without `--deadline`.
+const MOVE_TIMEOUT: Duration = Duration::from_secs(60);
+/// Time after the deadline in which a linkd's last clients receive their final frames.
+const LINGER: Duration = Duration::from_secs(3);
+const DEADLINE_MAX: Duration = Duration::from_secs(24 * 3_600);
+
+/// Options of `drain`.
+#[derive(Debug, Clone, Args)]
+pub struct Options {
+    #[command(flatten)]
+    drain: Drain,
+    /// Also move the sessions of a provider's movable modules to other providers, and wait for that.
+    #[arg(long = "move")]
+    moves: bool,
+    /// Wait at most this long, such as `30s`, until the node has no sessions. A linkd needs it, and closes the
+    /// clients that are left by then.
+    #[arg(long, value_parser = deadline)]
+    deadline: Option<Duration>,
+}
+
+/// Reads a duration with a unit, or seconds.
+fn deadline(given: &str) -> Result<Duration, String> {
+    let parsed = given.parse().map(Duration::from_secs).or_else(|_| given.parse::<Time>().map(|time| time.0));
+    match parsed.map_err(|error| error.to_string())? {
+        deadline if deadline > DEADLINE_MAX => Err("a deadline is at most 24h".to_owned()),
+        deadline => Ok(deadline),
+    }
+}
+
+pub async fn run(Options { drain, moves, deadline }: &Options) -> Result<(), Failed> {
+    if !moves && deadline.is_none() {
+        return control::drain(drain, true).await;
+    }
+    let addr = control::address(&drain.args, &drain.node).await?;
+    let mut client = drain.args.credentials.connect(&addr).await.map_err(unreachable)?;
+    let is_linkd = text(&client.status().await.map_err(unreachable)?, "role") == "linkd";
+    if is_linkd && deadline.is_none() {
+        return Err(Failed::Usage(format!("{} is a linkd; drain it with --deadline", drain.node)));
+    }
+    let (began, limit) = (Instant::now(), deadline.unwrap_or(MOVE_TIMEOUT));
+    if is_linkd || *moves {
+        client.evacuate(limit).await.map_err(unreachable)?;
+    } else {
+        control::acknowledged(&client.drain(true).await.map_err(unreachable)?)?;
+    }
+    let is_done = |progress: &Value| match (is_linkd, deadline) {
+        (true, _) => progress["stage"] == "drained",
+        (false, Some(_)) => progress["sessions"] == 0,
+        (false, None) => progress["moving"] == 0,
+    };
+    let until = began + limit + if is_linkd { LINGER } else { Duration::ZERO };
+    let mut last = follow(drain, &mut client, (began, until), is_done).await?;
+    let (is_done, left) = (is_done(&last), last["sessions"].clone());
+    if drain.args.json {
+        (last["node"], last["drained"]) = (json!(drain.node), json!(is_done));
+        last["seconds"] = json!(began.elapsed().as_secs_f64());
+        println!("{last}");
+    } else if is_done {
+        println!(
+            "{} is drained after {:.1} s: {}",
+            drain.node,
+            began.elapsed().as_secs_f64(),
+            describe(&last)
+        );
+    }
+    if is_done {
+        return Ok(());
+    }
+    Err(Failed::Unreachable(format!(
+        "timed out after {limit:?} draining {}: {left} sessions remain; it stays closed to new players, so wait \
+         longer, stop it or undrain it",
+        drain.node
+    )))
+}
+
+/// Prints the node's progress until it is done or the time is over, and returns the last one.
+async fn follow(
+    drain: &Drain,
+    client: &mut Client,
+    (began, until): (Instant, Instant),
+    is_done: impl Fn(&Value) -> bool,
+) -> Result<Value, Failed> {
+    let (mut printed, mut print_at) = (String::new(), began);
+    loop {
+        let mut status = client.status().await.map_err(unreachable)?;
+        let progress = match status.get_mut("drain").map(Value::take) {
+            Some(Value::Null) => {
+                return Err(Failed::Unreachable(format!("{} was undrained in the meantime", drain.node)));
+            }
+            Some(progress) => progress,
+            // A provider of an older release.
+            None => json!({ "sessions": status["online"], "in_flight": status["in_flight"] }),
+        };
+        let now = Instant::now();
+        if is_done(&progress) || now >= until {
+            return Ok(progress);
+        }
+        let line = describe(&progress);
+        if !drain.args.json && now >= print_at && line != printed {
+            println!("{:>5.1} s  {line}", (now - began).as_secs_f64());
+            (printed, print_at) = (line, now + PRINT_INTERVAL);
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
+fn describe(progress: &Value) -> String {
+    let keys = ["sessions", "moving", "in_flight", "hinted", "closed", "rejected", "aborted"];
+    let figures = keys.into_iter().filter_map(|key| Some(format!("{key} {}", progress[key].as_u64()?)));
+    let waiting = (progress["stage"] == "waiting").then(|| "waiting for load balancers".to_owned());
+    figures.chain(waiting).collect::<Vec<_>>().join("  ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn deadline_has_a_unit_or_is_seconds() {
+        assert_eq!(deadline("30"), Ok(Duration::from_secs(30)));
+        assert_eq!(deadline("1500ms"), Ok(Duration::from_millis(1_500)));
+        assert!(deadline("soon").is_err());
+        assert_eq!(deadline("18446744073709551615"), Err("a deadline is at most 24h".to_owned()));
+    }
+}
