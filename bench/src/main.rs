@@ -30,6 +30,7 @@ mod redirect;
 mod redirect_load;
 mod redis;
 mod report;
+mod restart;
 mod rounds;
 mod sessions;
 mod tally;
@@ -85,6 +86,8 @@ enum Bench {
     Fanout(sessions::fanout::Options),
     /// Measure a provider's memory per online player.
     Presence(sessions::presence::Options),
+    /// Count the requests, connections and logins that a rolling restart of every process fails.
+    Restart(restart::Options),
     /// One process of a benchmark; the benchmarks start these themselves.
     #[command(name = "bench-part", subcommand, hide = true)]
     Part(parts::Part),
@@ -125,6 +128,7 @@ fn main() -> ExitCode {
             block_on(async { Ok(game.run().await?) })
         }
         Some(test_cluster::PROVIDER) => block_on(async { Ok(test_cluster::provider().run().await?) }),
+        _ if restart::is_provider() => block_on(restart::provide()),
         _ => run(Bench::parse()),
     };
     match ran {
@@ -153,6 +157,7 @@ fn run(bench: Bench) -> anyhow::Result<()> {
         Bench::Storm(options) => block_on(sessions::storm::run(&options)),
         Bench::Fanout(options) => block_on(sessions::fanout::run(&options)),
         Bench::Presence(options) => block_on(sessions::presence::run(&options)),
+        Bench::Restart(options) => block_on(restart::run(&options)),
         Bench::Part(part) => parts::run(part),
     }
 }
