@@ -46,6 +46,8 @@ mod pages {
     struct Http;
     #[doc = include_str!("../../docs/guides/timers.md")]
     struct Timers;
+    #[doc = include_str!("../../docs/guides/restarts.md")]
+    struct Restarts;
     #[doc = include_str!("../../docs/guides/modules.md")]
     struct Modules;
 }
