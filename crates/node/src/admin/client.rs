@@ -212,6 +212,11 @@ impl Client {
                 let why = "it runs an older version that does not have this operation; upgrade it".to_owned();
                 AdminError::Refused { addr, why }
             }
+            // A status that the node sent has no source. The outcome of the request is unknown.
+            _ if std::error::Error::source(status).is_some() => {
+                let why = format!("no reply ({why}); check that this is an ops port, and that the node is running");
+                AdminError::Refused { addr, why }
+            }
             _ => AdminError::Refused { addr, why },
         }
     }

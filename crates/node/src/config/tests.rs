@@ -210,6 +210,13 @@ fn dev_profile_has_no_delays_unless_overridden() {
 }
 
 #[test]
+fn syntax_error_does_not_make_a_profile_unknown() {
+    let folder = Folder::new(&[("a.toml", "[profile.prod]\nnode = \n")]);
+    let problems = folder.problems(&Sources { profile: Some("prod".to_owned()), ..folder.sources("a.toml") });
+    assert!(problems.starts_with("a.toml:2") && !problems.contains("unknown profile"), "{problems}");
+}
+
+#[test]
 fn later_source_wins_under_a_key_or_its_alias() {
     let text = "[node]\nservice_manager = [\"file:1\"]\n[node.tls]\nlook = \"1s\"\n\
                 [profile.p.node.tls]\nreload_interval = \"2s\"\n";
