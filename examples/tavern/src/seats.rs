@@ -6,10 +6,14 @@ use std::collections::BTreeMap;
 use linkstead::{
     Account, Cx, Db, DbTx, LogoutReason, Presence, Record, Result, SessionHooks, SessionInfo, Setup, Table,
 };
+use tokio::sync::Mutex;
 
 use crate::codes::{self, Refusal};
 use crate::hall::{MEMBERS_MAX, ROOMS_PER_LINK_MAX};
 use crate::messages::{Joined, Left, Said};
+
+/// Rooms share this many locks.
+const LOCKS: usize = 256;
 
 /// A room, stored under its name. An empty room has no record.
 #[derive(Clone, PartialEq, prost::Message, Record)]
@@ -25,11 +29,14 @@ pub(crate) struct Seats {
     db: Db,
     rooms: Table<String, Room>,
     presence: Presence,
+    /// A room's lines are sent one at a time, so that all members see the same order.
+    locks: Vec<Mutex<()>>,
 }
 
 impl Seats {
     pub fn new(setup: &Setup) -> Result<Self> {
-        Ok(Self { db: setup.db()?, rooms: setup.table()?, presence: setup.presence() })
+        let locks = (0..LOCKS).map(|_| Mutex::new(())).collect();
+        Ok(Self { db: setup.db()?, rooms: setup.table()?, presence: setup.presence(), locks })
     }
 
     /// Returns the members, sorted by name.
@@ -74,6 +81,7 @@ impl Seats {
             let accounts = accounts.iter().filter_map(|account| Account::new(account).ok());
             accounts.map(|account| self.presence.push_reliable(tx, account, said)).sum()
         };
+        let _lock = self.locks[base::hash::bytes(said.room.as_bytes()) as usize % LOCKS].lock().await;
         self.db.run(say).await
     }
 

@@ -101,7 +101,8 @@ impl Cx {
         Presence(self.gateways().clone())
     }
 
-    /// Returns whether this provider has sessions; see [`Builder::sessions_if_shared`](crate::Builder::sessions_if_shared).
+    /// Returns whether this provider has sessions; see
+    /// [`Builder::sessions_if_shared`](crate::Builder::sessions_if_shared).
     pub fn has_sessions(&self) -> bool {
         self.gateways().presence.get().is_some()
     }

@@ -54,3 +54,22 @@ async fn each_limit_fails_with_its_code() -> Result {
     assert!(ann.request(Rooms::ENTER, enter("one more")).await.unwrap_err().is(Refusal::TooManyRooms));
     cluster.stop().await
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn members_see_concurrent_lines_in_one_order() -> Result {
+    let cluster = Cluster::start(tavern::provider).await?;
+    let resumable = cluster.player_with(cluster.options("cid").resumable()).await?;
+    let guests = [cluster.player("ann").await?, cluster.player("bob").await?, resumable];
+    for guest in &guests {
+        guest.request(Rooms::ENTER, enter("attic")).await?;
+    }
+    let lines = (0..60).map(|number| guests[number % 3].request(Rooms::SAY, say(&number.to_string())));
+    futures_util::future::try_join_all(lines).await?;
+    for _ in 0..60 {
+        let first = guests[0].expect_push::<Said>().await?;
+        for guest in &guests[1..] {
+            assert_eq!(guest.expect_push::<Said>().await?, first);
+        }
+    }
+    cluster.stop().await
+}
