@@ -16,5 +16,6 @@ mod restarts;
 mod restores;
 mod rollout;
 mod sessions;
+mod signals;
 mod stop;
 mod world;

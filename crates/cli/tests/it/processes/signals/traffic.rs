@@ -1,0 +1,256 @@
+//! The bazaar as processes with two linkds and two providers, and pairs of players that pass coins back and forth.
+
+use std::collections::BTreeMap;
+use std::process::Command;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
+
+use bazaar::Bank;
+use bazaar::messages::{Look, Open, Transfer};
+use bazaar::rules::START_COINS;
+use client::{Client, Error, Event, Options};
+use parking_lot::Mutex;
+use serde_json::Value;
+use servers::{Kind, Server};
+use tables::backend::{Database, DatabaseSettings};
+use tokio::task::JoinHandle;
+
+use super::super::world::game;
+use crate::process::{PATIENCE, Process, free_addr, linkstead, output};
+use crate::up::get;
+
+pub const MANAGER: &str = "service-manager";
+const NODES: [&str; 6] = [MANAGER, "global-cache", "linkd-1", "linkd-2", "game-1", "game-2"];
+const PAIRS: usize = 6;
+
+pub struct Bazaar {
+    processes: BTreeMap<&'static str, Process>,
+    pub ops: BTreeMap<&'static str, String>,
+    pub clients: [String; 2],
+    manager: String,
+    url: String,
+    _server: Server,
+}
+
+impl Bazaar {
+    /// Each of `settings` names the node that it applies to.
+    pub async fn start(settings: &[(&str, &str)]) -> Self {
+        let server = Server::start(Kind::Postgres).unwrap();
+        let mut bazaar = Self {
+            processes: BTreeMap::new(),
+            ops: NODES.into_iter().map(|node| (node, free_addr())).collect(),
+            clients: [free_addr(), free_addr()],
+            manager: free_addr(),
+            url: server.create("bazaar").unwrap(),
+            _server: server,
+        };
+        for node in NODES {
+            let own: Vec<_> =
+                settings.iter().filter(|(of, _)| *of == node).map(|(_, setting)| *setting).collect();
+            bazaar.launch(node, &own);
+        }
+        bazaar.connected().await;
+        bazaar
+    }
+
+    /// Starts a node and waits for its ready line.
+    pub fn launch(&mut self, node: &'static str, settings: &[&str]) {
+        let (role, number) = node.rsplit_once('-').unwrap();
+        let (mut command, own) = match role {
+            "service" => (
+                linkstead(&[node]),
+                format!("service_manager.listen={} service_manager.warming=0s", self.manager),
+            ),
+            "global" => {
+                (linkstead(&[node]), "global_cache.listen=127.0.0.1:0 global_cache.grace=0s".to_owned())
+            }
+            "linkd" => {
+                let listen = &self.clients[usize::from(number == "2")];
+                (
+                    linkstead(&[role]),
+                    format!("linkd.listen={listen} linkd.ws_listen=off linkd.provider_listen=127.0.0.1:0"),
+                )
+            }
+            _ => {
+                let records = format!("backend=postgres url={} arbiter=directory", self.url);
+                let records: Vec<_> =
+                    records.split(' ').map(|key| format!("provider.records.{key}")).collect();
+                (Command::new(game("bazaar")), format!("provider.server_id={number} {}", records.join(" ")))
+            }
+        };
+        let common = format!(
+            "node.id={node} node.ops={} node.directory={} node.insecure=true node.grace=200s node.stop.propagation=0s",
+            self.ops[node], self.manager
+        );
+        let all = common.split(' ').chain(own.split(' ')).chain(settings.iter().copied());
+        command.args(all.flat_map(|setting| ["--set", setting]));
+        let mut process = Process::spawn_with_log(command);
+        while !process.wait_for(" ready").split(' ').nth(1).is_some_and(|word| word.starts_with("ready")) {}
+        self.processes.insert(node, process);
+    }
+
+    pub fn process(&mut self, node: &str) -> &mut Process {
+        self.processes.get_mut(node).unwrap()
+    }
+
+    /// Polls a node's status until it matches.
+    pub async fn until(&self, node: &str, matches: impl Fn(&Value) -> bool) {
+        let began = std::time::Instant::now();
+        loop {
+            let status: Value = serde_json::from_str(&get(&self.ops[node], "/status").await.1).unwrap();
+            if matches(&status) {
+                return;
+            }
+            assert!(began.elapsed() < PATIENCE, "{node}: {status}");
+            // Sleep: the ops port sends no notifications.
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    }
+
+    /// Waits until both linkds route to both providers.
+    pub async fn connected(&self) {
+        for linkd in ["linkd-1", "linkd-2"] {
+            self.until(linkd, |status| {
+                status["modules"]["Bank"].as_array().is_some_and(|all| all.len() == 2)
+            })
+            .await;
+        }
+    }
+
+    /// Runs an operator command, and returns its exit code and output.
+    pub fn operate(&self, args: &[&str]) -> (i32, String) {
+        let (code, out, err) = output(&[args, &["--ops", &self.ops[MANAGER]]].concat());
+        (code, out + &err)
+    }
+
+    /// Stops the providers, and checks that the database has every coin.
+    pub async fn audit(mut self) {
+        for node in ["game-1", "game-2"] {
+            assert_eq!(self.operate(&["stop", node]).0, 0);
+            self.process(node).end();
+        }
+        let database = Database::open(&DatabaseSettings::new(&self.url)).await.unwrap();
+        let audit = bazaar::audit::audit(&database).await.unwrap();
+        assert!(audit.holds() && audit.accounts >= 2 * PAIRS as u64, "{audit}");
+    }
+}
+
+#[derive(Default)]
+struct Shared {
+    is_over: AtomicBool,
+    /// The completed rounds of each pair.
+    rounds: [AtomicU64; PAIRS],
+    errors: Mutex<Vec<Error>>,
+    reports: AtomicU64,
+}
+
+/// Players without resume support, which repeat a failed transfer under its request id.
+pub struct Traffic {
+    shared: Arc<Shared>,
+    pairs: Vec<JoinHandle<()>>,
+}
+
+impl Traffic {
+    pub async fn begin(bazaar: &Bazaar) -> Self {
+        let shared = Arc::new(Shared::default());
+        let pairs = (0..PAIRS).map(|pair| tokio::spawn(play(shared.clone(), bazaar.clients.join(","), pair)));
+        let traffic = Self { pairs: pairs.collect(), shared };
+        traffic.flows().await;
+        traffic.take_errors();
+        traffic
+    }
+
+    /// Waits until every pair has completed a round that began after this call.
+    pub async fn flows(&self) {
+        let began = std::time::Instant::now();
+        let before = self.shared.rounds.each_ref().map(|rounds| rounds.load(Ordering::SeqCst));
+        while self
+            .shared
+            .rounds
+            .iter()
+            .zip(before)
+            .any(|(now, before)| now.load(Ordering::SeqCst) < before + 2)
+        {
+            assert!(
+                began.elapsed() < PATIENCE,
+                "the traffic has stalled: {:?}",
+                self.shared.errors.lock().last()
+            );
+            // Sleep: polls the players' progress.
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    }
+
+    /// Returns the errors of requests and the number of error reports since the last call.
+    pub fn take_errors(&self) -> (Vec<Error>, u64) {
+        (std::mem::take(&mut self.shared.errors.lock()), self.shared.reports.swap(0, Ordering::SeqCst))
+    }
+
+    pub async fn end(self) {
+        self.shared.is_over.store(true, Ordering::SeqCst);
+        for pair in self.pairs {
+            pair.await.unwrap();
+        }
+    }
+}
+
+struct Player {
+    options: Options,
+    client: Option<Client>,
+    shared: Arc<Shared>,
+}
+
+impl Player {
+    async fn request<Q: prost::Message + Clone, A: prost::Message + Default>(
+        &mut self,
+        rpc: wire::Rpc<Q, A>,
+        request: Q,
+    ) -> A {
+        loop {
+            if self.client.as_ref().is_none_or(|client| client.closed().is_some()) {
+                self.client = Client::connect(self.options.clone()).await.ok();
+            }
+            if let Some(client) = &self.client {
+                let result = client.request(rpc, request.clone()).await;
+                let reports = std::iter::from_fn(|| client.events().ready())
+                    .filter(|it| matches!(it, Event::Report(_)));
+                self.shared.reports.fetch_add(reports.count() as u64, Ordering::SeqCst);
+                match result {
+                    Ok(reply) => return reply,
+                    Err(error) => self.shared.errors.lock().push(error),
+                }
+            }
+            // Sleep: retry backoff.
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    }
+}
+
+/// Each acknowledged transfer must show in the balances exactly once.
+async fn play(shared: Arc<Shared>, addrs: String, pair: usize) {
+    let mut players = ["left", "right"].map(|side| Player {
+        options: Options::new(&addrs, format!("{side}-{pair}")),
+        client: None,
+        shared: shared.clone(),
+    });
+    let mut first = [0; 2];
+    for (player, first) in players.iter_mut().zip(&mut first) {
+        *first = player.request(Bank::OPEN, Open {}).await.first_request;
+    }
+    while !shared.is_over.load(Ordering::SeqCst) {
+        let round = shared.rounds[pair].load(Ordering::SeqCst) + 1;
+        for (from, expected) in [(0, START_COINS - 1), (1, START_COINS)] {
+            let transfer = Transfer {
+                request: first[from] + round,
+                to: players[1 - from].options.account.clone(),
+                coins: 1,
+            };
+            assert_eq!(players[from].request(Bank::TRANSFER, transfer).await.coins, expected);
+        }
+        shared.rounds[pair].store(round, Ordering::SeqCst);
+        // Sleep: the players' think time.
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+    assert_eq!(players[0].request(Bank::BALANCE, Look {}).await.coins, START_COINS);
+}
