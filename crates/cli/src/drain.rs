@@ -72,6 +72,8 @@ pub async fn run(Options { drain, moves, deadline }: &Options) -> Result<(), Fai
         (last["node"], last["drained"]) = (json!(drain.node), json!(is_done));
         last["seconds"] = json!(began.elapsed().as_secs_f64());
         println!("{last}");
+    } else if is_done && left != 0 {
+        println!("{} is closed to new players; {left} sessions cannot move and stay", drain.node);
     } else if is_done {
         println!(
             "{} is drained after {:.1} s: {}",

@@ -9,7 +9,7 @@ use client::{Client, Error, Event, Options};
 use serde_json::Value;
 use wire::code;
 
-use crate::process::Process;
+use crate::process::{PATIENCE, Process};
 use crate::up::get;
 use traffic::{Bazaar, MANAGER, Traffic};
 
@@ -52,6 +52,11 @@ async fn provider_stops_without_an_error_for_players() {
     bazaar
         .until("game-2", |status| status["drain"]["sessions"] == 0 && status["records"]["records"] == 0)
         .await;
+    // Other providers give no redirect group to a provider with this mark.
+    let began = std::time::Instant::now();
+    while !bazaar.operate(&["topology", "--json"]).1.contains("records_unavailable") {
+        assert!(began.elapsed() < PATIENCE, "the provider keeps its redirect groups");
+    }
     assert!(get(&bazaar.ops["game-2"], "/metrics").await.1.contains("\nlinkstead_stop_forced 0"));
     bazaar.process("game-2").signal("TERM");
     bazaar.process("game-2").end();
@@ -83,8 +88,9 @@ async fn linkd_responds_to_every_request_that_it_forwards() {
         // Frozen providers keep the request in flight.
         signal_games(&mut bazaar, "STOP");
         let stop = async {
-            let account = late.account();
+            let (account, began) = (late.account(), std::time::Instant::now());
             while !bazaar.operate(&["lookup", account, "--json"]).1.contains("\"unanswered\":1") {
+                assert!(began.elapsed() < PATIENCE, "the linkd has not forwarded the request");
                 tokio::task::yield_now().await;
             }
             bazaar.process(linkd).signal("TERM");
