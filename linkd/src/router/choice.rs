@@ -34,24 +34,21 @@ impl Router {
             let never = self.registered.as_ref().is_some_and(|registered| !registered.contains(&module));
             return Err(if never { &code::UNKNOWN_MODULE } else { &code::NO_PROVIDER });
         };
-        let mut view = View { router: self, player, module, purpose, needs_records: false };
+        let mut view =
+            View { router: self, player, module, purpose, needs_records: false, takes_overloaded: false };
         view.needs_records = view.has_healthy_provider();
-        let chosen = match (key, module.choice) {
-            (Some(key), _) => view.by_hash(key),
-            (None, Choice::HashAccount) => view.by_hash(player.account_hash),
-            (None, Choice::HashRole) => match player.role {
-                Some(role) => view.by_hash(hash::bytes(&role.0.to_le_bytes())),
-                None => return Err(&code::NO_ROLE),
-            },
-            (None, Choice::HashSource) => view.by_hash(player.source_hash),
-            (None, Choice::FeedFull) => view.feed_full(),
-            (None, Choice::Load) => view.by_weight(draw, Provider::room),
-            (None, Choice::Request) => {
-                let busiest = view.eligible().map(|p| p.requests.last_5_s(now)).max().unwrap_or(0);
-                // The smoothing keeps a provider that just came from getting everything.
-                view.by_weight(draw, |p| u64::from(busiest - p.requests.last_5_s(now).min(busiest)) + 10_000)
+        let key = match (key, module.choice) {
+            (None, Choice::HashAccount) => Some(player.account_hash),
+            (None, Choice::HashRole) => {
+                Some(hash::bytes(&player.role.ok_or(&code::NO_ROLE)?.0.to_le_bytes()))
             }
+            (None, Choice::HashSource) => Some(player.source_hash),
+            (key, _) => key,
         };
+        let chosen = view.pick(now, key, draw).or_else(|| {
+            view.takes_overloaded = true;
+            view.pick(now, key, draw)
+        });
         chosen.ok_or_else(|| view.why_none())
     }
 }
@@ -63,9 +60,25 @@ struct View<'a> {
     purpose: ChoicePurpose,
     /// Excludes providers that cannot use their records. Off if none can, so that handlers without records work.
     needs_records: bool,
+    /// Includes overloaded providers that shed requests themselves. On if no other provider is eligible.
+    takes_overloaded: bool,
 }
 
 impl<'a> View<'a> {
+    /// Chooses among the eligible providers, by `key` if there is one.
+    fn pick(&self, now: Mono, key: Option<u64>, draw: u64) -> Option<ProviderRef> {
+        match (key, self.module.choice) {
+            (Some(key), _) => self.by_hash(key),
+            (None, Choice::FeedFull) => self.feed_full(),
+            (None, Choice::Load) => self.by_weight(draw, Provider::room),
+            (None, _) => {
+                let busiest = self.eligible().map(|p| p.requests.last_5_s(now)).max().unwrap_or(0);
+                // The smoothing keeps a provider that just came from getting everything.
+                self.by_weight(draw, |p| u64::from(busiest - p.requests.last_5_s(now).min(busiest)) + 10_000)
+            }
+        }
+    }
+
     /// Whether the provider could serve this player, regardless of its load.
     fn offers(&self, provider: &Provider) -> bool {
         provider.announced && !provider.disabled && self.player.app_version.matches(provider.app_version)
@@ -79,7 +92,7 @@ impl<'a> View<'a> {
     fn admits(&self, provider: &Provider) -> bool {
         self.offers(provider)
             && !(self.needs_records && provider.health.unavailable)
-            && provider.load.overload < OVERLOAD
+            && (provider.load.overload < OVERLOAD || self.takes_overloaded && !provider.needs_shedding())
             && (self.purpose == ChoicePurpose::Request || provider.takes_logins())
     }
 

@@ -18,6 +18,8 @@ const REBIND_AFTER: Span = Span::secs(2);
 pub struct Health {
     pub unavailable: bool,
     since: Mono,
+    /// The provider admits or sheds each request itself.
+    pub sheds_requests: bool,
 }
 
 impl Health {
@@ -30,7 +32,7 @@ impl Router {
     /// Records whether the provider on this connection can use its records.
     pub fn set_records_unavailable(&mut self, now: Mono, conn: Generation, unavailable: bool) {
         if let Some(provider) = self.providers.by_conn(conn).filter(|p| p.health.unavailable != unavailable) {
-            provider.health = Health { unavailable, since: now };
+            provider.health = Health { unavailable, since: now, ..provider.health };
         }
     }
 

@@ -1,16 +1,33 @@
-//! Core: validation and rate limiting of providers' load reports.
+//! Core: validation and rate limiting of providers' load reports, and their effect on forwarding.
 
 use base::{Generation, Mono};
+use wire::Level;
 use wire::link::message;
 
 use super::provider::{Load, OVERLOAD, Provider};
 use super::rate::{Rate, Taken};
-use super::{Action, Loss, Router};
+use super::{Action, Loss, ProviderRef, Router};
 
 /// Reports applied per provider and second. Beyond that, the newest is held until the rate allows it.
 const REPORTS_PER_SECOND: u64 = 10;
 
 impl Router {
+    /// Records whether the provider on this connection admits or sheds each request itself.
+    pub fn set_sheds_requests(&mut self, conn: Generation, sheds_requests: bool) {
+        if let Some(provider) = self.providers.by_conn(conn) {
+            provider.health.sheds_requests = sheds_requests;
+        }
+    }
+
+    /// Returns the limit on a session's in-flight requests, which lower levels cannot fill for `critical_plus`.
+    pub(super) fn in_flight_max(&self, level: Level) -> usize {
+        self.rules.owed_max.saturating_mul(if level == Level::CriticalPlus { 2 } else { 1 })
+    }
+
+    pub(super) fn sheds_requests(&self, provider: ProviderRef) -> bool {
+        self.providers.get(provider).is_some_and(|provider| provider.health.sheds_requests)
+    }
+
     pub(super) fn loaded(
         &mut self,
         now: Mono,
@@ -44,6 +61,11 @@ impl Router {
 }
 
 impl Provider {
+    /// Returns whether linkd has to shed for this provider, because it is overloaded and of an older release.
+    pub(super) fn needs_shedding(&self) -> bool {
+        self.load.overload >= OVERLOAD && !self.health.sheds_requests
+    }
+
     fn take_load(&mut self, now: Mono) {
         if self.held_load.is_none() {
             return;

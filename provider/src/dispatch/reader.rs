@@ -1,5 +1,6 @@
 //! The hot path: looks up a request, decodes it in the receive buffer and runs it on the reader thread while
-//! the batch has time left. Requests that do not finish immediately go to the pool.
+//! the batch has time left. Requests that do not finish immediately go to the pool. While the run queue is delayed,
+//! the reader only decodes and queues, so that no request ages unseen in a socket buffer.
 
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
@@ -18,19 +19,22 @@ use crate::gateway::auth;
 use crate::gateway::connection::{Conn, ConnAction, ConnEvent};
 use crate::gateway::job::{self, Job};
 use crate::gateway::reply::Answer;
-use crate::gateway::request_queue::{Action, Dropped, Event};
+use crate::gateway::request_queue::{Action, Dropped, Event, Request, Ticket};
 use crate::gateway::session::{Opened, Session};
 use crate::shared::metrics::Drop;
+use crate::shared::overload::level;
 
 /// After this time a batch runs no more requests inline, because other work waits behind it.
 const INLINE_BUDGET: Span = Span::micros(200);
 
-/// Requests between two checks of the batch's budget and of the send buffer.
+/// Requests between two checks of the send buffer.
 const REQUESTS_PER_CHECK: u32 = 8;
 
 /// Why a request is not run.
 enum Rejection {
     NoSession(Dropped),
+    /// The provider is overloaded.
+    Shed(Answer),
     /// The code to reply with, and the cause to count if no reply is expected.
     Refused(&'static Code, Option<Drop>),
 }
@@ -90,8 +94,16 @@ impl Handler for RequestReader {
         let Some(began) = self.batch.take() else { return };
         self.count();
         self.conn.batch_end();
+        self.conn.report_in_flight();
         // Inline work delayed everything behind it.
-        self.conn.gateways.common.gauge.note(self.now.since(began));
+        self.conn.gateways.common.gauge.note(self.latest.since(began));
+    }
+}
+
+impl std::ops::Drop for RequestReader {
+    /// A batch that closes the connection may have no end.
+    fn drop(&mut self) {
+        self.conn.report_in_flight();
     }
 }
 
@@ -134,7 +146,8 @@ impl RequestReader {
         self.perform(&mut actions);
         self.actions = actions;
         match admitted {
-            Ok(()) => {}
+            Ok(ticket) => self.conn.enqueue(self.latest, ticket),
+            Err(Rejection::Shed(answer)) => answer.refuse(&self.conn, link_sid, &code::BUSY),
             Err(Rejection::NoSession(why)) => self.conn.gateways.common.metrics.dropped(why.into()),
             Err(Rejection::Refused(code, drop)) => {
                 if let (None, Some(drop)) = (answer.request, drop) {
@@ -146,7 +159,8 @@ impl RequestReader {
         Ok(())
     }
 
-    /// Looks up the session, builds the job and queues it, all under one lock.
+    /// Looks up the session, builds the job and queues it, all under one lock. Returns the session's turn, if it
+    /// needs one.
     fn admit(
         &self,
         sid: LinkSid,
@@ -154,23 +168,26 @@ impl RequestReader {
         answer: Answer,
         body: &[u8],
         actions: &mut Vec<ConnAction>,
-    ) -> Result<(), Rejection> {
+    ) -> Result<Option<Ticket>, Rejection> {
         let mut sessions = self.conn.sessions();
         let session = sessions.state(sid).map_err(Rejection::NoSession)?;
-        let entry = self.table.get(type_id);
-        let entry = entry.ok_or(Rejection::Refused(&code::UNKNOWN_PROTOCOL, Some(Drop::UnknownNotify)))?;
-        if !self.conn.gateways.common.gauge.pressure().admits(entry.protocol.level) {
-            return Err(Rejection::Refused(&code::BUSY, None));
+        let unknown = Rejection::Refused(&code::UNKNOWN_PROTOCOL, Some(Drop::UnknownNotify));
+        let &(ref entry, class) = self.table.route(type_id).ok_or(unknown)?;
+        let answer = Answer { handler: entry.index, level: class.level, ..answer };
+        let scheduler = &self.conn.gateways.common.scheduler;
+        if scheduler.refuses(class, sessions.unreported()) {
+            return Err(Rejection::Shed(answer));
         }
-        let answer = Answer { handler: entry.index, ..answer };
         let unreadable = |_| Rejection::Refused(&code::DECODE_ERROR, Some(Drop::BadNotify));
         let work = (entry.start)(Cx::new(session.clone()), answer, body).map_err(unreadable)?;
-        let parallel = entry.protocol.parallel;
-        sessions.step(self.now, Event::Dispatch { sid, job: Job { work, answer }, parallel }, actions);
-        Ok(())
+        let job = Job { work: level::scoped(class.level, work), answer };
+        let used = self.batch.map_or(Span::ZERO, |began| self.latest.since(began));
+        let inline = used < INLINE_BUDGET && scheduler.allows_inline(self.latest, class);
+        let request = Request { job, class, parallel: entry.protocol.parallel };
+        Ok(sessions.submit(self.latest, sid, request, inline, actions))
     }
 
-    /// Steps the request queues and performs the actions; requests run inline while there is time.
+    /// Steps the request queues and performs the actions.
     fn step(&mut self, event: ConnEvent) {
         let mut actions = std::mem::take(&mut self.actions);
         self.conn.step_into(self.now, event, &mut actions);
@@ -188,10 +205,6 @@ impl RequestReader {
     }
 
     fn run(&mut self, sid: LinkSid, mut job: Job, parallel: bool, waited: Span) {
-        let used = self.batch.map_or(Span::ZERO, |began| self.now.since(began));
-        if used >= INLINE_BUDGET {
-            return self.conn.hand_over(sid, job, parallel, waited);
-        }
         let polled = job::poll(&mut job.work, &mut Context::from_waker(Waker::noop()));
         self.latest = self.conn.gateways.common.clock.now();
         self.unchecked += 1;
@@ -206,9 +219,11 @@ impl RequestReader {
             Poll::Ready(Ok(())) => {}
             Poll::Ready(Err(text)) => self.conn.broke(sid, job.answer, &text),
         }
-        self.conn.gateways.common.metrics.replied(job.answer.handler, self.latest.since(job.answer.arrived));
         self.inline += 1;
-        self.step(Event::Done { sid, parallel });
+        let mut actions = Vec::new();
+        let next = self.conn.finish(self.latest, sid, job.answer, parallel, &mut actions);
+        self.perform(&mut actions);
+        self.conn.enqueue(self.latest, next);
     }
 
     fn opened(&mut self, body: &[u8]) -> Result<(), Closed> {

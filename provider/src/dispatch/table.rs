@@ -19,6 +19,7 @@ use crate::shared::descriptor::Descriptor;
 use crate::shared::error::Result;
 use crate::shared::fast_map::FastMap;
 use crate::shared::metrics::HandlerIndex;
+use crate::shared::overload::policy::Class;
 use crate::shared::request_field::Purpose;
 use crate::shared::start_error::StartError;
 use crate::timers::recurring;
@@ -35,7 +36,7 @@ pub(crate) struct Lifecycle {
 /// The dispatch table. Never changes after the start.
 #[derive(Default)]
 pub(crate) struct Table {
-    entries: FastMap<TypeId, Entry>,
+    entries: FastMap<TypeId, (Entry, Class)>,
     /// Session-end hooks, in module order.
     pub hooks: Vec<(&'static str, Hook)>,
     /// In module order.
@@ -59,6 +60,11 @@ pub(crate) struct Table {
 
 impl Table {
     pub fn get(&self, type_id: TypeId) -> Option<&Entry> {
+        self.route(type_id).map(|(entry, _)| entry)
+    }
+
+    /// Returns a handler and how its requests are scheduled.
+    pub fn route(&self, type_id: TypeId) -> Option<&(Entry, Class)> {
         self.entries.get(&type_id)
     }
 
@@ -79,6 +85,7 @@ impl Table {
             fields,
             deduplicated,
             transactional,
+            transactions,
             module,
             ..
         } = Handlers::of(module, self.interceptors.clone());
@@ -99,6 +106,11 @@ impl Table {
             let index = HandlerIndex(self.names.len() as u32);
             self.names.push(entry.protocol.name);
             self.insert(Entry { index, ..entry });
+        }
+        for protocol in transactions {
+            if let Some((_, class)) = self.entries.get_mut(&type_id(descriptor.id, protocol)) {
+                class.transaction = true;
+            }
         }
         if on_start.is_some() || on_stop.is_some() {
             self.lifecycles.push(Lifecycle { module: descriptor.name, on_start, on_stop });
@@ -123,7 +135,8 @@ impl Table {
             Some(service) => sessions::fenced(service.clone(), entry),
             None => entry,
         };
-        self.entries.insert(entry.type_id, entry);
+        let class = Class::of(entry.protocol.level, false);
+        self.entries.insert(entry.type_id, (entry, class));
     }
 
     /// Returns the sorted lines of `protocols.lock`.

@@ -1,6 +1,7 @@
 //! Sends the reply to a client's request.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use base::{LinkSid, Mono, TypeId};
 use net::outbox::NotQueued;
@@ -26,6 +27,7 @@ pub(crate) struct Answer {
     /// The client's request id; `None` if it expects no reply.
     pub request: Option<i64>,
     pub handler: HandlerIndex,
+    pub level: Level,
     /// When the request was read.
     pub arrived: Mono,
 }
@@ -38,7 +40,7 @@ impl Answer {
             Family::Protocol => None,
             Family::Response => return None,
         };
-        Some(Self { type_id, request, handler: HandlerIndex::NONE, arrived })
+        Some(Self { type_id, request, handler: HandlerIndex::NONE, level: Level::Normal, arrived })
     }
 
     /// Sends a handler's result. If the send buffer is full, returns it for [`wait`](Self::wait).
@@ -67,7 +69,7 @@ impl Answer {
             Ok(reply) => Ok(reply),
             Err(error) => Err(error.result_in(self.type_id.module())),
         };
-        let unsent = Unsent { request, reply, name };
+        let unsent = Unsent { request, reply, name, retry: None };
         match unsent.send(&session.conn, session.sid, self.type_id) {
             Err(NotQueued::Full { .. }) => Err(unsent),
             sent => {
@@ -89,13 +91,17 @@ impl Answer {
     /// Rejects a request that never reached a handler.
     pub fn refuse(self, conn: &Arc<Conn>, sid: LinkSid, code: &Code) {
         conn.gateways.common.metrics.refused(code);
+        if code == &code::BUSY {
+            conn.gateways.common.metrics.shed(self.level);
+        }
         self.fail(conn, sid, code);
     }
 
     /// Replies with an error code. Never waits: if the send buffer is full, a pool task retries.
     pub fn fail(self, conn: &Arc<Conn>, sid: LinkSid, code: &Code) {
         let Some(request) = self.request else { return };
-        let unsent = Unsent::<()> { request, reply: Err(code.result()), name: None };
+        let retry = (code == &code::BUSY).then(|| conn.gateways.common.gauge.retry_after());
+        let unsent = Unsent::<()> { request, reply: Err(code.result()), name: None, retry };
         let sent = unsent.send(conn, sid, self.type_id);
         if matches!(sent, Err(NotQueued::Full { .. })) {
             let (conn, gateways, type_id) = (conn.clone(), conn.gateways.clone(), self.type_id);
@@ -128,11 +134,16 @@ pub(crate) struct Unsent<A> {
     reply: Result<A, i64>,
     /// The name of the game's code.
     name: Option<&'static str>,
+    /// The retry time of a BUSY reply.
+    retry: Option<Duration>,
 }
 
 impl<A: Message> Unsent<A> {
     fn send(&self, conn: &Conn, sid: LinkSid, type_id: TypeId) -> Result<(), NotQueued> {
-        let named = self.name.and_then(client::game_code::encode_name);
+        let mut named = self.name.and_then(client::game_code::encode_name);
+        if let Some(retry) = self.retry {
+            wire::busy::encode_retry(retry, named.insert(Default::default()));
+        }
         let (result, body) = match &self.reply {
             Ok(reply) => (0, Body::Message(reply)),
             Err(result) => (*result, named.as_deref().map_or(Body::Refusal, Body::Named)),

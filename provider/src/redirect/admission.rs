@@ -1,12 +1,19 @@
 //! Decides whether an incoming call may run on this provider.
 
-use wire::code;
 use wire::hello::Refusal;
+use wire::{Level, code};
 
 use super::Redirects;
 use super::executor::{Executor, Job};
 use super::outcome::refusal;
+use crate::shared::common::Common;
 use crate::shared::method::{Method, RedirectMode};
+
+/// Counts a call that is shed, and returns its refusal.
+pub(super) fn shed(common: &Common, level: Level) -> Refusal {
+    common.metrics.shed(level);
+    refusal(&code::BUSY, "the provider is overloaded")
+}
 
 impl Executor {
     /// Returns the called method, or why this provider rejects the call.
@@ -26,8 +33,8 @@ impl Executor {
         {
             return Err(refusal(&code::REENTRANT, format!("{} would wait for its caller", method.name)));
         }
-        if !redirects.common.gauge.pressure().admits(wire::Level::Normal) {
-            return Err(refusal(&code::BUSY, "the provider is overloaded"));
+        if redirects.common.scheduler.refuses(job.class(method), 0) {
+            return Err(shed(&redirects.common, job.level));
         }
         let Some(place) = method.owned(job.info.module, job.info.place) else {
             let ours = redirects.common.identity.server_id.0;

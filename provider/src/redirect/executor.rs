@@ -15,8 +15,8 @@ use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
-use wire::code;
 use wire::redirect::{Head, Held};
+use wire::{Level, code};
 
 use super::Redirects;
 use super::codec::CallInfo;
@@ -31,9 +31,11 @@ use super::scheduler::{Action, Arrival, CallScheduler, Caller, Event, Origin, Ti
 use crate::api::call_context::{CallContext, CallOrigin, CallScope};
 use crate::api::cx::Cx;
 use crate::gateway::backpressure;
-use crate::shared::common::Common;
 use crate::shared::error::{Error, Result};
 use crate::shared::fast_map::FastMap;
+use crate::shared::method::Method;
+use crate::shared::overload::level;
+use crate::shared::overload::policy::Class;
 
 type Scheduler = CallScheduler<Box<Job>, Outcome>;
 type Todo = VecDeque<Action<Box<Job>, Outcome>>;
@@ -49,6 +51,15 @@ pub(super) struct Job {
     pub body: Bytes,
     pub info: CallInfo,
     pub until: Instant,
+    pub level: Level,
+    pub arrived: Mono,
+}
+
+impl Job {
+    /// A local call is part of work that this provider has accepted, so it is never shed.
+    pub fn class(&self, method: &Method) -> Class {
+        Class { level: self.level, transaction: method.transaction, exempt: !self.info.elsewhere }
+    }
 }
 
 /// Provides connections to other nodes.
@@ -194,6 +205,7 @@ impl Executor {
         head: &Head<'_>,
         request: &Request,
         until: Instant,
+        level: Level,
         at_once: bool,
     ) -> Result<LocalCall> {
         let redirects = request.redirects.clone();
@@ -214,9 +226,10 @@ impl Executor {
             digest: digest(head.method, &request.body),
             elsewhere: false,
         };
-        let job = Box::new(Job { from, method: head.method, scope, body: request.body.clone(), info, until });
+        let (body, arrived) = (request.body.clone(), redirects.common.clock.now());
+        let job = Box::new(Job { from, method: head.method, scope, body, info, until, level, arrived });
         let us = self.us.get_or_init(|| self.scheduler.lock().caller(&identity.node, identity.epoch));
-        let budget = if at_once { inline(&redirects.common) } else { Budget::NOTHING };
+        let budget = if at_once { inline(arrived) } else { Budget::NOTHING };
         match *us {
             Some(caller) => self.arrived(&redirects, caller, origin, RequestId(head.request), job, budget),
             None => self.answer(
@@ -297,7 +310,7 @@ impl Executor {
         let Some(entry) = self.methods().and_then(|methods| methods.get(job.method)) else {
             return Some(Err(refusal(&code::METHOD_NOT_FOUND, "the method is no longer registered")));
         };
-        redirects.common.metrics.calls_served.add(1);
+        let (class, arrived) = (job.class(entry.method), job.arrived);
         let owned = entry.method.owned(job.info.module, job.info.place);
         let held = self.owners.get().is_some();
         let owned = owned.filter(|_| held);
@@ -310,10 +323,14 @@ impl Executor {
         }
         let cx = Cx::of_call(Arc::new(CallContext { from: job.from, scope }));
         let mut running = match (entry.start)(cx, &job.body, job.info) {
-            Ok(running) => running,
+            Ok(running) => level::scoped(class.level, running),
             Err(error) => return Some(Err(to_refusal(&redirects.common, method, &error))),
         };
-        if waits.is_none() && budget.now.unwrap_or_else(|| redirects.common.clock.now()) < budget.until {
+        let now = budget.now.unwrap_or_else(|| redirects.common.clock.now());
+        let starts =
+            now < budget.until && (class.exempt || redirects.common.scheduler.allows_inline(now, class));
+        redirects.common.metrics.calls_served.add(u64::from(starts));
+        if starts && waits.is_none() {
             let polled =
                 poll(&redirects.common, method, &mut running, &mut Context::from_waker(Waker::noop()));
             if let Poll::Ready(result) = polled {
@@ -327,7 +344,11 @@ impl Executor {
             stop.cancel();
         }
         let pooled = Pooled { ticket, method, running, hold, waits, until, stop };
-        redirects.common.spawn(pooled.run(redirects.clone()));
+        if starts {
+            redirects.common.spawn(pooled.run(redirects.clone()));
+        } else {
+            pooled.enqueue(redirects, class, arrived, now);
+        }
         None
     }
 
@@ -358,6 +379,6 @@ impl Executor {
 }
 
 /// Returns the inline budget of a local call.
-fn inline(common: &Common) -> Budget {
-    Budget { now: None, until: common.clock.now() + Span::micros(200), batch: false }
+fn inline(now: Mono) -> Budget {
+    Budget { now: None, until: now + Span::micros(200), batch: false }
 }

@@ -89,7 +89,9 @@ impl Handler for CallReader {
         };
         let scope =
             CallScope { session: head.on_behalf, depth: head.depth, chain: head.chain, until: Some(until) };
-        let job = Box::new(Job { from: self.from.clone(), method: head.method, scope, body, info, until });
+        let (from, level) = (self.from.clone(), frame.meta.level);
+        let job =
+            Box::new(Job { from, method: head.method, scope, body, info, until, level, arrived: self.now });
         let origin = Origin { connection: self.link.generation, call: frame.meta.call };
         let budget = Budget { now: Some(self.now), until: began + INLINE_BUDGET, batch: true };
         let speaks = redirects.executor.methods().and_then(|methods| methods.get(head.method));

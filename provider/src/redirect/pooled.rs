@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use base::Mono;
 use bytes::Bytes;
 use net::calls::{CallError, Pending};
 use tables::Hold;
@@ -14,6 +15,7 @@ use tokio_util::sync::CancellationToken;
 use wire::code;
 
 use super::Redirects;
+use super::admission::shed;
 use super::executor::{Budget, HERE};
 use super::method::Running;
 use super::outcome::{Outcome, refusal, to_refusal};
@@ -22,6 +24,9 @@ use super::scheduler::{Event, Origin, Ticket};
 use crate::gateway::job;
 use crate::shared::common::Common;
 use crate::shared::error::{Error, Result};
+use crate::shared::overload::policy::{Class, Policy};
+use crate::shared::overload::run_queue::{Priority, Urgency};
+use crate::shared::overload::scheduler::{Started, Turn};
 
 /// How often a waiting call checks that this provider still holds its group.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -81,6 +86,12 @@ pub(super) struct Pooled {
 }
 
 impl Pooled {
+    /// Adds a call that has not started to the run queue.
+    pub fn enqueue(self, redirects: &Arc<Redirects>, class: Class, arrived: Mono, now: Mono) {
+        Box::new(CallTurn { pooled: self, redirects: redirects.clone(), class, arrived, queued: now })
+            .enqueue(now);
+    }
+
     pub async fn run(self, redirects: Arc<Redirects>) {
         let Self { ticket, method, running, hold, waits, until, stop } = self;
         let mut ending = Ending { redirects: redirects.clone(), ticket, result: None };
@@ -101,6 +112,53 @@ impl Pooled {
             () = tokio::time::sleep_until(until) => Err(refusal(&code::TIMEOUT, "the caller's deadline has passed")),
         };
         ending.result = Some(result);
+    }
+}
+
+/// A call in the run queue.
+struct CallTurn {
+    pooled: Pooled,
+    redirects: Arc<Redirects>,
+    class: Class,
+    arrived: Mono,
+    /// When it entered the run queue, which is after the calls ahead of it in its lane.
+    queued: Mono,
+}
+
+impl CallTurn {
+    fn enqueue(self: Box<Self>, now: Mono) {
+        let (common, class) = (self.redirects.common.clone(), self.class);
+        let urgency = if class.is_urgent() { Urgency::Direct } else { Urgency::Ordinary };
+        let carried = now.since(self.queued);
+        let priority = Priority { urgency, transaction: class.transaction && !class.exempt, carried };
+        common.enqueue(now, (priority, self));
+    }
+}
+
+impl Turn for CallTurn {
+    fn take(self: Box<Self>, now: Mono, policy: &Policy) -> Option<Started> {
+        let (common, class, delay) = (&self.redirects.common, self.class, now.since(self.queued));
+        let refused = if self.pooled.stop.is_cancelled() {
+            refusal(&code::TIMEOUT, "the caller cancelled the call")
+        } else if self.pooled.until <= Instant::now() {
+            refusal(&code::TIMEOUT, "the caller's deadline passed before the call could start")
+        } else if policy.sheds(class, delay, now.since(self.arrived), false) {
+            shed(common, class.level)
+        } else if policy.may_start(class, class.is_urgent() || class.exempt) {
+            common.metrics.calls_served.add(1);
+            common.metrics.wait.record(delay.0 as f64 / 1e6);
+            let Self { pooled, redirects, .. } = *self;
+            return Some(Box::pin(async move {
+                pooled.run(redirects).await;
+                None
+            }));
+        } else {
+            self.enqueue(now);
+            return None;
+        };
+        let Self { pooled, redirects, .. } = *self;
+        drop(Ending { redirects, ticket: pooled.ticket, result: Some(Err(refused)) });
+        None
     }
 }
 

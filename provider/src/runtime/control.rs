@@ -240,7 +240,7 @@ async fn measure(parts: Arc<Parts>, directory: Option<Directory>) {
         let sample = load::Sample {
             online: u32::try_from(sessions).unwrap_or(u32::MAX),
             logins: parts.common.metrics.logins.get(),
-            overload: parts.common.gauge.evaluate(now, parts.gateways.in_flight()) as u32,
+            overload: parts.common.sample_overload(now, parts.gateways.in_flight()) as u32,
         };
         let mut actions = Vec::new();
         load.step(now, load::Event::Look(sample), &mut actions);

@@ -16,10 +16,11 @@ use tokio::task::JoinHandle;
 use tokio_util::task::TaskTracker;
 use wire::link::message;
 
-use super::config::Config;
+use super::config::{Config, OverloadExtra};
 use super::descriptor::Descriptor;
 use super::metrics::Metrics;
 use super::overload::Gauge;
+use super::overload::scheduler::Scheduler;
 use super::sessions_config::SessionsConfig;
 use super::settings::GameSettings;
 use super::stored_result::Done;
@@ -39,6 +40,7 @@ pub(crate) struct GameInputs {
     pub clock: GameClock,
     pub settings: GameSettings,
     pub sessions: SessionsConfig,
+    pub overload: OverloadExtra,
 }
 
 /// Identity, configuration, metrics and the worker pool.
@@ -53,6 +55,7 @@ pub(crate) struct Common {
     pub clock: Clock,
     pub metrics: Metrics,
     pub gauge: Gauge,
+    pub scheduler: Scheduler,
     /// The database, set when a module first requests a table.
     pub db: OnceLock<Db>,
     pub once: OnceLock<Table<(String, u64), Done>>,
@@ -77,11 +80,13 @@ impl Common {
         game: GameInputs,
         pool: Handle,
     ) -> Arc<Self> {
+        let thresholds = config.overload.thresholds(game.overload.request_age_max.span());
         Arc::new(Self {
             identity,
             security,
             directory,
-            gauge: Gauge::new(&config.overload),
+            gauge: Gauge::default(),
+            scheduler: Scheduler::new(thresholds, config.worker_count()),
             config,
             game,
             clock: Clock::start(),

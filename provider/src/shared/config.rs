@@ -8,6 +8,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use tables::backend::{LocalKind, check_local};
 
+use super::overload::policy::Thresholds;
 use super::records_config::{BackendKind, RecordsConfig};
 
 /// Overrides of `[provider]` in the built-in profiles: none yet.
@@ -32,7 +33,8 @@ pub struct Config {
     pub io_workers: usize,
     /// Threads for handlers that wait or run long; 0 means one per core.
     pub workers: usize,
-    /// Limit on running and queued requests per session; further requests get BUSY.
+    /// Limit on running and queued requests per session. Beyond it the lowest level gets BUSY;
+    /// `critical_plus` requests are counted separately.
     pub in_flight_max: usize,
     /// Intended number of players. Above it linkds prefer other providers, but reject no one.
     pub propose_max_online: u32,
@@ -59,12 +61,23 @@ pub struct Config {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Overload {
-    /// Worker queue delay from which requests of level `sheddable` get BUSY.
+    /// Queue delay from which requests of level `sheddable` get BUSY. Reloaded on SIGHUP.
     pub threshold: Time,
-    /// Worker queue delay from which only `critical_plus` requests run and linkds bind no new sessions.
+    /// Queue delay from which `normal` and then `critical` requests get BUSY, and linkds prefer other providers.
+    /// Reloaded on SIGHUP.
     pub overload: Time,
     /// Number of in-flight requests in the provider that counts as overload; half of it counts as threshold.
+    /// Reloaded on SIGHUP.
     pub in_flight_max: usize,
+}
+
+/// Further keys of `[provider.overload]`.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub(crate) struct OverloadExtra {
+    /// Age from which a request or call that has not started gets BUSY, unless it is `critical_plus`; 0 means no
+    /// limit. Reloaded on SIGHUP.
+    pub request_age_max: Time,
 }
 
 /// Settings of one module.
@@ -137,6 +150,34 @@ impl Default for Overload {
     }
 }
 
+impl Default for OverloadExtra {
+    fn default() -> Self {
+        Self { request_age_max: Time::secs(0) }
+    }
+}
+
+impl Overload {
+    pub(crate) fn check(&self) -> Result<(), BadSetting> {
+        let bad = |key, why| Err(BadSetting::new("provider", key, why));
+        if self.in_flight_max == 0 {
+            return bad("overload.in_flight_max", "0 would refuse every request");
+        }
+        if self.threshold > self.overload {
+            return bad("overload.threshold", "must not be longer than overload.overload");
+        }
+        Ok(())
+    }
+
+    pub(crate) fn thresholds(&self, request_age_max: Span) -> Thresholds {
+        Thresholds {
+            threshold: self.threshold.span(),
+            overload: self.overload.span(),
+            in_flight_max: self.in_flight_max,
+            request_age_max: Some(request_age_max).filter(|max| *max != Span::ZERO),
+        }
+    }
+}
+
 impl Config {
     /// Validates the settings. An error names the key.
     pub fn check(&self) -> Result<(), BadSetting> {
@@ -150,7 +191,7 @@ impl Config {
         if !(1..=64).contains(&self.io_workers) {
             return bad("io_workers", "must be 1 to 64".into());
         }
-        if self.in_flight_max == 0 || self.overload.in_flight_max == 0 {
+        if self.in_flight_max == 0 {
             return bad("in_flight_max", "0 would refuse every request".into());
         }
         if self.load_report_min.span() < Span::millis(100) {
@@ -162,10 +203,7 @@ impl Config {
         self.records.check()?;
         #[cfg(feature = "cluster")]
         self.mesh.check("provider.mesh")?;
-        if self.overload.threshold > self.overload.overload {
-            return bad("overload.threshold", "must not be longer than overload.overload".into());
-        }
-        Ok(())
+        self.overload.check()
     }
 
     /// Returns the settings that pass [`check`](Self::check), but with which a provider cannot start on this

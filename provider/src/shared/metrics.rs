@@ -8,6 +8,7 @@ use base::Span;
 use crossbeam::utils::CachePadded;
 use metrics::{Counter, Gauge, Histogram, counter, gauge, histogram};
 use serde_json::{Map, Value, json};
+use wire::Level;
 use wire::code::{self, Code};
 
 /// A counter that can be read.
@@ -83,6 +84,9 @@ const DROPS: [(Drop, &str); 13] = [
 const REFUSALS: [&Code; 4] =
     [&code::BUSY, &code::SHUTTING_DOWN, &code::UNKNOWN_PROTOCOL, &code::DECODE_ERROR];
 
+/// The labels of the levels, in the order of their numbers.
+const LEVELS: [&str; 4] = ["critical_plus", "critical", "normal", "sheddable"];
+
 /// The metrics of one request handler. The game's code bounds the label's values.
 pub(crate) struct HandlerMetrics {
     pub requests: Counter,
@@ -145,6 +149,10 @@ pub(crate) struct Metrics {
     pub wait: Histogram,
     pub sessions: Gauge,
     pub links: Gauge,
+    pub overload_level: Gauge,
+    /// The limit on transactions that wait for the storage; 0 if there is none.
+    pub storage_limit: Gauge,
+    shed: [Count; LEVELS.len()],
     handlers: OnceLock<Box<[HandlerMetrics]>>,
     dropped: [Count; DROPS.len()],
     refused: [Count; REFUSALS.len()],
@@ -180,6 +188,9 @@ impl Metrics {
             wait: histogram!("linkstead_provider_queue_wait_seconds"),
             sessions: gauge!("linkstead_provider_sessions"),
             links: gauge!("linkstead_provider_links"),
+            overload_level: gauge!("linkstead_provider_overload_level"),
+            storage_limit: gauge!("linkstead_provider_storage_limit"),
+            shed: LEVELS.map(|level| Count::new(counter!("linkstead_provider_shed_total", "level" => level))),
             handlers: OnceLock::new(),
             dropped: DROPS.map(dropped),
             refused: REFUSALS.map(refused),
@@ -230,6 +241,11 @@ impl Metrics {
         }
     }
 
+    /// Counts a request or call that got BUSY instead of starting.
+    pub fn shed(&self, level: Level) {
+        self.shed[level as usize].add(1);
+    }
+
     /// Returns all counters, for `/status`.
     pub fn json(&self) -> Value {
         let named = |names: &[&str], counts: &[Count]| {
@@ -255,6 +271,7 @@ impl Metrics {
             "calls_lost": self.calls_lost.get(),
             "calls_served": self.calls_served.get(),
             "results_unheard": self.results_undelivered.get(),
+            "shed": named(&LEVELS, &self.shed),
             "dropped": named(&DROPS.map(|(_, cause)| cause), &self.dropped),
             "refused": named(&REFUSALS.map(|code| code.name), &self.refused),
         })

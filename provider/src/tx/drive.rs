@@ -3,7 +3,7 @@
 
 use std::future::Future;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::Poll;
 
@@ -19,6 +19,7 @@ use crate::api::cx::Cx;
 use crate::presence::service::Service;
 use crate::shared::error::{Error, Result};
 use crate::shared::metrics::HandlerIndex;
+use crate::shared::overload::storage_limit::Wait;
 
 /// How a handler is run.
 pub(crate) struct RunOptions<A> {
@@ -86,7 +87,8 @@ where
 {
     let once = options.once.as_ref();
     let failed = |error: tables::Error| given_up(cx, error);
-    let turn = match attempt.turn().await {
+    let turn = cx.common().storage_wait(Wait::Records, pin!(attempt.turn())).await;
+    let turn = match turn {
         Ok(turn) => turn,
         Err(error) => return failed(error),
     };
@@ -120,7 +122,8 @@ where
         account: cx.account().as_str().to_owned(),
         handler: options.protocol.to_owned(),
     });
-    let ended = attempt.end(tx, matches!(ran, Ok(Ok(_)))).await;
+    let succeeded = matches!(ran, Ok(Ok(_)));
+    let ended = cx.common().storage_wait(Wait::Records, pin!(attempt.end(tx, succeeded))).await;
     drop(turn);
     match (ended, ran) {
         (None, _) => Run::Again,
@@ -130,7 +133,8 @@ where
         (Some(End::Over(_)), Ok(Err(error))) => Run::Over(Ended::Ran(Err(error))),
         (Some(End::Over(committed)), Ok(Ok(reply))) => {
             let pending = PendingEffects { cx, committed, effects: Some(effects) };
-            match attempt.durable(committed).await {
+            let written = cx.common().storage_wait(Wait::Commit, pin!(attempt.durable(committed))).await;
+            match written {
                 Ok(()) => {
                     pending.dispatch();
                     Run::Over(Ended::Ran(Ok(reply)))
@@ -157,7 +161,8 @@ fn prior_result(cx: &Cx, once: Option<&Once>, tx: &mut tables::Tx) -> Result<Opt
 
 /// Ends a duplicate, fenced or unverifiable request. It only read, and ending the attempt validates that read.
 async fn end_before<A>(cx: &Cx, attempt: &mut Attempt, tx: tables::Tx, before: Result<Vec<u8>>) -> Run<A> {
-    match (attempt.end(tx, before.is_ok()).await, before) {
+    let ended = cx.common().storage_wait(Wait::Records, pin!(attempt.end(tx, before.is_ok()))).await;
+    match (ended, before) {
         (None, _) => Run::Again,
         (Some(End::Failed(error)), _) => given_up(cx, error),
         (Some(End::Over(committed)), Ok(reply)) => match attempt.durable(committed).await {

@@ -12,8 +12,13 @@ use slab::Slab;
 mod index;
 #[cfg(test)]
 mod tests;
+mod turns;
 
 use index::Index;
+use turns::{Pending, Schedule};
+pub(crate) use turns::{Request, Ticket};
+
+use crate::shared::overload::policy::Class;
 
 /// An input. `S` is the shell's per-session state, `J` is one request.
 #[derive(Debug)]
@@ -115,7 +120,7 @@ pub enum Action<S, J> {
 /// Why a request is rejected with an error reply.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Refused {
-    /// The session has reached its in-flight limit.
+    /// The session has reached its in-flight limit, or the provider is overloaded.
     Busy,
     /// The provider is draining.
     ShuttingDown,
@@ -143,6 +148,10 @@ pub struct Sessions<S, J> {
     in_flight_max: usize,
     /// Running and queued requests of all sessions.
     in_flight: usize,
+    /// The part of `in_flight` that the provider's total includes.
+    reported: usize,
+    /// The id of the last ticket.
+    tickets: u64,
     draining: bool,
     closed: bool,
 }
@@ -151,10 +160,11 @@ pub struct Sessions<S, J> {
 struct Session<S, J> {
     sid: LinkSid,
     state: S,
-    waiting: VecDeque<(Mono, J)>,
-    /// A non-parallel request is running.
+    waiting: VecDeque<Pending<J>>,
+    schedule: Schedule<J>,
+    /// A non-parallel request is running, or ready for its turn.
     running: bool,
-    /// Number of running parallel requests.
+    /// Number of running or ready parallel requests.
     overlapping: usize,
     kicked: bool,
     /// The cause code, once the session has ended.
@@ -175,6 +185,8 @@ impl<S, J> Sessions<S, J> {
             slots: Slab::new(),
             in_flight_max: in_flight_max.max(1),
             in_flight: 0,
+            reported: 0,
+            tickets: 0,
             draining: false,
             closed: false,
         }
@@ -235,38 +247,16 @@ impl<S, J> Sessions<S, J> {
         if self.closed || self.index.get(sid).is_some() {
             return actions.push(Action::Ignored { sid });
         }
-        let (waiting, running, overlapping) = (VecDeque::new(), false, 0);
-        let session = Session { sid, state, waiting, running, overlapping, kicked: false, end: None };
+        let (waiting, schedule, running, overlapping) = (VecDeque::new(), Schedule::new(), false, 0);
+        let session =
+            Session { sid, state, waiting, schedule, running, overlapping, kicked: false, end: None };
         let slot = self.slots.insert(session);
         self.index.insert(sid, slot);
     }
 
     fn dispatch(&mut self, now: Mono, sid: LinkSid, job: J, parallel: bool, actions: &mut Vec<Action<S, J>>) {
-        let Some(slot) = self.index.get(sid) else {
-            return actions.push(Action::Drop { sid, job, why: Dropped::NotOpen });
-        };
-        let session = &mut self.slots[slot];
-        if session.end.is_some() {
-            return actions.push(Action::Drop { sid, job, why: Dropped::Late });
-        }
-        if session.kicked {
-            return actions.push(Action::Drop { sid, job, why: Dropped::Kicked });
-        }
-        if self.draining {
-            return actions.push(Action::Refuse { sid, job, why: Refused::ShuttingDown });
-        }
-        if session.in_flight() >= self.in_flight_max {
-            return actions.push(Action::Refuse { sid, job, why: Refused::Busy });
-        }
-        self.in_flight += 1;
-        if parallel {
-            session.overlapping += 1;
-        } else if session.running {
-            return session.waiting.push_back((now, job));
-        } else {
-            session.running = true;
-        }
-        actions.push(Action::Run { sid, job, parallel, waited: Span::ZERO });
+        // It starts without a turn or waits behind other requests, so it needs no ticket.
+        self.submit(now, sid, Request { job, class: Class::INTERNAL, parallel }, true, actions);
     }
 
     fn done(&mut self, now: Mono, sid: LinkSid, parallel: bool, actions: &mut Vec<Action<S, J>>) {
@@ -281,7 +271,7 @@ impl<S, J> Sessions<S, J> {
             session.overlapping = session.overlapping.saturating_sub(1);
         } else {
             session.running = false;
-            if let Some((since, job)) = session.waiting.pop_front() {
+            if let Some(Pending { since, request: Request { job, .. }, .. }) = session.waiting.pop_front() {
                 session.running = true;
                 actions.push(Action::Run { sid, job, parallel: false, waited: now.since(since) });
             }
@@ -295,6 +285,7 @@ impl<S, J> Sessions<S, J> {
         let session = &mut self.slots[slot];
         session.kicked = true;
         self.drop_waiting(slot, Dropped::Kicked, actions);
+        self.settle(slot, actions);
         self.report_idle(actions);
     }
 
@@ -330,9 +321,14 @@ impl<S, J> Sessions<S, J> {
 
     fn drop_waiting(&mut self, slot: usize, why: Dropped, actions: &mut Vec<Action<S, J>>) {
         let session = &mut self.slots[slot];
-        self.in_flight -= session.waiting.len();
-        for (_, job) in session.waiting.drain(..) {
-            actions.push(Action::Drop { sid: session.sid, job, why });
+        for ready in &session.schedule.ready {
+            session.running &= ready.request.parallel;
+            session.overlapping -= usize::from(ready.request.parallel);
+        }
+        for Pending { request, .. } in session.schedule.ready.drain(..).chain(session.waiting.drain(..)) {
+            self.in_flight -= 1;
+            session.schedule.urgent -= usize::from(request.class.is_urgent());
+            actions.push(Action::Drop { sid: session.sid, job: request.job, why });
         }
     }
 
@@ -359,11 +355,13 @@ impl<S, J> Sessions<S, J> {
         for (slot, session) in &self.slots {
             let sid = session.sid;
             assert_eq!(self.index.get(sid), Some(slot), "{sid} is found");
-            assert!(session.in_flight() <= self.in_flight_max, "{sid} keeps its bound");
+            // Only `critical_plus` requests raise a session above its limit.
+            assert!(session.in_flight() <= self.in_flight_max.saturating_mul(2), "{sid} keeps its bound");
             assert!(session.running || session.waiting.is_empty(), "{sid} waits only for a running request");
             assert!(session.end.is_none() || session.in_flight() > 0, "{sid} is over and must be gone");
             assert!(!self.closed || session.end.is_some(), "{sid} outlives its connection");
             assert!(!session.kicked || session.waiting.is_empty(), "{sid} is kicked and runs no more");
         }
+        self.check_turns();
     }
 }

@@ -10,6 +10,7 @@ use node::startup::{self, Prepared, print_warnings};
 use schemars::{Schema, json_schema};
 
 use super::Root;
+use super::reload::Reload;
 use super::settings::SECTION;
 use crate::runtime::start::Builder;
 use crate::shared::config::PRESETS;
@@ -70,6 +71,7 @@ pub(crate) struct Start {
     pub prepared: Prepared,
     pub probes: Option<SocketAddr>,
     pub warnings: Vec<Problem>,
+    pub reload: Reload,
 }
 
 impl Builder {
@@ -79,11 +81,7 @@ impl Builder {
         sources: &Sources,
         more: &[(&'static str, Schema)],
     ) -> Result<Configuration, StartError> {
-        let mut sections = self.settings_schemas()?;
-        if sections.is_empty() {
-            // Several games may share a file.
-            sections.push((SECTION, json_schema!({})));
-        }
+        let mut sections = self.game_sections()?;
         sections.extend_from_slice(more);
         let mut loaded = config::load_with::<Root>(sources, &sections).map_err(StartError::Config)?;
         let mut problems = self.read_settings(&loaded);
@@ -96,6 +94,7 @@ impl Builder {
         bad.extend(extra.http.check().err());
         bad.extend(extra.sessions.check().err());
         self.game.sessions = extra.sessions;
+        self.game.overload = extra.overload;
         problems.extend(bad.iter().map(|bad| loaded.problem(&bad.key, &bad.why)));
         if !problems.is_empty() {
             return Err(StartError::Config(problems));
@@ -112,11 +111,20 @@ impl Builder {
         Ok(Configuration { loaded, http: extra.http })
     }
 
+    fn game_sections(&self) -> Result<Vec<(&'static str, Schema)>, StartError> {
+        let mut sections = self.settings_schemas()?;
+        if sections.is_empty() {
+            // Several games may share a file.
+            sections.push((SECTION, json_schema!({})));
+        }
+        Ok(sections)
+    }
+
     /// Returns the effective configuration as TOML.
     pub(crate) fn print_config(&self, configuration: &Configuration) -> Result<String, String> {
         let extra = std::collections::BTreeMap::from([(
             "provider",
-            ProviderExtra::new(&configuration.http, &self.game.sessions),
+            ProviderExtra::new(&configuration.http, &self.game.sessions, &self.game.overload),
         )]);
         let text = configuration.loaded.print().and_then(|text| config::print_extra(&text, &extra));
         self.print_settings(text.map_err(|error| error.to_string())?)
@@ -163,7 +171,8 @@ impl Builder {
         match startup::prepare(node, Role::Provider, &node.id, &listeners) {
             Ok(prepared) if bad.is_empty() => {
                 let warnings = self.warnings(&loaded);
-                Ok(Start { root: loaded.config, http, prepared, probes, warnings })
+                let reload = Reload { sources: args.sources(), sections: self.game_sections()? };
+                Ok(Start { root: loaded.config, http, prepared, probes, warnings, reload })
             }
             prepared => {
                 // An ignored variable may be the cause.

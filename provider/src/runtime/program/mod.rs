@@ -3,6 +3,7 @@
 //! | module | purpose |
 //! |---|---|
 //! | [`load`] | reads and checks the configuration |
+//! | [`reload`] | reloads the overload thresholds |
 //! | [`settings`] | the game's own settings |
 //! | [`serve`] | telemetry, the ops port and signal handling |
 //! | [`http`] | the game's own HTTP routes |
@@ -11,6 +12,7 @@
 pub(crate) mod bots;
 pub(crate) mod http;
 pub(crate) mod load;
+pub(crate) mod reload;
 pub(crate) mod serve;
 pub(crate) mod settings;
 

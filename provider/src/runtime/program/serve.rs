@@ -13,6 +13,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::Root;
 use super::load::{OPS_PORT, Start};
+use super::reload::Reload;
 use crate::runtime::handle::Running;
 use crate::runtime::operator::Operator;
 use crate::runtime::start::{Builder, Env, Linkds};
@@ -27,7 +28,8 @@ const LINKDS_OVERDUE: Duration = Duration::from_secs(10);
 impl Builder {
     /// Joins the cluster and serves until a signal or an operator stops the provider.
     pub(crate) async fn serve(self, start: Start) -> Result<()> {
-        let Start { root: Root { node: settings, provider }, http, prepared, probes, warnings } = start;
+        let Start { root: Root { node: settings, provider }, http, prepared, probes, warnings, reload } =
+            start;
         let Prepared { node, security: proven, .. } = prepared;
         startup::begin(&settings, &warnings).map_err(StartError::from)?;
         let metrics = telemetry::metrics().map_err(StartError::from)?;
@@ -39,6 +41,7 @@ impl Builder {
         // Installed before anything advertises the process, so that the first signal always stops it
         // gracefully.
         signal::take_over(shutdown.clone()).map_err(StartError::from)?;
+        let hangups = Reload::trigger();
         let cancel = CancellationToken::new();
         let directory = node::directory::join(
             Join {
@@ -83,6 +86,7 @@ impl Builder {
             biased;
             stopped = running.stopped() => stopped,
             () = follow(&node, &running, &readiness) => Ok(()),
+            () = reload.follow(hangups, &running) => Ok(()),
         };
         cancel.cancel();
         if let Some(keeping) = keeping {

@@ -1,0 +1,37 @@
+//! Core: forwarding to overloaded providers that shed requests themselves. Protocol 2 is `critical_plus`.
+
+use super::{Action, Router, World, rules};
+
+/// Runs a script, and returns the forwarding decisions.
+fn decisions(world: &mut World, script: &str) -> Vec<String> {
+    let actions: Vec<_> = script.split(", ").flat_map(|line| world.run(line)).collect();
+    let decides = |action: &&Action| matches!(action, Action::Dispatch { .. } | Action::Refuse { .. });
+    actions.iter().filter(decides).map(|action| world.show(action)).collect()
+}
+
+/// `game-1` sheds requests itself. `game-2` is of an older release.
+#[test]
+fn overload_only_steers_new_sessions_away() {
+    let mut world = World::default();
+    decisions(&mut world, "up game-1 7, login ann, login bob, login carol, req ann 7:1, up game-2 7");
+    world.router.set_sheds_requests(world.conns["game-1"], true);
+    assert_eq!(
+        decisions(&mut world, "load game-1 overload 2, req ann 7:1, req bob 7:1"),
+        ["dispatch game-1 ann 7:1", "dispatch game-2 bob 7:1"]
+    );
+    let all_overloaded =
+        decisions(&mut world, "load game-2 overload 2, req carol 7:2, req carol 7:1, req bob 7:1");
+    assert_eq!(all_overloaded[..2], ["dispatch game-1 carol 7:2", "dispatch game-1 carol 7:1"]);
+    assert!(all_overloaded[2].starts_with("refuse bob") && all_overloaded[2].ends_with("BUSY"));
+}
+
+/// Holds: Z-28.
+#[test]
+fn critical_plus_has_twice_the_in_flight_limit() {
+    let mut world =
+        World { router: Router::new(super::Rules { owed_max: 1, ..rules() }), ..World::default() };
+    let script = "up game-1 7, login ann, req ann 7:1, req ann 7:1, req ann 7:2, req ann 7:2";
+    let forwarded: Vec<_> =
+        decisions(&mut world, script).iter().map(|it| it.starts_with("dispatch")).collect();
+    assert_eq!(forwarded, [true, false, true, false]);
+}

@@ -1,0 +1,106 @@
+//! Runs the requests of a connection on the pool, each in its session's turn.
+
+use std::sync::Arc;
+
+use base::{LinkSid, Mono, Span};
+use wire::Level;
+
+use super::connection::{Conn, ConnAction};
+use super::job::{self, Job};
+use super::reply::Answer;
+use super::request_queue::{Action, Ticket};
+use crate::shared::overload::policy::Policy;
+use crate::shared::overload::scheduler::{Queued, Started, Turn};
+
+struct SessionTurn {
+    conn: Arc<Conn>,
+    ticket: Ticket,
+}
+
+impl Turn for SessionTurn {
+    fn take(self: Box<Self>, now: Mono, policy: &Policy) -> Option<Started> {
+        let Self { conn, ticket } = *self;
+        let common = &conn.gateways.common;
+        let mut actions = Vec::new();
+        let mut sessions = conn.sessions();
+        let next = sessions.take_turn(now, ticket, policy, &mut actions);
+        common.scheduler.report_in_flight(sessions.report());
+        drop(sessions);
+        let mut started = None;
+        for action in actions {
+            match action {
+                Action::Run { sid, job, parallel, waited } => started = Some((sid, job, parallel, waited)),
+                other => conn.perform(other),
+            }
+        }
+        conn.enqueue(now, next);
+        let (sid, job, parallel, waited) = started?;
+        Some(Box::pin(conn.run_on_pool(sid, job, parallel, waited)))
+    }
+}
+
+impl Conn {
+    /// Queues a session's turn, if it needs one.
+    pub fn enqueue(self: &Arc<Self>, now: Mono, ticket: Option<Ticket>) {
+        if let Some(ticket) = ticket {
+            self.gateways.common.enqueue(now, self.clone().queued(ticket));
+        }
+    }
+
+    fn queued(self: Arc<Self>, ticket: Ticket) -> Queued {
+        (ticket.priority, Box::new(SessionTurn { conn: self, ticket }))
+    }
+
+    /// Continues a request on the pool without a turn, because it has started or is the framework's own.
+    pub fn hand_over(self: &Arc<Self>, sid: LinkSid, job: Job, parallel: bool, waited: Span) {
+        let (conn, common) = (self.clone(), self.gateways.common.clone());
+        let queued = common.clock.now();
+        self.gateways.common.spawn(async move {
+            let delay = common.clock.now().since(queued);
+            common.gauge.note(delay);
+            if let Some(next) = conn.run_on_pool(sid, job, parallel, waited + delay).await {
+                common.enqueue(common.clock.now(), next);
+            }
+        });
+    }
+
+    /// Runs one request to completion and returns its session's next turn.
+    async fn run_on_pool(
+        self: Arc<Self>,
+        sid: LinkSid,
+        job: Job,
+        parallel: bool,
+        waited: Span,
+    ) -> Option<Queued> {
+        let (Job { work, answer }, common) = (job, &self.gateways.common);
+        common.metrics.pooled.add(1);
+        common.metrics.wait.record(waited.0 as f64 / 1e6);
+        if let Err(text) = job::run(work).await {
+            self.broke(sid, answer, &text);
+        }
+        let (now, mut actions) = (common.clock.now(), Vec::new());
+        let next = self.finish(now, sid, answer, parallel, &mut actions);
+        self.report_in_flight();
+        actions.into_iter().for_each(|action| self.perform(action));
+        next.map(|ticket| self.queued(ticket))
+    }
+
+    /// Records the end of a request, and leaves the actions and the session's next turn to the caller.
+    pub fn finish(
+        &self,
+        now: Mono,
+        sid: LinkSid,
+        answer: Answer,
+        parallel: bool,
+        actions: &mut Vec<ConnAction>,
+    ) -> Option<Ticket> {
+        self.gateways.common.metrics.replied(answer.handler, now.since(answer.arrived));
+        self.sessions().finish(now, sid, (parallel, answer.level == Level::CriticalPlus), actions)
+    }
+
+    /// Adds the change of this connection's in-flight requests to the provider's total.
+    pub fn report_in_flight(&self) {
+        let change = self.sessions().report();
+        self.gateways.common.scheduler.report_in_flight(change);
+    }
+}
