@@ -79,7 +79,7 @@ pub struct Config {
     pub module_prefixes: Vec<String>,
     /// Per-module restrictions, by module name: `[linkd.modules.Rank]`.
     pub modules: BTreeMap<String, Module>,
-    /// Maximum in-flight requests per client. More are refused with BUSY.
+    /// Maximum in-flight requests per client; twice as many for `critical_plus`. More are refused with BUSY.
     pub in_flight_max: usize,
     /// The largest payload a client may send; at most 2 MiB.
     pub frame_max: Size,
@@ -109,8 +109,7 @@ pub struct Config {
     /// Burst of bytes per client; at least one frame of `frame_max`.
     pub bytes_burst: Size,
     /// Send buffer limit per provider and worker, at most 16 MiB. Above 70 %, sheddable traffic is dropped.
-    /// At the limit, requests are refused with BUSY, except `critical_plus` requests of sessions bound to
-    /// that provider.
+    /// At the limit, requests are refused with BUSY, except `critical_plus` requests.
     pub provider_backlog_max: Size,
     /// Requests per second to one provider, split equally among workers; 0 is unlimited.
     pub provider_requests_per_second: u64,

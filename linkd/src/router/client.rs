@@ -14,7 +14,7 @@ use wire::{Frame, Level};
 
 use super::choice::ChoicePurpose;
 use super::in_flight::Request;
-use super::provider::{OVERLOAD, Provider, ProviderRef};
+use super::provider::{Provider, ProviderRef};
 use super::rate::Taken;
 use super::{Action, Loss, Router};
 
@@ -192,7 +192,7 @@ impl Router {
         let known = self.modules.get(&module);
         let protocol = known.and_then(|m| m.protocol(frame.type_id.protocol()));
         let frame = Inbound { level: protocol.map_or(Level::Normal, |p| p.level), ..frame };
-        if frame.head.family == Family::Request && session.owed.len() >= self.rules.owed_max {
+        if frame.head.family == Family::Request && session.owed.len() >= self.in_flight_max(frame.level) {
             return self.refuse(frame, &code::BUSY, actions);
         }
         // Shed on the way in: the response would add to saturated egress.
@@ -212,7 +212,7 @@ impl Router {
             return self.choose_and_send(now, frame, Some(key), ChoicePurpose::Request, actions);
         }
         if let Some(to) = session.bound(module) {
-            let state = |p: &Provider| (p.load.overload >= OVERLOAD, p.health.unavailable);
+            let state = |p: &Provider| (p.needs_shedding(), p.health.unavailable);
             let (overloaded, unavailable) = self.providers.get(to).map_or((true, false), state);
             if unavailable
                 && !spared
@@ -249,7 +249,7 @@ impl Router {
                 if purpose == ChoicePurpose::Bind {
                     self.bind_static(frame.sid, to);
                 }
-                self.dispatch(now, frame, to, false, actions);
+                self.dispatch(now, frame, to, self.sheds_requests(to), actions);
             }
             Err(code) => self.not_routed(now, frame, code, Loss::NoProvider, actions),
         }

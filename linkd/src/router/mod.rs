@@ -188,7 +188,7 @@ pub enum Action {
         sid: LinkSid,
         type_id: TypeId,
         level: Level,
-        /// The session is bound to this provider, which exempts `critical_plus` from shedding.
+        /// Exempts `critical_plus` from shedding: the session is bound here, or the provider sheds itself.
         bound: bool,
     },
     /// Introduce the session to this provider.
@@ -505,7 +505,7 @@ impl Router {
                 assert!(self.providers.get(to).is_some(), "{} is open at a gone provider", session.sid);
             }
             assert!(
-                session.owed.len() <= self.rules.owed_max,
+                session.owed.len() <= self.in_flight_max(Level::CriticalPlus),
                 "{} has too many in-flight requests",
                 session.sid
             );

@@ -130,9 +130,11 @@ impl Handler for Inbound {
                 self.worker.with(|state| state.step(now, Event::UserState { conn, sid, role }, &[]));
             }
             LOAD => {
-                let (load, LoadOptions { records_unavailable, .. }) = (decode(frame)?, decode(frame)?);
+                let (load, LoadOptions { records_unavailable, sheds_requests, .. }) =
+                    (decode(frame)?, decode(frame)?);
                 self.worker.with(|state| {
                     state.router.set_records_unavailable(now, conn, records_unavailable);
+                    state.router.set_sheds_requests(conn, sheds_requests);
                     state.step(now, Event::Loaded { conn, load }, &[]);
                 });
             }

@@ -90,6 +90,8 @@ pub struct Handlers<M> {
     pub(crate) fields: Vec<RequestField>,
     /// The ids of the `once` protocols.
     pub(crate) deduplicated: Vec<i32>,
+    /// The ids of the protocols that are transactions.
+    pub(crate) transactions: Vec<i32>,
     interceptors: Option<Arc<Interceptors>>,
     /// Some handlers are transactions.
     pub(crate) transactional: bool,
@@ -106,6 +108,7 @@ impl<M: Module> Handlers<M> {
             recurring: Vec::new(),
             fields: M::request_fields(),
             deduplicated: Vec::new(),
+            transactions: Vec::new(),
             interceptors,
             transactional: false,
         };
@@ -205,6 +208,7 @@ impl<M: Module> Handlers<M> {
         });
         self.add(protocol, start);
         self.transactional = true;
+        self.transactions.push(protocol.id);
     }
 
     fn add(&mut self, protocol: &'static Protocol, start: Start) {

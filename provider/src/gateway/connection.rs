@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-use base::{LinkSid, Span, TypeId};
+use base::{LinkSid, TypeId};
 use net::link::Link;
 use parking_lot::{Mutex, MutexGuard};
 use prost::Message;
@@ -11,7 +11,7 @@ use wire::code;
 use wire::link::{self, message};
 
 use super::dial_plan::Key;
-use super::job::{self, Job};
+use super::job::Job;
 use super::link_ref::LinkRef;
 use super::load::Report;
 use super::moves::LinkMoves;
@@ -164,7 +164,7 @@ impl Conn {
         }
     }
 
-    /// Performs one action. A request goes to the pool, which then runs its session's queued requests too.
+    /// Performs one action. A request goes to the pool.
     pub fn perform(self: &Arc<Self>, action: ConnAction) {
         match action {
             Action::Run { sid, job, parallel, waited } => self.hand_over(sid, job, parallel, waited),
@@ -180,44 +180,6 @@ impl Conn {
             Action::Ignored { .. } => self.gateways.common.metrics.dropped(Drop::Ignored),
             Action::Idle => self.gateways.idle.notify_waiters(),
         }
-    }
-
-    /// Runs a request on the pool, and then its session's next ones in the same task.
-    pub fn hand_over(self: &Arc<Self>, sid: LinkSid, job: Job, parallel: bool, waited: Span) {
-        let conn = self.clone();
-        let queued = self.gateways.common.clock.now();
-        self.gateways.common.spawn(async move {
-            let (mut next, mut waited, mut queued) = (Some(job), waited, queued);
-            while let Some(job) = next.take() {
-                let now = conn.gateways.common.clock.now();
-                waited = waited + now.since(queued);
-                conn.gateways.common.metrics.pooled.add(1);
-                conn.gateways.common.gauge.note(now.since(queued));
-                conn.gateways.common.metrics.wait.record(waited.0 as f64 / 1e6);
-                next = conn.run(sid, job, parallel).await;
-                (waited, queued) = (Span::ZERO, conn.gateways.common.clock.now());
-            }
-        });
-    }
-
-    /// Runs one request to completion and returns the session's next one.
-    async fn run(self: &Arc<Self>, sid: LinkSid, job: Job, parallel: bool) -> Option<Job> {
-        let Job { work, answer } = job;
-        if let Err(text) = job::run(work).await {
-            self.broke(sid, answer, &text);
-        }
-        let mut actions = Vec::new();
-        let now = self.gateways.common.clock.now();
-        self.gateways.common.metrics.replied(answer.handler, now.since(answer.arrived));
-        self.step_into(now, Event::Done { sid, parallel }, &mut actions);
-        let mut next = None;
-        for action in actions {
-            match action {
-                Action::Run { job, .. } => next = Some(job),
-                other => self.perform(other),
-            }
-        }
-        next
     }
 
     /// Reports a handler panic. The request still gets one reply.
@@ -260,7 +222,7 @@ impl Conn {
         // The borrow orders concurrent reports, so that the last one has the current state.
         let unavailable = self.gateways.records_unavailable.borrow();
         let options =
-            message::LoadOptions { records_unavailable: unavailable.is_some(), sheds_requests: false };
+            message::LoadOptions { records_unavailable: unavailable.is_some(), sheds_requests: true };
         let _ = self.link.notice(link::LOAD, &[], &[load.encode_to_vec(), options.encode_to_vec()].concat());
     }
 }

@@ -125,6 +125,8 @@ pub(super) struct OutgoingCall {
     until: Instant,
     /// If the call is local, the caller polls it inline first.
     at_once: bool,
+    /// The level of the request that makes the call.
+    level: wire::Level,
     tries: RetryState,
     state: State,
 }
@@ -166,7 +168,18 @@ impl OutgoingCall {
         };
         let until = Instant::now() + scope.left(method.timeout);
         let tries = RetryState::new(method.idempotent || once.is_some());
-        Ok(Box::new(Self { request, scope, number: None, once, until, at_once, tries, state: State::New }))
+        let level = crate::shared::overload::level::of_call(at_once);
+        Ok(Box::new(Self {
+            request,
+            scope,
+            number: None,
+            once,
+            until,
+            at_once,
+            level,
+            tries,
+            state: State::New,
+        }))
     }
 
     fn head(&self) -> Head<'_> {
@@ -205,8 +218,13 @@ impl OutgoingCall {
                 let stamp = |head: &mut [u8]| {
                     redirect::stamp(head, *number.get_or_insert_with(|| numbers.call()));
                 };
-                let called =
-                    link.begin_call(Meta::notice(CALL), &mut bytes, stamp, &self.request.body, left)?;
+                let called = link.begin_call(
+                    Meta::notice(CALL).at(self.level),
+                    &mut bytes,
+                    stamp,
+                    &self.request.body,
+                    left,
+                )?;
                 self.tries.went(&peer.node, peer.epoch);
                 State::There(called)
             }
@@ -217,7 +235,14 @@ impl OutgoingCall {
                 }
                 let from = CallOrigin::ourselves(&self.request.redirects.gateways);
                 let (executor, head) = (&self.request.redirects.executor, self.head());
-                State::Local(executor.call_local(from, &head, &self.request, self.until, self.at_once)?)
+                State::Local(executor.call_local(
+                    from,
+                    &head,
+                    &self.request,
+                    self.until,
+                    self.level,
+                    self.at_once,
+                )?)
             }
         };
         Ok(())

@@ -7,6 +7,7 @@ use node::config::{BadSetting, Size, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::config::OverloadExtra;
 use super::sessions_config::SessionsConfig;
 
 /// Further keys of `[provider]`.
@@ -17,11 +18,13 @@ pub struct ProviderExtra {
     pub(crate) http: HttpConfig,
     /// Cluster-wide sessions, for a game that enables them.
     pub(crate) sessions: SessionsConfig,
+    /// Thresholds for load shedding.
+    pub(crate) overload: OverloadExtra,
 }
 
 impl ProviderExtra {
-    pub(crate) fn new(http: &HttpConfig, sessions: &SessionsConfig) -> Self {
-        Self { http: http.clone(), sessions: sessions.clone() }
+    pub(crate) fn new(http: &HttpConfig, sessions: &SessionsConfig, overload: &OverloadExtra) -> Self {
+        Self { http: http.clone(), sessions: sessions.clone(), overload: overload.clone() }
     }
 }
 

@@ -9,6 +9,7 @@ mod linkd;
 mod links;
 mod modules;
 mod outboxes;
+mod overload;
 mod ranges;
 mod requests;
 mod schema;

@@ -69,7 +69,7 @@ fn in_flight_requests_are_limited() {
          login ann
          req ann 7:1
          req ann 7:1
-         req ann 7:2
+         req ann 7:1
          say ann 7:1
          reply game-1 ann 7:1
          req ann 7:1
@@ -84,7 +84,7 @@ fn in_flight_requests_are_limited() {
             dispatch game-1 ann 7:1
             > req ann 7:1
             dispatch game-1 ann 7:1
-            > req ann 7:2
+            > req ann 7:1
             refuse ann call 9 BUSY
             > say ann 7:1
             dispatch game-1 ann 7:1

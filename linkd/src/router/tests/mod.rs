@@ -11,6 +11,7 @@ mod delivery;
 mod groups;
 mod guards;
 mod health;
+mod overload;
 mod properties;
 mod providers;
 mod queue;

@@ -87,7 +87,7 @@ impl Deployment {
         Self { profile: "dev", game: "bazaar", directory: free_addr(), players: free_addr() }
     }
 
-    fn spawn(&self, mut command: Command, own: &[String], more: &[&str]) -> Node {
+    pub fn spawn(&self, mut command: Command, own: &[String], more: &[&str]) -> Node {
         let ops = free_addr();
         let always = [
             format!("node.directory=[{:?}]", self.directory),

@@ -12,6 +12,7 @@ mod market;
 mod order;
 mod players;
 mod preflight;
+mod reload;
 mod restarts;
 mod restores;
 mod rollout;
