@@ -20,6 +20,7 @@ mod limits;
 mod load;
 mod nats;
 mod node_echo;
+mod overload;
 mod parts;
 mod process;
 mod raft;
@@ -76,6 +77,8 @@ enum Bench {
     Failover(raft::failover::Options),
     /// Measure leaderboard updates on two providers, with one partition and with many.
     Rank(rank::Options),
+    /// Measure goodput and critical_plus latency at two and five times a provider's capacity.
+    Overload(overload::Options),
     /// Measure how long a test waits for its cluster.
     TestCluster(test_cluster::Options),
     /// Measure the memory of pending timers, and the delay of due ones.
@@ -152,6 +155,7 @@ fn run(bench: Bench) -> anyhow::Result<()> {
         Bench::Raft(options) => block_on(raft::run(&options)),
         Bench::Failover(options) => block_on(raft::failover::run(&options)),
         Bench::Rank(options) => rank::run(&options),
+        Bench::Overload(options) => overload::run(&options),
         Bench::TestCluster(options) => block_on(test_cluster::run(&options)),
         Bench::Timers(options) => block_on(timers::run(&options)),
         Bench::Storm(options) => block_on(sessions::storm::run(&options)),

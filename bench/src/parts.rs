@@ -65,6 +65,8 @@ pub enum Part {
     FlushLoad(flush_load::Plan),
     /// Reads of records that are not in memory; prints its result as JSON.
     ColdLoad(cold_load::Plan),
+    /// The provider of `overload`.
+    Overloaded(super::overload::game::Plan),
     /// A linkd.
     Linkd {
         #[arg(long)]
@@ -176,6 +178,7 @@ pub fn run(part: Part) -> anyhow::Result<()> {
             Part::NodeEcho => return serves(node_echo::serve(ANY).await),
             Part::Linkd { directory, proof } => return serves(linkd(&directory, &proof).await),
             Part::Provider { directory, proof } => return serves(provider(&directory, &proof).await),
+            Part::Overloaded(plan) => return serves(super::overload::game::serve(plan).await),
             Part::Load(plan) => json!(load::run(&plan).await?),
             Part::DirectoryLoad(plan) => json!(directory_load::run(&plan).await?),
             Part::AcquireLoad(plan) => json!(acquire_load::run(&plan).await?),
