@@ -3,6 +3,7 @@
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use linkstead::client::bots::Random;
 use linkstead::testing::{self, Cluster, eventually};
 use linkstead::{Builder, Cx, DbTx, Error, Fired, Record, Result, Table, Timer, TimerId, Tx, code, module};
 
@@ -149,6 +150,43 @@ async fn each_timer_commits_once_despite_kills() -> testing::Result {
     let mut rung = entries(&cluster, "rung").await?;
     rung.sort_unstable();
     assert_eq!(rung, (0..60).collect::<Vec<_>>());
+    Ok(())
+}
+
+/// The seed chooses the due times and the faults. A provider may die while the database delays its commit.
+#[tokio::test]
+async fn no_timer_repeats_under_seeded_faults() -> testing::Result {
+    const TIMERS: u64 = 100;
+    for seed in 0..4 {
+        let (mut random, mut cluster) =
+            (Random::new(seed, 0), Cluster::builder(clock).providers(3).start().await?);
+        let first_due = cluster.now() + HOUR;
+        for tag in 0..TIMERS {
+            let player = cluster.player(&format!("player-{tag}")).await?;
+            let due = first_due + Duration::from_millis(random.below(3_000));
+            player.request(Clock::SET, alarm(due.duration_since(cluster.now()).unwrap(), tag)).await?;
+        }
+        for index in 0..3 {
+            // A graceful restart writes the commits that scheduled the timers.
+            cluster.restart_provider(index).await?;
+        }
+        cluster.advance(first_due.duration_since(cluster.now()).unwrap()).await?;
+        while (entries(&cluster, "rung").await?.len() as u64) < TIMERS / 2 {
+            let index = random.below(3) as usize;
+            if random.below(2) == 0 {
+                cluster.pause_database();
+            }
+            // Sleep: timers become due meanwhile.
+            tokio::time::sleep(Duration::from_millis(random.below(300))).await;
+            cluster.kill_provider(index).await?;
+            cluster.resume_database();
+            cluster.restart_provider(index).await?;
+        }
+        cluster.advance(HOUR).await?;
+        let mut rung = entries(&cluster, "rung").await?;
+        rung.sort_unstable();
+        assert_eq!(rung, (0..TIMERS).collect::<Vec<_>>(), "seed {seed}");
+    }
     Ok(())
 }
 
