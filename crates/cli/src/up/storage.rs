@@ -24,7 +24,9 @@ impl GameStorage {
     pub async fn open(game: Option<Game>, dir: Option<&Path>, progress: Progress) -> Result<Self, Failed> {
         let storage = match (game, dir) {
             (Some(Game::Tavern), Some(_)) => {
-                return Err(Failed::Usage("--data-dir: the tavern stores no records; see --game".to_owned()));
+                return Err(Failed::Usage(
+                    "--data-dir: the tavern has no lasting records; see --game".to_owned(),
+                ));
             }
             (_, None) => backend::open(LocalKind::Memory, "".as_ref()),
             (_, Some(dir)) => backend::open(LocalKind::Sled, dir),

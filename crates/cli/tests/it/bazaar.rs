@@ -92,5 +92,5 @@ async fn record_metrics_can_be_scraped() {
 #[test]
 fn tavern_rejects_data_dir() {
     let (code, _, err) = output(&["up", "--data-dir", "nowhere"]);
-    assert!(code == 2 && err.contains("the tavern stores no records"), "{code}: {err}");
+    assert!(code == 2 && err.contains("the tavern has no lasting records"), "{code}: {err}");
 }

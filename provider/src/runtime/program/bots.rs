@@ -82,6 +82,9 @@ pub struct BotArgs {
     /// The client version that the bots log in with. Without it, providers of every version serve them.
     #[arg(long, value_name = "VERSION")]
     app_version: Option<base::AppVersion>,
+    /// Let the bots resume their sessions, so that they play through the restart of a gateway.
+    #[arg(long)]
+    resume: bool,
     /// Print one JSON object.
     #[arg(long)]
     pub json: bool,
@@ -116,7 +119,7 @@ impl BotArgs {
             plan.options =
                 plan.options.tls(&roots, &self.tls_name).map_err(|error| refuse(error.to_string()))?;
         }
-        Ok(plan)
+        Ok(if self.resume { plan.resumable() } else { plan })
     }
 }
 
