@@ -214,7 +214,8 @@ impl Client {
             }
             // A status that the node sent has no source. The outcome of the request is unknown.
             _ if std::error::Error::source(status).is_some() => {
-                let why = format!("no reply ({why}); check that this is an ops port, and that the node is running");
+                let why =
+                    format!("no reply ({why}); check that this is an ops port, and that the node is running");
                 AdminError::Refused { addr, why }
             }
             _ => AdminError::Refused { addr, why },

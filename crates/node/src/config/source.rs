@@ -126,7 +126,8 @@ fn under_profile(
     }
     tree::overlay(&mut all, files.clone());
     // The profile may be in a file that failed to load.
-    let is_incomplete = problems.iter().any(|problem| matches!(problem, Problem::File { .. } | Problem::Syntax { .. }));
+    let is_incomplete =
+        problems.iter().any(|problem| matches!(problem, Problem::File { .. } | Problem::Syntax { .. }));
     if !known && !name.is_empty() && !is_incomplete {
         let mut names: Vec<&str> = sources.presets.iter().map(|preset| preset.profile).collect();
         names.extend(tables.keys().map(String::as_str));
