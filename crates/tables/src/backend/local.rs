@@ -10,8 +10,9 @@ use base::{Epoch, Fence, NodeId};
 use bytes::Bytes;
 use crossbeam::channel::{Receiver, Sender, TrySendError, bounded};
 use store::{Durability, Kind, Memory, Opened, Store, StoreError, StoreId};
-use tokio::sync::{Semaphore, oneshot};
+use tokio::sync::oneshot;
 
+use super::readers::Readers;
 use super::writer_check::check_writer;
 use super::{Answer, Applied, Backend, BackendError, Batch, Csn, Stored, TableId, layout};
 
@@ -19,15 +20,13 @@ use super::{Answer, Applied, Backend, BackendError, Batch, Csn, Stored, TableId,
 const WAITING_MAX: usize = 256;
 /// Maximum number of batches per flush.
 const GROUP_MAX: usize = 64;
-/// Maximum number of concurrent reads; further ones wait. Each needs a thread, with its stack and allocator heap.
-const READS_MAX: usize = 8;
 
 /// Keeps records in a store of this process. Several providers of one process share one.
 pub struct Local {
     name: &'static str,
     id: StoreId,
     store: Arc<dyn Store>,
-    reads: Arc<Semaphore>,
+    readers: Readers,
     jobs: Option<Sender<Job>>,
     thread: Option<JoinHandle<()>>,
 }
@@ -50,7 +49,7 @@ impl Local {
     ///
     /// # Errors
     ///
-    /// Fails if the writer thread cannot be spawned.
+    /// Fails if a thread cannot be spawned.
     pub fn new(opened: &Opened) -> std::io::Result<Self> {
         let name = match opened.kind {
             Kind::Sled => "sled",
@@ -63,7 +62,7 @@ impl Local {
     ///
     /// # Errors
     ///
-    /// Fails if the writer thread cannot be spawned.
+    /// Fails if a thread cannot be spawned.
     pub fn memory(id: StoreId) -> std::io::Result<Self> {
         Self::over("memory", id, Arc::new(Memory::default()))
     }
@@ -72,14 +71,13 @@ impl Local {
     ///
     /// # Errors
     ///
-    /// Fails if the writer thread cannot be spawned.
+    /// Fails if a thread cannot be spawned.
     pub fn over(name: &'static str, id: StoreId, store: Arc<dyn Store>) -> std::io::Result<Self> {
         let (jobs, receiver) = bounded(WAITING_MAX);
         let writer = Writer::new(store.clone());
         let work = move || writer.run(&receiver);
         let thread = std::thread::Builder::new().name("backend-writer".into()).spawn(work)?;
-        let reads = Arc::new(Semaphore::new(READS_MAX));
-        Ok(Self { name, id, store, reads, jobs: Some(jobs), thread: Some(thread) })
+        Ok(Self { name, id, store, readers: Readers::start()?, jobs: Some(jobs), thread: Some(thread) })
     }
 
     fn ask<T: Send + 'static>(
@@ -99,18 +97,15 @@ impl Local {
         })
     }
 
-    /// Runs a read on the blocking thread pool.
+    /// Runs a read on a reader thread.
     fn read<'a, T: Send + 'static>(
         &self,
         work: impl FnOnce(&dyn Store) -> Result<T, BackendError> + Send + 'static,
     ) -> Answer<'a, T> {
-        let (store, reads) = (self.store.clone(), self.reads.clone());
-        Box::pin(async move {
-            // The semaphore is never closed.
-            let _permit = reads.acquire().await;
-            let reading = tokio::task::spawn_blocking(move || work(&*store)).await;
-            reading.unwrap_or_else(|error| Err(BackendError::Storage(StoreError::Failed(error.to_string()))))
-        })
+        let store = self.store.clone();
+        let reading = self.readers.clone().run(move || work(&*store));
+        let panicked = || Err(BackendError::Storage(StoreError::Failed("a read panicked".to_owned())));
+        Box::pin(async move { reading.await.unwrap_or_else(panicked) })
     }
 }
 

@@ -19,6 +19,7 @@ mod layout;
 mod local;
 mod open;
 mod over;
+mod readers;
 mod writer_check;
 
 use std::ops::Bound;

@@ -2,7 +2,7 @@
 
 use std::ops::Bound;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use store::{Durability, Each, Memory, Store, StoreError, StoreId};
@@ -16,18 +16,15 @@ use crate::contract::{ROLES, batch, fence, put, value};
 struct Failing {
     memory: Memory,
     fails: AtomicBool,
-    /// The reads in progress, and their highest number.
-    reads: AtomicUsize,
-    reads_peak: AtomicUsize,
+    readers: parking_lot::Mutex<std::collections::HashSet<std::thread::ThreadId>>,
 }
 
 impl Store for Failing {
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        self.reads_peak.fetch_max(self.reads.fetch_add(1, Ordering::SeqCst) + 1, Ordering::SeqCst);
+        self.readers.lock().insert(std::thread::current().id());
         #[allow(clippy::disallowed_methods)]
         // Sleep: a read from a disk blocks its thread.
         std::thread::sleep(std::time::Duration::from_millis(2));
-        self.reads.fetch_sub(1, Ordering::SeqCst);
         self.memory.get(key)
     }
 
@@ -83,7 +80,7 @@ async fn burst_of_cache_misses_uses_few_threads() {
     let store = Arc::new(Failing::default());
     let backend = Arc::new(Local::over("slow", StoreId(1), store.clone()).unwrap());
     let load = |backend: Arc<Local>| async move { backend.load(ROLES, b"a").await };
-    let loads: tokio::task::JoinSet<_> = (0..200).map(|_| load(backend.clone())).collect();
+    let loads: tokio::task::JoinSet<_> = (0..600).map(|_| load(backend.clone())).collect();
     assert!(loads.join_all().await.iter().all(|loaded| matches!(loaded, Ok(None))));
-    assert!(store.reads_peak.load(Ordering::SeqCst) <= 8);
+    assert!(store.readers.lock().len() <= 4);
 }
