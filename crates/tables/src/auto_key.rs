@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use base::{Mono, Span};
 use parking_lot::Mutex;
@@ -41,7 +42,7 @@ struct Shared {
     table: Table<String, Given>,
     cache_handle: CacheHandle,
     range: Mutex<Range>,
-    /// IDs returned by uncommitted attempts.
+    /// IDs of transactions that did not commit.
     spare: Mutex<BTreeSet<u64>>,
     /// Serializes range reservations.
     taking: tokio::sync::Mutex<()>,
@@ -69,30 +70,37 @@ impl AutoKey {
         Self { shared: Arc::new(Shared { name, table, cache_handle, range, spare, taking }) }
     }
 
-    /// Returns the next ID. The ID of an uncommitted attempt is reused: otherwise each retry would get a new
-    /// key and hit another cache miss.
+    /// Returns the next ID. A retry of the transaction gets the same one, so that its key stays cached. The ID of a
+    /// transaction that does not commit is reused.
     pub fn next(&self, tx: &mut Tx) -> Result<u64, Error> {
-        let spare = self.shared.spare.lock().pop_first();
-        let number = spare.map_or_else(|| self.fresh(tx), Ok)?;
-        self.take(tx, number);
-        Ok(number)
+        self.take(tx, |tx| self.fresh(tx))
     }
 
     /// Returns the next ID and an ordering number that is larger than any issued by this provider before.
     pub(crate) fn next_in_order(&self, tx: &mut Tx) -> Result<(u64, u64), Error> {
         let order = self.fresh(tx)?;
-        let number = self.shared.spare.lock().pop_first().unwrap_or(order);
-        self.take(tx, number);
-        Ok((number, order))
+        Ok((self.take(tx, |_| Ok(order))?, order))
     }
 
-    /// Returns the ID to the spare pool unless the attempt commits.
-    fn take(&self, tx: &mut Tx, number: u64) {
-        let mut taken = Taken { shared: self.shared.clone(), number };
-        tx.on_commit(move || taken.used());
+    /// Takes the ID of an earlier attempt, a spare one, or else that of `fresh`.
+    fn take(&self, tx: &mut Tx, fresh: impl FnOnce(&mut Tx) -> Result<u64, Error>) -> Result<u64, Error> {
+        let carried = &mut tx.inputs().carried;
+        let earlier = carried.iter().position(|taken| Arc::ptr_eq(&taken.shared, &self.shared));
+        let taken = match earlier.and_then(|at| carried.remove(at)) {
+            Some(taken) => taken,
+            None => {
+                let spare = self.shared.spare.lock().pop_first();
+                let number = spare.map_or_else(|| fresh(tx), Ok)?;
+                Arc::new(Taken { shared: self.shared.clone(), number, is_used: AtomicBool::new(false) })
+            }
+        };
+        let number = taken.number;
+        tx.inputs().drawn.push(taken.clone());
+        tx.on_commit(move || taken.is_used.store(true, Ordering::Relaxed));
+        Ok(number)
     }
 
-    /// Returns an ID larger than any issued by this provider before. It is lost unless passed to `take`.
+    /// Returns an ID larger than any issued by this provider before.
     fn fresh(&self, tx: &mut Tx) -> Result<u64, Error> {
         if let Some(number) = self.shared.take() {
             return Ok(number);
@@ -102,22 +110,16 @@ impl AutoKey {
     }
 }
 
-/// Guard that returns an ID to the spare pool unless the attempt commits.
-struct Taken {
+/// Guard that returns an ID to the spare pool unless its transaction commits.
+pub(crate) struct Taken {
     shared: Arc<Shared>,
-    /// 0 once committed.
     number: u64,
-}
-
-impl Taken {
-    fn used(&mut self) {
-        self.number = 0;
-    }
+    is_used: AtomicBool,
 }
 
 impl Drop for Taken {
     fn drop(&mut self) {
-        if self.number > 0 {
+        if !*self.is_used.get_mut() {
             self.shared.spare.lock().insert(self.number);
         }
     }

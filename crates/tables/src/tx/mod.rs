@@ -6,6 +6,7 @@
 //! | [`savepoint`] | partial rollback |
 //! | [`commit`] | validation and atomic commit |
 //! | [`calls`] | commit and abort callbacks |
+//! | [`inputs`] | the time and the IDs that retries share |
 //! | [`effects`] | closures that run once a commit may be acknowledged |
 //! | [`first`] | the synchronous first attempt |
 //! | [`run`] | the retry loop |
@@ -16,6 +17,7 @@ mod calls;
 mod commit;
 mod effects;
 mod fast_path;
+mod inputs;
 mod queue;
 mod run;
 mod savepoint;
@@ -41,6 +43,7 @@ pub use calls::Calls;
 pub use commit::{Committed, Finish};
 pub(crate) use effects::PendingEffects;
 pub(crate) use fast_path::{First, first};
+use inputs::Inputs;
 pub(crate) use queue::in_order;
 pub use queue::{Queue, Queued};
 pub use run::{Attempt, End, OVERTAKEN_MAX, Options, RUN_TIMEOUT};
@@ -107,8 +110,8 @@ pub struct Tx {
     durability: Durability,
     calls: calls::Registered,
     effects: Vec<calls::Call>,
-    /// The game time in Unix microseconds, read on first use.
-    now: OnceCell<u64>,
+    /// Allocated on first use, since most transactions have none.
+    inputs: OnceCell<Box<Inputs>>,
     /// Whether it may have written a table with a history; `by` then names the actor.
     recorded: bool,
     /// Whether its history row also has the tables that keep no history.
@@ -140,7 +143,7 @@ impl Tx {
             durability: Durability::Memory,
             calls: calls::Registered::default(),
             effects: Vec::new(),
-            now: OnceCell::new(),
+            inputs: OnceCell::new(),
             recorded: false,
             history_forced: false,
             by: None,
@@ -149,14 +152,19 @@ impl Tx {
     }
 
     /// Returns the game time: the wall clock, plus the time by which a test has advanced the
-    /// [`GameClock`](crate::GameClock). All calls in one attempt return the same time. The clocks of two providers
-    /// may differ, so a stored time can be slightly in the future.
+    /// [`GameClock`](crate::GameClock). A transaction gets the same time in its retries. Another one may commit
+    /// meanwhile, and the clocks of two providers may differ, so a stored time can be slightly in the future.
     pub fn now(&self) -> SystemTime {
         SystemTime::UNIX_EPOCH + Duration::from_micros(self.now_unix_micros())
     }
 
     pub(crate) fn now_unix_micros(&self) -> u64 {
-        *self.now.get_or_init(|| self.cache.game_unix_micros())
+        *self.inputs.get_or_init(Box::default).now.get_or_init(|| self.cache.game_unix_micros())
+    }
+
+    pub(crate) fn inputs(&mut self) -> &mut Inputs {
+        self.inputs.get_or_init(Box::default);
+        self.inputs.get_mut().expect("the cell was just filled")
     }
 
     /// Schedules a retry after `prerequisite` completes. Returns the error to propagate.

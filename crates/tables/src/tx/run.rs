@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 
 use super::calls::Call;
 use super::fast_path::abort;
+use super::inputs::Inputs;
 use super::queue::{Queued, in_order};
 use super::{CacheHandle, Committed, Finish, Level, Prerequisite, Tx};
 use crate::arbiter::Mode;
@@ -97,6 +98,8 @@ pub struct Attempt {
     aborts: Option<Aborts>,
     /// The records of the last attempt, for queueing.
     last: Vec<(CellRef, Mode)>,
+    /// In a mutex only because the attempt is shared across an await.
+    inputs: Mutex<Option<Box<Inputs>>>,
 }
 
 /// The final outcome of a transaction.
@@ -111,7 +114,8 @@ pub enum End {
 impl Attempt {
     pub fn new(cache: CacheHandle, options: Options) -> Self {
         let (waited, pins, last) = (BTreeSet::new(), Vec::new(), Vec::new());
-        Self { cache, options, runs: 0, conflicts: 0, waited, until: None, pins, aborts: None, last }
+        let inputs = Mutex::new(None);
+        Self { cache, options, runs: 0, conflicts: 0, waited, until: None, pins, aborts: None, last, inputs }
     }
 
     /// Begins an attempt.
@@ -119,6 +123,9 @@ impl Attempt {
         self.runs += 1;
         let mut tx = Tx::new(self.cache.clone(), self.options.level);
         tx.require(self.options.durability);
+        if let Some(inputs) = self.inputs.get_mut().take() {
+            tx.inputs = inputs.into();
+        }
         tx
     }
 
@@ -165,6 +172,9 @@ impl Attempt {
         let mut tx = tx;
         let ended = self.end_now(&mut tx, succeeded);
         self.remember(&tx);
+        if !matches!(ended, Ok(Some(_))) {
+            *self.inputs.get_mut() = tx.inputs.take().map(|inputs| Box::new(inputs.for_retry()));
+        }
         drop(tx);
         match ended {
             // A local conflict: keep the pins, or each record transfer would serve only one transaction.

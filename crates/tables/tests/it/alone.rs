@@ -203,3 +203,27 @@ async fn retry_reuses_its_auto_key() {
     assert_eq!(all, (1..=40).collect::<Vec<_>>());
     db.stop().await;
 }
+
+/// Concurrent transactions build their keys from an ID and the time, as timers do.
+#[tokio::test]
+async fn retries_keep_their_time_and_ids() {
+    let db = alone(&backend(), 1);
+    let (purses, keys) = (db.table::<u64, Purse>().unwrap(), db.auto_key("purses"));
+    let insert = |(db, purses, keys): (Db, Table<u64, Purse>, tables::AutoKey)| async move {
+        let mut drawn = Vec::new();
+        let put = db.run(|tx| {
+            let (id, now) = (keys.next(tx)?, tx.now());
+            drawn.push((id, now));
+            let micros = now.duration_since(std::time::UNIX_EPOCH).unwrap().as_micros() as u64;
+            purses.put(tx, &(micros << 12 | id), purse(1))
+        });
+        put.await.unwrap();
+        drawn.dedup();
+        // The first attempt is a synchronous one of its own.
+        assert!(drawn.len() <= 2, "{drawn:?}");
+        drawn.pop().unwrap().0
+    };
+    let inserts: tokio::task::JoinSet<_> =
+        (0..100).map(|_| insert((db.clone(), purses.clone(), keys.clone()))).collect();
+    assert_eq!(std::collections::BTreeSet::from_iter(inserts.join_all().await).len(), 100);
+}
