@@ -5,6 +5,9 @@ use wire::Level;
 
 use super::Pressure;
 
+/// The longest queue that shedding leaves. A longer one serves no more requests, and drains later.
+const TARGET_DELAY_MAX: Span = Span::millis(500);
+
 /// The settings of `[provider.overload]` that are in force.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Thresholds {
@@ -15,6 +18,11 @@ pub(crate) struct Thresholds {
 }
 
 impl Thresholds {
+    /// Returns the delay to which shedding reduces the queue, once a threshold has been reached.
+    pub fn target_delay(&self) -> Span {
+        self.threshold.min(TARGET_DELAY_MAX)
+    }
+
     /// Returns the overload level of a queue delay.
     pub fn pressure(&self, delay: Span) -> Pressure {
         match delay {
@@ -61,9 +69,9 @@ impl Class {
 pub(crate) enum Stage {
     #[default]
     Fine,
-    /// The delay is at least `threshold`.
+    /// The delay reached `threshold`, and has not fallen below the target delay since.
     Threshold,
-    /// The delay reached `overload`, and has not fallen below a quarter of `threshold` since.
+    /// The delay reached `overload`, and has not fallen below a quarter of the target delay since.
     Overload,
     /// As `Overload`, but after `threshold` the delay is still nearer to `overload`: shedding has not helped.
     Sustained,
@@ -110,8 +118,7 @@ impl Policy {
         match class.level {
             Level::Critical => own == Pressure::Overload && (stage == Stage::Sustained || !self.starts),
             _ if stage == Stage::Sustained => true,
-            // A queue of `overload` serves no more requests than one of `threshold`, and drains later.
-            _ => own >= Pressure::Threshold && stage >= Stage::Overload,
+            _ => delay >= self.thresholds.target_delay() && stage >= Stage::Overload,
         }
     }
 

@@ -74,16 +74,18 @@ impl<T> Fifo<T> {
 
     fn update(&mut self, now: Mono, thresholds: &Thresholds) {
         let delay = self.delay(now);
-        if self.entries.is_empty() || delay.times(4) < thresholds.threshold {
+        if self.entries.is_empty() || delay.times(4) < thresholds.target_delay() {
             self.overloaded_since = None;
         } else if delay >= thresholds.overload {
             self.overloaded_since.get_or_insert(now);
         }
         let is_high = delay.times(2) >= thresholds.threshold + thresholds.overload;
+        let sheds_from =
+            if self.stage == Stage::Fine { thresholds.threshold } else { thresholds.target_delay() };
         self.stage = match self.overloaded_since {
             Some(since) if now.since(since) >= thresholds.threshold && is_high => Stage::Sustained,
             Some(_) => Stage::Overload,
-            None if delay >= thresholds.threshold && !self.entries.is_empty() => Stage::Threshold,
+            None if delay >= sheds_from && !self.entries.is_empty() => Stage::Threshold,
             None => Stage::Fine,
         };
     }

@@ -166,6 +166,20 @@ fn workers_stay_busy_and_critical_plus_runs_at_five_times_the_capacity() {
     }
 }
 
+/// Twice the capacity is followed by half of it. A queue that stayed at `threshold` would need four seconds to drain.
+#[test]
+fn shedding_shortens_the_queue_below_a_long_threshold() {
+    let mut world = World::new(2_000, 2, 64);
+    world.load(8_000, &[Normal, Sheddable].repeat(2));
+    for _ in 0..2_000 {
+        world.load(1, &[Normal]);
+        world.load(1, &[Sheddable]);
+    }
+    world.drain();
+    assert_eq!([Normal, Sheddable].map(|level| world.served(level, 11_000)), [100; 2]);
+    assert!(world.longest_wait(|sent| sent.at >= 11_000) <= 100);
+}
+
 /// Holds: Z-27.
 #[test]
 fn lowest_level_is_shed_first() {
