@@ -58,8 +58,8 @@ pub struct Stop {
     /// Skip the waits, as a second signal does.
     #[arg(long)]
     pub now: bool,
-    /// Seconds that each tier may take to deregister.
-    #[arg(long, default_value_t = 120)]
+    /// How long each tier may take to deregister, in seconds or with a unit.
+    #[arg(long, default_value_t = 120, value_parser = crate::duration::seconds)]
     pub timeout: u64,
     #[command(flatten)]
     pub args: OpsArgs,
@@ -176,6 +176,16 @@ async fn stop_all(stop: &Stop) -> Result<(), Failed> {
         return Err(Failed::Usage(text));
     }
     let listed = nodes(&stop.args).await?;
+    // An error after the announcement would leave the cluster closed but running.
+    for node in &listed {
+        stop.args.credentials.connect(text(node, "ops")).await.map_err(|error| {
+            Failed::Unreachable(format!(
+                "nothing was stopped, because {} does not respond ({error}); if it has crashed, retry when its lease \
+                 has expired",
+                text(node, "node")
+            ))
+        })?;
+    }
     for role in ANNOUNCED {
         for node in listed.iter().filter(|node| text(node, "role") == role) {
             let mut client = stop.args.credentials.connect(text(node, "ops")).await.map_err(unreachable)?;

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use clap::Args;
 use node::admin::Client;
-use node::config::Time;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
@@ -19,7 +18,6 @@ const PRINT_INTERVAL: Duration = Duration::from_secs(1);
 const MOVE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Time after the deadline in which a linkd's last clients receive their final frames.
 const LINGER: Duration = Duration::from_secs(3);
-const DEADLINE_MAX: Duration = Duration::from_secs(24 * 3_600);
 
 /// Options of `drain`.
 #[derive(Debug, Clone, Args)]
@@ -31,17 +29,8 @@ pub struct Options {
     moves: bool,
     /// Wait at most this long, such as `30s`, until the node has no sessions. A linkd needs it, and closes the
     /// clients that are left by then.
-    #[arg(long, value_parser = deadline)]
+    #[arg(long, value_parser = crate::duration::parse)]
     deadline: Option<Duration>,
-}
-
-/// Reads a duration with a unit, or seconds.
-fn deadline(given: &str) -> Result<Duration, String> {
-    let parsed = given.parse().map(Duration::from_secs).or_else(|_| given.parse::<Time>().map(|time| time.0));
-    match parsed.map_err(|error| error.to_string())? {
-        deadline if deadline > DEADLINE_MAX => Err("a deadline is at most 24h".to_owned()),
-        deadline => Ok(deadline),
-    }
 }
 
 pub async fn run(Options { drain, moves, deadline }: &Options) -> Result<(), Failed> {
@@ -86,8 +75,8 @@ pub async fn run(Options { drain, moves, deadline }: &Options) -> Result<(), Fai
         return Ok(());
     }
     Err(Failed::Unreachable(format!(
-        "timed out after {limit:?} draining {}: {left} sessions remain; it stays closed to new players, so wait \
-         longer, stop it or undrain it",
+        "timed out after {limit:?} draining {}: {left} sessions remain; it stays closed to new players. Check \
+         that another node can take them, and wait longer, stop it or undrain it",
         drain.node
     )))
 }
@@ -128,17 +117,4 @@ fn describe(progress: &Value) -> String {
     let figures = keys.into_iter().filter_map(|key| Some(format!("{key} {}", progress[key].as_u64()?)));
     let waiting = (progress["stage"] == "waiting").then(|| "waiting for load balancers".to_owned());
     figures.chain(waiting).collect::<Vec<_>>().join("  ")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn deadline_has_a_unit_or_is_seconds() {
-        assert_eq!(deadline("30"), Ok(Duration::from_secs(30)));
-        assert_eq!(deadline("1500ms"), Ok(Duration::from_millis(1_500)));
-        assert!(deadline("soon").is_err());
-        assert_eq!(deadline("18446744073709551615"), Err("a deadline is at most 24h".to_owned()));
-    }
 }

@@ -12,6 +12,7 @@ pub mod config;
 mod control;
 mod credentials;
 mod drain;
+mod duration;
 #[cfg(feature = "examples")]
 mod game;
 mod locks;

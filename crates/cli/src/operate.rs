@@ -16,6 +16,7 @@ pub struct OpsArgs {
     /// The ops address of any node of the cluster.
     #[arg(long, default_value = "127.0.0.1:7700")]
     pub ops: String,
+    /// Print JSON.
     #[arg(long)]
     pub json: bool,
     #[command(flatten)]
@@ -150,6 +151,9 @@ fn line(status: &Value) -> String {
     }
     if status.get("disabled").and_then(Value::as_bool) == Some(true) {
         words.push("closed to new players".into());
+    }
+    if let Some(stage) = status["drain"]["stage"].as_str() {
+        words.push(format!("closed to new players ({stage})"));
     }
     if let Some(ms) = status.get("opens_after_ms").and_then(Value::as_u64).filter(|ms| *ms > 0) {
         words.push(format!("grants in {} s", ms.div_ceil(1_000)));

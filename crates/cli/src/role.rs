@@ -23,6 +23,14 @@ use tokio_util::sync::CancellationToken;
 use crate::Failed;
 use crate::config::{ConfigSources, Start};
 
+/// Installs the handlers. SIGHUP must not end a node that has no files to reload.
+fn handle_signals(shutdown: Shutdown) -> anyhow::Result<()> {
+    signal::take_over(shutdown).context("failed to install signal handlers")?;
+    // Its handler stays installed after the drop.
+    drop(signal::ReloadTrigger::new(std::time::Duration::from_secs(1)));
+    Ok(())
+}
+
 /// Runs a service manager until it is stopped.
 pub async fn service_manager(given: &ConfigSources) -> Result<(), Failed> {
     let Start { config, prepared, ops, probes, warnings, .. } = begin(given, Role::Directory)?;
@@ -35,7 +43,7 @@ pub async fn service_manager(given: &ConfigSources) -> Result<(), Failed> {
         .context("failed to start")?;
     parts.security = proven.security.clone();
     let _keeping = proven.keep(parts.readiness.clone());
-    signal::take_over(parts.shutdown.clone()).context("failed to install signal handlers")?;
+    handle_signals(parts.shutdown.clone())?;
     startup::show_warnings(&warnings, &parts.readiness);
     let (shutdown, readiness, metrics) =
         (parts.shutdown.clone(), parts.readiness.clone(), parts.metrics.clone());
@@ -61,7 +69,7 @@ pub async fn linkd(given: &ConfigSources) -> Result<(), Failed> {
     let (clock, readiness) = (Clock::start(), Readiness::new(&["epoch"]));
     readiness.unmet("epoch", "the service manager has not admitted this node yet");
     let shutdown = Shutdown::new(config.node.budgets(), clock).context("node.grace")?;
-    signal::take_over(shutdown.clone()).context("failed to install signal handlers")?;
+    handle_signals(shutdown.clone())?;
     take_descriptors("linkd.connections_max", config.linkd.connections_max, &readiness);
     startup::show_warnings(&warnings, &readiness);
     let (ops_listener, ops_address) = listen_ops(&config.node, ops)?;
@@ -114,7 +122,7 @@ pub async fn global_cache(given: &ConfigSources) -> Result<(), Failed> {
     let (clock, readiness) = (Clock::start(), Readiness::new(&["epoch"]));
     readiness.unmet("epoch", "the service manager has not admitted this node yet");
     let shutdown = Shutdown::new(config.node.budgets(), clock).context("node.grace")?;
-    signal::take_over(shutdown.clone()).context("failed to install signal handlers")?;
+    handle_signals(shutdown.clone())?;
     take_descriptors("global_cache.sessions_max", config.global_cache.sessions_max, &readiness);
     startup::show_warnings(&warnings, &readiness);
     let (ops_listener, ops_address) = listen_ops(&config.node, ops)?;

@@ -32,6 +32,9 @@ fn factor(text: &str) -> Result<f64, &'static str> {
 }
 
 fn percent(text: &str) -> Result<f64, &'static str> {
+    if text.trim().parse().is_ok_and(|number: f64| number > 0.0 && number < 1.0) {
+        return Err("this is a percentage, so write 60 for 60 %, or add % to a load below 1 %");
+    }
     let percent = text.trim().trim_end_matches('%').trim_end().parse().ok();
     percent
         .filter(|percent| (0.0..=1_000.0).contains(percent))
@@ -102,8 +105,8 @@ impl Estimate {
         match (self.with_reconnects_percent, self.peak_load_percent) {
             _ if self.fits => Ok(()),
             (None, _) => Err(format!(
-                "with {batch} restarting and {failures} failed, none of {} nodes remains; add nodes with --surge, \
-                 or lower --max-unavailable or --failures",
+                "with {batch} restarting and {failures} failed, none of {} would remain; use \
+                 --surge 1 --max-unavailable 0, or lower --failures",
                 nodes + surge
             )),
             (_, None) => {
@@ -183,6 +186,6 @@ mod tests {
     #[test]
     fn percentages_are_read_in_their_ordinary_forms() {
         assert_eq!(["60", "60%", " 60.0 %"].map(percent), [Ok(60.0); 3]);
-        assert!(["", "-1", "NaN", "inf", "1e9"].into_iter().all(|text| percent(text).is_err()));
+        assert!(["", "0.6", "-1", "NaN", "inf", "1e9"].into_iter().all(|text| percent(text).is_err()));
     }
 }

@@ -5,7 +5,7 @@ use std::fs::File;
 use std::io::{ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, anyhow, bail};
 use serde::{Deserialize, Serialize};
 
 use super::plan::Pool;
@@ -30,6 +30,7 @@ pub struct Progress {
     pub cluster: BTreeMap<String, String>,
     pub batch: BTreeMap<String, Restarting>,
     pub done: BTreeSet<String>,
+    pub skipped: BTreeSet<String>,
     /// Whether nodes may have been added to the first pool.
     pub has_surged: bool,
 }
@@ -52,7 +53,7 @@ impl Journal {
         let shown = path.display();
         // Saving replaces the state file, so a lock on that file would not last.
         let lock = File::create(path.with_added_extension("lock"))
-            .with_context(|| format!("failed to create a lock beside {shown}; choose another --state"))?;
+            .map_err(|error| anyhow!("failed to lock {shown}: {error}; choose another --state"))?;
         if lock.try_lock().is_err() {
             bail!("another rollout is using {shown}; wait for it to end");
         }

@@ -22,7 +22,6 @@ use std::time::Duration;
 use anyhow::anyhow;
 use clap::{Args, Subcommand};
 use net::hello::Role;
-use node::config::Time;
 use node::output::print_line;
 use serde_json::json;
 
@@ -47,7 +46,7 @@ struct Scope {
     /// Restart only this role; may be given more than once.
     #[arg(long, value_parser = role, value_delimiter = ',')]
     role: Vec<Role>,
-    /// Ignore this node; may be given more than once.
+    /// Neither restart this node nor count on it; may be given more than once.
     #[arg(long, value_name = "NODE", value_delimiter = ',')]
     skip: Vec<String>,
     #[command(flatten)]
@@ -87,10 +86,10 @@ pub struct RunOptions {
     #[arg(long, value_name = "COMMAND", value_parser = command, requires = "add")]
     remove: Option<String>,
     /// The observation window after each batch. The probe runs at least once, and repeats until it is over.
-    #[arg(long, default_value = "30s", value_parser = duration)]
+    #[arg(long, default_value = "30s", value_parser = crate::duration::parse)]
     observe: Duration,
     /// The time limit of each command, and of each wait for nodes.
-    #[arg(long, default_value = "3m", value_parser = duration)]
+    #[arg(long, default_value = "3m", value_parser = crate::duration::parse)]
     timeout: Duration,
     /// Restart the last providers of an old major version although they have players.
     #[arg(long)]
@@ -98,6 +97,19 @@ pub struct RunOptions {
     /// The file that records the progress. It is removed at the end.
     #[arg(long, value_name = "FILE", default_value = "linkstead-rollout.json")]
     state: PathBuf,
+}
+
+impl Scope {
+    fn skipped(&self) -> impl Iterator<Item = &str> {
+        self.skip.iter().map(|name| name.trim())
+    }
+
+    fn check_skipped<'a>(&self, known: impl Iterator<Item = &'a String>) -> Result<(), Failed> {
+        let known: Vec<&str> = known.map(String::as_str).collect();
+        let unknown = self.skipped().find(|name| !known.contains(name));
+        let refuse = |name| format!("--skip: no node is called {name}; there are {}", known.join(", "));
+        unknown.map_or(Ok(()), |name| Err(Failed::Usage(refuse(name))))
+    }
 }
 
 fn role(text: &str) -> Result<Role, String> {
@@ -108,11 +120,6 @@ fn role(text: &str) -> Result<Role, String> {
 /// An unset shell variable must not become a probe that always passes.
 fn command(text: &str) -> Result<String, &'static str> {
     if text.trim().is_empty() { Err("the command is empty") } else { Ok(text.to_owned()) }
-}
-
-fn duration(text: &str) -> Result<Duration, String> {
-    let duration = Duration::from(text.parse::<Time>().map_err(|error| error.to_string())?.span());
-    if duration > Duration::from_secs(86_400) { Err("the limit is one day".to_owned()) } else { Ok(duration) }
 }
 
 pub async fn run(command: Command) -> Result<(), Failed> {
@@ -129,6 +136,6 @@ async fn show_plan(PlanOptions { scope, nodes }: &PlanOptions) -> Result<(), Fai
         print_line(&if scope.json { json!(estimate).to_string() } else { estimate.to_string() });
         return estimate.verdict().map_err(|why| anyhow!("the plan does not fit: {why}").into());
     }
-    let nodes = survey::nodes(scope, &[]).await.map_err(Failed::Unreachable)?;
+    let nodes = survey::first(scope).await?;
     plan::show(scope, &plan::pools(scope, &nodes)?, &nodes)
 }

@@ -38,17 +38,18 @@ pub async fn run(options: &RunOptions) -> Result<(), Failed> {
         Journal::open(&options.state).map_err(|error| Failed::Usage(format!("{error:#}")))?;
     let mut rollout = Rollout { options, journal, progress: saved.clone().unwrap_or_default() };
     if saved.is_some() {
-        rollout.skip_nodes();
+        rollout.check_resume()?;
         let text = format!("resuming from {}", options.state.display());
         rollout.report("resumed", &rollout.progress.done, &text);
     } else {
-        let nodes = survey::nodes(scope, &[]).await.map_err(Failed::Unreachable)?;
+        let nodes = survey::first(scope).await?;
         let pools = plan::pools(scope, &nodes)?;
         plan::show(scope, &pools, &nodes)?;
         rollout.probe(&nodes, &BTreeSet::new()).await.context("the rollout did not start")?;
         rollout.progress =
             Progress::new(pools, nodes.into_iter().map(|node| (node.name, node.ops)).collect());
     }
+    rollout.skip_nodes();
     rollout.save()?;
     if let Err(cause) = rollout.restart_all().await {
         let state = options.state.display();
@@ -144,8 +145,9 @@ impl Rollout<'_> {
         outcome?;
         let is_old =
             |node: &&Node| batch.contains_key(&node.name) && !is_new(node) && !node.instance().is_empty();
-        let old =
-            |nodes: &[Node]| nodes.iter().find(is_old).map(|node| format!("{} has not restarted", node.name));
+        let old = |nodes: &[Node]| {
+            nodes.iter().find(is_old).map(|node| format!("{} has not restarted; check --restart", node.name))
+        };
         let nodes = self.wait(|nodes| old(nodes).or_else(|| self.unready(nodes, |_| true))).await?;
         let names = batch.into_keys().collect();
         if let Err(cause) = self.observe(&nodes, &names).await {
@@ -219,7 +221,10 @@ impl Rollout<'_> {
 
     /// Returns the pool's nodes that were not there at the start.
     fn added(&self, pool: &Pool, nodes: &[Node]) -> Vec<String> {
-        let is_added = |node: &&Node| pool.admits(node) && !self.progress.cluster.contains_key(&node.name);
+        let Progress { cluster, skipped, .. } = &self.progress;
+        let is_added = |node: &&Node| {
+            pool.admits(node) && !cluster.contains_key(&node.name) && !skipped.contains(&node.name)
+        };
         nodes.iter().filter(is_added).map(|node| node.name.clone()).collect()
     }
 
@@ -302,9 +307,22 @@ impl Rollout<'_> {
         survey::nodes(&self.options.scope, &self.progress.cluster.values().cloned().collect::<Vec<_>>()).await
     }
 
-    /// Applies a `--skip` that was given only for the resume.
+    /// The commands may be meant for other roles than those of the saved rollout.
+    fn check_resume(&self) -> Result<(), Failed> {
+        let (scope, Progress { pools, cluster, skipped, .. }) = (&self.options.scope, &self.progress);
+        let is_chosen = |pool: &&Pool| scope.role.iter().any(|role| role.service_name() == pool.role);
+        if let Some(pool) = pools.iter().find(|pool| !scope.role.is_empty() && !is_chosen(pool)) {
+            return Err(Failed::Usage(format!(
+                "{} holds an unfinished rollout of the {pool}, which --role excludes; resume it, or remove the file",
+                self.options.state.display()
+            )));
+        }
+        scope.check_skipped(cluster.keys().chain(skipped))
+    }
+
     fn skip_nodes(&mut self) {
-        for name in self.options.scope.skip.iter().map(|name| name.trim()) {
+        for name in self.options.scope.skipped() {
+            self.progress.skipped.insert(name.to_owned());
             self.progress.cluster.remove(name);
             self.progress.batch.remove(name);
             self.progress.pools.iter_mut().for_each(|pool| _ = pool.nodes.remove(name));

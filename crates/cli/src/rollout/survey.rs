@@ -8,11 +8,13 @@ use serde_json::Value;
 use tokio::task::JoinSet;
 
 use super::Scope;
+use crate::Failed;
 use crate::credentials::Credentials;
 use crate::operate::text;
 
 /// Log entries by which a follower may lag, since under load it is never exactly level.
 const LAG_MAX: u64 = 1_000;
+const DRAINED: &str = "is drained or stopping; run `linkstead undrain`, or --skip it";
 
 /// One node, as it reported itself.
 #[derive(Debug, Clone)]
@@ -58,8 +60,9 @@ impl Node {
     fn new(ops: &str, listed: &Value, reply: Result<(Value, bool), AdminError>) -> Option<Self> {
         let (status, problem) = match reply {
             Ok((status, true)) => (status, None),
+            Ok((status, false)) if !status["drain"].is_null() => (status, Some(DRAINED.to_owned())),
             Ok((status, false)) => (status, Some("is not ready; see its /readyz".to_owned())),
-            Err(error) => (Value::Null, Some(format!("does not respond: {error}"))),
+            Err(error) => (Value::Null, Some(format!("does not respond ({error}); start it, or --skip it"))),
         };
         let identity = if listed.is_null() { &status } else { listed };
         let services = listed["services"].as_array().map_or(&[][..], Vec::as_slice);
@@ -80,8 +83,24 @@ impl Node {
     }
 }
 
-/// Returns the listed nodes and those of `--ops`, by name. `known` are further ops addresses that may serve the list.
+/// Returns the nodes for a new plan. A misspelt `--skip` must not restart the node that was meant.
+pub async fn first(scope: &Scope) -> Result<Vec<Node>, Failed> {
+    let nodes = query_all(scope, &[]).await.map_err(Failed::Unreachable)?;
+    scope.check_skipped(nodes.keys())?;
+    Ok(select(scope, nodes))
+}
+
+/// Returns the nodes that are not skipped. `known` are further ops addresses that may serve the node list.
 pub async fn nodes(scope: &Scope, known: &[String]) -> Result<Vec<Node>, String> {
+    Ok(select(scope, query_all(scope, known).await?))
+}
+
+fn select(scope: &Scope, nodes: BTreeMap<String, Node>) -> Vec<Node> {
+    cross_check(nodes.into_values().filter(|node| !scope.skipped().any(|name| name == node.name)).collect())
+}
+
+/// Queries the listed nodes and those of `--ops`.
+async fn query_all(scope: &Scope, known: &[String]) -> Result<BTreeMap<String, Node>, String> {
     let given: Vec<&str> = scope.ops.iter().map(|addr| addr.trim()).filter(|addr| !addr.is_empty()).collect();
     let listed =
         topology(&scope.credentials, given.iter().copied().chain(known.iter().map(String::as_str))).await?;
@@ -99,8 +118,7 @@ pub async fn nodes(scope: &Scope, known: &[String]) -> Result<Vec<Node>, String>
             nodes.insert(node.name.clone(), node);
         }
     }
-    nodes.retain(|name, _| !scope.skip.iter().any(|skipped| skipped.trim() == name));
-    Ok(cross_check(nodes.into_values().collect()))
+    Ok(nodes)
 }
 
 /// Returns the node list from the first address that serves it. A service manager's followers do not.
@@ -141,7 +159,7 @@ fn cross_check(mut nodes: Vec<Node>) -> Vec<Node> {
                 }
             }
             if node.status["disabled"] == true {
-                problem = Some("is drained; run `linkstead undrain`, or --skip it".to_owned());
+                problem = Some(DRAINED.to_owned());
             }
         } else if node.is_raft_member() {
             problem = raft_problem(node, &all);

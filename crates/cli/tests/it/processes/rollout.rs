@@ -184,6 +184,24 @@ fn ready_provider_that_hangs_pauses_the_rollout() {
     assert!(end.starts_with("the rollout is paused: --probe failed"), "{end}");
     assert_eq!(orders, ["restart game-1"]);
 
+    let (ops, state) = (cluster.ops(), cluster.dir.path().join("linkstead-rollout.json"));
+    let resume = [
+        "rollout",
+        "run",
+        "--restart=false",
+        "--probe=true",
+        "--ops",
+        &ops,
+        "--state",
+        state.to_str().unwrap(),
+    ];
+    for (mistake, cause) in
+        [("--role=linkd", "unfinished rollout of the providers"), ("--skip=gmae-1", "no node is called")]
+    {
+        let (code, _, err) = output(&[&resume[..], &[mistake]].concat());
+        assert!(code == 2 && err.contains(cause), "{code}: {err}");
+    }
+
     cluster.release = vec!["game.name=fixed"];
     let (orders, end) = cluster.rollout(&["--role=provider"], |_, _| {});
     assert_eq!(orders, ["restart game-1", "restart game-2"], "{end}");
@@ -233,6 +251,23 @@ async fn versions_serve_together_until_the_old_one_is_retired() {
     let args = [&SURGE[..], &["--retire-old-version"]].concat();
     let (orders, end) = tokio::task::block_in_place(|| cluster.rollout(&args, |_, _| {}));
     assert_eq!(orders, ["restart game-2", "remove game-9"], "{end}");
+}
+
+#[test]
+fn cluster_survives_sighup_and_an_impossible_stop() {
+    let mut cluster = Cluster::start(1, 2);
+    cluster.nodes.values().for_each(|node| node.process.as_ref().unwrap().signal("HUP"));
+    drop(cluster.nodes.get_mut("game-2").unwrap().process.take());
+    let (code, _, err) = output(&["stop", "--all", "--timeout=1m", "--ops", &cluster.ops()]);
+    assert!(code == 3 && err.starts_with("nothing was stopped, because game-2 "), "{code}: {err}");
+    let (_, out, _) = output(&["status", "--json", "--ops", &cluster.ops()]);
+    let status: Value = serde_json::from_str(&out).unwrap();
+    for node in ["sm-1", "gc-1", "linkd-1", "linkd-2", "game-1"] {
+        assert!(
+            status[node]["lifecycle"]["ready"] == true && status[node]["drain"].is_null(),
+            "{node}: {out}"
+        );
+    }
 }
 
 #[test]
