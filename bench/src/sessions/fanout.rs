@@ -79,7 +79,7 @@ pub async fn run(options: &Options) -> Result<()> {
     Ok(())
 }
 
-/// Logs the members in, and counts what they receive until the returned tasks are dropped.
+/// Logs the members in, and counts their pushes until the returned tasks are dropped.
 async fn join(addrs: &str, members: u32) -> Result<(Arc<Deliveries>, JoinSet<()>)> {
     let (start, count, latencies) = (Instant::now(), AtomicU64::new(0), Mutex::default());
     let deliveries = Arc::new(Deliveries { start, count, progress: Notify::new(), latencies });
@@ -130,7 +130,12 @@ async fn send(
             let latencies = std::mem::take(&mut *deliveries.latencies.lock());
             return Ok((Measured { ops_per_s, ..report::percentiles(latencies) }, delivered));
         }
-        if !is_over && in_flight < WINDOW {
+        if replies.len() as u64 >= WINDOW
+            && let Some(reply) = replies.join_next().await
+        {
+            // The pushes may overtake the reply.
+            reply?.context("failed to send a message")?;
+        } else if !is_over && in_flight < WINDOW {
             let (sender, number) = (sender.clone(), deliveries.start.elapsed().as_micros() as u64);
             replies
                 .spawn(async move { sender.request(rpc, Post { first: 0, count: members, number }).await });

@@ -86,11 +86,10 @@ where
     F: Future<Output = Result<A>>,
 {
     let once = options.once.as_ref();
-    let failed = |error: tables::Error| given_up(cx, error);
     let turn = cx.common().storage_wait(Wait::Records, pin!(attempt.turn())).await;
     let turn = match turn {
         Ok(turn) => turn,
-        Err(error) => return failed(error),
+        Err(error) => return given_up(cx, error),
     };
     let mut tx = attempt.begin();
     if let Some(before) = prior_result(cx, once, &mut tx).transpose() {
@@ -127,7 +126,7 @@ where
     drop(turn);
     match (ended, ran) {
         (None, _) => Run::Again,
-        (Some(End::Failed(error)), _) => failed(error),
+        (Some(End::Failed(error)), _) => given_up(cx, error),
         // The handler's reads were consistent, so the panic is a real bug.
         (Some(End::Over(_)), Err(panic)) => resume_unwind(panic),
         (Some(End::Over(_)), Ok(Err(error))) => Run::Over(Ended::Ran(Err(error))),
@@ -141,7 +140,7 @@ where
                 }
                 Err(error) => {
                     pending.forget();
-                    failed(error)
+                    given_up(cx, error)
                 }
             }
         }

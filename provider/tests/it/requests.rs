@@ -21,7 +21,9 @@ async fn a_request_is_answered_and_a_notify_is_not() {
     assert_eq!(reply.message::<Word>(), word("hi"));
     assert_eq!(stage.lines(), ["hint psst", "echo alice hi"]);
     let status = running.status();
-    assert_eq!((&status["counts"]["inline"], &status["counts"]["pooled"]), (&2.into(), &0.into()));
+    // On a slow machine, the first message uses up the time for inline work.
+    let [inline, pooled] = ["inline", "pooled"].map(|count| status["counts"][count].as_u64().unwrap());
+    assert!(inline >= 1 && inline + pooled == 2, "{inline} inline, {pooled} pooled");
     assert_eq!(status["counts"]["handler_errors"], 1);
 }
 

@@ -29,12 +29,16 @@ async fn slow_reader_is_disconnected_alone() {
             }
         }
         still_served(&mut neighbour, 1).await;
+        // Every response is either sent or counted as dropped. A stop would add its own responses.
+        let is_settled = |world: &World| {
+            let totals = world.totals();
+            let lost = totals.dropped["slow_reader"] + totals.dropped["session_gone"];
+            totals.sessions == 1 && totals.frames_out + lost == totals.dispatched
+        };
+        world.until(is_settled).await;
         let totals = world.stop().await;
-        assert_eq!(totals.sessions, 0);
+        assert_eq!((totals.sessions, totals.closed_by["SLOW_READER"]), (0, 1), "{totals:?}");
         assert!(totals.frames_out < 260, "{totals:?}");
-        // Every response was either sent or counted as dropped.
-        let lost = totals.dropped["slow_reader"] + totals.dropped["session_gone"];
-        assert_eq!(totals.frames_out + lost, totals.dispatched, "{totals:?}");
     }
 }
 
