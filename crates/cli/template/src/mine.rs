@@ -38,7 +38,13 @@ impl Mine {
 }
 
 // `movable`: all its state is in records, so its players can move when their provider restarts.
-#[module(id = 1, choice = "hash_account", movable, pushes(Gift), errors(MineError))]
+#[module(
+    id = 1,
+    choice = "hash_account",
+    movable,
+    pushes(Gift),
+    errors(MineError)
+)]
 impl Mine {
     /// A handler is a transaction: its writes and pushes take effect only if it returns `Ok`.
     #[handler]
