@@ -13,7 +13,8 @@ export CARGO_TARGET_DIR=$target CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=fals
 # Packaged crates have no profile settings. With the repository's, all builds share their dependencies.
 sed -n '/^\[profile\./,$p' Cargo.toml > "$scratch/profiles.toml"
 
-rm -rf "$target/package"
+# `cargo install --git` would reuse the libraries of an earlier commit.
+rm -rf "$target/package" "$target"/debug/.fingerprint/linkstead-*
 excluded=()
 for manifest in $(git grep -l '^publish = false' -- '*Cargo.toml' ':!crates/compat'); do
     excluded+=(--exclude "$(sed -n '0,/^name = /s/^name = "\(.*\)"/\1/p' "$manifest")")
