@@ -301,6 +301,13 @@ async fn follower_with_low_disk_space_rejects_entries() {
     let request = Append { entries: vec![entry], ..request };
     assert_eq!(code(append(&third, &request).await), code::NO_ROOM.number);
     pair.free.store(1_000, Ordering::Relaxed);
+    // The leader's disk was full too. If it noticed, it steps down, and a proposal's outcome may be unknown.
+    let recovered = async {
+        while leader(&pair.groups).await.propose(add("x")).await.is_err() {
+            tokio::task::yield_now().await;
+        }
+    };
+    tokio::time::timeout(SOON, recovered).await.unwrap();
     unharmed(&pair).await;
 }
 

@@ -26,11 +26,11 @@ async fn threaded(name: &str, peers: Vec<SocketAddr>) -> Mesh {
 async fn stop_wakes_every_waiting_caller() {
     let b = threaded("b", vec![]).await;
     let a = threaded("a", vec![b.addr()]).await;
-    let (_here, _there) = (
-        a.services().register("room", room("a")).unwrap(),
-        b.services().register("room", room("b")).unwrap(),
-    );
+    let _there = b.services().register("room", room("b")).unwrap();
     online(&a, "b").await;
+    // A node is online before its list of services arrives.
+    until(&a, |a| a.query("room").len() == 1).await;
+    let _here = a.services().register("room", room("a")).unwrap();
     let blocked: Vec<_> = ["b:room", "a:room"]
         .map(|target| {
             let mesh = a.clone();
