@@ -116,3 +116,8 @@ pub fn cpu_time(pids: &[u32]) -> Result<Duration> {
 pub fn free_port() -> Result<u16> {
     Ok(net::port::reserve().context("a free port")?.port())
 }
+
+/// Reserves a free loopback address for a child.
+pub fn free_addr() -> Result<String> {
+    Ok(format!("127.0.0.1:{}", free_port()?))
+}

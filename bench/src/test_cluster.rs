@@ -10,7 +10,7 @@ use linkstead::client::{Client, Options as ClientOptions};
 use linkstead::testing::Cluster;
 use linkstead::{Builder, Record, Table, Tx, module};
 
-use crate::process::{self, Part};
+use crate::process::{self, Part, free_addr};
 use crate::report::{self, Row, Target};
 
 const BENCH: &str = "test-cluster";
@@ -80,8 +80,7 @@ async fn in_process() -> linkstead::testing::Result<Duration> {
 
 /// Starts the nodes in the documented order, each when the one before listens.
 async fn as_processes() -> Result<Duration> {
-    let free = || Ok::<_, anyhow::Error>(format!("127.0.0.1:{}", process::free_port()?));
-    let (manager, cache, gateway, ops) = (free()?, free()?, free()?, free()?);
+    let (manager, cache, gateway, ops) = (free_addr()?, free_addr()?, free_addr()?, free_addr()?);
     let any = "127.0.0.1:0";
     let nodes = [
         ("service-manager", &manager, format!("service_manager.listen={manager} node.ops={any}")),

@@ -63,8 +63,7 @@ impl Group {
         let (mut nodes, mut addrs) = (Vec::new(), Vec::new());
         for member in Member::three(dir.path())? {
             let section = role.section;
-            let [addr, ops] =
-                [process::free_port()?, process::free_port()?].map(|port| format!("127.0.0.1:{port}"));
+            let [addr, ops] = [process::free_addr()?, process::free_addr()?];
             let quoted = |texts: &[String]| {
                 texts.iter().map(|text| format!("\"{text}\"")).collect::<Vec<_>>().join(",")
             };

@@ -43,7 +43,7 @@ pub struct Cluster {
 }
 
 fn free_addrs(count: usize) -> Result<Vec<String>> {
-    (0..count).map(|_| Ok(format!("127.0.0.1:{}", process::free_port()?))).collect()
+    (0..count).map(|_| process::free_addr()).collect()
 }
 
 impl Cluster {
@@ -53,7 +53,7 @@ impl Cluster {
         let (managers, clients) = (free_addrs(3)?, free_addrs(2)?);
         let mut nodes = Vec::new();
         let mut add = |role, index: usize, mut settings: Vec<String>| {
-            let (name, ops) = (format!("{role}-{}", index + 1), free_addrs(1)?.remove(0));
+            let (name, ops) = (format!("{role}-{}", index + 1), process::free_addr()?);
             settings.extend([
                 format!("node.id={name}"),
                 format!("node.ops={ops}"),

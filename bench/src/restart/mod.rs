@@ -124,7 +124,7 @@ fn print_row(subject: &str, figures: &Figures, more: serde_json::Value, limits: 
         pinned: false,
         limits,
     };
-    let counts = json!({
+    let mut counts = json!({
         "failed_requests": figures.failed_requests,
         "refused_connections": figures.refused_connections,
         "logins_lost": figures.logins_lost,
@@ -138,8 +138,6 @@ fn print_row(subject: &str, figures: &Figures, more: serde_json::Value, limits: 
         report::row(&row, false);
         return println!("{BENCH:<10} {subject:<10} {counts}");
     }
-    let parts = [json!(row), counts, more];
-    let all: serde_json::Map<_, _> =
-        parts.iter().filter_map(|part| part.as_object()).flat_map(Clone::clone).collect();
-    println!("{}", serde_json::Value::Object(all));
+    more.as_object().into_iter().flatten().for_each(|(name, value)| counts[name] = value.clone());
+    report::row_with(&row, &counts, true);
 }

@@ -9,7 +9,7 @@ use servers::{Kind, Server};
 use tokio::task::JoinSet;
 
 use super::game::{self, Town};
-use crate::process::{self, Part};
+use crate::process::{self, Part, free_addr};
 
 /// Logins in progress at once.
 const LOGINS_MAX: usize = 128;
@@ -27,10 +27,6 @@ pub struct Cluster {
     _services: [Part; 2],
     manager: String,
     _database: Server,
-}
-
-pub fn free_addr() -> Result<String> {
-    Ok(format!("127.0.0.1:{}", process::free_port()?))
 }
 
 impl Cluster {

@@ -54,7 +54,7 @@ pub async fn run(options: &Options) -> Result<()> {
         |name: &str| options.workload.is_empty() || options.workload.iter().any(|one| one == name);
     for (workload, members) in WORKLOADS.into_iter().filter(|(name, _)| is_chosen(name)) {
         let cluster = Cluster::start(game::WITH_SESSIONS, 1).await?;
-        let addrs = [cluster::free_addr()?, cluster::free_addr()?];
+        let addrs = [process::free_addr()?, process::free_addr()?];
         let linkds =
             [cluster.linkd("linkd-1", &addrs[0], "").await?, cluster.linkd("linkd-2", &addrs[1], "").await?];
         let servers: Vec<u32> = linkds.iter().chain(&cluster.providers).map(process::Part::pid).collect();

@@ -9,6 +9,7 @@ use serde_json::json;
 use super::cluster::{self, Cluster};
 use super::game;
 use crate::acquire::resident;
+use crate::process;
 use crate::report::{self, Target};
 
 const BENCH: &str = "presence";
@@ -50,7 +51,7 @@ pub async fn run(options: &Options) -> Result<()> {
 }
 
 async fn bytes_per_player(program: &str, count: u32) -> Result<f64> {
-    let (cluster, addr) = (Cluster::start(program, 1).await?, cluster::free_addr()?);
+    let (cluster, addr) = (Cluster::start(program, 1).await?, process::free_addr()?);
     let _linkd = cluster.linkd("linkd-1", &addr, "").await?;
     let (mut online, mut readings) = (Vec::new(), Vec::new());
     for players in [0..WARM_UP, WARM_UP..WARM_UP + count] {

@@ -17,6 +17,7 @@ use tokio::time::{Instant, interval_at, sleep};
 use super::cluster::{self, Cluster};
 use super::game::{self, Letter, Post, Town};
 use crate::load::Measured;
+use crate::process;
 use crate::report::{self, Row, Target};
 
 const BENCH: &str = "storm";
@@ -71,7 +72,7 @@ struct Observations {
 pub async fn run(options: &Options) -> Result<()> {
     let (victims, all) = (options.sessions, options.sessions + options.others);
     let cluster = Cluster::start(game::WITH_SESSIONS, 2).await?;
-    let (first, second) = (cluster::free_addr()?, cluster::free_addr()?);
+    let (first, second) = (process::free_addr()?, process::free_addr()?);
     // The second linkd starts later, so that these players know both and are all on the first.
     let doomed = cluster.linkd("linkd-1", &first, "").await?;
     let mut clients = cluster::log_in(&format!("{first},{second}"), 0..victims).await?;
