@@ -1,25 +1,27 @@
 //! A backend on a store that only this process has open. One writer thread validates queued batches in order
 //! and makes them durable with a group commit.
 
-use std::collections::BTreeMap;
+mod writer;
+
 use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
 use std::thread::JoinHandle;
 
 use base::{Epoch, Fence, NodeId};
 use bytes::Bytes;
-use crossbeam::channel::{Receiver, Sender, TrySendError, bounded};
-use store::{Durability, Kind, Memory, Opened, Store, StoreError, StoreId};
+use crossbeam::channel::{Sender, TrySendError, bounded};
+use store::{Kind, Memory, Opened, Store, StoreError, StoreId};
 use tokio::sync::oneshot;
 
 use super::readers::Readers;
-use super::writer_check::check_writer;
-use super::{Answer, Applied, Backend, BackendError, Batch, Csn, Stored, TableId, layout};
+use super::{
+    Answer, Applied, Backend, BackendError, Batch, ConditionalWrite, Csn, Stored, TableId, conditional,
+    layout,
+};
+use writer::{Job, Writer};
 
 /// Maximum number of queued batches; further ones fail with [`BackendError::Busy`].
 const WAITING_MAX: usize = 256;
-/// Maximum number of batches per flush.
-const GROUP_MAX: usize = 64;
 
 /// Keeps records in a store of this process. Several providers of one process share one.
 pub struct Local {
@@ -29,13 +31,6 @@ pub struct Local {
     readers: Readers,
     jobs: Option<Sender<Job>>,
     thread: Option<JoinHandle<()>>,
-}
-
-/// A request to the writer thread, with its response channel.
-enum Job {
-    Apply(Batch, oneshot::Sender<Result<Applied, BackendError>>),
-    Raise(Option<NodeId>, Fence, oneshot::Sender<Result<(), BackendError>>),
-    Register(u64, Bytes, oneshot::Sender<Result<bool, BackendError>>),
 }
 
 impl std::fmt::Debug for Local {
@@ -142,6 +137,13 @@ impl Backend for Local {
         self.ask(|answer| Job::Apply(batch, answer))
     }
 
+    fn apply_conditional(&self, writes: Vec<ConditionalWrite>) -> Answer<'_, Vec<bool>> {
+        if let Err(error) = conditional::check(&writes) {
+            return Box::pin(async move { Err(error) });
+        }
+        self.ask(|answer| Job::Conditional(writes, answer))
+    }
+
     fn raise_fence(&self, node: Option<NodeId>, below: Fence) -> Answer<'_, ()> {
         self.ask(|answer| Job::Raise(node, below, answer))
     }
@@ -189,167 +191,5 @@ impl Backend for Local {
             })?;
             bad.map_or(Ok(found), Err)
         })
-    }
-}
-
-/// The writer thread's state, with cached fences and watermarks.
-struct Writer {
-    store: Arc<dyn Store>,
-    fences: BTreeMap<Option<NodeId>, Fence>,
-    watermarks: BTreeMap<NodeId, Option<(Fence, Csn)>>,
-    /// The cached schema revision.
-    revision: Option<u64>,
-}
-
-/// Called when the flush completes.
-type Done = Box<dyn FnOnce(Result<(), BackendError>) + Send>;
-
-impl Writer {
-    fn new(store: Arc<dyn Store>) -> Self {
-        Self { store, fences: BTreeMap::new(), watermarks: BTreeMap::new(), revision: None }
-    }
-
-    fn run(mut self, jobs: &Receiver<Job>) {
-        while let Ok(first) = jobs.recv() {
-            let mut done: Vec<Done> = Vec::new();
-            let mut all = store::Batch::default();
-            // Grants written in this group, which the store does not show yet.
-            let mut records = BTreeMap::new();
-            for job in std::iter::once(first).chain(jobs.try_iter().take(GROUP_MAX - 1)) {
-                self.take(job, &mut all, &mut records, &mut done);
-            }
-            let written = match all.is_empty() {
-                true => Ok(()),
-                false => self.store.write(&all, Durability::Durable).map_err(BackendError::from),
-            };
-            if written.is_err() {
-                // The store's state is now unknown, so drop the cached values.
-                self.fences.clear();
-                self.watermarks.clear();
-                self.revision = None;
-            }
-            done.into_iter().for_each(|done| done(written.clone()));
-        }
-    }
-
-    fn take(
-        &mut self,
-        job: Job,
-        all: &mut store::Batch,
-        records: &mut BTreeMap<Vec<u8>, super::Granted>,
-        done: &mut Vec<Done>,
-    ) {
-        match job {
-            Job::Apply(batch, answer) => match self.validate(&batch, records) {
-                Ok(Applied::Now) => {
-                    self.add(batch, all, records);
-                    // The caller may have stopped waiting.
-                    done.push(Box::new(|written| drop(answer.send(written.map(|()| Applied::Now)))));
-                }
-                // Applied in this group or an earlier one, so durable once this group is.
-                Ok(Applied::Before) => {
-                    done.push(Box::new(|written| drop(answer.send(written.map(|()| Applied::Before)))));
-                }
-                Err(error) => drop(answer.send(Err(error))),
-            },
-            Job::Raise(node, below, answer) => match self.fence(node.as_ref()) {
-                Ok(now) => {
-                    if now < below {
-                        all.put(layout::fence(node.as_ref()), layout::write_fence(below));
-                        self.fences.insert(node, below);
-                    }
-                    done.push(Box::new(|written| drop(answer.send(written))));
-                }
-                Err(error) => drop(answer.send(Err(error))),
-            },
-            Job::Register(before, schema, answer) => match self.revision() {
-                Ok(now) => {
-                    let fits = now == before;
-                    if fits {
-                        all.put(layout::SCHEMA.to_vec(), layout::write_schema(before + 1, &schema));
-                        self.revision = Some(before + 1);
-                    }
-                    done.push(Box::new(move |written| drop(answer.send(written.map(|()| fits)))));
-                }
-                Err(error) => drop(answer.send(Err(error))),
-            },
-        }
-    }
-
-    /// Returns the current schema revision.
-    fn revision(&mut self) -> Result<u64, BackendError> {
-        let known = match self.revision {
-            Some(known) => known,
-            None => layout::read_schema(self.store.get(layout::SCHEMA)?.as_ref())?.0,
-        };
-        self.revision = Some(known);
-        Ok(known)
-    }
-
-    /// Returns the minimum fence for this node's writes.
-    fn fence(&mut self, node: Option<&NodeId>) -> Result<Fence, BackendError> {
-        let node = node.cloned();
-        if let Some(fence) = self.fences.get(&node) {
-            return Ok(*fence);
-        }
-        let stored = self.store.get(&layout::fence(node.as_ref()))?;
-        let fence = stored.map_or(Ok(Fence::default()), |bytes| layout::read_fence(&bytes))?;
-        self.fences.insert(node, fence);
-        Ok(fence)
-    }
-
-    fn watermark(&mut self, node: &NodeId) -> Result<Option<(Fence, Csn)>, BackendError> {
-        if let Some(known) = self.watermarks.get(node) {
-            return Ok(*known);
-        }
-        let stored = self.store.get(&layout::watermark(node))?;
-        let known = stored.map(|bytes| layout::read_watermark(&bytes)).transpose()?;
-        self.watermarks.insert(node.clone(), known);
-        Ok(known)
-    }
-
-    /// Checks the batch's writer and the grant of each record.
-    fn validate(
-        &mut self,
-        batch: &Batch,
-        records: &BTreeMap<Vec<u8>, super::Granted>,
-    ) -> Result<Applied, BackendError> {
-        let watermark = self.watermark(&batch.node)?;
-        let below = self.fence(Some(&batch.node))?.max(self.fence(None)?);
-        if check_writer(batch, below, watermark)? == Applied::Before {
-            return Ok(Applied::Before);
-        }
-        for change in &batch.changes {
-            let key = layout::record(change.table, &change.key);
-            let stored = match records.get(&key) {
-                Some(granted) => Some(*granted),
-                None => {
-                    self.store.get(&key)?.as_ref().map(layout::read_record).transpose()?.map(|s| s.granted)
-                }
-            };
-            let later = |stored: &super::Granted| *stored > change.granted;
-            if let Some(stored) = stored.filter(later) {
-                let (table, granted) = (change.table, change.granted);
-                return Err(BackendError::Superseded { table, granted, stored });
-            }
-        }
-        Ok(Applied::Now)
-    }
-
-    fn add(&mut self, batch: Batch, all: &mut store::Batch, records: &mut BTreeMap<Vec<u8>, super::Granted>) {
-        all.put(layout::watermark(&batch.node), layout::write_watermark(batch.fence, batch.last));
-        self.watermarks.insert(batch.node, Some((batch.fence, batch.last)));
-        for change in batch.changes {
-            let key = layout::record(change.table, &change.key);
-            records.insert(key.clone(), change.granted);
-            match change.value {
-                Some(value) => {
-                    all.put(key, layout::write_record(change.granted, change.version, &value));
-                }
-                None => {
-                    all.remove(key);
-                }
-            }
-        }
     }
 }

@@ -9,6 +9,7 @@
 //!
 //! All pass the same suite, `tables/tests/backends/`.
 
+mod conditional;
 #[cfg_attr(
     not(any(feature = "postgres", feature = "mysql")),
     allow(dead_code, unused_imports, reason = "without a database feature, only the error path is used")
@@ -28,6 +29,7 @@ use std::pin::Pin;
 use base::{Epoch, Fence, NodeId};
 use bytes::Bytes;
 
+pub use conditional::{ConditionalWrite, RecordWrite};
 pub use database::Database;
 pub use database::driver::Writer;
 pub use database::settings::{DatabaseKind, DatabaseSettings};
@@ -149,6 +151,20 @@ pub trait Backend: Send + Sync + std::fmt::Debug {
     /// [`Order`](BackendError::Order), [`Bounds`](BackendError::Bounds) and [`Busy`](BackendError::Busy).
     /// After [`Storage`](BackendError::Storage) the batch may have been applied; resend it.
     fn apply(&self, batch: Batch) -> Answer<'_, Applied>;
+
+    /// Applies each write whose guard has the expected version, all in one durable commit, and returns for each
+    /// whether it was applied. Fences and grants are not checked, so the record cache must not use these tables.
+    ///
+    /// `false` may also mean that a resent attempt had already applied the write, or that another writer had locked
+    /// the guard. The caller reads the guard to find out.
+    ///
+    /// # Errors
+    ///
+    /// As [`apply`](Self::apply). A backend without conditional writes returns [`Bounds`](BackendError::Bounds).
+    fn apply_conditional(&self, writes: Vec<ConditionalWrite>) -> Answer<'_, Vec<bool>> {
+        let what = format!("{} conditional writes; backend {} supports none", writes.len(), self.name());
+        Box::pin(async { Err(BackendError::Bounds { what }) })
+    }
 
     /// Rejects future writes with a fence below `below` from this node, or from all nodes if `None`.
     /// Idempotent; the minimum never decreases.

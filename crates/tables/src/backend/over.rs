@@ -7,7 +7,7 @@ use base::{Epoch, Fence, NodeId};
 use bytes::Bytes;
 use store::StoreId;
 
-use super::{Answer, Applied, Backend, Batch, Csn, Stored, TableId};
+use super::{Answer, Applied, Backend, Batch, ConditionalWrite, Csn, Stored, TableId};
 
 /// A backend that forwards every method that it does not override. Not part of the game API.
 #[doc(hidden)]
@@ -29,6 +29,10 @@ pub trait Over: Send + Sync + Debug {
 
     fn apply(&self, batch: Batch) -> Answer<'_, Applied> {
         self.over().apply(batch)
+    }
+
+    fn apply_conditional(&self, writes: Vec<ConditionalWrite>) -> Answer<'_, Vec<bool>> {
+        self.over().apply_conditional(writes)
     }
 
     fn raise_fence(&self, node: Option<NodeId>, below: Fence) -> Answer<'_, ()> {
@@ -73,6 +77,10 @@ impl<T: Over> Backend for T {
 
     fn apply(&self, batch: Batch) -> Answer<'_, Applied> {
         Over::apply(self, batch)
+    }
+
+    fn apply_conditional(&self, writes: Vec<ConditionalWrite>) -> Answer<'_, Vec<bool>> {
+        Over::apply_conditional(self, writes)
     }
 
     fn raise_fence(&self, node: Option<NodeId>, below: Fence) -> Answer<'_, ()> {

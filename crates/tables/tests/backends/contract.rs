@@ -10,6 +10,7 @@ use tables::backend::{
 };
 use tables::{Backend, BackendError};
 
+pub use crate::conditional::*;
 use crate::world::World;
 
 pub const ROLES: TableId = TableId(7);
@@ -239,6 +240,9 @@ macro_rules! cases {
             scan_pages_through_one_table_in_order
             register_is_a_compare_and_swap
             one_concurrent_registration_wins
+            conditional_writes_apply_independently
+            one_concurrent_conditional_write_wins
+            invalid_conditional_writes_change_nothing
         }
     };
 }

@@ -3,6 +3,7 @@
 // A failed unwrap is a failed test.
 #![allow(clippy::unwrap_used)]
 
+mod conditional;
 mod connect;
 mod contract;
 mod faults;

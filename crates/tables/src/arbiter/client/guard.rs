@@ -12,7 +12,9 @@ use parking_lot::Mutex;
 use store::StoreId;
 use tokio::sync::{Notify, watch};
 
-use crate::backend::{Answer, Applied, Backend, BackendError, Batch, Csn, Stored, TableId, Then};
+use crate::backend::{
+    Answer, Applied, Backend, BackendError, Batch, ConditionalWrite, Csn, Stored, TableId, Then,
+};
 
 /// A durable write: its writer, and that writer's position.
 pub(super) type Mark = (NodeId, (Fence, Csn));
@@ -143,6 +145,16 @@ impl Backend for GuardedBackend {
                     return Ok(applied);
                 }
             }
+        })
+    }
+
+    fn apply_conditional(&self, writes: Vec<ConditionalWrite>) -> Answer<'_, Vec<bool>> {
+        Box::pin(async move {
+            self.checked().await?;
+            let applied = self.inner.apply_conditional(writes).await?;
+            // The backend may have reconnected meanwhile.
+            self.checked().await?;
+            Ok(applied)
         })
     }
 

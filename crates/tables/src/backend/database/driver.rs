@@ -9,7 +9,7 @@ use store::StoreId;
 
 use super::apply::Outcome;
 use crate::backend::error::FailureKind;
-use crate::backend::{BackendError, Batch, Csn, Granted, Stored, TableId};
+use crate::backend::{BackendError, Batch, ConditionalWrite, Csn, Granted, Stored, TableId};
 
 /// Format version of the SQL tables.
 pub(super) const FORMAT: i32 = 1;
@@ -41,6 +41,9 @@ pub(super) trait Session {
 
     /// Applies a batch atomically, unless its writer is fenced or a record has a newer grant.
     async fn transaction(&mut self, batch: &Batch, prepared: &Self::Prepared<'_>) -> Result<Outcome, Fault>;
+
+    /// Applies the writes whose guards have the expected versions, and returns which those are.
+    async fn conditional(&mut self, writes: &[ConditionalWrite]) -> Answers<bool>;
 
     /// Creates the row of a new node, starting at the global fence. Waits for a concurrent raise of that
     /// fence.

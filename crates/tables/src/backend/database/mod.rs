@@ -44,10 +44,12 @@ use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{mpsc, oneshot};
 
 use super::error::FailureKind;
-use super::{Answer, Applied, Backend, BackendError, Batch, Csn, Stored, TableId, Then};
+use super::{
+    Answer, Applied, Backend, BackendError, Batch, ConditionalWrite, Csn, Stored, TableId, Then, conditional,
+};
 use driver::{Driver, Writer};
 use settings::{DatabaseKind, DatabaseSettings};
-use work::Request;
+use work::{Request, Write};
 
 /// Maximum number of queued reads; further ones fail with [`BackendError::Busy`]. Each cache miss queues one
 /// load.
@@ -65,7 +67,7 @@ pub struct Database {
     name: &'static str,
     id: StoreId,
     reads: mpsc::Sender<Request>,
-    writes: mpsc::Sender<work::Write>,
+    writes: mpsc::Sender<Write>,
     write_connections: Arc<AtomicU64>,
 }
 
@@ -118,6 +120,20 @@ impl Database {
     fn ask<T: Send + 'static>(&self, ask: impl FnOnce(work::Reply<T>) -> Request) -> Answer<'_, T> {
         let (reply, answer) = oneshot::channel();
         let sent = sent(self.reads.try_send(ask(reply)), READS_MAX);
+        Box::pin(async move {
+            sent?;
+            answer.await.unwrap_or_else(|_| Err(ended()))
+        })
+    }
+
+    /// Queues a write unless it is invalid.
+    fn write<T: Send + 'static>(
+        &self,
+        checked: Result<(), BackendError>,
+        write: impl FnOnce(work::Reply<T>) -> Write,
+    ) -> Answer<'_, T> {
+        let (reply, answer) = oneshot::channel();
+        let sent = checked.and_then(|()| sent(self.writes.try_send(write(reply)), WRITES_MAX));
         Box::pin(async move {
             sent?;
             answer.await.unwrap_or_else(|_| Err(ended()))
@@ -187,15 +203,11 @@ impl Backend for Database {
     }
 
     fn apply(&self, batch: Batch) -> Answer<'_, Applied> {
-        if let Err(error) = batch.check() {
-            return Box::pin(async move { Err(error) });
-        }
-        let (reply, answer) = oneshot::channel();
-        let sent = sent(self.writes.try_send(work::Write { batch, reply }), WRITES_MAX);
-        Box::pin(async move {
-            sent?;
-            answer.await.unwrap_or_else(|_| Err(ended()))
-        })
+        self.write(batch.check(), |reply| Write::Batch(batch, reply))
+    }
+
+    fn apply_conditional(&self, writes: Vec<ConditionalWrite>) -> Answer<'_, Vec<bool>> {
+        self.write(conditional::check(&writes), |reply| Write::Conditional(writes, reply))
     }
 
     fn raise_fence(&self, node: Option<NodeId>, below: Fence) -> Answer<'_, ()> {

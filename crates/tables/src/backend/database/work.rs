@@ -18,7 +18,7 @@ use tokio::time::Instant;
 use super::apply::{self, apply};
 use super::driver::{Answers, Driver, Fault, Session, Writer};
 use crate::backend::error::FailureKind;
-use crate::backend::{Applied, BackendError, Batch, Stored, TableId, Then};
+use crate::backend::{Applied, BackendError, Batch, ConditionalWrite, Stored, TableId, Then};
 
 /// Maximum number of records loaded by one query.
 const LOADS_MAX: usize = 256;
@@ -61,10 +61,10 @@ pub(super) enum Request {
     Tables { reply: Reply<Vec<TableId>> },
 }
 
-/// A batch for the single write connection, which applies them in order.
-pub(super) struct Write {
-    pub batch: Batch,
-    pub reply: Reply<Applied>,
+/// A request for the single write connection, which applies them in order.
+pub(super) enum Write {
+    Batch(Batch, Reply<Applied>),
+    Conditional(Vec<ConditionalWrite>, Reply<Vec<bool>>),
 }
 
 /// Connects, reports the storage id, and serves requests until all senders are dropped.
@@ -93,11 +93,20 @@ pub(super) async fn run<D: Driver>(
     }
     readers.spawn_local(dispatch(asked, idle));
     let mut writer = connection(None);
-    while let Some(Write { batch, reply }) = written.recv().await {
-        let applied = writer.ask(async |session| apply(session, &batch).await).await;
-        write_connections.store(writer.opened, Ordering::Release);
-        // A caller that stopped waiting resends the batch.
-        let _ = reply.send(applied);
+    while let Some(write) = written.recv().await {
+        // A caller that stopped waiting resends its write.
+        match write {
+            Write::Batch(batch, reply) => {
+                let applied = writer.ask(async |session| apply(session, &batch).await).await;
+                write_connections.store(writer.opened, Ordering::Release);
+                let _ = reply.send(applied);
+            }
+            Write::Conditional(writes, reply) => {
+                let applied = writer.ask(async |session| session.conditional(&writes).await).await;
+                write_connections.store(writer.opened, Ordering::Release);
+                let _ = reply.send(applied);
+            }
+        }
     }
     while readers.join_next().await.is_some() {}
 }

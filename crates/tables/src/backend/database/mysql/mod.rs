@@ -10,6 +10,7 @@
 //! | [`errors`] | error classification |
 
 mod apply;
+mod conditional;
 mod connect;
 mod errors;
 mod options;

@@ -13,8 +13,9 @@ use store::StoreId;
 use super::super::IDLE_MAX;
 use super::super::apply::{Outcome, parted};
 use super::super::driver::{Answers, Fault, Session, Writer, confirmed, signed, stored, table_of, within};
+use super::conditional;
 use super::rows::{check_fits, keys_per_load, list, padded, typed};
-use crate::backend::{BackendError, Batch, Change, Stored, TableId};
+use crate::backend::{BackendError, Batch, Change, ConditionalWrite, Stored, TableId};
 
 /// Server-side idle timeout outside a transaction, in seconds.
 const QUIET_MAX_S: u32 = 28_800;
@@ -142,6 +143,14 @@ impl Session for MysqlSession {
         (puts, removes): &Self::Prepared<'_>,
     ) -> Result<Outcome, Fault> {
         self.committed(batch, puts, removes).await
+    }
+
+    async fn conditional(&mut self, writes: &[ConditionalWrite]) -> Answers<bool> {
+        self.begin().await?;
+        match conditional::apply(self, writes).await {
+            Ok(applied) => self.commit().await.map(|()| applied),
+            failed => self.roll_back(failed).await,
+        }
     }
 
     async fn ensure(&mut self, node: &NodeId) -> Result<(), Fault> {

@@ -14,8 +14,9 @@ use tokio_postgres::{Client, Row, Statement};
 use super::super::apply::Outcome;
 use super::super::driver::{Answers, Fault, Session, Writer, confirmed, signed, stored, table_of, within};
 use super::apply::Prepared;
+use super::conditional;
 use crate::backend::error::FailureKind;
-use crate::backend::{BackendError, Batch, Stored, TableId};
+use crate::backend::{BackendError, Batch, ConditionalWrite, Stored, TableId};
 
 const LOAD: &str = "select c.n, r.epoch, r.seq, r.version, r.value
     from unnest($1::bigint[], $2::bytea[]) with ordinality as c (tbl, key, n)
@@ -79,6 +80,7 @@ pub(super) struct Statements {
     pub remove: Statement,
     pub newer: Statement,
     pub guard: Statement,
+    pub conditional: Statement,
 }
 
 impl Statements {
@@ -98,6 +100,7 @@ impl Statements {
             remove,
             newer,
             guard,
+            conditional,
         ) = tokio::try_join!(
             client.prepare(LOAD),
             client.prepare(LOAD_ONE),
@@ -112,6 +115,7 @@ impl Statements {
             client.prepare(REMOVE),
             client.prepare(NEWER),
             client.prepare(GUARD),
+            client.prepare(conditional::STATEMENT),
         )?;
         Ok(Self {
             load,
@@ -127,6 +131,7 @@ impl Statements {
             remove,
             newer,
             guard,
+            conditional,
         })
     }
 }
@@ -161,7 +166,7 @@ impl PostgresSession {
     }
 
     /// Fails a statement whose commit did not wait for the standby.
-    fn replicated<T>(&self, done: Result<T, Fault>) -> Result<T, Fault> {
+    pub(super) fn replicated<T>(&self, done: Result<T, Fault>) -> Result<T, Fault> {
         if self.unreplicated.take() && done.is_ok() {
             let text = "the wait for the synchronous standby was cancelled; check the standby";
             return Err(Fault::new(FailureKind::Slow, text, false));
@@ -219,6 +224,10 @@ impl Session for PostgresSession {
 
     async fn transaction(&mut self, batch: &Batch, prepared: &Self::Prepared<'_>) -> Result<Outcome, Fault> {
         self.committed(batch, prepared).await
+    }
+
+    async fn conditional(&mut self, writes: &[ConditionalWrite]) -> Answers<bool> {
+        conditional::apply(self, writes).await
     }
 
     async fn ensure(&mut self, node: &NodeId) -> Result<(), Fault> {

@@ -1,0 +1,78 @@
+//! Conditional writes inside a transaction: lock the guards, compare their versions, and write.
+
+use std::collections::BTreeMap;
+
+use mysql_async::prelude::Queryable;
+use mysql_async::{Params, Value};
+
+use super::super::driver::{Answers, Fault, within};
+use super::rows::{check_fits, chunks, grants, joined, list, payload, records, typed};
+use super::session::MysqlSession;
+use crate::backend::conditional::lock_order;
+use crate::backend::{Change, ConditionalWrite, Granted, RecordWrite};
+
+const INSERT: &str = "into linkstead_record (tbl, `key`, epoch, seq, version, value) values";
+const ROW: &str = "(?, ?, ?, ?, ?, ?)";
+
+pub(super) async fn apply(session: &mut MysqlSession, writes: &[ConditionalWrite]) -> Answers<bool> {
+    let versions = lock(session, writes).await?;
+    let (mut applied, mut changes) = (vec![false; writes.len()], Vec::new());
+    for at in lock_order(writes) {
+        let (write, guard) = (&writes[at], change(&writes[at].guard, writes[at].version));
+        if write.expected == 0 {
+            check_fits(payload(&guard), session.packet_bytes_max)?;
+            let params = Params::Positional(records(&[&guard])?);
+            applied[at] = session.run(&format!("insert ignore {INSERT} {ROW}"), params).await? > 0;
+        } else if versions.get(&(guard.table.0, guard.key.to_vec())) == Some(&write.expected) {
+            applied[at] = true;
+            changes.push(guard);
+        }
+        if applied[at] {
+            changes.extend(write.others.iter().map(|record| change(record, write.version)));
+        }
+    }
+    check_fits(changes.iter().map(payload).max().unwrap_or(0), session.packet_bytes_max)?;
+    let (puts, removes): (Vec<_>, Vec<_>) = changes.iter().partition(|change| change.value.is_some());
+    for rows in chunks(&puts, session.packet_bytes_max) {
+        let put = format!(
+            "insert {INSERT} {} on duplicate key update version = values(version), value = values(value)",
+            list(ROW, rows.len())
+        );
+        session.run(&put, Params::Positional(records(rows)?)).await?;
+    }
+    for rows in chunks(&removes, session.packet_bytes_max) {
+        let remove = format!(
+            "delete r from {} c straight_join linkstead_record r on r.tbl = c.tbl and r.`key` = c.`key`",
+            joined(rows.len())
+        );
+        session.run(&remove, Params::Positional(grants(rows)?)).await?;
+    }
+    Ok(applied)
+}
+
+/// Locks the existing guards and returns their versions. It skips those that another transaction has locked, so that
+/// a frozen client delays no write to other guards.
+async fn lock(
+    session: &mut MysqlSession,
+    writes: &[ConditionalWrite],
+) -> Result<BTreeMap<(u32, Vec<u8>), u64>, Fault> {
+    let existing = writes.iter().filter(|write| write.expected > 0);
+    let guards: Vec<_> = existing.map(|write| Change { value: None, ..change(&write.guard, 0) }).collect();
+    let mut versions = BTreeMap::new();
+    for rows in chunks(&guards.iter().collect::<Vec<_>>(), session.packet_bytes_max) {
+        let select = format!(
+            "select tbl, `key`, version from linkstead_record force index (primary) where {} for update skip locked",
+            vec!["tbl = ? and `key` = ?"; rows.len()].join(" or ")
+        );
+        let key = |row: &&Change| [Value::from(row.table.0), Value::Bytes(row.key.to_vec())];
+        let found = session.conn.exec(select, Params::Positional(rows.iter().flat_map(key).collect()));
+        let found: Vec<(u32, Vec<u8>, u64)> = typed(within(session.timeout, found).await?)?;
+        versions.extend(found.into_iter().map(|(table, key, version)| ((table, key), version)));
+    }
+    Ok(versions)
+}
+
+fn change(record: &RecordWrite, version: u64) -> Change {
+    let RecordWrite { table, key, value } = record.clone();
+    Change { table, key, granted: Granted::default(), version, value }
+}
