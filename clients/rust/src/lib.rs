@@ -32,6 +32,7 @@
 //! | [`game_code`] | a game's error codes |
 //! | [`once`] | numbered requests, which run at most once |
 //! | [`session`] | resume, reliable pushes and the login queue |
+//! | [`arena`] | authoritative matches |
 //! | `calls` | in-flight requests of one connection |
 //! | `reader` | decodes incoming frames |
 //! | `link` | the lifecycle of one connection |
@@ -41,6 +42,7 @@
 
 #![warn(missing_docs)]
 
+pub mod arena;
 pub mod bots;
 mod calls;
 pub mod client;
