@@ -15,6 +15,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use wire::payload::Head;
 use wire::{Notify, Rpc};
 
+use crate::arena::Routes;
 use crate::calls::Waiting;
 use crate::connector::Connector;
 use crate::event::Queue;
@@ -39,6 +40,7 @@ struct Handle {
 pub(crate) struct Shared {
     pub options: Options,
     pub counters: Arc<Counters>,
+    pub matches: Arc<Routes>,
     /// The connection task has ended.
     pub ended: CancellationToken,
     /// The id of the cluster-wide session, or 0.
@@ -87,6 +89,7 @@ pub struct Stats {
 impl Shared {
     pub fn set(&self, state: State) {
         *self.state.lock() = state;
+        self.matches.connection_changed();
     }
 
     /// Holds new messages until the next change of the state.
@@ -104,6 +107,8 @@ impl Shared {
         if let State::Open(_, _, Some(held)) = before {
             held.release(link, &self.options);
         }
+        drop(state);
+        self.matches.connection_changed();
     }
 
     fn link(&self) -> Result<Arc<Link>, Error> {
@@ -156,6 +161,7 @@ impl Client {
         let shared = Arc::new(Shared {
             options,
             counters: counters.clone(),
+            matches: Arc::default(),
             ended: CancellationToken::new(),
             session: AtomicU64::new(0),
             state: Mutex::new(State::Reconnecting),
@@ -292,6 +298,10 @@ impl Client {
 
     pub(crate) fn link(&self) -> Result<Arc<Link>, Error> {
         self.0.shared.link()
+    }
+
+    pub(crate) fn matches(&self) -> &Routes {
+        &self.0.shared.matches
     }
 
     pub(crate) fn options(&self) -> &Options {

@@ -17,7 +17,8 @@ use wire::report::{self, REPORT_ERROR, ReportError};
 use wire::session::message::Reconnect;
 use wire::varint::{read_long, read_uint};
 
-use crate::client::Counters;
+use crate::arena::Routes;
+use crate::client::{Counters, Shared};
 use crate::link::Link;
 use crate::{Cause, Event, Push, Report};
 
@@ -26,6 +27,7 @@ use crate::{Cause, Event, Push, Report};
 pub(crate) struct Reader {
     link: Arc<Link>,
     counters: Arc<Counters>,
+    matches: Arc<Routes>,
     /// The server has greeted.
     pub greeted: bool,
     /// Undelivered events of the last read; bounded by its size.
@@ -43,10 +45,11 @@ pub(crate) struct Reader {
 }
 
 impl Reader {
-    pub fn new(link: Arc<Link>, counters: Arc<Counters>, hinted: Option<oneshot::Sender<Duration>>) -> Self {
+    pub fn new(link: Arc<Link>, shared: &Shared, hinted: Option<oneshot::Sender<Duration>>) -> Self {
         Self {
             link,
-            counters,
+            counters: shared.counters.clone(),
+            matches: shared.matches.clone(),
             greeted: false,
             events: Vec::new(),
             last_report: None,
@@ -97,6 +100,9 @@ impl Reader {
         }
         if type_id.module() == wire::session::MODULE {
             return self.session_replies.push((head.session, head.code));
+        }
+        if self.matches.reply(&self.link, type_id, head, body) {
+            return;
         }
         self.counters.late_replies.fetch_add(1, Ordering::Relaxed);
         tracing::debug!(target: "client", %type_id, session = head.session, "ignoring a reply that matches no request");
@@ -156,6 +162,7 @@ impl Reader {
                 self.counters.unexpected.fetch_add(1, Ordering::Relaxed);
                 tracing::debug!(target: "client", type_id = %framework, "ignoring an unknown framework message");
             }
+            _ if self.matches.push(type_id, body) => {}
             _ => {
                 self.events.push(Event::Push(Push { type_id, body: Bytes::copy_from_slice(body) }));
             }

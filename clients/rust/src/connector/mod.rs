@@ -247,7 +247,7 @@ async fn greet<N: NetIo>(
             })?
         }
     };
-    Connection::greeted(stream, addr, options, shared.counters.clone(), give_up).await
+    Connection::greeted(stream, addr, shared, give_up).await
 }
 
 /// Returns whether a retry or another address would fail the same way.

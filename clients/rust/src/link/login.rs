@@ -1,6 +1,5 @@
 //! The start and end of a connection's session: login or resume, the login queue, and logout.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use base::Secret;
@@ -14,19 +13,13 @@ use wire::session::{LOGOUT, decode_result, encode_auth};
 
 use super::{CLOSE_TIMEOUT, Connection, SILENCE_MAX};
 use crate::calls::{Answer, Waiting};
-use crate::client::Counters;
+use crate::client::Shared;
 use crate::{Cause, Error, Event, Options, Queued};
 
 impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection<S> {
     /// Waits for the server's greeting on a fresh stream, until `give_up`.
-    pub async fn greeted(
-        stream: S,
-        addr: &str,
-        options: &Options,
-        counters: Arc<Counters>,
-        give_up: Instant,
-    ) -> Result<Self, Error> {
-        let mut connection = Self::new(stream, options, counters);
+    pub async fn greeted(stream: S, addr: &str, shared: &Shared, give_up: Instant) -> Result<Self, Error> {
+        let (mut connection, options) = (Self::new(stream, shared), &shared.options);
         while options.handshake && !connection.reader.greeted {
             let received = timeout_at(give_up, connection.receive()).await;
             received.map_err(|_| late(addr, options))?.map_err(|cause| ended(addr, cause))?;

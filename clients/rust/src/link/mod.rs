@@ -20,11 +20,11 @@ use wire::handshake;
 use wire::payload::{self, Head};
 
 use crate::calls::Calls;
-use crate::client::Counters;
+use crate::client::{Counters, Shared};
 use crate::once::Ranges;
 use crate::reader::Reader;
 use crate::session::Session;
-use crate::{Cause, Error, Event, Options};
+use crate::{Cause, Error, Event};
 
 /// A keep-alive is sent when either direction has been idle for this long.
 pub const KEEP_ALIVE_EVERY: Duration = Duration::from_secs(25);
@@ -136,7 +136,8 @@ impl<S> Drop for Connection<S> {
 }
 
 impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection<S> {
-    fn new(stream: S, options: &Options, counters: Arc<Counters>) -> Self {
+    fn new(stream: S, shared: &Shared) -> Self {
+        let options = &shared.options;
         let (read, write) = tokio::io::split(stream);
         let outbox = Outbox::new(write, options.outbox_bytes_max, OUTBOX_KEEP_BYTES);
         let writer = tokio::spawn(outbox::drive(outbox.clone()));
@@ -151,7 +152,7 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection<S> {
             last_sent: AtomicU64::new(0),
         });
         let (hinted, hint) = oneshot::channel();
-        let reader = Reader::new(link.clone(), counters, options.takes_hints().then_some(hinted));
+        let reader = Reader::new(link.clone(), shared, options.takes_hints().then_some(hinted));
         let (inbox, scratch) = (Inbox::default(), vec![0; READ_BYTES]);
         let (last_received, last_keep_alive) = (now, now);
         Self {
