@@ -3,3 +3,6 @@
 
 /// The text of `linkstead.js`.
 pub const SOURCE: &str = include_str!("linkstead.js");
+
+/// The text of `match.js`, the client of authoritative matches. It imports `./linkstead.js`.
+pub const MATCH_SOURCE: &str = include_str!("match.js");

@@ -1093,6 +1093,8 @@ function skip(reader, tag, wire, depth) {
  * @property {(cause: Cause) => void} ended exactly once, last
  */
 
+/** Receives the body of a reply, or its refusal. @typedef {(reply: Uint8Array | LinksteadError) => void} Replied */
+
 const LOST = "the connection ended before the answer; the outcome is unknown";
 
 /** One socket, from its dial to its end. Its requests never outlive it, and a late event of it reaches nobody. */
@@ -1105,6 +1107,8 @@ class Connection {
     this.inbox = new Inbox();
     /** @type {Map<bigint, Waiting>} */
     this.waiting = new Map();
+    /** Requests without a timeout, which a move does not wait for. @type {Map<bigint, TypeId & { replied: Replied }>} */
+    this.detached = new Map();
     /** The unused request numbers of this login, by module. @type {Map<number, Promise<Range>>} */
     this.ranges = new Map();
     this.session = 0n;
@@ -1229,6 +1233,14 @@ class Connection {
       };
       this.waiting.set(session, { resolve, reject, timer: setTimeout(late, timeoutMs), type });
     });
+  }
+
+  /** @type {(type: TypeId, body: Uint8Array, replied: Replied) => () => void} */
+  detachedRequest(type, body, replied) {
+    const session = ++this.session;
+    this.send(encodeFrame(type, REQUEST, session, body));
+    this.detached.set(session, { ...type, replied });
+    return () => void this.detached.delete(session);
   }
 
   /**
@@ -1365,6 +1377,11 @@ class Connection {
     const fenced = code < 0n && refusal(code).codeName === "SESSION_REPLACED";
     if (fenced && !this.ticketUsed) this.replaced = true;
     if (same(type, SYNC) && session === this.pendingSync?.session) return this.pendingSync.replied(code === 0n);
+    const detached = this.detached.get(session);
+    if (detached && same(detached, type)) {
+      this.detached.delete(session);
+      return detached.replied(code === 0n ? body : refusal(code, body));
+    }
     const waiting = this.waiting.get(session);
     // An answer belongs to a request of the same protocol on this very connection.
     if (!waiting || !same(waiting.type, type)) return void this.stats.lateReplies++;
@@ -1893,6 +1910,23 @@ export class Client {
     if (typeof what !== "string") this.#pushes.set(name, what);
     return () => void known.delete(entry);
   }
+
+  /**
+   * The hooks of match.js. A game has no use for them.
+   *
+   * `request` throws if nothing was sent, and returns a function that abandons the request. The request has no timeout,
+   * does not count towards `inFlightMax`, and gets no callback if its connection ends. Its callback runs in order with
+   * the push handlers, and must not throw. `fault` reports a handler's exception.
+   */
+  hooks = Object.freeze({
+    /** @type {(type: TypeId, body: Uint8Array, replied: Replied) => () => void} */
+    request: (type, body, replied) => {
+      this.#open();
+      return /** @type {Connection} */ (this.#connection).detachedRequest(type, body, replied);
+    },
+    fault: (/** @type {LinksteadError} */ error) => this.#fault(error),
+    timeoutMs: () => this.#settings.timeoutMs,
+  });
 
   /** What the pushes that have handlers look like. @type {Map<string, Push>} */
   #pushes = new Map();

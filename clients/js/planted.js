@@ -34,7 +34,11 @@ const client = readFileSync(join(here, "linkstead.js"), "utf8");
 
 /** The copy, laid out as the repository. */
 const copy = mkdtempSync(join(tmpdir(), "linkstead-planted-"));
-for (const path of ["clients/js/test", "clients/js/package.json", "examples/tavern/web/tavern.js", "crates/wire/src/vectors.txt"]) {
+const needed = [
+  ...["clients/js/test", "clients/js/package.json", "clients/js/match.js", "examples/tavern/web/tavern.js"],
+  ...["crates/wire/src/vectors.txt", "clients/rust/src/arena"],
+];
+for (const path of needed) {
   mkdirSync(dirname(join(copy, path)), { recursive: true });
   cpSync(join(root, path), join(copy, path), { recursive: true });
 }

@@ -1,0 +1,879 @@
+// @ts-check
+/**
+ * The client of authoritative matches, on top of linkstead.js. No dependency, no build step.
+ *
+ * ```js
+ * import { joinMatch } from "./match.js";
+ * import { matches } from "./skirmish.js"; // written by `cargo run -p skirmish -- types js`
+ *
+ * const match = await joinMatch(client, matches.Skirmish);
+ * match.on("state", ({ tick, entities }) => draw(entities));
+ * const { code, reply } = await match.input({ fire: true });
+ * const { summary } = await match.ended();
+ * ```
+ *
+ * After a lost owner or connection, it joins again and resends the unanswered inputs, so each is applied once.
+ *
+ * Parts: 1 refusals and errors, 2 messages, 3 deltas, 4 tickets and results, 5 the match.
+ */
+
+import { LinksteadError, decodeMessage, encodeMessage, wire } from "./linkstead.js";
+
+/** @import { Client, Field, Input, MessageType, Replied, Rpc } from "./linkstead.js" */
+
+// ---- 1. Refusals and errors -----------------------------------------------------------------------------------------
+
+/** The error codes of matches. They travel as game codes of the module that received the request. */
+export const REFUSALS = Object.freeze({
+  NO_MATCH: { code: 9001, text: "the match does not exist, or the account is not in it" },
+  QUEUED: { code: 9002, text: "the account is still waiting in a matchmaking queue; retry" },
+  STARTING: { code: 9003, text: "the match is not ready yet; retry" },
+  RECOVERING: { code: 9004, text: "the match is changing its owner; join again after a short delay" },
+  ENDED: { code: 9005, text: "the match has ended; request its result" },
+  NO_RESULT: { code: 9006, text: "the match has no result for this account yet" },
+  JOIN_TICKET_INVALID: { code: 9010, text: "the ticket is for another account, match or generation, or is forged" },
+  JOIN_TICKET_EXPIRED: { code: 9011, text: "the ticket has expired; request a new one" },
+  JOIN_TICKET_REPLAYED: { code: 9012, text: "another client has used the ticket; request a new one" },
+  MATCH_FULL: { code: 9013, text: "every seat or spectator place is taken" },
+  NOT_JOINED: { code: 9020, text: "this connection has not joined the match at its current owner; join again" },
+  SESSION_CLOSED: { code: 9021, text: "a newer join replaced this input session, or the player has left" },
+  INPUT_QUEUE_FULL: { code: 9022, text: "too many inputs are waiting for a tick; resend after a delay" },
+  INPUT_OUT_OF_ORDER: { code: 9023, text: "an earlier input is missing; resend all unanswered inputs" },
+  INPUT_CONFLICT: { code: 9024, text: "the id was already used with a different payload" },
+  INPUT_TOO_OLD: { code: 9025, text: "the input was applied, but its reply has left the dedup window; use the current state" },
+  INPUT_INVALID: { code: 9026, text: "the input is too large or cannot be decoded" },
+  NO_CAPACITY: { code: 9030, text: "no healthy host of this region and build has capacity; retry later" },
+  REQUEST_CONFLICT: { code: 9031, text: "the request id was already used for a different request" },
+  REQUEST_INVALID: { code: 9032, text: "the request exceeds a limit or names something unknown" },
+  PLAYER_BUSY: { code: 9033, text: "a player is already in a match or a queue of this match type" },
+});
+
+/**
+ * | kind | meaning |
+ * |---|---|
+ * | `refused` | the match refused the request; `refusal` has the name |
+ * | `too_large`, `window_full`, `spectator` | the input was not sent |
+ * | `ended` | the match ended before the input's reply; `applied` specifies whether it applied the input |
+ * | `left`, `replaced` | this client has left, or the connection has joined again with the same match type |
+ * | `inputs_lost` | the new owner lacks inputs that were answered as predicted |
+ * | `unreachable` | no join succeeded within `joinTimeoutMs`; `cause` is the latest failure |
+ *
+ * @typedef {"refused" | "too_large" | "window_full" | "spectator" | "ended" | "left" | "replaced" | "inputs_lost"
+ *   | "unreachable"} MatchErrorKind
+ */
+
+/** An error of a match. Failures of the connection, the cluster or a message's encoding are a `LinksteadError`. */
+export class MatchError extends Error {
+  /**
+   * @param {MatchErrorKind} kind
+   * @param {string} message
+   * @param {{ refusal?: string, applied?: boolean, cause?: unknown }} [more]
+   */
+  constructor(kind, message, { refusal = "", applied, cause } = {}) {
+    super(message, cause === undefined ? undefined : { cause });
+    this.name = "MatchError";
+    this.kind = kind;
+    /** A key of {@link REFUSALS}, or empty. */
+    this.refusal = refusal;
+    /** For `ended`, whether the input used up its sequence number; otherwise undefined. */
+    this.applied = applied;
+  }
+}
+
+/** @param {keyof typeof REFUSALS} name */
+const refused = (name) => new MatchError("refused", `${name}: ${REFUSALS[name].text}`, { refusal: name });
+
+const left = () => new MatchError("left", "this client has left the match");
+
+/** @param {boolean} applied */
+const ended = (applied) =>
+  new MatchError("ended", `the match has ended, and the input was ${applied ? "applied" : "not applied"}`, { applied });
+
+/** Converts a game code to its refusal. @param {unknown} error @returns {Error} */
+function typed(error) {
+  const code = error instanceof LinksteadError ? error.game?.code : undefined;
+  const name = Object.entries(REFUSALS).find(([, row]) => row.code === code)?.[0];
+  if (name) return refused(/** @type {keyof typeof REFUSALS} */ (name));
+  return error instanceof Error ? error : new Error(String(error));
+}
+
+/** Returns whether the error is one of these refusals or framework codes. @param {Error} error @param {string[]} names */
+const isAny = (error, ...names) =>
+  names.includes(error instanceof MatchError ? error.refusal : error instanceof LinksteadError ? error.codeName : "");
+
+// ---- 2. Messages ----------------------------------------------------------------------------------------------------
+
+/** The largest input, in bytes. */
+export const INPUT_BYTES_MAX = 1024;
+/** The limit of the distance between the oldest and the newest unanswered input. */
+export const INPUT_WINDOW = 64n;
+const BASELINE_AGE_MAX = 64n;
+const ENTITY_BYTES_MAX = 4096;
+const ENTITIES_MAX = 4096;
+
+/**
+ * A match type, as `types js` writes it into `matches`. A message without fields may be null.
+ * @template [I=unknown]
+ * @template [R=unknown]
+ * @template [E=unknown]
+ * @template [S=unknown]
+ * @typedef {{ readonly name: string, readonly module: number, readonly input: MessageType<I> | null,
+ *   readonly reply: MessageType<R> | null, readonly entity: MessageType<E> | null,
+ *   readonly summary: MessageType<S> | null }} MatchType
+ */
+
+/** @typedef {{ matchId: bigint, token: Uint8Array }} Ticket */
+/** @typedef {{ seat: number, account: string, session: bigint, processed: bigint }} Participant */
+
+/**
+ * The durable result of a match. `aborted` is empty if the game finished it, and otherwise the cause; `summary` is
+ * then null.
+ * @template S
+ * @typedef {{ matchId: bigint, generation: bigint, epoch: bigint, tick: bigint, aborted: string, summary: S | null,
+ *   players: Participant[] }} MatchResult
+ */
+
+/** @typedef {Omit<MatchResult<unknown>, "summary"> & { summary: Uint8Array }} EncodedResult */
+/** @typedef {{ matchId: bigint, epoch: bigint, tick: bigint, age: bigint, predicted: boolean, changes: Uint8Array }} State */
+/** @typedef {{ tick: bigint, code: number, reply: Uint8Array, predicted: boolean }} Applied */
+/**
+ * @typedef {{ epoch: bigint, seat: number, spectator: boolean, session: bigint, processed: bigint, tick: bigint,
+ *   tickRate: number }} Joined
+ */
+
+/**
+ * Describes a message whose fields are numbered from 1.
+ * @template [T=Record<string, unknown>]
+ * @param {string} name
+ * @param {Record<string, Field["kind"] | Partial<Field>>} kinds
+ * @returns {MessageType<T>}
+ */
+function message(name, kinds) {
+  /** @type {Field[]} */
+  const fields = Object.entries(kinds).map(([name, kind], index) => ({
+    ...{ tag: index + 1, name, kind: "message" },
+    ...(typeof kind === "string" ? { kind } : kind),
+  }));
+  return { name: `linkstead.match.${name}`, fields };
+}
+
+const U64 = "uint64";
+const EMPTY = message("Empty", {});
+const PARTICIPANT = message("Participant", { seat: "uint32", account: "string", session: U64, processed: U64 });
+
+/** The messages of the protocol, for tests and tools. */
+export const MESSAGES = Object.freeze({
+  TicketRequest: message("TicketRequest", { matchId: U64 }),
+  /** @type {MessageType<Ticket>} */
+  Ticket: message("Ticket", { matchId: U64, token: "bytes" }),
+  Join: message("Join", { matchId: U64, token: "bytes", client: "fixed64" }),
+  /** @type {MessageType<Joined>} */
+  Joined: message("Joined", {
+    ...{ epoch: U64, seat: "uint32", spectator: "bool", session: U64, processed: U64, tick: U64, tickRate: "uint32" },
+  }),
+  Input: message("Input", { matchId: U64, session: U64, sequence: U64, body: "bytes", epoch: U64, acknowledged: U64 }),
+  /** @type {MessageType<Applied>} */
+  Applied: message("Applied", { tick: U64, code: "sint32", reply: "bytes", predicted: "bool" }),
+  Ack: message("Ack", { matchId: U64, epoch: U64, tick: U64 }),
+  Leave: message("Leave", { matchId: U64, session: U64 }),
+  ResultRequest: message("ResultRequest", { matchId: U64 }),
+  /** @type {MessageType<State>} */
+  State: message("State", { matchId: U64, epoch: U64, tick: U64, age: U64, predicted: "bool", changes: "bytes" }),
+  /** @type {MessageType<{ matchId: bigint, epoch: bigint }>} */
+  Moved: message("Moved", { matchId: U64, epoch: U64 }),
+  /** @type {MessageType<EncodedResult>} */
+  MatchResult: message("MatchResult", {
+    ...{ matchId: U64, generation: U64, epoch: U64, tick: U64, aborted: "string", summary: "bytes" },
+    players: { type: () => PARTICIPANT, repeated: true },
+  }),
+  Participant: PARTICIPANT,
+});
+
+/** Returns the protocols of the match type with this module id, for tests and tools. @param {number} module */
+export function protocolsOf(module) {
+  const id = (/** @type {string} */ name, /** @type {number} */ protocol) => ({ name: `Match.${name}`, module, protocol });
+  return {
+    ticket: { ...id("ticket", 1), request: MESSAGES.TicketRequest, reply: MESSAGES.Ticket },
+    join: { ...id("join", 2), request: MESSAGES.Join, reply: MESSAGES.Joined },
+    input: { ...id("input", 3), request: MESSAGES.Input, reply: MESSAGES.Applied },
+    ack: { ...id("ack", 4), notify: MESSAGES.Ack },
+    leave: { ...id("leave", 5), request: MESSAGES.Leave, reply: EMPTY },
+    result: { ...id("result", 6), request: MESSAGES.ResultRequest, reply: MESSAGES.MatchResult },
+    State: { ...id("State", 101), push: MESSAGES.State },
+    Moved: { ...id("Moved", 102), push: MESSAGES.Moved },
+    Ended: { ...id("Ended", 103), push: MESSAGES.MatchResult },
+  };
+}
+
+/** @template T @param {MessageType<T> | null} type @returns {MessageType<T>} */
+const orEmpty = (type) => type ?? /** @type {MessageType<T>} */ (EMPTY);
+
+/** @template S @param {MessageType<S> | null} type @param {EncodedResult} result @returns {MatchResult<S>} */
+const withSummary = (type, result) => ({
+  ...result,
+  summary: result.aborted ? null : decodeMessage(orEmpty(type), result.summary),
+});
+
+// ---- 3. Deltas ------------------------------------------------------------------------------------------------------
+
+const [REMOVED, VALUE, MASKED] = [0, 1, 2];
+
+/**
+ * Returns the entities after a delta, or null if it is malformed or does not fit the baseline, which stays unchanged.
+ * The format is in docs/reference/wire.md.
+ * @param {ReadonlyMap<number, Uint8Array>} baseline
+ * @param {Uint8Array} delta
+ */
+export function applyDelta(baseline, delta) {
+  const [entities, reader] = [new Map(baseline), new wire.Reader(delta)];
+  try {
+    for (let id = 0; !reader.done; id++) {
+      reader.varint();
+      const operation = reader.low & 3;
+      id += reader.high * 2 ** 30 + (reader.low >>> 2);
+      if (id > 0xffff_ffff) return null;
+      if (operation === REMOVED) {
+        if (!entities.delete(id)) return null;
+        continue;
+      }
+      const bytes = readEntity(reader, operation, entities.get(id));
+      // Additions may precede removals.
+      if (!bytes || bytes.length > ENTITY_BYTES_MAX || entities.size >= 2 * ENTITIES_MAX) return null;
+      entities.set(id, bytes);
+    }
+  } catch (error) {
+    if (error instanceof wire.BadBytes) return null;
+    throw error;
+  }
+  return entities.size > ENTITIES_MAX ? null : entities;
+}
+
+/** @param {InstanceType<typeof wire.Reader>} reader @param {number} operation @param {Uint8Array} [old] */
+function readEntity(reader, operation, old) {
+  if (operation === VALUE) return reader.take(reader.length()).slice();
+  if (!old) return null;
+  if (operation === MASKED) {
+    const mask = reader.take(Math.ceil(old.length / 8));
+    return old.map((byte, at) => ((mask[at >> 3] >> (at & 7)) & 1 ? reader.u8() : byte));
+  }
+  const [prefix, suffix] = [Number(reader.varint64()), Number(reader.varint64())];
+  if (prefix + suffix > old.length) return null;
+  const middle = reader.take(reader.length());
+  const bytes = new Uint8Array(prefix + middle.length + suffix);
+  bytes.set(old.subarray(0, prefix));
+  bytes.set(middle, prefix);
+  bytes.set(old.subarray(old.length - suffix), prefix + middle.length);
+  return bytes;
+}
+
+// ---- 4. Tickets and results -----------------------------------------------------------------------------------------
+
+/**
+ * Requests a ticket; without `matchId`, for the account's current match. Waits while the account is queued or the
+ * match is starting, until `signal` aborts. A join with a newer ticket closes the seat's older input session.
+ * @param {Client} client
+ * @param {{ module: number }} type
+ * @param {{ matchId?: bigint, signal?: AbortSignal }} [options]
+ * @returns {Promise<Ticket>}
+ */
+export function matchTicket(client, { module }, { matchId = 0n, signal } = {}) {
+  return poll(client, protocolsOf(module).ticket, matchId, signal);
+}
+
+/**
+ * Requests the result of a match. The refusal is `NO_RESULT` while it runs.
+ * @template I, R, E, S
+ * @param {Client} client
+ * @param {MatchType<I, R, E, S>} type
+ * @param {bigint} matchId
+ * @returns {Promise<MatchResult<S>>}
+ */
+export async function matchResult(client, type, matchId) {
+  return withSummary(type.summary, await poll(client, protocolsOf(type.module).result, matchId));
+}
+
+/**
+ * Repeats a request while the match is not ready, and after other temporary failures for the client's `timeoutMs`.
+ * @template A
+ * @param {Client} client
+ * @param {Rpc<Record<string, unknown>, A>} protocol
+ * @param {bigint} matchId
+ * @param {AbortSignal} [signal]
+ * @returns {Promise<A>}
+ */
+async function poll(client, protocol, matchId, signal) {
+  for (let healthyAt = performance.now(); ; ) {
+    signal?.throwIfAborted();
+    try {
+      return await client.request(protocol, { matchId });
+    } catch (thrown) {
+      const error = typed(thrown);
+      const isRetryable = error instanceof LinksteadError && error.retry !== "never" && error.kind !== "bad_reply";
+      const isTemporary = isRetryable || isAny(error, "RECOVERING");
+      if (isAny(error, "QUEUED", "STARTING")) healthyAt = performance.now();
+      else if (!isTemporary || performance.now() - healthyAt >= client.hooks.timeoutMs()) throw error;
+    }
+    await new Promise((resolve) => setTimeout(resolve, 100 + Math.random() * 150));
+  }
+}
+
+// ---- 5. The match ---------------------------------------------------------------------------------------------------
+
+/** A join or a request for the result is repeated after this long without a reply. A late reply still counts. */
+const ATTEMPT_TIMEOUT_MS = 1000;
+/** The client joins again after this long without a state, or after five ticks if they take longer. */
+const STATE_TIMEOUT_MS = 1000;
+/** The client joins again if an input or a leave has no reply after this long, although states arrive. */
+const REPLY_TIMEOUT_MS = 10_000;
+/** How long a state waits for an input to carry its acknowledgement. */
+const ACK_DELAY_MS = 250;
+const JOIN_TIMEOUT_MS = 120_000;
+/** Transmissions of one request whose replies are still accepted. */
+const TRANSMISSIONS_MAX = 16;
+
+const retryDelayMs = () => 70 + Math.random() * 60;
+
+/**
+ * The part of a match that this client may see after one tick. An unchanged entity is the same object as in earlier
+ * states, so do not modify it.
+ * @template E
+ * @typedef {object} MatchState
+ * @property {bigint} epoch the number of the match's owner; a newer epoch may repeat ticks
+ * @property {bigint} tick
+ * @property {boolean} predicted the tick is not durable yet, so a crash may undo it
+ * @property {ReadonlyMap<number, E>} entities
+ */
+
+/**
+ * The reply to an input that has used up its sequence number.
+ * @template R
+ * @typedef {object} InputReply
+ * @property {bigint} sequence
+ * @property {bigint} tick the tick that applied it
+ * @property {bigint | null} epoch the epoch that applied it; null if a rejoin or a change of owner leaves that open
+ * @property {boolean} predicted the input is not durable, because the match commits only its result
+ * @property {number} code 0, or the code with which the game's rules rejected the input
+ * @property {R | null} reply null if the input was rejected
+ */
+
+/**
+ * @template R
+ * @typedef {object} PendingInput
+ * @property {bigint} sequence
+ * @property {Uint8Array} body
+ * @property {Transmissions} sent
+ * @property {(reply: InputReply<R>) => void} resolve
+ * @property {(error: Error) => void} reject
+ */
+
+/**
+ * Repeated attempts to join, or to fetch the result.
+ * @typedef {object} Recovery
+ * @property {boolean} wantsResult
+ * @property {number} since
+ * @property {number} nextAt
+ * @property {bigint} answered the inputs that were answered before the first attempt
+ * @property {Transmissions} sent
+ * @property {Error} lastError
+ */
+
+/** The transmissions of one request. The success of any counts, but only the failure of the latest. */
+class Transmissions {
+  /** @type {(() => void)[]} */
+  #abandon = [];
+  /** When the latest was sent; Infinity once its failure is irrelevant. */
+  at = Infinity;
+  count = 0;
+
+  /**
+   * Throws if nothing was sent.
+   * @template A
+   * @param {Client} client
+   * @param {Rpc<Record<string, unknown>, A> & { reply: MessageType<A> }} protocol
+   * @param {Record<string, unknown>} message
+   * @param {(reply: A | Error, isLatest: boolean) => void} replied
+   */
+  send(client, protocol, message, replied) {
+    const number = this.count + 1;
+    /** @type {Replied} */
+    const receive = (body) => {
+      const reply = body instanceof Error ? typed(body) : attempt(() => decodeMessage(protocol.reply, body));
+      replied(reply, number === this.count && this.at !== Infinity);
+    };
+    this.#abandon.push(client.hooks.request(protocol, encodeMessage(protocol.request, message), receive));
+    if (this.#abandon.length > TRANSMISSIONS_MAX) this.#abandon.shift()?.();
+    [this.count, this.at] = [number, performance.now()];
+  }
+
+  abandon() {
+    for (const abandon of this.#abandon.splice(0)) abandon();
+    this.at = Infinity;
+  }
+}
+
+/** Returns the result of `work`, or its error. @template T @param {() => T} work @returns {T | Error} */
+function attempt(work) {
+  try {
+    return work();
+  } catch (error) {
+    return typed(error);
+  }
+}
+
+/** Ends each client's current match, by module. @type {WeakMap<Client, Map<number, () => void>>} */
+const current = new WeakMap();
+
+/**
+ * Joins a match with `ticket`, or with the ticket that {@link matchTicket} returns for the other options. This ends
+ * the connection's earlier match of the same type. `joinTimeoutMs` limits each join and rejoin; default 2 minutes.
+ * @template I, R, E, S
+ * @param {Client} client
+ * @param {MatchType<I, R, E, S>} type
+ * @param {{ ticket?: Ticket, matchId?: bigint, signal?: AbortSignal, joinTimeoutMs?: number }} [options]
+ * @returns {Promise<Match<I, R, E, S>>}
+ */
+export async function joinMatch(client, type, { ticket, matchId, signal, joinTimeoutMs = JOIN_TIMEOUT_MS } = {}) {
+  if (!Number.isInteger(type?.module) || !(joinTimeoutMs >= 1)) {
+    const text = "failed to join: expected an entry of the generated `matches`, and a joinTimeoutMs of at least 1";
+    throw new LinksteadError("bad_options", text);
+  }
+  const admission = ticket ?? (await matchTicket(client, type, { matchId, signal }));
+  signal?.throwIfAborted();
+  return new Promise((resolve, reject) => {
+    const abort = () => (reject(signal?.reason), match.close());
+    signal?.addEventListener("abort", abort);
+    /** @type {Match<I, R, E, S>} */
+    const match = new Match(client, type, admission, joinTimeoutMs, (outcome) => {
+      signal?.removeEventListener("abort", abort);
+      if (outcome instanceof Error) reject(outcome);
+      else resolve(outcome);
+    });
+  });
+}
+
+/**
+ * A player or spectator in one match. Made by {@link joinMatch}.
+ * @template I, R, E, S
+ */
+export class Match {
+  #client;
+  #type;
+  #protocols;
+  #join;
+  #joinTimeoutMs;
+  #settled;
+  /** The latest successful join. @type {Joined | null} */
+  #joined = null;
+  /** @type {Recovery | null} */
+  #recovery = null;
+  /** @type {MatchResult<S> | Error | null} */
+  #end = null;
+  /** @type {(end: MatchResult<S> | Error) => void} */
+  #resolveEnd = () => {};
+  /** @type {Promise<MatchResult<S> | Error>} */
+  #ended = new Promise((resolve) => (this.#resolveEnd = resolve));
+  /** The newest epoch of any message. */
+  #epoch = 0n;
+  /** The newest epoch for which a join was sent. */
+  #epochRequested = 0n;
+  /** Until then, a failure does not cause an immediate join. */
+  #cooldownUntil = 0;
+  /** The unanswered inputs, in order. @type {PendingInput<R>[]} */
+  #pending = [];
+  #sequence = 0n;
+  /** Finite while inputs are held after a temporary refusal. */
+  #resendAt = Infinity;
+  /** Set once a leave is requested. @type {Transmissions | null} */
+  #leave = null;
+  /** The encoded states of one epoch, by ascending tick. @type {Map<bigint, Map<number, Uint8Array>>} */
+  #baselines = new Map();
+  /** @type {WeakMap<Uint8Array, E>} */
+  #decoded = new WeakMap();
+  /** @type {MatchState<E> | null} */
+  #state = null;
+  /** The time of the latest state or successful join. */
+  #activeAt = 0;
+  #unacknowledgedSince = Infinity;
+  #acknowledgesFullState = false;
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #timer;
+  /** @type {(() => void)[]} */
+  #unsubscribe;
+  /** @type {Record<string, Set<(event: never) => void>>} */
+  #handlers = { state: new Set(), recovering: new Set() };
+  #stats = { fullStates: 0, deltaStates: 0, rejoins: 0, resentInputs: 0 };
+
+  /**
+   * Use {@link joinMatch}.
+   * @param {Client} client
+   * @param {MatchType<I, R, E, S>} type
+   * @param {Ticket} ticket
+   * @param {number} joinTimeoutMs
+   * @param {(outcome: Match<I, R, E, S> | Error) => void} settled receives the outcome of the first join
+   */
+  constructor(client, type, { matchId, token }, joinTimeoutMs, settled) {
+    this.#client = client;
+    this.#type = type;
+    this.#protocols = protocolsOf(type.module);
+    this.#join = { matchId, token, client: globalThis.crypto.getRandomValues(new BigUint64Array(1))[0] || 1n };
+    this.#joinTimeoutMs = joinTimeoutMs;
+    this.#settled = settled;
+    const { State, Moved, Ended } = this.#protocols;
+    this.#unsubscribe = [
+      client.on(State, (state) => state.matchId === matchId && this.#received(state)),
+      client.on(Moved, (moved) => moved.matchId === matchId && this.#moved(moved.epoch)),
+      client.on(Ended, (result) => result.matchId === matchId && this.#finishWith(result)),
+      client.on("state", () => this.#recover(0)),
+    ];
+    this.#recover(0);
+  }
+
+  get matchId() {
+    return this.#join.matchId;
+  }
+
+  /** The seat, or null for a spectator. */
+  get seat() {
+    return this.#joined && !this.#joined.spectator ? this.#joined.seat : null;
+  }
+
+  /** The input session. */
+  get session() {
+    return this.#joined?.session ?? 0n;
+  }
+
+  /** Ticks per second. */
+  get tickRate() {
+    return this.#joined?.tickRate ?? 0;
+  }
+
+  /** The newest state, or null before the first. It may arrive before `joinMatch` returns. */
+  get state() {
+    return this.#state;
+  }
+
+  /** Whether the client is joining again. Inputs are held meanwhile. */
+  get recovering() {
+    return this.#recovery !== null;
+  }
+
+  get stats() {
+    return { ...this.#stats };
+  }
+
+  /**
+   * Calls `handler` for each newer state, or for each change of `recovering`. Returns a function that unsubscribes. A
+   * handler's exception becomes an `error` event of the client.
+   * @template {"state" | "recovering"} N
+   * @param {N} name
+   * @param {(event: { state: MatchState<E>, recovering: boolean }[N]) => void} handler
+   */
+  on(name, handler) {
+    if (!Object.hasOwn(this.#handlers, name)) {
+      throw new LinksteadError("bad_options", `a match has no event ${name}; its events are state and recovering`);
+    }
+    const entry = (/** @type {never} */ event) => handler(event);
+    this.#handlers[name].add(entry);
+    return () => void this.#handlers[name].delete(entry);
+  }
+
+  /**
+   * Numbers and sends an input at once. An error that ends this match client also rejects its unanswered inputs.
+   * @param {Input<I>} input
+   * @returns {Promise<InputReply<R>>}
+   */
+  input(input) {
+    return new Promise((resolve, reject) => {
+      if (this.#end) throw this.#end instanceof Error ? this.#end : ended(false);
+      if (this.#leave) throw left();
+      const refuse = (/** @type {MatchErrorKind} */ kind, /** @type {string} */ cause) =>
+        reject(new MatchError(kind, `failed to send an input: ${cause}`));
+      if (this.seat === null) return refuse("spectator", "this client is a spectator; join with a player's ticket");
+      const [body, sequence] = [encodeMessage(orEmpty(this.#type.input), input), this.#sequence + 1n];
+      if (body.length > INPUT_BYTES_MAX) {
+        return refuse("too_large", `it has ${body.length} bytes and the limit is ${INPUT_BYTES_MAX}; send less`);
+      }
+      if (sequence - (this.#pending[0]?.sequence ?? sequence) >= INPUT_WINDOW) {
+        return refuse("window_full", `the window of ${INPUT_WINDOW} unanswered inputs is full; wait for a reply`);
+      }
+      this.#sequence = sequence;
+      this.#pending.push({ sequence, body, sent: new Transmissions(), resolve, reject });
+      if (!this.#recovery && this.#resendAt === Infinity) this.#sendInputs(this.#pending.slice(-1));
+    });
+  }
+
+  /** Waits for the result. Rejects with the error that ended this match client first, such as `left`. */
+  async ended() {
+    const end = await this.#ended;
+    if (end instanceof Error) throw end;
+    return end;
+  }
+
+  /** Gives up the seat for good once all inputs are answered, or stops watching. Succeeds if the match has ended. */
+  async leave() {
+    this.#leave ??= new Transmissions();
+    this.#sendLeave();
+    const end = await this.#ended;
+    if (end instanceof Error && !(end instanceof MatchError && end.kind === "left")) throw end;
+  }
+
+  /** Disconnects from the match, but keeps the seat. */
+  close() {
+    this.#finish(left());
+  }
+
+  /** Handles the timeouts that are due, and sets the timer of the next. */
+  #poll() {
+    const now = performance.now();
+    if (!this.#end && !this.#recovery && this.#deadline() <= now) return this.#recover(0);
+    if (this.#resendAt <= now) this.#sendInputs([...this.#pending]);
+    if (this.#recovery && now - this.#recovery.since >= this.#joinTimeoutMs) {
+      const cause = this.#recovery.lastError;
+      const text = `timed out after ${this.#joinTimeoutMs} ms trying to reach the match (last error: ${cause.message})`;
+      this.#finish(new MatchError("unreachable", `${text}; join with a new ticket`, { cause }));
+    }
+    if (this.#recovery && this.#recovery.nextAt <= now) this.#attempt(this.#recovery);
+    this.#schedule();
+  }
+
+  #schedule() {
+    clearTimeout(this.#timer);
+    if (this.#end) return;
+    const at = this.#recovery
+      ? Math.min(this.#recovery.nextAt, this.#recovery.since + this.#joinTimeoutMs)
+      : Math.min(this.#deadline(), this.#resendAt);
+    this.#timer = setTimeout(() => this.#poll(), Math.max(Math.ceil(at - performance.now()), 1));
+  }
+
+  /** Returns when the owner counts as unresponsive. */
+  #deadline() {
+    const oldest = this.#pending[0]?.sent ?? this.#leave;
+    const stateTimeoutMs = Math.max(STATE_TIMEOUT_MS, 5000 / (this.tickRate || 1));
+    return Math.min(this.#activeAt + stateTimeoutMs, (oldest?.at ?? Infinity) + REPLY_TIMEOUT_MS);
+  }
+
+  /**
+   * Schedules an attempt, and holds inputs until one succeeds.
+   * @param {number} delayMs @param {Error} [error] @param {boolean} [wantsResult]
+   */
+  #recover(delayMs, error, wantsResult = false) {
+    if (this.#end) return;
+    const [now, isNew] = [performance.now(), !this.#recovery];
+    const recovery = (this.#recovery ??= {
+      ...{ wantsResult, since: now, nextAt: now, sent: new Transmissions() },
+      answered: (this.#pending[0]?.sequence ?? this.#sequence + 1n) - 1n,
+      lastError: new LinksteadError("timeout", `no reply within ${ATTEMPT_TIMEOUT_MS} ms`, { retry: "unknown" }),
+    });
+    if (wantsResult) recovery.sent.abandon();
+    recovery.wantsResult ||= wantsResult;
+    [recovery.nextAt, recovery.lastError, this.#resendAt] = [now + delayMs, error ?? recovery.lastError, Infinity];
+    this.#leave?.abandon();
+    this.#poll();
+    if (isNew && this.#recovery) this.#emit("recovering", true);
+  }
+
+  /** @param {Recovery} recovery */
+  #attempt(recovery) {
+    const { join, result } = this.#protocols;
+    recovery.nextAt = performance.now() + ATTEMPT_TIMEOUT_MS;
+    this.#acknowledgesFullState = true;
+    const error = attempt(() => {
+      if (recovery.wantsResult) {
+        return recovery.sent.send(this.#client, result, { matchId: this.matchId }, (reply, isLatest) => {
+          if (!(reply instanceof Error)) this.#finishWith(reply);
+          else if (isLatest) this.#failed(reply);
+        });
+      }
+      recovery.sent.send(this.#client, join, this.#join, (reply, isLatest) => {
+        if (!(reply instanceof Error) && reply.epoch >= this.#epoch) this.#admitted(reply, recovery);
+        else if (isLatest) this.#failed(reply instanceof Error ? reply : refused("RECOVERING"));
+      });
+    });
+    if (error instanceof LinksteadError && error.retry !== "never") recovery.lastError = error;
+    else if (error) this.#finish(error);
+  }
+
+  /** @param {Joined} joined @param {Recovery} recovery */
+  #admitted(joined, recovery) {
+    if (joined.processed < recovery.answered) {
+      const text = "failed to resume the match: its new owner lacks answered inputs; join with a new ticket";
+      return this.#finish(new MatchError("inputs_lost", text));
+    }
+    const isFirst = !this.#joined;
+    recovery.sent.abandon();
+    [this.#recovery, this.#joined, this.#activeAt] = [null, joined, performance.now()];
+    this.#epoch = this.#epochRequested = joined.epoch;
+    // A full state that preceded this reply may also have preceded the join.
+    this.#acknowledgesFullState = true;
+    this.#sendInputs([...this.#pending]);
+    this.#sendLeave();
+    this.#schedule();
+    if (isFirst) {
+      this.#replaceOlder();
+      return this.#settled(this);
+    }
+    this.#stats.rejoins++;
+    if (!this.#recovery) this.#emit("recovering", false);
+  }
+
+  /** The linkd binds a module to one owner, so two matches of a type would take the connection from each other. */
+  #replaceOlder() {
+    const matches = current.get(this.#client) ?? new Map();
+    const text = "a newer join on this connection has replaced this match client; use the newer one";
+    matches.get(this.#type.module)?.();
+    current.set(this.#client, matches.set(this.#type.module, () => this.#finish(new MatchError("replaced", text))));
+  }
+
+  /** Handles the failure of a current request. @param {Error} error */
+  #failed(error) {
+    if (isAny(error, "SESSION_CLOSED") && this.#leave && this.#pending.length === 0) return this.#finish(left());
+    if (isAny(error, "ENDED") && this.#joined && !this.#recovery?.wantsResult) return this.#recover(0, error, true);
+    // A restarted linkd may not know the module yet. A move to another linkd fences the old connection.
+    const isTemporary =
+      error instanceof LinksteadError
+        ? error.kind !== "bad_reply" && (this.#joined || error.retry !== "never" || isAny(error, "SESSION_REPLACED"))
+        : isAny(error, "RECOVERING", "NOT_JOINED", "STARTING", "INPUT_QUEUE_FULL", "NO_RESULT");
+    if (!isTemporary) return this.#finish(error);
+    const [now, delayMs] = [performance.now(), retryDelayMs()];
+    const isImmediate = !this.#recovery && this.#cooldownUntil <= now;
+    this.#cooldownUntil = now + delayMs;
+    this.#recover(isImmediate ? 0 : delayMs, error);
+  }
+
+  /** @param {PendingInput<R>[]} inputs */
+  #sendInputs(inputs) {
+    const { session, processed, epoch: owner } = /** @type {Joined} */ (this.#joined);
+    const { epoch, tick: acknowledged } = this.#state ?? {};
+    this.#resendAt = Infinity;
+    for (const input of inputs) input.sent.at = Infinity;
+    for (const input of inputs) {
+      const { sequence, body, sent } = input;
+      const message = { matchId: this.matchId, session, sequence, body, epoch, acknowledged };
+      const error = attempt(() =>
+        sent.send(this.#client, this.#protocols.input, message, (reply, isLatest) => {
+          const isCertain = isLatest && sequence > processed && owner === this.#epoch;
+          this.#inputReply(input, reply, isLatest, isCertain ? owner : null);
+        }),
+      );
+      if (error instanceof LinksteadError && error.retry !== "never") return this.#resendLater();
+      if (error) return this.#finish(error);
+      if (sent.count > 1) this.#stats.resentInputs++;
+      this.#unacknowledgedSince = Infinity;
+    }
+  }
+
+  #resendLater() {
+    if (this.#resendAt === Infinity) this.#resendAt = performance.now() + retryDelayMs();
+    this.#schedule();
+  }
+
+  /** @param {PendingInput<R>} input @param {Applied | Error} applied @param {boolean} isLatest @param {bigint | null} epoch */
+  #inputReply(input, applied, isLatest, epoch) {
+    if (applied instanceof Error) {
+      const isUsedUp = isAny(applied, "INPUT_TOO_OLD") || (applied instanceof LinksteadError && applied.kind === "bad_reply");
+      if (!isUsedUp) {
+        if (!isLatest || this.#recovery) return;
+        const isBackpressure = isAny(applied, "INPUT_QUEUE_FULL", "INPUT_OUT_OF_ORDER", "BUSY", "PROVIDER_BUSY");
+        return isBackpressure ? this.#resendLater() : this.#failed(applied);
+      }
+      input.reject(applied);
+    } else {
+      const { tick, code, predicted } = applied;
+      const reply = code === 0 ? attempt(() => decodeMessage(orEmpty(this.#type.reply), applied.reply)) : null;
+      if (reply instanceof Error) input.reject(reply);
+      else input.resolve({ sequence: input.sequence, tick, epoch, predicted, code, reply });
+    }
+    input.sent.abandon();
+    this.#pending.splice(this.#pending.indexOf(input), 1);
+    this.#sendLeave();
+  }
+
+  /** Sends a requested leave once every input is answered. */
+  #sendLeave() {
+    const leave = this.#leave;
+    if (leave?.at !== Infinity || this.#end || this.#recovery || this.#pending.length > 0) return;
+    const error = attempt(() =>
+      leave.send(this.#client, this.#protocols.leave, { matchId: this.matchId, session: this.session }, (reply) =>
+        reply instanceof Error ? this.#failed(reply) : this.#finish(left()),
+      ),
+    );
+    if (error) this.#failed(error);
+  }
+
+  /** @param {bigint} epoch */
+  #moved(epoch) {
+    if (epoch <= this.#epochRequested || epoch < this.#epoch) return;
+    this.#epoch = this.#epochRequested = epoch;
+    this.#recover(0);
+  }
+
+  /** @param {State} state */
+  #received({ matchId, epoch, tick, age, predicted, changes }) {
+    this.#stats[age === 0n ? "fullStates" : "deltaStates"]++;
+    if (epoch < this.#epoch || (epoch === this.#state?.epoch && tick <= this.#state.tick)) return;
+    // A state may overtake `Moved`. During a recovery, it usually precedes the reply to the pending join.
+    if (!this.#recovery) this.#moved(epoch);
+    this.#epoch = epoch;
+    if (epoch !== this.#state?.epoch) this.#baselines.clear();
+    const baseline = age === 0n ? new Map() : this.#baselines.get(tick - age);
+    const encoded = baseline && applyDelta(baseline, changes);
+    if (!encoded) return this.#recovery ? undefined : this.#recover(0);
+    const entities = attempt(() => new Map([...encoded].map(([id, bytes]) => [id, this.#entity(bytes)])));
+    if (entities instanceof Error) return this.#finish(entities);
+    // The server's baseline only moves forwards.
+    const oldest = tick - (age > 0n && age < BASELINE_AGE_MAX ? age : BASELINE_AGE_MAX);
+    for (const old of this.#baselines.keys()) if (old < oldest) this.#baselines.delete(old);
+    this.#baselines.set(tick, encoded);
+    const now = (this.#activeAt = performance.now());
+    this.#state = { epoch, tick, predicted, entities };
+    this.#unacknowledgedSince = Math.min(this.#unacknowledgedSince, now);
+    if ((age === 0n && this.#acknowledgesFullState) || now - this.#unacknowledgedSince >= ACK_DELAY_MS) {
+      // After a failure, the next state is acknowledged instead.
+      const error = attempt(() => this.#client.send(this.#protocols.ack, { matchId, epoch, tick }));
+      if (!error) this.#unacknowledgedSince = Infinity;
+      if (!error && age === 0n) this.#acknowledgesFullState = false;
+    }
+    this.#emit("state", this.#state);
+  }
+
+  /** @param {Uint8Array} bytes */
+  #entity(bytes) {
+    const entity = this.#decoded.get(bytes) ?? decodeMessage(orEmpty(this.#type.entity), bytes);
+    this.#decoded.set(bytes, entity);
+    return entity;
+  }
+
+  /** @param {EncodedResult} result */
+  #finishWith(result) {
+    this.#finish(attempt(() => withSummary(this.#type.summary, result)));
+  }
+
+  /** Ends this match client and rejects the unanswered inputs. The first end stays. @param {MatchResult<S> | Error} end */
+  #finish(end) {
+    if (this.#end) return;
+    for (const sent of [this.#recovery?.sent, this.#leave]) sent?.abandon();
+    [this.#end, this.#recovery, this.#resendAt] = [end, null, Infinity];
+    clearTimeout(this.#timer);
+    for (const unsubscribe of this.#unsubscribe) unsubscribe();
+    for (const { sequence, sent, reject } of this.#pending.splice(0)) {
+      sent.abandon();
+      // The result counts only the inputs of a seat's last session.
+      const ours = (/** @type {Participant} */ { seat, session }) => seat === this.seat && session === this.session;
+      const player = end instanceof Error ? undefined : end.players.find(ours);
+      reject(end instanceof Error ? end : player ? ended(sequence <= player.processed) : refused("SESSION_CLOSED"));
+    }
+    if (!this.#joined) this.#settled(end instanceof Error ? end : refused("ENDED"));
+    this.#resolveEnd(end);
+  }
+
+  /** @param {"state" | "recovering"} name @param {unknown} event */
+  #emit(name, event) {
+    for (const handler of [...this.#handlers[name]]) {
+      try {
+        if (!this.#end) handler(/** @type {never} */ (event));
+      } catch (cause) {
+        this.#client.hooks.fault(new LinksteadError("handler", `a match's ${name} handler failed: ${cause}`, { cause }));
+      }
+    }
+  }
+}
