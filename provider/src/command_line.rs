@@ -72,6 +72,14 @@ enum Command {
     },
     /// Print the version.
     Version,
+    /// Simulate one match for the provider that started this process.
+    #[command(hide = true)]
+    MatchProcess {
+        #[arg(long)]
+        module: i32,
+        #[arg(long)]
+        instance: u64,
+    },
 }
 
 /// A language of clients.
@@ -127,6 +135,12 @@ impl Builder {
         }
         match cli.command.unwrap_or(Command::Run) {
             Command::Version => print_line(&format!("{} {}", self.name, telemetry::BUILD.version)),
+            Command::MatchProcess { module, instance } => {
+                let declared = self.match_types.iter().find(|it| it.game.module == module);
+                let declared =
+                    usable(declared.ok_or(format!("this program has no match type with module id {module}")));
+                arena::host::serve_process(&declared.game, instance).map_err(|error| exit(1, &error))
+            }
             Command::Protocols => print_line(&Table::lock(&self.modules).join("\n")),
             Command::Types { language: Language::Js } => print_line(usable(self.types_js()).trim_end()),
             Command::CheckConfig => {

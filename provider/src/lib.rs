@@ -159,6 +159,17 @@ pub use Rank as Place;
 /// Another name for [`RedirectMode`].
 pub use RedirectMode as Way;
 
+/// Authoritative matches that survive the death of their host. Implement [`Match`](arena::Match), add it with
+/// [`Builder::matches`], and allocate matches through [`Setup::arena`].
+pub mod arena {
+    pub use ::arena::{
+        AbortCause, Allocation, AllocationState, Arena, CommitMode, Config, Context, Delivery, Dequeued,
+        Error, Hooks, Launcher, Match, MatchMessage, MatchRequest, MatchTester, Outcome, Party, Player,
+        Queue, Refusal, Rejection, SEATS_MAX, Seat, SeatChange, TestError, View, Viewer,
+    };
+    pub use client::arena::message::Ticket;
+}
+
 /// Types for a game's own [settings](Builder::settings).
 pub mod settings {
     pub use node::config::{Secret, Size, Time};

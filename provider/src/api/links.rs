@@ -41,10 +41,20 @@ impl Links {
     /// `UNAVAILABLE` (no connection to that linkd), `UNKNOWN_SESSION` (that linkd has restarted), `BUSY` (it
     /// reads too slowly). Nothing is sent in these cases.
     pub fn push_to<P: Push>(&self, link: &LinkRef, push: &P) -> Result<()> {
+        self.send_to(link, (P::TYPE_ID, P::LEVEL), push)
+    }
+
+    /// Like [`push_to`](Self::push_to), for a message whose type id is not a constant.
+    pub(crate) fn send_to(
+        &self,
+        link: &LinkRef,
+        (type_id, level): (base::TypeId, wire::Level),
+        push: &impl prost::Message,
+    ) -> Result<()> {
         let metrics = &self.0.common.metrics;
         let conn = self.0.conns.find(link).inspect_err(|_| metrics.dropped(Drop::PushNoLink))?;
         let head = wire::payload::Head::PROTOCOL;
-        send::to_one(&conn, link.sid, P::TYPE_ID, head, P::LEVEL, send::Body::Message(push))
+        send::to_one(&conn, link.sid, type_id, head, level, send::Body::Message(push))
             .inspect_err(|_| metrics.dropped(Drop::PushFull))?;
         metrics.pushes.add(1);
         Ok(())

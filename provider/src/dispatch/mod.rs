@@ -2,6 +2,7 @@
 
 pub(crate) mod dynamic;
 pub(crate) mod interceptor;
+pub(crate) mod matches;
 pub(crate) mod methods;
 pub(crate) mod module;
 mod ranges;

@@ -56,6 +56,8 @@ pub(crate) struct Table {
     pub methods: MethodTable,
     /// Set before the first module, if the game enables cluster-wide sessions.
     pub presence: Option<Arc<Service>>,
+    /// The protocols that run without the fence of cluster-wide sessions.
+    pub unfenced: Vec<TypeId>,
 }
 
 impl Table {
@@ -132,8 +134,10 @@ impl Table {
 
     fn insert(&mut self, entry: Entry) {
         let entry = match &self.presence {
-            Some(service) => sessions::fenced(service.clone(), entry),
-            None => entry,
+            Some(service) if !self.unfenced.contains(&entry.type_id) => {
+                sessions::fenced(service.clone(), entry)
+            }
+            _ => entry,
         };
         let class = Class::of(entry.protocol.level, false);
         self.entries.insert(entry.type_id, (entry, class));

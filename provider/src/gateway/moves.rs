@@ -59,6 +59,11 @@ impl Gateways {
         least.max(*self.moves.scope.borrow())
     }
 
+    /// Returns whether this provider passes its work to the others.
+    pub fn is_leaving(&self) -> bool {
+        self.move_scope() != Scope::None
+    }
+
     /// Returns the progress as of the linkds' last replies.
     pub fn move_progress(&self) -> Progress {
         let mut sum = Progress::default();

@@ -1,6 +1,6 @@
 //! Opens and closes the provider's database, as configured in `[provider.records]`.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
@@ -25,6 +25,8 @@ pub(crate) use open::shared;
 /// A provider's database and its global-cache client.
 pub(crate) struct Records {
     db: Db,
+    /// The database owns it.
+    backend: Weak<dyn Backend>,
     client: Option<Arc<Client>>,
     metrics: Metrics,
 }
@@ -45,9 +47,10 @@ impl Records {
         };
         if config.arbiter == Arbiter::Embedded {
             let epoch = epoch_above_stored(&*backend, identity.epoch);
+            let weak = Arc::downgrade(&backend);
             let db = Db::embedded(settings, backend, epoch).map_err(no_thread)?;
             db.set_game_clock(common.game.clock.clone());
-            return Ok(Self { db, client: None, metrics: Metrics::new() });
+            return Ok(Self { db, backend: weak, client: None, metrics: Metrics::new() });
         }
         let Some(directory) = &common.directory else {
             let why = "this provider has no service manager through which to find the global cache";
@@ -65,15 +68,20 @@ impl Records {
         };
         let client = Arc::new(Client::new(env).with_groups(client::groups(directory)));
         let backend = client.guard_storage(backend, directory);
+        let weak = Arc::downgrade(&backend);
         let opening = Db::with(settings, backend, client.clone(), common.clock).map_err(no_thread)?;
         client.start(opening.listener()).map_err(StartError::from)?;
         let db = opening.done();
         db.set_game_clock(common.game.clock.clone());
-        Ok(Self { db, client: Some(client), metrics: Metrics::new() })
+        Ok(Self { db, backend: weak, client: Some(client), metrics: Metrics::new() })
     }
 
     pub fn db(&self) -> &Db {
         &self.db
+    }
+
+    pub fn backend(&self) -> Weak<dyn Backend> {
+        self.backend.clone()
     }
 
     /// Returns whether other providers can acquire these records.

@@ -63,6 +63,7 @@ pub(crate) async fn control(control: Control) -> Result<(), node::shutdown::Stop
         settle,
         cancel,
     } = control;
+    parts.matches.hosts().iter().for_each(arena::host::Host::start);
     let stop_dialling = CancellationToken::new();
     let following = tokio::task::spawn_local(follow(
         parts.gateways.clone(),
@@ -87,11 +88,14 @@ pub(crate) async fn control(control: Control) -> Result<(), node::shutdown::Stop
         // In a short shutdown nothing else waits for the linkds' acknowledgements; in a long one they are
         // already in.
         let _ = disabling.await;
+        // Matches move while their players' connections still lead here. The save stage takes the rest.
+        parts.matches.suspend(Duration::from(shutdown.budgets().close) / 3).await;
         leaving.abort();
         leave::close(&parts, shutdown.budgets(), pass).await;
     };
     let save = || async {
         measuring.abort();
+        parts.matches.stop(settle / 2).await;
         stop_dialling.cancel();
         parts.gateways.goodbye.cancel();
         // Ends when the last connection has.
@@ -99,6 +103,7 @@ pub(crate) async fn control(control: Control) -> Result<(), node::shutdown::Stop
         close_parts(&parts, &lifecycles, directory.as_ref(), settle).await
     };
     let stopped = shutdown.run(close, save).await;
+    parts.matches.halt();
     hurrying.abort();
     ending.abort();
     stopped

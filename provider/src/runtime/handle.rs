@@ -204,14 +204,21 @@ impl Status {
     }
 
     /// Calls an operable method of a service of this provider, as an operator.
-    #[cfg(feature = "cluster")]
     pub(crate) async fn call(&self, call: Call) -> Result<String, CallFailure> {
+        match call.service == super::matches::SERVICE {
+            true => self.parts.matches.operate(&call).await,
+            false => self.call_service(call).await,
+        }
+    }
+
+    #[cfg(feature = "cluster")]
+    async fn call_service(&self, call: Call) -> Result<String, CallFailure> {
         super::cluster::Nodes::new(self.parts.clone()).call_here(call).await
     }
 
     /// Without services there is nothing to call.
     #[cfg(not(feature = "cluster"))]
-    pub(crate) async fn call(&self, _: Call) -> Result<String, CallFailure> {
+    async fn call_service(&self, _: Call) -> Result<String, CallFailure> {
         let text = "this program was built without the feature `cluster` and offers no services".to_owned();
         Err(CallFailure { code: wire::code::UNAVAILABLE.number, text })
     }
@@ -258,7 +265,8 @@ impl Status {
             "in_flight": parts.gateways.in_flight(),
             "overload": parts.common.gauge.pressure() as u8,
             "disabled": parts.gateways.is_disabled(),
-            "drain": super::leave::status(&parts.gateways),
+            "drain": super::leave::status(parts),
+            "matches": parts.matches.status(false),
             "lifecycle": node::ops::lifecycle_json(statistics),
             "records": parts.records.get().map(|records| records.json()),
             "tables": self.tables().iter().map(table).collect::<Vec<_>>(),

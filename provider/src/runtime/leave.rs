@@ -173,10 +173,15 @@ fn counts(gateways: &Gateways) -> RequestCounts {
 }
 
 /// Returns `drain` for `/status`; `null` while the provider takes new sessions.
-pub(super) fn status(gateways: &Gateways) -> Value {
+pub(super) fn status(Parts { gateways, matches, .. }: &Parts) -> Value {
     if !gateways.is_disabled() {
         return Value::Null;
     }
     let Progress { moving, staying } = gateways.move_progress();
-    json!({ "sessions": moving + staying, "moving": moving, "in_flight": gateways.in_flight() })
+    let mut status =
+        json!({ "sessions": moving + staying, "moving": moving, "in_flight": gateways.in_flight() });
+    if !matches.hosts().is_empty() {
+        status["matches"] = matches.hosted().into();
+    }
+    status
 }

@@ -11,6 +11,7 @@ pub(crate) mod js_types;
 pub(crate) mod leaderboard;
 mod leave;
 mod lifecycle;
+pub(crate) mod matches;
 pub(crate) mod operator;
 pub(crate) mod outbox;
 pub(crate) mod parts;

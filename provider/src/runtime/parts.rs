@@ -5,6 +5,7 @@ use std::sync::{Arc, OnceLock};
 use node::config::BadSetting;
 use parking_lot::Mutex;
 
+use super::matches::Matches;
 use crate::gateway::auth::AuthHandler;
 use crate::gateway::state::Gateways;
 use crate::records::Records;
@@ -20,6 +21,7 @@ pub(crate) struct Parts {
     /// Set when a module first requests a table.
     pub records: OnceLock<Arc<Records>>,
     pub timers: Timers,
+    pub matches: Matches,
     /// The game's own HTTP routes.
     pub routes: Mutex<Option<axum::Router>>,
     /// The setting that stopped the provider after it had started.
@@ -38,6 +40,7 @@ impl Parts {
             gateways,
             records: OnceLock::new(),
             timers: Timers::default(),
+            matches: Matches::default(),
             routes: Mutex::new(None),
             fatal: OnceLock::new(),
             #[cfg(feature = "cluster")]

@@ -17,6 +17,7 @@ use tokio_util::sync::CancellationToken;
 use super::control::{self, Control};
 use super::discovery;
 use super::handle::Running;
+use super::matches::DeclaredMatch;
 use super::parts::Parts;
 use super::prepare::{Make, MakeInterceptor, Plan, prepare};
 use super::program::ProgramParts;
@@ -116,6 +117,8 @@ pub struct Builder {
     auth_handler: Option<AuthHandler>,
     /// Set if the game enables cluster-wide sessions.
     pub(crate) sessions: Option<MakeHooks>,
+    /// Each is also in `modules`.
+    pub(crate) match_types: Vec<DeclaredMatch>,
 }
 
 impl Builder {
@@ -132,6 +135,7 @@ impl Builder {
             descriptors: None,
             auth_handler: None,
             sessions: None,
+            match_types: Vec::new(),
         }
     }
 
@@ -234,6 +238,7 @@ impl Builder {
         }
         let Env { cluster, node, reconnect, budgets, security, linkds, storage } = env;
         let (directory, epoch, linkds) = linkds.found().await?;
+        self.open_matches_first(home);
         if let Some(hooks) = self.sessions.filter(|hooks| hooks.applies(&config, storage.is_some())) {
             sessions::check_peers(directory.as_ref(), &node, &config).await?;
             self.makes.insert(0, sessions::make(hooks, &config, &self.modules));

@@ -30,14 +30,15 @@ pub(crate) struct Pool {
 impl Pool {
     /// `workers` threads, or the caller's runtime.
     pub fn new(home: Placement, workers: usize) -> io::Result<Self> {
+        Self::named("linkstead-pool", home, workers)
+    }
+
+    pub fn named(name: &str, home: Placement, workers: usize) -> io::Result<Self> {
         if home == Placement::Here {
             return Ok(Self { handle: Handle::current(), own: None });
         }
-        let runtime = Builder::new_multi_thread()
-            .worker_threads(workers)
-            .thread_name("linkstead-pool")
-            .enable_all()
-            .build()?;
+        let runtime =
+            Builder::new_multi_thread().worker_threads(workers).thread_name(name).enable_all().build()?;
         Ok(Self { handle: runtime.handle().clone(), own: Some(runtime) })
     }
 

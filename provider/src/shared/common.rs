@@ -41,6 +41,7 @@ pub(crate) struct GameInputs {
     pub settings: GameSettings,
     pub sessions: SessionsConfig,
     pub overload: OverloadExtra,
+    pub matches: arena::Config,
 }
 
 /// Identity, configuration, metrics and the worker pool.

@@ -11,8 +11,9 @@ use tables::backend::{LocalKind, check_local};
 use super::overload::policy::Thresholds;
 use super::records_config::{BackendKind, RecordsConfig};
 
-/// Overrides of `[provider]` in the built-in profiles: none yet.
-pub const PRESETS: &[Preset] = &[];
+/// Overrides of `[provider]` in the built-in profiles: `low-latency` shortens the lease of match hosts.
+pub const PRESETS: &[Preset] =
+    &[Preset { profile: "low-latency", values: "[provider.matches]\nlease = \"1500ms\"\n" }];
 
 /// How a provider serves its modules.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -7,6 +7,7 @@ use node::config::{BadSetting, Size, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::common::GameInputs;
 use super::config::OverloadExtra;
 use super::sessions_config::SessionsConfig;
 
@@ -20,11 +21,14 @@ pub struct ProviderExtra {
     pub(crate) sessions: SessionsConfig,
     /// Thresholds for load shedding.
     pub(crate) overload: OverloadExtra,
+    /// Authoritative matches, for a game that has them.
+    pub(crate) matches: arena::Config,
 }
 
 impl ProviderExtra {
-    pub(crate) fn new(http: &HttpConfig, sessions: &SessionsConfig, overload: &OverloadExtra) -> Self {
-        Self { http: http.clone(), sessions: sessions.clone(), overload: overload.clone() }
+    pub(crate) fn new(http: &HttpConfig, game: &GameInputs) -> Self {
+        let GameInputs { sessions, overload, matches, .. } = game.clone();
+        Self { http: http.clone(), sessions, overload, matches }
     }
 }
 

@@ -88,6 +88,13 @@ impl ClusterBuilder {
         services.metrics = false;
         // Many clusters share the machine, and a busy node must not expire.
         services.node_ttl = Time::secs(30);
+        let matches = &mut first.game.matches;
+        for (key, period) in [("lease", &mut matches.lease), ("tick_delay_max", &mut matches.tick_delay_max)]
+        {
+            if !config.loaded.is_set(&format!("provider.matches.{key}")) {
+                *period = Time::secs(30);
+            }
+        }
         services.linkds = self.linkds;
         if !config.loaded.is_set("linkd.workers") {
             services.linkd.workers = 1;

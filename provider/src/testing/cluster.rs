@@ -115,10 +115,11 @@ impl Cluster {
             let nodes = host.provider.running.nodes().list();
             nodes.iter().filter(|node| node.state == mesh::State::Online).count() == others
         };
-        eventually("the providers are connected", async || Ok(self.running().all(is_connected))).await
+        eventually("the providers are connected", async || Ok(self.running().all(is_connected))).await?;
+        self.settle_matches().await
     }
 
-    fn running(&self) -> impl Iterator<Item = &Host> {
+    pub(super) fn running(&self) -> impl Iterator<Item = &Host> {
         self.providers.iter().flatten()
     }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use base::{Fence, NodeId};
 use bytes::Bytes;
-use tables::backend::{Answer, Applied, Batch, Csn, Over, Stored};
+use tables::backend::{Answer, Applied, Batch, ConditionalWrite, Csn, Over, Stored};
 use tables::{Backend, BackendError, TableId};
 use tokio::sync::{RwLock, watch};
 use tokio_util::sync::CancellationToken;
@@ -22,6 +22,10 @@ pub(super) struct Connection {
 impl Connection {
     pub fn new(storage: Arc<dyn Backend>, paused: watch::Receiver<bool>) -> Arc<Self> {
         Arc::new(Self { storage, paused, cut: CancellationToken::new(), writes: RwLock::new(()) })
+    }
+
+    pub fn storage(&self) -> &Arc<dyn Backend> {
+        &self.storage
     }
 
     /// Rejects all further writes, and waits for one that has reached the storage.
@@ -63,6 +67,18 @@ impl Over for Connection {
                     });
                 }
                 self.storage.apply(batch).await
+            })
+        })
+    }
+
+    fn apply_conditional(&self, writes: Vec<ConditionalWrite>) -> Answer<'_, Vec<bool>> {
+        self.delayed(move || {
+            Box::pin(async move {
+                let _writing = self.writes.read().await;
+                if self.cut.is_cancelled() {
+                    return Ok(vec![false; writes.len()]);
+                }
+                self.storage.apply_conditional(writes).await
             })
         })
     }

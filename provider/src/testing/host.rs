@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use arena::host::Storage;
 use dev::{Services, within};
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
@@ -68,7 +69,7 @@ impl Host {
     }
 
     /// Ends the provider at once. The other nodes would notice when its leases expire; to spare the test that wait,
-    /// its records and its registration are then released for it.
+    /// its matches, records and registration are then released for it.
     pub async fn kill(self) -> Result {
         let Self { thread, ended, provider, database } = self;
         drop(thread);
@@ -76,6 +77,11 @@ impl Host {
         let blocked = |_| Failure::new(format_args!("failed to kill {node}: a handler blocks its thread"));
         tokio::time::timeout(PATIENCE, ended.cancelled()).await.map_err(blocked)?;
         database.cut().await;
+        let matches = &provider.running.parts.matches;
+        for host in matches.hosts() {
+            let storage = Storage::start(Arc::downgrade(database.storage()), &Handle::current());
+            host.stop(Some(storage)).await;
+        }
         // The send buffers outlive their tasks, and own the sockets.
         for conn in provider.running.parts.gateways.conns.all() {
             conn.link.outbox.abandon();

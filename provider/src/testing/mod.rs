@@ -52,12 +52,14 @@ mod cluster;
 mod database;
 mod drain;
 mod host;
+mod matches;
 mod network;
 mod player;
 
 use std::fmt;
 use std::time::Duration;
 
+pub use arena::MatchTester;
 pub use builder::ClusterBuilder;
 pub use cluster::Cluster;
 pub use player::Player;

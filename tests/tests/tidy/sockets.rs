@@ -5,7 +5,8 @@ use crate::rust::Rust;
 use crate::tree::{judge, sample};
 
 /// `tests/` plays hostile clients; the benches dial baselines.
-const EXEMPT: &[&str] = &["crates/net/", "tests/", "bench/"];
+/// The socket pair to a child process is no network connection.
+const EXEMPT: &[&str] = &["crates/net/", "tests/", "bench/", "crates/arena/src/simulation/process.rs"];
 
 const SOCKETS: &[&str] =
     &["TcpListener", "TcpStream", "UdpSocket", "TcpSocket", "UnixListener", "UnixStream"];

@@ -93,6 +93,8 @@ impl Builder {
         bad.extend(loaded.config.provider.check().err());
         bad.extend(extra.http.check().err());
         bad.extend(extra.sessions.check().err());
+        bad.extend(extra.matches.check().err());
+        self.game.matches = extra.matches;
         self.game.sessions = extra.sessions;
         self.game.overload = extra.overload;
         problems.extend(bad.iter().map(|bad| loaded.problem(&bad.key, &bad.why)));
@@ -124,7 +126,7 @@ impl Builder {
     pub(crate) fn print_config(&self, configuration: &Configuration) -> Result<String, String> {
         let extra = std::collections::BTreeMap::from([(
             "provider",
-            ProviderExtra::new(&configuration.http, &self.game.sessions, &self.game.overload),
+            ProviderExtra::new(&configuration.http, &self.game),
         )]);
         let text = configuration.loaded.print().and_then(|text| config::print_extra(&text, &extra));
         self.print_settings(text.map_err(|error| error.to_string())?)

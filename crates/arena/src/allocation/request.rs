@@ -1,0 +1,190 @@
+//! The request for a match, and the allocation that it returns.
+
+use std::collections::BTreeSet;
+use std::marker::PhantomData;
+
+use prost::Message;
+
+use super::records::AllocationRecord;
+use crate::config::CommitMode;
+use crate::error::Error;
+use crate::game::{Match, SEATS_MAX};
+use crate::storage::records::{SeatSpec, Spec};
+
+const NAME_BYTES_MAX: usize = 128;
+const SETUP_BYTES_MAX: usize = 64 * 1024;
+
+/// The parameters of [`Arena::allocate`](crate::Arena::allocate).
+#[must_use]
+pub struct MatchRequest<M> {
+    pub(crate) erased: Request,
+    game: PhantomData<fn(M)>,
+}
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Request {
+    pub id: String,
+    pub spec: Spec,
+    pub seed: Option<u64>,
+    pub commit: Option<CommitMode>,
+    pub matchmade: bool,
+}
+
+impl<M: Match> MatchRequest<M> {
+    /// Creates a request without seats. `id` has 1 to 128 bytes and does not start with `_`. A repeated request with
+    /// the same id returns the same allocation.
+    pub fn new(id: impl Into<String>, setup: &M::Setup) -> Self {
+        let spec = Spec { setup: setup.encode_to_vec(), ..Spec::default() };
+        Self { erased: Request { id: id.into(), spec, ..Request::default() }, game: PhantomData }
+    }
+
+    /// Adds a seat for one player.
+    pub fn player(self, account: impl ToString) -> Self {
+        self.party([account])
+    }
+
+    /// Adds seats for players who belong together.
+    pub fn party(mut self, accounts: impl IntoIterator<Item = impl ToString>) -> Self {
+        self.erased.add_party(accounts.into_iter().map(|account| account.to_string()));
+        self
+    }
+
+    /// Adds seats that [`Arena::reserve_seat`](crate::Arena::reserve_seat) fills later.
+    pub fn open_seats(self, count: u32) -> Self {
+        (0..count.min(SEATS_MAX + 1)).fold(self, |request, _| request.player(""))
+    }
+
+    /// Restricts the match to hosts with this `provider.region`.
+    pub fn region(mut self, region: impl Into<String>) -> Self {
+        self.erased.spec.region = region.into();
+        self
+    }
+
+    /// Lets any account watch the match and read its result.
+    pub fn public(mut self) -> Self {
+        self.erased.spec.public = true;
+        self
+    }
+
+    /// Sets the seed of the match's random numbers, which is otherwise random.
+    pub fn seed(mut self, seed: u64) -> Self {
+        self.erased.seed = Some(seed);
+        self
+    }
+
+    /// Overrides `provider.matches.commit`.
+    pub fn commit(mut self, mode: CommitMode) -> Self {
+        self.erased.commit = Some(mode);
+        self
+    }
+}
+
+impl Request {
+    pub fn add_party(&mut self, accounts: impl Iterator<Item = String>) {
+        let party = self.spec.seats.last().map_or(0, |seat| seat.party + 1);
+        self.spec.seats.extend(accounts.map(|account| SeatSpec { account, party }));
+    }
+
+    pub fn check(&self) -> Result<(), Error> {
+        let Spec { seats, setup, region, .. } = &self.spec;
+        if !(1..=NAME_BYTES_MAX).contains(&self.id.len()) || self.id.starts_with('_') != self.matchmade {
+            return Err(Error::invalid("a request id has 1 to 128 bytes and does not start with `_`"));
+        }
+        if !(1..=SEATS_MAX as usize).contains(&seats.len()) {
+            return Err(Error::invalid(format!("a match has 1 to {SEATS_MAX} seats")));
+        }
+        if setup.len() > SETUP_BYTES_MAX {
+            return Err(Error::invalid(format!(
+                "the setup has {} bytes; the limit is {SETUP_BYTES_MAX}",
+                setup.len()
+            )));
+        }
+        check_names(region, seats.iter().map(|seat| &seat.account).filter(|account| !account.is_empty()))
+    }
+
+    pub fn digest(&self) -> u64 {
+        let seed = self.seed.map(u64::to_le_bytes);
+        let commit = [self.commit.map_or(0, |mode| mode as u8 + 1)];
+        base::hash::parts([&self.spec.encode_to_vec()[..], seed.as_ref().map_or(&[], |it| it), &commit])
+    }
+}
+
+/// Validates a region, and accounts that must be distinct.
+pub(crate) fn check_names<'a>(region: &str, accounts: impl Iterator<Item = &'a String>) -> Result<(), Error> {
+    if region.len() > NAME_BYTES_MAX {
+        return Err(Error::invalid(format!("a region has at most {NAME_BYTES_MAX} bytes")));
+    }
+    let mut seen = BTreeSet::new();
+    for account in accounts {
+        base::Account::new(account).map_err(|error| Error::invalid(format!("invalid account: {error}")))?;
+        if !seen.insert(account) {
+            return Err(Error::invalid(format!("account {account:?} is listed twice")));
+        }
+    }
+    Ok(())
+}
+
+/// The state of an allocation.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum AllocationState {
+    /// Capacity and seats are reserved, and the host is starting the match.
+    Allocated = 0,
+    /// Players can join.
+    Ready = 1,
+    /// It was cancelled after Ready. Seated players play on, and open seats stay empty.
+    Draining = 2,
+    /// The match has a result.
+    Ended = 3,
+    /// It was cancelled before Ready.
+    Cancelled = 4,
+    /// The start failed; see [`Arena::reallocate`](crate::Arena::reallocate).
+    Failed = 5,
+}
+
+impl AllocationState {
+    pub(crate) fn of(stored: u32) -> Self {
+        let all = [Self::Allocated, Self::Ready, Self::Draining, Self::Ended, Self::Cancelled, Self::Failed];
+        all.get(stored as usize).copied().unwrap_or(Self::Ended)
+    }
+
+    pub(crate) fn is_running(self) -> bool {
+        matches!(self, Self::Ready | Self::Draining)
+    }
+}
+
+/// An allocation as a transaction sees it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Allocation {
+    /// The id of the allocation, of its match and of the result.
+    pub id: u64,
+    /// The number of the attempt to start it, from 1.
+    pub generation: u64,
+    /// Its state.
+    pub state: AllocationState,
+    /// The node that hosts it, or did last. After a takeover this lags behind the actual owner.
+    pub host: String,
+    /// The accounts that have seats.
+    pub players: Vec<String>,
+    /// Why the start failed; otherwise empty.
+    pub failure: String,
+}
+
+impl AllocationRecord {
+    pub fn state(&self) -> AllocationState {
+        AllocationState::of(self.state)
+    }
+
+    pub fn describe(&self, id: u64) -> Allocation {
+        let (host, failure) = (self.host.clone(), self.failure.clone());
+        Allocation {
+            id,
+            generation: self.generation,
+            state: self.state(),
+            host,
+            players: self.accounts(),
+            failure,
+        }
+    }
+}

@@ -1,0 +1,150 @@
+//! The `[provider.matches]` section.
+
+use std::time::Duration;
+
+use node::config::{BadSetting, Time};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// Authoritative matches, for a game that has them.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Config {
+    /// Matches of each type that this provider hosts, at most 10,000. With 0 it only allocates and routes.
+    pub capacity: u32,
+    /// When a match commits: `every_tick`, `every_n` (every `commit_every` ticks) or `results_only`.
+    pub commit: CommitMode,
+    /// Ticks between two commits in mode `every_n`, 2 to 1,000.
+    pub commit_every: u32,
+    /// Ticks between two snapshots, 1 to 100,000. A recovery replays about this many.
+    pub snapshot_every: u32,
+    /// How long this host's heartbeat may be missing before others take its matches, 500 ms to 5 min.
+    pub lease: Time,
+    /// Where the game's code runs: `provider` (in this process) or `process` (one child process per match).
+    pub launcher: Launcher,
+    /// The program and first arguments of a child process. Empty: this program.
+    pub command: Vec<String>,
+    /// How long a start may take, and how long a child process may take for one tick.
+    pub start_timeout: Time,
+    /// How long a join ticket is valid.
+    pub ticket_life: Time,
+    /// A match without a connected player for this long is aborted.
+    pub abandon_after: Time,
+    /// A match that no host of its region and build takes over for this long is aborted.
+    pub orphan_timeout: Time,
+    /// A host takes no new matches while a quarter of its matches tick later than this.
+    pub tick_delay_max: Time,
+    /// Spectators of one match, at most 1,000.
+    pub spectators_max: u32,
+    /// Do not truncate the log at snapshots, so that `match replay` starts at the first tick.
+    pub keep_log: bool,
+    /// How long the log and the snapshot of an ended match are stored. Results are stored indefinitely.
+    pub replay_retention: Time,
+    /// How long a request id still returns its allocation after that has ended.
+    pub allocation_retention: Time,
+}
+
+/// When a match commits, and so what a crash of its host costs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum CommitMode {
+    /// Players see only durable ticks. A crash undoes nothing that they have seen.
+    EveryTick,
+    /// States between commits are predicted, and replies wait for the commit. A crash undoes the predicted ticks,
+    /// and clients resend their inputs.
+    EveryN,
+    /// States and replies are predicted, and events commit with the result. A crash aborts the match.
+    ResultsOnly,
+}
+
+/// Where the game's code runs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Launcher {
+    /// In the provider.
+    Provider,
+    /// In one child process per match.
+    Process,
+}
+
+impl Default for Config {
+    fn default() -> Self {
+        Self {
+            capacity: 256,
+            commit: CommitMode::EveryTick,
+            commit_every: 5,
+            snapshot_every: 200,
+            lease: Time::secs(5),
+            launcher: Launcher::Provider,
+            command: Vec::new(),
+            start_timeout: Time::secs(10),
+            ticket_life: Time::secs(30),
+            abandon_after: Time::secs(60),
+            orphan_timeout: Time::secs(300),
+            tick_delay_max: Time::millis(250),
+            spectators_max: 64,
+            keep_log: false,
+            replay_retention: Time::secs(3_600),
+            allocation_retention: Time::secs(7 * 24 * 3_600),
+        }
+    }
+}
+
+impl Config {
+    /// Validates the settings.
+    ///
+    /// # Errors
+    ///
+    /// Names the first invalid key.
+    pub fn check(&self) -> Result<(), BadSetting> {
+        let require = |holds: bool, key, why| match holds {
+            true => Ok(()),
+            false => Err(BadSetting::new("provider.matches", key, why)),
+        };
+        require(self.capacity <= 10_000, "capacity", "it must be at most 10,000")?;
+        require((2..=1_000).contains(&self.commit_every), "commit_every", "it must be 2 to 1,000")?;
+        require((1..=100_000).contains(&self.snapshot_every), "snapshot_every", "it must be 1 to 100,000")?;
+        let lease = Duration::from_millis(500)..=Duration::from_secs(300);
+        require(lease.contains(&duration(self.lease)), "lease", "it must be 500 ms to 5 min")?;
+        require(self.spectators_max <= 1_000, "spectators_max", "it must be at most 1,000")?;
+        let program = self.command.first();
+        require(program.is_none_or(|it| !it.is_empty()), "command", "its first item must name a program")?;
+        let periods = [
+            ("start_timeout", self.start_timeout),
+            ("ticket_life", self.ticket_life),
+            ("abandon_after", self.abandon_after),
+            ("orphan_timeout", self.orphan_timeout),
+            ("tick_delay_max", self.tick_delay_max),
+            ("replay_retention", self.replay_retention),
+            ("allocation_retention", self.allocation_retention),
+        ];
+        let allowed = Duration::from_millis(10)..=Duration::from_secs(366 * 24 * 3_600);
+        periods.into_iter().try_for_each(|(key, period)| {
+            require(allowed.contains(&duration(period)), key, "it must be 10 ms to 366 days")
+        })
+    }
+
+    /// Returns the ticks per commit of a mode; 0 if only the result commits.
+    pub(crate) fn ticks_per_commit(&self, mode: CommitMode) -> u32 {
+        match mode {
+            CommitMode::EveryTick => 1,
+            CommitMode::EveryN => self.commit_every,
+            CommitMode::ResultsOnly => 0,
+        }
+    }
+}
+
+pub(crate) fn duration(time: Time) -> Duration {
+    time.span().into()
+}
+
+pub(crate) fn millis(duration: Duration) -> u64 {
+    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
+}
+
+pub(crate) fn unix_millis(time: std::time::SystemTime) -> u64 {
+    millis(time.duration_since(std::time::UNIX_EPOCH).unwrap_or_default())
+}

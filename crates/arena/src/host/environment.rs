@@ -1,0 +1,121 @@
+//! The interface between a host and the provider that it runs in.
+
+use std::pin::Pin;
+
+use base::{Epoch, LinkSid, NodeId};
+use client::arena::message::{MatchResult, Moved, State};
+use serde::{Deserialize, Serialize};
+
+use crate::storage::records::Admission;
+
+/// A future of the [`Environment`].
+pub type Pending<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
+
+/// A client's connection.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Connection {
+    /// Its id at the gateway.
+    pub sid: LinkSid,
+    /// The gateway's incarnation.
+    pub epoch: Epoch,
+    /// The gateway.
+    pub linkd: NodeId,
+}
+
+impl Connection {
+    pub(crate) fn of(admission: &Admission) -> Option<Self> {
+        let linkd = NodeId::new(&admission.linkd).ok()?;
+        Some(Self { sid: LinkSid(admission.sid), epoch: Epoch(admission.linkd_epoch), linkd })
+    }
+
+    pub(crate) fn is_of(&self, admission: &Admission) -> bool {
+        (self.sid.0, self.epoch.0) == (admission.sid, admission.linkd_epoch)
+            && self.linkd.as_str() == admission.linkd
+    }
+
+    pub(crate) fn admission(&self, account: String, session: u64, client: u64) -> Admission {
+        Admission {
+            account,
+            session,
+            client,
+            linkd: self.linkd.to_string(),
+            linkd_epoch: self.epoch.0,
+            sid: self.sid.0,
+        }
+    }
+}
+
+/// A message to a client.
+#[derive(Debug, Clone, Copy)]
+pub enum Push<'a> {
+    /// A state.
+    State(&'a State),
+    /// The match has a new owner.
+    Moved(&'a Moved),
+    /// The result.
+    Ended(&'a MatchResult),
+}
+
+/// Whether the provider can and should host matches.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Condition {
+    /// It takes matches.
+    Serving,
+    /// It has no gateway.
+    Unreachable,
+    /// It cannot use its records, so it can resume a match but not start one.
+    WithoutRecords,
+    /// It finishes its matches and takes no others.
+    Draining,
+    /// It hands its matches over.
+    Leaving,
+}
+
+/// A request from another host of the match type.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct PeerRequest {
+    pub(crate) match_id: u64,
+    pub(crate) action: PeerAction,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) enum PeerAction {
+    /// `admission` is an encoded [`Admission`] without a session.
+    Join {
+        admission: Vec<u8>,
+        token: Vec<u8>,
+    },
+    External {
+        id: u64,
+        body: Vec<u8>,
+    },
+    /// To the owner. An empty successor lets it choose.
+    HandOver {
+        successor: String,
+    },
+    /// To the successor, before the owner freezes the match.
+    Prepare,
+    /// To the successor, once the match is released.
+    Adopt,
+}
+
+/// The encoded reply to a [`PeerRequest`], or the code of its refusal (0 for another error) with a text.
+pub type PeerReply = Result<Vec<u8>, (i32, String)>;
+
+/// The provider's services for one match type.
+pub trait Environment: Send + Sync {
+    /// Returns the provider's current condition.
+    fn condition(&self) -> Condition;
+
+    /// Sends a message, or counts it as dropped.
+    fn push(&self, to: &Connection, push: Push<'_>);
+
+    /// Routes the requests of these connections to this host. Fails if that fails for any.
+    fn bind(&self, connections: Vec<Connection>) -> Pending<'_, Result<(), String>>;
+
+    /// Undoes [`bind`](Self::bind) for the connections that are still routed here.
+    fn unbind(&self, connections: Vec<Connection>) -> Pending<'_, ()>;
+
+    /// Calls [`Host::serve`](super::Host::serve) on another provider.
+    fn call<'a>(&'a self, node: &'a str, request: PeerRequest) -> Pending<'a, Result<PeerReply, String>>;
+}

@@ -1,0 +1,149 @@
+//! Live handover: the successor confirms that it can take the match, the owner freezes and releases it, and the
+//! successor claims it. After a crash at any step, the head is either owned by a dead host or released, and the
+//! next scan finds it.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use client::arena::Refusal;
+use prost::Message;
+use tokio::sync::oneshot;
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+
+use super::environment::PeerAction;
+use super::takeover::{can_run, preference};
+use super::{Condition, Host, Shared};
+use crate::error::Error;
+use crate::running::inbox::{Handover, Inbox, received};
+use crate::running::{self, Beginning};
+use crate::storage::StoredHead;
+use crate::storage::records::HostRecord;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// Delay before a drain tries again to hand over the matches that have stayed.
+const RETRY_DELAY: Duration = Duration::from_millis(500);
+/// Concurrent handovers of a drain. More would lengthen each one's pause.
+const CONCURRENT_MAX: usize = 32;
+
+/// Hands the matches over while the provider is leaving.
+pub(super) async fn drain(shared: Arc<Shared>) {
+    loop {
+        tokio::time::sleep(POLL_INTERVAL).await;
+        if shared.condition() == Condition::Leaving && !shared.hand_over_all(CONCURRENT_MAX, false).await {
+            tokio::time::sleep(RETRY_DELAY).await;
+        }
+    }
+}
+
+impl Host {
+    /// Hands every match over, or releases it for the next host that starts. Returns when none is left.
+    pub async fn suspend(&self) {
+        self.0.suspended.store(true, Ordering::Relaxed);
+        while !self.0.matches.lock().is_empty() {
+            if !self.0.hand_over_all(usize::MAX, true).await {
+                tokio::time::sleep(POLL_INTERVAL / 5).await;
+            }
+        }
+    }
+}
+
+impl Shared {
+    /// Returns whether all matches have left. `or_release` also releases those without a successor.
+    async fn hand_over_all(self: &Arc<Self>, concurrent_max: usize, or_release: bool) -> bool {
+        let mut tasks = JoinSet::new();
+        for (id, inbox) in self.inboxes().into_iter().filter(|(_, inbox)| inbox.opened().is_ok()) {
+            if tasks.len() >= concurrent_max {
+                tasks.join_next().await;
+            }
+            let shared = self.clone();
+            let task = async move {
+                let moved = shared.hand_over(id, &inbox, "").await;
+                if let Err(error) =
+                    if moved.is_err() && or_release { inbox.hand_over(String::new()).await } else { moved }
+                {
+                    tracing::debug!(match_id = id, %error, "failed to hand a match over; it continues here");
+                }
+            };
+            tasks.spawn_on(task, &self.runtime);
+        }
+        while tasks.join_next().await.is_some() {}
+        self.matches.lock().is_empty()
+    }
+
+    /// Moves a match to `wanted`, or to any host if that is empty. Returns its new epoch.
+    pub(super) async fn hand_over(&self, id: u64, inbox: &Inbox, wanted: &str) -> Result<u64, Error> {
+        inbox.opened()?;
+        let is_other = |HostRecord { node, .. }: &&HostRecord| {
+            node != self.node.as_str() && (wanted.is_empty() || node == wanted)
+        };
+        let mut hosts: Vec<_> =
+            self.membership.lock().responsive(Instant::now()).filter(is_other).cloned().collect();
+        if !hosts.is_empty() {
+            let head = self.store.head(id).await?.ok_or(Refusal::Ended)?.head;
+            hosts.retain(|host| can_run(host, &head));
+            hosts.sort_by_cached_key(|host| preference(id, &head, host));
+        }
+        let mut refusal = Error::Refused(Refusal::NoCapacity, format!("no other host fits match {id}"));
+        for host in hosts.into_iter().take(3) {
+            match self.call(&host.node, id, PeerAction::Prepare).await {
+                Ok(_) => return inbox.hand_over(host.node).await,
+                Err(error) => refusal = error,
+            }
+        }
+        Err(refusal)
+    }
+
+    /// Checks that this host can take one more match.
+    pub(super) fn prepare(&self) -> Result<(), Error> {
+        let own = self.record();
+        match own.available && own.matches < own.capacity {
+            true => Ok(()),
+            false => Err(Error::Refused(Refusal::NoCapacity, format!("{} is full or draining", self.node))),
+        }
+    }
+
+    /// Passes a released match to its successor, or resumes it here if that fails.
+    pub async fn complete_handover(self: &Arc<Self>, id: u64, Handover { successor, reply }: Handover) {
+        if successor.is_empty() {
+            return drop(reply.send(Ok(0)));
+        }
+        let adopted = self.call(&successor, id, PeerAction::Adopt).await;
+        let adopted = adopted.map(|epoch| u64::decode(&epoch[..]).unwrap_or_default());
+        if let Err(error) = &adopted {
+            tracing::warn!(match_id = id, successor, %error, "failed to hand a match over; another host or this one resumes it");
+            if !self.is_suspended() {
+                // If this fails, the successor has the match after all, or the next scan finds it.
+                drop(self.adopt(id, 0).await);
+            }
+        }
+        // The operator may have stopped waiting.
+        drop(reply.send(adopted));
+    }
+
+    /// Resumes a match that is released or is this host's, after `crashes` more crashes. Returns its new epoch.
+    pub async fn adopt(self: &Arc<Self>, id: u64, crashes: u32) -> Result<u64, Error> {
+        let is_free = |StoredHead { head, .. }: &StoredHead| {
+            head.released || head.node == self.node.as_str() && head.incarnation == self.incarnation
+        };
+        let mut old = self.store.head(id).await?.filter(is_free).ok_or(Refusal::Recovering)?;
+        old.head.crashes += crashes;
+        let (opened, epoch) = oneshot::channel();
+        running::spawn(
+            self,
+            id,
+            Beginning::TakeOver { old: Box::new(old), verdict: None, opened: Some(opened) },
+        );
+        match (received(epoch).await, self.inbox(id)) {
+            // A scan has claimed it first.
+            (Err(_), Some(inbox)) => {
+                while inbox.opened().is_err() && !inbox.is_closed() {
+                    tokio::time::sleep(POLL_INTERVAL / 5).await;
+                }
+                Ok(inbox.opened()?.epoch)
+            }
+            (epoch, _) => epoch,
+        }
+    }
+}

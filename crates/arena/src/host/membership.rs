@@ -1,0 +1,262 @@
+//! Failure detection between hosts, through the storage. Each host rewrites its record several times per lease, and
+//! counts another as dead when that one's record has not changed for its lease.
+//!
+//! Safety does not depend on this: a wrongly suspected owner only loses its matches.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use tables::BackendError;
+use tables::backend::{ConditionalWrite, RecordWrite};
+use tokio::time::Instant;
+
+use super::{Condition, Shared};
+use crate::config::{duration, millis};
+use crate::storage::records::HostRecord;
+use crate::storage::{HOSTS, MatchStore, seal, unseal};
+
+/// The heartbeat interval of a small cluster. It grows with the number of hosts, up to a fifth of the lease.
+const INTERVAL_MIN: Duration = Duration::from_millis(200);
+const INTERVAL_PER_HOST: Duration = Duration::from_millis(10);
+
+/// A node and its incarnation.
+pub(crate) type HostId = (String, u64);
+
+struct Seen {
+    record: HostRecord,
+    version: u64,
+    changed_at: Instant,
+    /// A heartbeat was seen. Before that, the record may be a dead host's.
+    has_changed: bool,
+}
+
+/// One host's view of all hosts of a match type.
+pub(crate) struct Membership {
+    own: HostId,
+    lease: Duration,
+    hosts: BTreeMap<HostId, Seen>,
+    /// When the latest scan began.
+    scanned_at: Option<Instant>,
+    /// When this host's latest heartbeat became durable.
+    written_at: Option<Instant>,
+}
+
+impl HostRecord {
+    pub fn id(&self) -> HostId {
+        (self.node.clone(), self.incarnation)
+    }
+
+    pub fn has_build(&self, build: &str, content: u64) -> bool {
+        self.build == build && self.content == content
+    }
+}
+
+impl Membership {
+    pub fn new(own: HostId, lease: Duration) -> Self {
+        Self { own, lease, hosts: BTreeMap::new(), scanned_at: None, written_at: None }
+    }
+
+    /// After a gap in its own heartbeats, the storage may have been down for every host. All then get a new lease.
+    pub fn written(&mut self, now: Instant) {
+        if self.written_at.replace(now).is_some_and(|last| now > last + self.lease / 2) {
+            self.hosts.values_mut().for_each(|seen| seen.changed_at = now);
+        }
+    }
+
+    pub fn observe(&mut self, (began, now): (Instant, Instant), rows: Vec<(HostRecord, u64)>) {
+        if self.scanned_at.is_some_and(|later| later > began) {
+            return;
+        }
+        let mut before = std::mem::take(&mut self.hosts);
+        for (record, version) in rows {
+            let id = record.id();
+            let seen = match before.remove(&id) {
+                Some(seen) if seen.version == version => seen,
+                old => {
+                    Seen { record, version, changed_at: now, has_changed: old.is_some() || id == self.own }
+                }
+            };
+            self.hosts.insert(id, seen);
+        }
+        self.scanned_at = Some(began);
+    }
+
+    /// Returns whether this host's heartbeats arrive, so that the absence of others' means something.
+    pub fn is_current(&self) -> bool {
+        self.scanned_at
+            .zip(self.written_at)
+            .is_some_and(|(scanned, written)| scanned <= written + self.lease / 2)
+    }
+
+    fn is_dead(&self, id: &HostId, seen: &Seen) -> bool {
+        let expires = seen.changed_at + Duration::from_millis(seen.record.lease_ms);
+        let has_expired = self.is_current() && self.scanned_at.is_some_and(|scanned| scanned > expires);
+        let is_predecessor = id.0 == self.own.0 && id.1 < self.own.1;
+        *id != self.own && (seen.record.stopped || has_expired || is_predecessor)
+    }
+
+    pub fn alive(&self) -> impl Iterator<Item = &HostRecord> {
+        self.hosts.iter().filter(|(id, seen)| !self.is_dead(id, seen)).map(|(_, seen)| &seen.record)
+    }
+
+    pub fn alive_ids(&self) -> BTreeSet<HostId> {
+        self.alive().map(HostRecord::id).collect()
+    }
+
+    /// Returns the hosts with a heartbeat in the last half of their lease.
+    pub fn responsive(&self, now: Instant) -> impl Iterator<Item = &HostRecord> {
+        let is_recent =
+            move |seen: &Seen| now <= seen.changed_at + Duration::from_millis(seen.record.lease_ms / 2);
+        let responsive = self
+            .hosts
+            .iter()
+            .filter(move |(id, it)| it.has_changed && is_recent(it) && !self.is_dead(id, it));
+        responsive.map(|(_, seen)| &seen.record)
+    }
+
+    /// Returns the dead hosts, each with the version of its record.
+    pub fn dead(&self) -> Vec<(HostId, u64)> {
+        let dead = self.hosts.iter().filter(|(id, seen)| self.is_dead(id, seen));
+        dead.map(|(id, seen)| (id.clone(), seen.version)).collect()
+    }
+
+    fn interval(&self) -> Duration {
+        INTERVAL_MIN.max(INTERVAL_PER_HOST * self.hosts.len() as u32).min(self.lease / 5)
+    }
+}
+
+pub(super) fn key(store: &MatchStore, (node, incarnation): &HostId) -> Vec<u8> {
+    [&store.key(&[*incarnation]), node.as_bytes()].concat()
+}
+
+impl Shared {
+    /// Returns this host's current record.
+    pub(super) fn record(&self) -> HostRecord {
+        let (now, limit) = (Instant::now(), duration(self.config.tick_delay_max));
+        let delays: Vec<_> = self.inboxes().iter().filter_map(|(_, inbox)| inbox.tick_delay(now)).collect();
+        let late = delays.iter().filter(|delay| **delay > limit).count();
+        let condition = self.condition();
+        HostRecord {
+            node: self.node.to_string(),
+            incarnation: self.incarnation,
+            region: self.region.clone(),
+            build: self.game.build.to_owned(),
+            content: self.content,
+            capacity: self.config.capacity,
+            matches: self.hosted(),
+            lease_ms: millis(duration(self.config.lease)),
+            available: matches!(condition, Condition::Serving | Condition::WithoutRecords),
+            slow: late > 0 && late * 4 >= delays.len() || condition == Condition::WithoutRecords,
+            stopped: false,
+        }
+    }
+
+    pub(super) async fn scan_hosts(&self) -> Result<(), BackendError> {
+        let began = Instant::now();
+        let rows = self.store.all(HOSTS).await?;
+        // Its owner rewrites a damaged record with the next heartbeat.
+        let rows = rows.iter().filter_map(|(_, stored)| Some((unseal(&stored.value)?, stored.version)));
+        self.membership.lock().observe((began, Instant::now()), rows.collect());
+        Ok(())
+    }
+}
+
+pub(super) async fn heartbeats(shared: Arc<Shared>) {
+    let (mut version, mut is_failing, mut last) = (0, false, HostRecord::default());
+    loop {
+        let (began, record) = (Instant::now(), shared.record());
+        shared.stats.running.set(record.matches);
+        shared.stats.slow.set(u8::from(record.slow));
+        if record.slow && !last.slow && shared.condition() == Condition::Serving {
+            tracing::warn!(
+                "match ticks exceed provider.matches.tick_delay_max; this host takes no new matches"
+            );
+        }
+        let beat = async {
+            write(&shared.store, &record, &mut version).await?;
+            shared.membership.lock().written(Instant::now());
+            shared.scan_hosts().await
+        };
+        match (beat.await, is_failing) {
+            (Err(error), false) => {
+                is_failing = true;
+                tracing::warn!(%error, "failed to write the heartbeat of this match host; retrying");
+            }
+            (beat, _) => is_failing = beat.is_err(),
+        }
+        last = record;
+        let interval = shared.membership.lock().interval();
+        tokio::time::sleep_until(began + interval).await;
+    }
+}
+
+/// Writes this host's record. Another host may have removed it, so `version` is only a guess.
+async fn write(store: &MatchStore, record: &HostRecord, version: &mut u64) -> Result<(), BackendError> {
+    let (key, mut expected) = (key(store, &record.id()), *version);
+    loop {
+        *version = expected.max(*version) + 1;
+        let put = RecordWrite::put(HOSTS, key.clone(), seal(record));
+        if store.storage.commit(ConditionalWrite::new(put, expected, *version, Vec::new())).await? {
+            return Ok(());
+        }
+        let stored = store.load(HOSTS, &key).await?.map_or(0, |stored| stored.version);
+        if std::mem::replace(&mut expected, stored) == stored {
+            // Another transaction has locked the record.
+            tokio::time::sleep(INTERVAL_PER_HOST).await;
+        }
+    }
+}
+
+pub(super) async fn mark_stopped(shared: &Shared, store: &MatchStore) -> Result<(), BackendError> {
+    write(store, &HostRecord { stopped: true, available: false, ..shared.record() }, &mut 0).await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const LEASE: Duration = Duration::from_secs(5);
+
+    /// Host `a` beats and scans at each of these seconds, and sees `b`'s record at `version`.
+    fn beat(
+        membership: &mut Membership,
+        start: Instant,
+        seconds: impl IntoIterator<Item = u64>,
+        version: u64,
+    ) {
+        let host = |node: &str| HostRecord {
+            node: node.to_owned(),
+            lease_ms: millis(LEASE),
+            ..HostRecord::default()
+        };
+        for second in seconds {
+            let now = start + Duration::from_secs(second);
+            membership.written(now);
+            membership.observe((now, now), vec![(host("a"), second), (host("b"), version)]);
+        }
+    }
+
+    /// Holds: D8.
+    #[test]
+    fn host_is_dead_after_its_lease_and_returns_by_itself() {
+        let (mut membership, start) = (Membership::new(("a".to_owned(), 0), LEASE), Instant::now());
+        beat(&mut membership, start, [0], 1);
+        assert_eq!(membership.responsive(start).count(), 1, "a record alone is no proof of life");
+        beat(&mut membership, start, 1..=6, 2);
+        assert_eq!((membership.alive().count(), membership.responsive(start + LEASE).count()), (2, 1));
+        beat(&mut membership, start, [7], 2);
+        assert_eq!(membership.dead(), [(("b".to_owned(), 0), 2)]);
+        beat(&mut membership, start, [8], 3);
+        assert_eq!((membership.dead(), membership.responsive(start + LEASE).count()), (vec![], 2));
+    }
+
+    #[test]
+    fn storage_outage_expires_no_lease() {
+        let (mut membership, start) = (Membership::new(("a".to_owned(), 0), LEASE), Instant::now());
+        beat(&mut membership, start, [0, 1, 60, 62, 64], 1);
+        assert_eq!(membership.alive().count(), 2);
+        beat(&mut membership, start, [66], 1);
+        assert_eq!(membership.alive().count(), 1);
+    }
+}

@@ -1,0 +1,327 @@
+//! One provider's part in one match type. Not for games: `linkstead` connects it to gateways and other providers.
+
+mod environment;
+mod handover;
+pub(crate) mod membership;
+mod operator;
+mod requests;
+mod takeover;
+mod upkeep;
+
+use std::collections::BTreeMap;
+use std::fmt::Display;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use base::NodeId;
+use parking_lot::Mutex;
+use tables::{Db, GameClock, Tx};
+use tokio::runtime::Handle;
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+use crate::allocation::Allocator;
+pub use crate::allocation::Tables;
+use crate::api::Arena;
+use crate::config::{Config, duration, unix_millis};
+use crate::error::Error;
+use crate::game::Match;
+use crate::hooks::{Abort, AbortCause, ErasedHooks, Hooks};
+use crate::running::inbox::Inbox;
+pub use crate::simulation::MatchType;
+pub use crate::simulation::process::serve as serve_process;
+use crate::simulation::{Identity, Instance};
+use crate::stats::Stats;
+pub use crate::storage::Storage;
+use crate::storage::records::{Head, HostRecord};
+use crate::storage::{MatchStore, ReadError};
+pub use environment::{Condition, Connection, Environment, PeerReply, PeerRequest, Pending, Push};
+use membership::Membership;
+
+/// Bounds of the backoff between attempts of an operation that must succeed.
+const RETRY_FIRST: Duration = Duration::from_millis(20);
+const RETRY_MAX: Duration = Duration::from_secs(2);
+/// Failed attempts between two log lines.
+const ATTEMPTS_PER_WARNING: u32 = 32;
+
+/// The parts of a provider that its match types share.
+#[derive(Clone)]
+pub struct Resources {
+    /// The provider's name.
+    pub node: NodeId,
+    /// Its epoch at the service manager.
+    pub incarnation: u64,
+    /// Its region.
+    pub region: String,
+    /// Its settings.
+    pub config: Config,
+    /// The transactional tables.
+    pub tables: Tables,
+    /// The group commit.
+    pub storage: Arc<Storage>,
+    /// The runtime of the matches. Busy request handlers must not delay it.
+    pub runtime: Handle,
+    /// The game clock, for tickets and retention.
+    pub clock: GameClock,
+}
+
+/// Runs one match type on one provider. Clones share it.
+#[derive(Clone)]
+pub struct Host(pub(crate) Arc<Shared>);
+
+pub(crate) struct Shared {
+    pub game: MatchType,
+    content: u64,
+    pub node: NodeId,
+    pub incarnation: u64,
+    region: String,
+    pub config: Config,
+    pub env: Box<dyn Environment>,
+    pub store: MatchStore,
+    pub allocator: Allocator,
+    pub stats: Stats,
+    /// The matches that have a task here.
+    pub matches: Mutex<BTreeMap<u64, Arc<Inbox>>>,
+    membership: Mutex<Membership>,
+    /// Cleared at the stop, because a hook may hold a handle to this host.
+    hooks: Mutex<Option<Arc<ErasedHooks>>>,
+    /// The provider is stopping, and takes no match any more.
+    suspended: AtomicBool,
+    /// All matches tick at multiples of their period after this, and so share their commits.
+    origin: Instant,
+    runtime: Handle,
+    clock: GameClock,
+    cancel: CancellationToken,
+}
+
+impl Host {
+    /// Creates a host that does nothing until it is [started](Self::start).
+    pub fn new(game: MatchType, resources: Resources, env: Box<dyn Environment>) -> Self {
+        let Resources { node, incarnation, region, config, tables, storage, runtime, clock } = resources;
+        let (module, retention) = (game.module, duration(config.allocation_retention));
+        Self(Arc::new(Shared {
+            game,
+            content: (game.content_hash)(),
+            membership: Mutex::new(Membership::new((node.to_string(), incarnation), duration(config.lease))),
+            node,
+            incarnation,
+            region,
+            config,
+            env,
+            store: MatchStore { storage, module },
+            allocator: Allocator { tables, module, retention },
+            stats: Stats::new(game.name),
+            matches: Mutex::default(),
+            hooks: Mutex::default(),
+            suspended: AtomicBool::new(false),
+            origin: Instant::now(),
+            runtime,
+            clock,
+            cancel: CancellationToken::new(),
+        }))
+    }
+
+    /// Returns the match type.
+    pub fn game(&self) -> &MatchType {
+        &self.0.game
+    }
+
+    /// Returns the handle for the game's modules, if `M` is this host's match type.
+    pub fn arena<M: Match>(&self) -> Option<Arena<M>> {
+        (self.0.game.module == M::MODULE && self.0.game.name == M::NAME).then(|| Arena::new(self.0.clone()))
+    }
+
+    /// Sets the game's hooks.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a queue is invalid or listed twice.
+    pub fn set_hooks<M: Match>(&self, Hooks { erased, .. }: Hooks<M>) -> Result<(), Error> {
+        for (at, queue) in erased.queues.iter().enumerate() {
+            queue.check()?;
+            if erased.queues[..at].iter().any(|other| other.name == queue.name) {
+                return Err(Error::invalid(format!("queue {:?} is declared twice", queue.name)));
+            }
+        }
+        *self.0.hooks.lock() = Some(Arc::new(erased));
+        Ok(())
+    }
+
+    /// Starts the heartbeat and the background work.
+    pub fn start(&self) {
+        let shared = &self.0;
+        shared.spawn(membership::heartbeats(shared.clone()));
+        shared.spawn(takeover::watch(shared.clone()));
+        shared.spawn(handover::drain(shared.clone()));
+        shared.spawn(upkeep::follow_reservations(shared.clone()));
+        shared.spawn(upkeep::clean_up(shared.clone()));
+        shared.spawn(upkeep::match_parties(shared.clone()));
+    }
+
+    /// Returns the number of matches that run here, or are being started or recovered.
+    pub fn hosted(&self) -> u32 {
+        self.0.hosted()
+    }
+
+    /// Returns the number of hosts of this build that take new matches, as this host knows them.
+    pub fn placeable(&self) -> usize {
+        self.0.placeable_hosts().len()
+    }
+
+    /// Returns whether `other` should count this host in [`placeable`](Self::placeable).
+    pub fn is_placeable_for(&self, other: &Self) -> bool {
+        let own = self.0.record();
+        own.available && !own.slow && own.has_build(other.0.game.build, other.0.content)
+    }
+
+    /// Ends all tasks at once. The matches that still run here are recovered elsewhere.
+    pub fn halt(&self) {
+        self.0.cancel.cancel();
+        drop(self.0.hooks.lock().take());
+    }
+
+    /// Halts, and marks this host as stopped, so that the others do not wait for its lease. `storage` replaces the
+    /// host's own access.
+    pub async fn stop(&self, storage: Option<Arc<Storage>>) {
+        self.halt();
+        let store = MatchStore {
+            storage: storage.unwrap_or(self.0.store.storage.clone()),
+            module: self.0.game.module,
+        };
+        if let Err(error) = membership::mark_stopped(&self.0, &store).await {
+            tracing::warn!(%error, "failed to mark this match host as stopped; others wait for its lease");
+        }
+    }
+}
+
+impl Shared {
+    pub fn db(&self) -> &Db {
+        &self.allocator.tables.db
+    }
+
+    pub fn hooks(&self) -> Result<Arc<ErasedHooks>, Error> {
+        self.hooks
+            .lock()
+            .clone()
+            .ok_or_else(|| Error::Unavailable("this provider is starting or stopping".to_owned()))
+    }
+
+    pub fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
+        self.runtime.spawn(self.cancel.clone().run_until_cancelled_owned(task));
+    }
+
+    pub fn now_ms(&self) -> u64 {
+        unix_millis(self.clock.now())
+    }
+
+    pub fn is_suspended(&self) -> bool {
+        self.suspended.load(Ordering::Relaxed)
+    }
+
+    fn condition(&self) -> Condition {
+        if self.is_suspended() { Condition::Draining } else { self.env.condition() }
+    }
+
+    pub fn inbox(&self, id: u64) -> Option<Arc<Inbox>> {
+        self.matches.lock().get(&id).cloned()
+    }
+
+    fn inboxes(&self) -> Vec<(u64, Arc<Inbox>)> {
+        self.matches.lock().iter().map(|(id, inbox)| (*id, inbox.clone())).collect()
+    }
+
+    pub fn hosted(&self) -> u32 {
+        self.inboxes().iter().filter(|(_, inbox)| !inbox.is_closed()).count() as u32
+    }
+
+    /// Returns the first tick time after `now`.
+    pub fn next_tick(&self, now: Instant) -> Instant {
+        let period = self.game.period();
+        let into_period = now.saturating_duration_since(self.origin).as_nanos() % period.as_nanos();
+        now + period - Duration::from_nanos(into_period as u64)
+    }
+
+    pub fn identity(&self, instance: u64) -> Identity {
+        Identity { instance, build: self.game.build.to_owned(), content: self.content }
+    }
+
+    /// Launches a simulation that can replay a match.
+    pub async fn launch_for(&self, head: &Head) -> Result<Instance, Abort> {
+        let (instance, identity) =
+            Instance::launch(&self.game, &self.config, self.identity(head.epoch)).await?;
+        if (&identity.build, identity.content) != (&head.build, head.content) {
+            let details = format!(
+                "the match needs build {:?} with content {:016x}, not {identity:?}",
+                head.build, head.content
+            );
+            return Err(AbortCause::Crash.because(details));
+        }
+        Ok(instance)
+    }
+
+    /// Returns the hosts of this build that take new matches.
+    pub fn placeable_hosts(&self) -> Vec<HostRecord> {
+        let membership = self.membership.lock();
+        let fits = |host: &&HostRecord| {
+            host.available && !host.slow && host.has_build(self.game.build, self.content)
+        };
+        membership.responsive(Instant::now()).filter(fits).cloned().collect()
+    }
+
+    /// Repeats an operation until it succeeds.
+    pub async fn persist<T, E: Display, F>(
+        &self,
+        match_id: u64,
+        what: &str,
+        mut attempt: impl FnMut() -> F,
+    ) -> T
+    where
+        F: Future<Output = Result<T, E>>,
+    {
+        let (mut delay, mut failures) = (RETRY_FIRST, 0u32);
+        loop {
+            match attempt().await {
+                Ok(done) => return done,
+                Err(error) if failures % ATTEMPTS_PER_WARNING == 1 => {
+                    tracing::warn!(match_id, %error, "failed to {what}; retrying");
+                }
+                Err(_) => {}
+            }
+            failures = failures.wrapping_add(1);
+            tokio::time::sleep(delay).await;
+            delay = RETRY_MAX.min(delay * 2);
+        }
+    }
+
+    /// Repeats a transaction until it commits.
+    pub async fn transact<T>(
+        &self,
+        match_id: u64,
+        what: &str,
+        code: impl Fn(&mut Tx) -> Result<T, Error>,
+    ) -> T {
+        self.persist(match_id, what, || Box::pin(self.db().run(&code))).await
+    }
+
+    /// Repeats a read of a match's data until the storage responds.
+    pub async fn read<T, F>(&self, match_id: u64, read: impl Fn() -> F) -> Result<T, Abort>
+    where
+        F: Future<Output = Result<T, ReadError>>,
+    {
+        let attempt = || async {
+            match read().await {
+                Ok(value) => Ok(Ok(value)),
+                Err(ReadError::Fatal(abort)) => Ok(Err(abort)),
+                Err(ReadError::Storage(error)) => Err(error),
+            }
+        };
+        self.persist(match_id, "read the data of a match", attempt).await
+    }
+
+    /// Lets players who have left enter another match.
+    pub async fn vacate(&self, id: u64, accounts: &[String]) {
+        self.transact(id, "release a player from a match", |tx| self.allocator.vacate(tx, accounts, id))
+            .await;
+    }
+}

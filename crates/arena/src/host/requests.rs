@@ -1,0 +1,180 @@
+//! The requests of clients and of other hosts. A request for a match that runs elsewhere goes to the owner in its head.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use client::ErrorCode;
+use client::arena::Refusal;
+use client::arena::message::{Ack, Applied, Input, Join, Joined, Leave, MatchResult, Ticket};
+use prost::Message;
+use tables::Tx;
+
+use super::environment::PeerAction;
+use super::{Connection, Host, PeerReply, PeerRequest, Shared};
+use crate::allocation::seats::TicketLives;
+use crate::config::duration;
+use crate::error::Error;
+use crate::running::inbox::{Applicant, Command, Inbox, received};
+use crate::storage::records::Admission;
+
+/// Above the length of any valid token.
+const TOKEN_BYTES_MAX: usize = 256;
+
+impl Host {
+    /// Issues a ticket for a match, or for the account's current one if `match_id` is 0.
+    pub async fn ticket(&self, account: &str, match_id: u64) -> Result<Ticket, Error> {
+        self.0.db().run(|tx| self.0.ticket(tx, (match_id, account), false)).await
+    }
+
+    /// Admits a connection at the match's owner.
+    pub async fn join(&self, connection: &Connection, account: &str, join: Join) -> Result<Joined, Error> {
+        if join.token.len() > TOKEN_BYTES_MAX || join.client == 0 {
+            return Err(Refusal::TicketInvalid.into());
+        }
+        let admission = connection.admission(account.to_owned(), 0, join.client).encode_to_vec();
+        let joined =
+            self.0.route(join.match_id, PeerAction::Join { admission, token: join.token.into() }).await;
+        // The client retries this code. If the owner is dead, a successor follows.
+        let joined = joined.map_err(|error| match error {
+            Error::Unavailable(why) => Error::Refused(Refusal::Recovering, why),
+            other => other,
+        })?;
+        Joined::decode(&joined[..]).map_err(|error| Error::Unavailable(error.to_string()))
+    }
+
+    /// Queues an input at once. The future completes when the input's tick is durable.
+    pub fn input(
+        &self,
+        connection: &Connection,
+        input: Input,
+    ) -> impl Future<Output = Result<Applied, Error>> + use<> {
+        let inbox = self.0.inbox(input.match_id).ok_or(Refusal::NotJoined);
+        let queued = inbox.and_then(|inbox| inbox.input(connection, input));
+        if matches!(queued, Err(Refusal::QueueFull)) {
+            self.0.stats.full_queues.increment(1);
+        }
+        async { received(queued?).await }
+    }
+
+    /// Notes the state that a client has decoded. A client that has not joined gets no states, and joins again.
+    pub fn acknowledge(&self, connection: &Connection, ack: &Ack) {
+        drop(self.0.inbox(ack.match_id).map(|inbox| inbox.member(connection, (ack.epoch, ack.tick))));
+    }
+
+    /// Removes a connection from a match, and frees its player for another.
+    pub async fn leave(&self, connection: &Connection, leave: &Leave) -> Result<(), Error> {
+        let inbox = self.0.inbox(leave.match_id).ok_or(Refusal::NotJoined)?;
+        let member = inbox.member(connection, (0, 0))?;
+        if member.session != leave.session {
+            return Err(Refusal::SessionClosed.into());
+        }
+        inbox.command(|reply| Command::Leave(member, reply)).await
+    }
+
+    /// Reports a connection that has closed.
+    pub fn disconnected(&self, connection: &Connection) {
+        for inbox in self.0.matches.lock().values() {
+            inbox
+                .member(connection, (0, 0))
+                .iter()
+                .for_each(|member| member.is_closed.store(true, Ordering::Relaxed));
+        }
+    }
+
+    /// Returns a result to one of its players, or to any account if the match is public.
+    pub async fn result(&self, account: &str, match_id: u64) -> Result<MatchResult, Error> {
+        let stored = self.0.store.result(match_id).await?;
+        let stored =
+            stored.filter(|it| it.public || it.result.players.iter().any(|player| player.account == account));
+        Ok(stored.ok_or(Refusal::NoResult)?.result)
+    }
+
+    /// Serves another host's request.
+    pub async fn serve(&self, PeerRequest { match_id, action }: PeerRequest) -> PeerReply {
+        let served = match action {
+            PeerAction::Prepare => self.0.prepare().map(|()| Vec::new()),
+            PeerAction::Adopt => match self.0.prepare() {
+                Ok(()) => self.0.adopt(match_id, 0).await.map(|epoch| epoch.encode_to_vec()),
+                Err(refusal) => Err(refusal),
+            },
+            action => match self.0.inbox(match_id) {
+                Some(inbox) => self.0.perform(match_id, &inbox, action).await,
+                None => Err(Refusal::Recovering.into()),
+            },
+        };
+        served.map_err(|error| match error {
+            Error::Refused(refusal, details) => (refusal as i32, details),
+            other => (0, other.to_string()),
+        })
+    }
+}
+
+impl Shared {
+    pub fn ticket(&self, tx: &mut Tx, request: (u64, &str), may_watch: bool) -> Result<Ticket, Error> {
+        let player = duration(self.config.ticket_life);
+        self.allocator.ticket(
+            tx,
+            request,
+            may_watch,
+            TicketLives { player, spectator: self.game.duration_max + player },
+        )
+    }
+
+    /// Sends an external event to a match's owner.
+    pub async fn send_external(self: &Arc<Self>, match_id: u64, id: u64, body: Vec<u8>) -> Result<(), Error> {
+        self.route(match_id, PeerAction::External { id, body }).await.map(drop)
+    }
+
+    pub(super) async fn route(self: &Arc<Self>, id: u64, action: PeerAction) -> Result<Vec<u8>, Error> {
+        if let Some(inbox) = self.inbox(id) {
+            return self.perform(id, &inbox, action).await;
+        }
+        match self.store.head(id).await?.map(|stored| stored.head) {
+            Some(head) if head.ended => Err(Refusal::Ended.into()),
+            Some(head) if head.released || head.node.is_empty() || head.node == self.node.as_str() => {
+                Err(Refusal::Recovering.into())
+            }
+            Some(head) => self.call(&head.node, id, action).await,
+            None if self.store.result(id).await?.is_some() => Err(Refusal::Ended.into()),
+            None => Err(Refusal::NoMatch.into()),
+        }
+    }
+
+    pub(super) async fn call(&self, node: &str, match_id: u64, action: PeerAction) -> Result<Vec<u8>, Error> {
+        let reply = self.env.call(node, PeerRequest { match_id, action }).await;
+        let reply =
+            reply.map_err(|why| Error::Unavailable(format!("failed to reach match host {node}: {why}")))?;
+        reply.map_err(|(code, text)| match Refusal::from_code(code) {
+            Some(refusal) => Error::Refused(refusal, text),
+            None => Error::Unavailable(text),
+        })
+    }
+
+    /// Performs an action on a match of this host.
+    async fn perform(&self, id: u64, inbox: &Inbox, action: PeerAction) -> Result<Vec<u8>, Error> {
+        let opened = inbox.opened()?;
+        match action {
+            PeerAction::Join { admission, token } => {
+                let admission = Admission::decode(&admission[..]).unwrap_or_default();
+                let connection = Connection::of(&admission).ok_or(Refusal::TicketInvalid)?;
+                let Admission { account, client, .. } = admission;
+                let claims = opened.key.verify(&token, &account);
+                let claims = claims.filter(|it| (it.match_id, it.generation) == (id, opened.generation));
+                let claims = claims.ok_or(Refusal::TicketInvalid)?;
+                let is_expired = self.now_ms() > claims.expires_ms;
+                let applicant =
+                    Applicant { connection: connection.clone(), account, client, claims, is_expired };
+                let joined = inbox.command(|reply| Command::Join(applicant, reply)).await?;
+                self.env.bind(vec![connection]).await.map_err(Error::Unavailable)?;
+                Ok(joined.encode_to_vec())
+            }
+            PeerAction::External { id, body } => {
+                inbox.command(|reply| Command::External(id, body.into(), reply)).await.map(|()| Vec::new())
+            }
+            PeerAction::HandOver { successor } => {
+                Ok(self.hand_over(id, inbox, &successor).await?.encode_to_vec())
+            }
+            PeerAction::Prepare | PeerAction::Adopt => Err(Refusal::RequestInvalid.into()),
+        }
+    }
+}

@@ -1,0 +1,132 @@
+//! Finds the matches without a live owner, and claims this host's share of them.
+//!
+//! All hosts rank the candidates of a match alike, and each waits in proportion to its rank. The compare-and-set on
+//! the head decides if several try.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use tables::BackendError;
+use tables::backend::{ConditionalWrite, RecordWrite};
+use tokio::time::Instant;
+
+use super::Shared;
+use super::membership::{self, HostId};
+use crate::config::duration;
+use crate::hooks::AbortCause;
+use crate::running::opening::unrecoverable;
+use crate::running::{self, Beginning};
+use crate::storage::records::{Head, HostRecord};
+use crate::storage::{HOSTS, StoredHead};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// The wait per rank.
+const RANK_DELAY: Duration = Duration::from_millis(400);
+
+/// When each orphan was first seen, by match and epoch.
+type Orphans = BTreeMap<(u64, u64), Instant>;
+
+/// Scans the heads when a host is lost, while there are orphans, and otherwise rarely.
+pub(super) async fn watch(shared: Arc<Shared>) {
+    let (mut known, mut orphans, mut due) = (BTreeSet::new(), Orphans::new(), Instant::now());
+    let lease = duration(shared.config.lease);
+    loop {
+        tokio::time::sleep(POLL_INTERVAL).await;
+        let (alive, has_dead) = {
+            let membership = shared.membership.lock();
+            (membership.alive_ids(), !membership.dead().is_empty())
+        };
+        let is_due = has_dead || Instant::now() >= due || !known.is_subset(&alive);
+        if alive.is_empty() || !is_due || shared.is_suspended() {
+            known.extend(alive);
+            continue;
+        }
+        match scan(&shared, &mut orphans).await {
+            Ok(true) => {}
+            // The heartbeat logs a storage outage.
+            Ok(false) | Err(_) => continue,
+        }
+        shared.stats.orphans.set(orphans.len() as f64);
+        due = Instant::now()
+            + match orphans.values().max() {
+                Some(youngest) if youngest.elapsed() < lease * 2 => POLL_INTERVAL * 2,
+                Some(_) => Duration::from_secs(1).min(lease),
+                None => lease * alive.len() as u32,
+            };
+        known = alive;
+    }
+}
+
+/// Returns false if this host's view is too old to suspect another.
+async fn scan(shared: &Arc<Shared>, orphans: &mut Orphans) -> Result<bool, BackendError> {
+    let heads = shared.store.heads().await?;
+    // An owner writes its record before its first head, so this order never misses a live one.
+    shared.scan_hosts().await?;
+    let (hosts, dead): (Vec<HostRecord>, _) = {
+        let membership = shared.membership.lock();
+        if !membership.is_current() {
+            return Ok(false);
+        }
+        (membership.alive().cloned().collect(), membership.dead())
+    };
+    let (now, before, own) = (Instant::now(), std::mem::take(orphans), shared.record());
+    let (alive, mut hosted): (BTreeSet<HostId>, _) =
+        (hosts.iter().map(HostRecord::id).collect(), own.matches);
+    for stored in heads {
+        let owner = (stored.head.node.clone(), stored.head.incarnation);
+        let is_owned = !stored.head.released && owner != own.id() && alive.contains(&owner);
+        if is_owned || shared.inbox(stored.id).is_some() {
+            continue;
+        }
+        let key = (stored.id, stored.head.epoch);
+        let age = now - *orphans.entry(key).or_insert(before.get(&key).copied().unwrap_or(now));
+        let needs_simulation = !stored.head.ended && unrecoverable(&stored).is_none();
+        let can_run = can_run(&HostRecord { matches: hosted, ..own.clone() }, &stored.head);
+        let timeout = duration(shared.config.orphan_timeout);
+        let verdict = (needs_simulation && !can_run && age >= timeout).then(|| {
+            let Head { build, region, .. } = &stored.head;
+            AbortCause::NoHost
+                .because(format!("no host of build {build:?} and region {region:?} took it for {timeout:?}"))
+        });
+        if verdict.is_some()
+            || (can_run || !needs_simulation) && age >= wait(&stored, &own, &hosts, needs_simulation)
+        {
+            hosted += u32::from(needs_simulation);
+            running::spawn(
+                shared,
+                stored.id,
+                Beginning::TakeOver { old: Box::new(stored), verdict, opened: None },
+            );
+        }
+    }
+    // A host without a record is dead too, and one that wakes writes it again.
+    for (id, version) in dead {
+        let removal = RecordWrite::remove(HOSTS, membership::key(&shared.store, &id));
+        shared.store.storage.commit(ConditionalWrite::new(removal, version, version + 1, Vec::new())).await?;
+    }
+    shared.scan_hosts().await.map(|()| true)
+}
+
+pub(super) fn can_run(host: &HostRecord, head: &Head) -> bool {
+    let is_in_region = head.region.is_empty() || head.region == host.region;
+    host.available
+        && host.matches < host.capacity
+        && is_in_region
+        && host.has_build(&head.build, head.content)
+}
+
+/// Orders the hosts for a match: the named successor, then those that are not slow, and then by a hash.
+pub(super) fn preference(id: u64, head: &Head, host: &HostRecord) -> (bool, bool, u64) {
+    (host.node != head.successor, host.slow, base::hash::parts([&id.to_le_bytes(), host.node.as_bytes()]))
+}
+
+/// Returns how long this host leaves an orphan to the others.
+fn wait(stored: &StoredHead, own: &HostRecord, hosts: &[HostRecord], needs_simulation: bool) -> Duration {
+    let order = |host: &HostRecord| preference(stored.id, &stored.head, host);
+    // The stored record, since the others rank by it.
+    let own = hosts.iter().find(|host| host.id() == own.id()).unwrap_or(own);
+    let is_ahead =
+        |host: &&HostRecord| (!needs_simulation || can_run(host, &stored.head)) && order(host) < order(own);
+    RANK_DELAY * hosts.iter().filter(is_ahead).count().min(5) as u32
+}

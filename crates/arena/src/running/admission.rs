@@ -1,0 +1,237 @@
+//! Selects the entries of a tick from the inbox, and holds their replies until the tick is durable.
+//!
+//! Joins, leaves and external events come first. Inputs follow in the order of their arrival, except that each seat's
+//! are in the order of their sequence numbers.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use client::arena::Refusal;
+use client::arena::message::{Applied, INPUT_WINDOW, Joined};
+use tokio::time::Instant;
+
+use super::inbox::{Applicant, Command, Inbox, InputReply, Member, PendingInput, Reply};
+use super::viewers::Viewers;
+use crate::state::ledger::Ledger;
+use crate::storage::records::{Admission, Entry, EntryKind};
+use crate::ticket::SPECTATOR;
+use crate::view::Viewer;
+
+/// Limits of one tick. The rest waits for the next.
+const COMMANDS_PER_TICK: usize = 64;
+const INPUTS_PER_TICK: usize = 256;
+const INPUTS_PER_SEAT: u64 = 8;
+/// How long an input waits for its predecessor.
+const GAP_WAIT: Duration = Duration::from_secs(1);
+
+/// A reply that waits for the commit.
+pub(crate) enum Held {
+    Input(InputReply, Applied),
+    Joined(Reply<Joined>, Joined),
+    Left(Reply<()>, Arc<Member>),
+    Done(Reply<()>),
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Limits {
+    pub epoch: u64,
+    pub tick_rate: u32,
+    pub spectators_max: usize,
+    /// Ticks without a message after which a connection counts as lost.
+    pub idle_ticks: u64,
+}
+
+/// The entries of one tick.
+#[derive(Default)]
+pub(crate) struct Selection {
+    pub entries: Vec<Entry>,
+    /// The number of leading entries that are already in the ledger. The others are inputs.
+    pub recorded: usize,
+    /// One per input.
+    pub replies: Vec<InputReply>,
+    pub oldest: Option<Instant>,
+}
+
+impl Selection {
+    fn record(&mut self, ledger: &mut Ledger, entry: Entry) {
+        ledger.apply(&entry);
+        self.entries.push(entry);
+        self.recorded += 1;
+    }
+}
+
+pub(crate) struct Selector {
+    limits: Limits,
+    /// Players of the previous owner count as connected until this tick.
+    grace_end: u64,
+    waiting: Vec<PendingInput>,
+    pub viewers: Viewers,
+    pub held: Vec<Held>,
+}
+
+impl Selector {
+    pub fn new(limits: Limits, tick: u64) -> Self {
+        let (waiting, viewers, held) = Default::default();
+        Self { limits, grace_end: tick + limits.idle_ticks, waiting, viewers, held }
+    }
+
+    pub fn select(&mut self, inbox: &Inbox, ledger: &mut Ledger, now: Instant) -> Selection {
+        let (mut selection, tick) = (Selection::default(), ledger.tick + 1);
+        let mut gone = self.viewers.expire(inbox, tick, self.limits.idle_ticks);
+        if tick == self.grace_end {
+            let seats = (0..ledger.seats.len() as u32).map(Viewer::Seat);
+            gone.extend(seats.filter(|seat| self.viewers.members().all(|member| member.viewer != *seat)));
+        }
+        for viewer in gone {
+            if let Viewer::Seat(seat) = viewer
+                && ledger.seats[seat as usize].connected
+            {
+                selection.record(ledger, Entry::new(EntryKind::Disconnect, seat));
+            }
+        }
+        if !ledger.cancelled && inbox.is_cancelled.load(Ordering::Relaxed) {
+            selection.record(ledger, Entry::new(EntryKind::Cancel, 0));
+        }
+        for command in inbox.take(COMMANDS_PER_TICK, &mut self.waiting) {
+            if let Some(entry) = self.command(inbox, ledger, command) {
+                selection.record(ledger, entry);
+            }
+        }
+        self.inputs(ledger, now, &mut selection);
+        selection
+    }
+
+    fn command(&mut self, inbox: &Inbox, ledger: &Ledger, command: Command) -> Option<Entry> {
+        match command {
+            Command::Join(applicant, reply) => match self.join(inbox, ledger, applicant) {
+                Ok((joined, entry)) => {
+                    self.held.push(Held::Joined(reply, joined));
+                    entry
+                }
+                Err(refusal) => refuse(reply, refusal),
+            },
+            Command::Leave(member, reply) if self.viewers.members().any(|it| Arc::ptr_eq(it, &member)) => {
+                self.viewers.detach(inbox, &member.account);
+                let viewer = member.viewer;
+                self.held.push(Held::Left(reply, member));
+                let Viewer::Seat(seat) = viewer else { return None };
+                Some(Entry::new(EntryKind::Leave, seat))
+            }
+            Command::Leave(_, reply) => refuse(reply, Refusal::NotJoined),
+            Command::External(sequence, body, reply) => match ledger.is_new_external(sequence, &body) {
+                Ok(is_new) => {
+                    self.held.push(Held::Done(reply));
+                    is_new.then(|| Entry { sequence, body, ..Entry::new(EntryKind::External, 0) })
+                }
+                Err(refusal) => refuse(reply, refusal),
+            },
+        }
+    }
+
+    fn join(
+        &mut self,
+        inbox: &Inbox,
+        ledger: &Ledger,
+        applicant: Applicant,
+    ) -> Result<(Joined, Option<Entry>), Refusal> {
+        let Applicant { connection, account, client, claims, is_expired } = applicant;
+        let (Limits { epoch, tick_rate, spectators_max, .. }, tick) = (self.limits, ledger.tick + 1);
+        let joined = Joined { epoch, tick, tick_rate, ..Joined::default() };
+        if claims.seat == SPECTATOR {
+            let others =
+                self.viewers.members().filter(|it| it.viewer == Viewer::Spectator && it.account != account);
+            if others.count() >= spectators_max {
+                return Err(Refusal::Full);
+            }
+            // A player would see the spectators' view.
+            if ledger.seats.iter().any(|seat| seat.admission.account == account && !seat.left) {
+                return Err(Refusal::TicketInvalid);
+            }
+            if is_expired {
+                return Err(Refusal::TicketExpired);
+            }
+            self.viewers.attach(inbox, Member::new(connection, account, Viewer::Spectator, 0), tick);
+            return Ok((Joined { spectator: true, ..joined }, None));
+        }
+        let (seat, session) = (u32::try_from(claims.seat).unwrap_or(u32::MAX), claims.serial);
+        let state = ledger.seats.get(seat as usize).ok_or(Refusal::TicketInvalid)?;
+        let admission = connection.admission(account.clone(), session, client);
+        state.admits(&admission, is_expired)?;
+        let processed = if session == state.admission.session { state.processed } else { 0 };
+        self.viewers.attach(inbox, Member::new(connection, account, Viewer::Seat(seat), session), tick);
+        let entry = (!state.connected || state.admission != admission).then(|| connect(seat, admission));
+        Ok((Joined { seat, session, processed, ..joined }, entry))
+    }
+
+    fn inputs(&mut self, ledger: &Ledger, now: Instant, selection: &mut Selection) {
+        if self.waiting.is_empty() {
+            return;
+        }
+        let mut taken = vec![0; ledger.seats.len()];
+        // An input that overtook its predecessor is taken in a later pass.
+        loop {
+            let before = selection.replies.len();
+            for input in std::mem::take(&mut self.waiting) {
+                let waits = self.input(ledger, (input, now), &mut taken, selection);
+                self.waiting.extend(waits);
+            }
+            if self.waiting.is_empty() || selection.replies.len() == before {
+                return;
+            }
+        }
+    }
+
+    /// Selects or answers an input, or returns it if it must wait.
+    fn input(
+        &mut self,
+        ledger: &Ledger,
+        (input, now): (PendingInput, Instant),
+        taken: &mut [u64],
+        selection: &mut Selection,
+    ) -> Option<PendingInput> {
+        let Viewer::Seat(seat) = input.member.viewer else { return None };
+        let (state, taken) = (&ledger.seats[seat as usize], &mut taken[seat as usize]);
+        let next = state.processed + *taken + 1;
+        let has_space = *taken < INPUTS_PER_SEAT && selection.replies.len() < INPUTS_PER_TICK;
+        let refusal = if state.left || state.admission.session != input.member.session {
+            Refusal::SessionClosed
+        } else if input.sequence <= state.processed {
+            match state.original(input.sequence, &input.body) {
+                Ok(applied) => self.held.push(Held::Input(input.reply, applied)),
+                Err(refusal) => input.reply.send(Err(refusal)),
+            }
+            return None;
+        } else if !input.member.connection.is_of(&state.admission) {
+            Refusal::NotJoined
+        } else if input.sequence == next && has_space {
+            *taken += 1;
+            selection.oldest.get_or_insert(input.arrived);
+            selection.entries.push(Entry {
+                sequence: next,
+                body: input.body,
+                ..Entry::new(EntryKind::Input, seat)
+            });
+            selection.replies.push(input.reply);
+            return None;
+        } else if input.sequence - state.processed > INPUT_WINDOW
+            || input.sequence > next && *taken == 0 && has_space && now > input.arrived + GAP_WAIT
+        {
+            Refusal::OutOfOrder
+        } else {
+            return Some(input);
+        };
+        input.reply.send(Err(refusal));
+        None
+    }
+}
+
+pub(crate) fn connect(seat: u32, admission: Admission) -> Entry {
+    Entry { admission: Some(Box::new(admission)), ..Entry::new(EntryKind::Connect, seat) }
+}
+
+fn refuse<T>(reply: Reply<T>, refusal: Refusal) -> Option<Entry> {
+    // The caller may be gone.
+    let _ = reply.send(Err(refusal.into()));
+    None
+}

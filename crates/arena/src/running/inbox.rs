@@ -1,0 +1,246 @@
+//! The bounded queues between request handlers and the task of one match.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+
+use bytes::Bytes;
+use client::arena::Refusal;
+use client::arena::message::{Applied, INPUT_BYTES_MAX, INPUT_WINDOW, Input, Joined};
+use parking_lot::Mutex;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
+use tokio::time::Instant;
+
+use crate::error::Error;
+use crate::host::Connection;
+use crate::ticket::{Claims, TicketKey};
+use crate::view::Viewer;
+
+/// Pending joins, leaves and external events of a match, and the share of one account.
+const COMMANDS_MAX: usize = 512;
+const COMMANDS_PER_ACCOUNT_MAX: usize = 4;
+
+pub(crate) type Reply<T> = oneshot::Sender<Result<T, Error>>;
+
+/// A connection that has joined.
+pub(crate) struct Member {
+    pub connection: Connection,
+    pub account: String,
+    pub viewer: Viewer,
+    pub session: u64,
+    /// The newest tick that it has acknowledged.
+    pub acknowledged: AtomicU64,
+    /// Set by each of its messages, and cleared by the match.
+    pub is_active: AtomicBool,
+    pub is_closed: AtomicBool,
+    /// One permit per unanswered input.
+    slots: Arc<Semaphore>,
+}
+
+impl Member {
+    pub fn new(connection: Connection, account: String, viewer: Viewer, session: u64) -> Arc<Self> {
+        let (acknowledged, is_active, is_closed) = Default::default();
+        let slots = Arc::new(Semaphore::new(INPUT_WINDOW as usize));
+        Arc::new(Self { connection, account, viewer, session, acknowledged, is_active, is_closed, slots })
+    }
+}
+
+pub(crate) struct PendingInput {
+    pub member: Arc<Member>,
+    pub sequence: u64,
+    pub body: Bytes,
+    pub arrived: Instant,
+    pub reply: InputReply,
+}
+
+/// Holds one of the member's permits until the input is answered.
+pub(crate) struct InputReply {
+    sender: Reply<Applied>,
+    _slot: OwnedSemaphorePermit,
+}
+
+impl InputReply {
+    pub fn send(self, result: Result<Applied, Refusal>) {
+        // The client may be gone.
+        let _ = self.sender.send(result.map_err(Error::from));
+    }
+}
+
+/// A join with an authentic ticket.
+pub(crate) struct Applicant {
+    pub connection: Connection,
+    pub account: String,
+    pub client: u64,
+    pub claims: Claims,
+    pub is_expired: bool,
+}
+
+pub(crate) enum Command {
+    Join(Applicant, Reply<Joined>),
+    Leave(Arc<Member>, Reply<()>),
+    External(u64, Bytes, Reply<()>),
+}
+
+impl Command {
+    fn account(&self) -> Option<&str> {
+        match self {
+            Self::Join(applicant, _) => Some(&applicant.account),
+            Self::Leave(member, _) => Some(&member.account),
+            Self::External(..) => None,
+        }
+    }
+}
+
+/// A request to stop at the next tick and release the match.
+pub(crate) struct Handover {
+    /// Empty for any host.
+    pub successor: String,
+    /// Receives the successor's epoch, or 0 without a named successor.
+    pub reply: Reply<u64>,
+}
+
+/// The values that are known once the match accepts joins.
+pub(crate) struct Opened {
+    pub key: TicketKey,
+    pub generation: u64,
+    pub epoch: u64,
+}
+
+#[derive(Default)]
+struct Queues {
+    /// The refusal of all further requests.
+    closed: Option<Refusal>,
+    members: BTreeMap<Connection, Arc<Member>>,
+    commands: Vec<Command>,
+    inputs: Vec<PendingInput>,
+    handover: Option<Handover>,
+    /// When the current or next tick is due, and how long the last one took.
+    timing: Option<(Instant, std::time::Duration)>,
+}
+
+#[derive(Default)]
+pub(crate) struct Inbox {
+    queues: Mutex<Queues>,
+    pub opened: OnceLock<Opened>,
+    /// The allocation is draining.
+    pub is_cancelled: AtomicBool,
+}
+
+impl Inbox {
+    /// Refuses all further requests. Pending ones fail with an unknown outcome.
+    pub fn close(&self, refusal: Refusal) {
+        let closed = Queues { closed: Some(refusal), ..Queues::default() };
+        drop(std::mem::replace(&mut *self.queues.lock(), closed));
+    }
+
+    pub fn is_closed(&self) -> bool {
+        self.queues.lock().closed.is_some()
+    }
+
+    pub fn opened(&self) -> Result<&Opened, Refusal> {
+        self.queues.lock().closed.map_or_else(|| self.opened.get().ok_or(Refusal::Recovering), Err)
+    }
+
+    /// Returns a connection's member, and notes the state that it acknowledges.
+    pub fn member(&self, connection: &Connection, (epoch, tick): (u64, u64)) -> Result<Arc<Member>, Refusal> {
+        let queues = self.queues.lock();
+        let member = queues.members.get(connection).ok_or(queues.closed.unwrap_or(Refusal::NotJoined))?;
+        member.is_active.store(true, Ordering::Relaxed);
+        if self.opened.get().is_some_and(|opened| opened.epoch == epoch) {
+            member.acknowledged.fetch_max(tick, Ordering::Relaxed);
+        }
+        Ok(member.clone())
+    }
+
+    pub fn attach(&self, member: &Arc<Member>) {
+        self.queues.lock().members.insert(member.connection.clone(), member.clone());
+    }
+
+    pub fn detach(&self, connection: &Connection) {
+        self.queues.lock().members.remove(connection);
+    }
+
+    pub fn input(
+        &self,
+        connection: &Connection,
+        input: Input,
+    ) -> Result<oneshot::Receiver<Result<Applied, Error>>, Refusal> {
+        let member = self.member(connection, (input.epoch, input.acknowledged))?;
+        if member.viewer == Viewer::Spectator || member.session != input.session {
+            return Err(Refusal::SessionClosed);
+        }
+        if input.body.len() > INPUT_BYTES_MAX || input.sequence == 0 {
+            return Err(Refusal::InputInvalid);
+        }
+        let _slot = member.slots.clone().try_acquire_owned().map_err(|_| Refusal::QueueFull)?;
+        let (sender, applied) = oneshot::channel();
+        let (arrived, reply) = (Instant::now(), InputReply { sender, _slot });
+        let mut queues = self.queues.lock();
+        queues.closed.map_or(Ok(()), Err)?;
+        queues.inputs.push(PendingInput {
+            member,
+            sequence: input.sequence,
+            body: input.body,
+            arrived,
+            reply,
+        });
+        Ok(applied)
+    }
+
+    /// Queues a command and waits for its reply.
+    pub async fn command<T>(&self, command: impl FnOnce(Reply<T>) -> Command) -> Result<T, Error> {
+        let (sender, reply) = oneshot::channel();
+        let command = command(sender);
+        {
+            let mut queues = self.queues.lock();
+            queues.closed.map_or(Ok(()), Err)?;
+            let own = |other: &&Command| other.account().is_some() && other.account() == command.account();
+            let commands = &queues.commands;
+            if commands.len() >= COMMANDS_MAX
+                || commands.iter().filter(own).count() >= COMMANDS_PER_ACCOUNT_MAX
+            {
+                return Err(Refusal::QueueFull.into());
+            }
+            queues.commands.push(command);
+        }
+        received(reply).await
+    }
+
+    pub async fn hand_over(&self, successor: String) -> Result<u64, Error> {
+        let (reply, done) = oneshot::channel();
+        {
+            let mut queues = self.queues.lock();
+            queues.closed.map_or(Ok(()), Err)?;
+            if queues.handover.is_some() {
+                return Err(Refusal::Recovering.into());
+            }
+            queues.handover = Some(Handover { successor, reply });
+        }
+        received(done).await
+    }
+
+    /// Returns up to `max` commands, and moves all inputs to `inputs`.
+    pub fn take(&self, max: usize, inputs: &mut Vec<PendingInput>) -> Vec<Command> {
+        let mut queues = self.queues.lock();
+        inputs.append(&mut queues.inputs);
+        let count = queues.commands.len().min(max);
+        queues.commands.drain(..count).collect()
+    }
+
+    /// Records the timing after a tick, and returns a pending handover.
+    pub fn end_tick(&self, next_due: Instant, took: std::time::Duration) -> Option<Handover> {
+        let mut queues = self.queues.lock();
+        queues.timing = Some((next_due, took));
+        queues.handover.take()
+    }
+
+    /// Returns the time that the last tick took, or that the current one has taken so far if that is longer.
+    pub fn tick_delay(&self, now: Instant) -> Option<std::time::Duration> {
+        self.queues.lock().timing.map(|(due, took)| took.max(now.saturating_duration_since(due)))
+    }
+}
+
+/// A dropped sender means that this host no longer runs the match. The client then joins again and resends.
+pub(crate) async fn received<T>(reply: oneshot::Receiver<Result<T, Error>>) -> Result<T, Error> {
+    reply.await.unwrap_or_else(|_| Err(Refusal::Recovering.into()))
+}

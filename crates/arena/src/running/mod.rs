@@ -1,0 +1,211 @@
+//! The task of one match on this host: it opens the match, runs its ticks, and settles or releases it.
+
+pub(crate) mod admission;
+pub(crate) mod inbox;
+pub(crate) mod opening;
+pub(crate) mod runner;
+pub(crate) mod settle;
+mod snapshots;
+mod viewers;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use client::arena::Refusal;
+use client::arena::message::Moved;
+use tokio_util::sync::CancellationToken;
+
+use crate::hooks::{Abort, AbortCause};
+use crate::host::{Connection, Push, Shared};
+use crate::storage::StoredHead;
+use crate::storage::journal::Journal;
+use crate::storage::records::StoredResult;
+use inbox::{Handover, Inbox, Reply};
+use opening::Opening;
+use runner::{Runner, Stop};
+
+/// Delay before a crashed child process is replaced.
+const RESTART_DELAY: Duration = Duration::from_millis(100);
+
+pub(crate) enum Beginning {
+    Start,
+    /// The reply receives the new epoch once the match accepts joins.
+    TakeOver {
+        old: Box<StoredHead>,
+        verdict: Option<Abort>,
+        opened: Option<Reply<u64>>,
+    },
+}
+
+/// What remains to be done once this host no longer lists the match.
+enum Exit {
+    Done,
+    Released(Handover),
+    Crashed(Abort),
+}
+
+/// Lists a match on this host while its task runs.
+struct Listing(Arc<Shared>, u64, Arc<Inbox>);
+
+impl Drop for Listing {
+    fn drop(&mut self) {
+        self.2.close(Refusal::Recovering);
+        self.0.matches.lock().remove(&self.1);
+    }
+}
+
+/// Spawns the task of a match, unless this host already has one.
+pub(crate) fn spawn(shared: &Arc<Shared>, id: u64, beginning: Beginning) {
+    let inbox = match shared.matches.lock().entry(id) {
+        std::collections::btree_map::Entry::Vacant(entry) => entry.insert(Arc::default()).clone(),
+        std::collections::btree_map::Entry::Occupied(_) => return,
+    };
+    let (listing, host) = (Listing(shared.clone(), id, inbox), shared.clone());
+    shared.spawn(Box::pin(async move {
+        let exit = own(&host, &listing.2, id, beginning).await;
+        if let Exit::Crashed(abort) = &exit {
+            tracing::error!(
+                match_id = id,
+                cause = abort.details,
+                "failed to run a match in its process; recovering it"
+            );
+            listing.2.close(Refusal::Recovering);
+            tokio::time::sleep(RESTART_DELAY).await;
+        }
+        drop(listing);
+        match exit {
+            Exit::Done => {}
+            Exit::Released(handover) => host.complete_handover(id, handover).await,
+            // If this fails, the next scan finds the match.
+            Exit::Crashed(_) => drop(host.adopt(id, 1).await),
+        }
+    }));
+}
+
+async fn own(shared: &Arc<Shared>, inbox: &Arc<Inbox>, id: u64, beginning: Beginning) -> Exit {
+    let (opening, opened) = match beginning {
+        Beginning::Start => (Box::pin(opening::start(shared, inbox, id)).await, None),
+        Beginning::TakeOver { old, verdict, opened } => {
+            let opening = Box::pin(opening::take_over(shared, inbox, &old, verdict)).await;
+            if let Opening::Running(runner) = &opening {
+                let (head, stats) = (&runner.journal.head, &shared.stats);
+                if old.head.released { &stats.handovers } else { &stats.takeovers }.increment(1);
+                tracing::info!(match_id = id, head.epoch, head.tick, from = old.head.node, "resumed a match");
+                announce(shared, runner);
+            }
+            (opening, opened)
+        }
+    };
+    match opening {
+        Opening::Running(runner) => {
+            if let Some(opened) = opened {
+                // The previous owner may have stopped waiting.
+                let _ = opened.send(Ok(runner.journal.head.epoch));
+            }
+            return run(shared, inbox, runner).await;
+        }
+        Opening::Aborted(aborted) => {
+            drop(opened);
+            let (journal, result, cause) = *aborted;
+            abort(shared, inbox, (journal, result), &cause, Vec::new()).await;
+        }
+        Opening::Ended(ended) => {
+            drop(opened);
+            inbox.close(Refusal::Ended);
+            settle::settle(shared, ended.0, &ended.1.result, Vec::new()).await;
+        }
+        Opening::Crashed(abort) => return Exit::Crashed(abort),
+        Opening::Nothing => {}
+    }
+    Exit::Done
+}
+
+/// Routes the players of a resumed match to this host, and updates the allocation. The match waits for neither.
+fn announce(shared: &Arc<Shared>, runner: &Runner) {
+    let (id, head, seats) = (runner.journal.id, runner.journal.head.clone(), &runner.state.ledger.seats);
+    let connected = seats.iter().filter(|seat| seat.connected);
+    let connections: Vec<_> = connected.filter_map(|seat| Connection::of(&seat.admission)).collect();
+    let left: Vec<_> =
+        seats.iter().filter(|seat| seat.left).map(|seat| seat.admission.account.clone()).collect();
+    let host = shared.clone();
+    shared.spawn(async move {
+        // A player whose connection is gone joins again by itself.
+        let _ = host.env.bind(connections.clone()).await;
+        let moved = Moved { match_id: id, epoch: head.epoch };
+        connections.iter().for_each(|connection| host.env.push(connection, Push::Moved(&moved)));
+        host.transact(id, "move the reservation of a match", |tx| host.allocator.follow(tx, id, &head)).await;
+        if !left.is_empty() {
+            host.vacate(id, &left).await;
+        }
+    });
+}
+
+async fn run(shared: &Arc<Shared>, inbox: &Arc<Inbox>, mut runner: Box<Runner>) -> Exit {
+    let (id, host, events) = (runner.journal.id, shared.clone(), runner.events.subscribe());
+    let stop = {
+        let delivering = CancellationToken::new();
+        let _ends = delivering.clone().drop_guard();
+        shared.spawn(async move {
+            _ = delivering.run_until_cancelled(settle::follow_events(&host, id, events)).await
+        });
+        runner.run().await
+    };
+    let viewers = runner.selector.viewers.connections();
+    match stop {
+        Stop::Finished(result) => {
+            inbox.close(Refusal::Ended);
+            shared.stats.ended("finished").increment(1);
+            settle::settle(shared, into_journal(runner), &result.result, viewers).await;
+        }
+        Stop::Aborted(cause) if cause.cause == AbortCause::Crash => return Exit::Crashed(cause),
+        Stop::Aborted(cause) => {
+            let result = runner.result(cause.cause.name());
+            abort(shared, inbox, (into_journal(runner), result), &cause, viewers).await;
+        }
+        Stop::Released(handover) => {
+            // The successor knows only the players.
+            let spectators =
+                runner.selector.viewers.members().filter(|it| it.viewer == crate::Viewer::Spectator);
+            let moved = Moved { match_id: id, epoch: runner.journal.head.epoch + 1 };
+            spectators.for_each(|member| shared.env.push(&member.connection, Push::Moved(&moved)));
+            return Exit::Released(handover);
+        }
+        Stop::Deposed => {
+            tracing::warn!(match_id = id, "another host has taken a match over; stopping it here")
+        }
+    }
+    Exit::Done
+}
+
+/// Stops the simulation, and fails the requests that still wait.
+fn into_journal(runner: Box<Runner>) -> Journal {
+    runner.journal
+}
+
+async fn abort(
+    shared: &Shared,
+    inbox: &Inbox,
+    (mut journal, mut result): (Journal, StoredResult),
+    Abort { cause, details }: &Abort,
+    viewers: Vec<Connection>,
+) {
+    journal.end(&mut result);
+    if journal.commit().await.is_err() {
+        return;
+    }
+    inbox.close(Refusal::Ended);
+    shared.stats.ended(cause.name()).increment(1);
+    let match_id = journal.id;
+    match cause {
+        AbortCause::Abandoned => tracing::info!(match_id, details, "aborted an abandoned match"),
+        _ if cause.retains_data() => tracing::error!(
+            match_id, %cause, details,
+            "failed to recover a match; aborted it and retained its data; inspect it with `linkstead match replay`"
+        ),
+        _ => tracing::error!(match_id, %cause, details, "failed to continue a match; aborted it"),
+    }
+    settle::settle(shared, journal, &result.result, viewers).await;
+}
+
+#[cfg(test)]
+mod tests;

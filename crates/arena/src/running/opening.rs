@@ -1,0 +1,237 @@
+//! Makes a match ready to tick on this host: a first start, or a takeover.
+//!
+//! A takeover claims the next epoch, loads the snapshot, replays the log and verifies the state hash. Only then does
+//! the match accept a join.
+
+use std::sync::Arc;
+
+use client::arena::message::Participant;
+use tables::Tx;
+
+use super::inbox::{Inbox, Opened};
+use super::runner::Runner;
+use super::settle::result_of;
+use crate::allocation::records::AllocationRecord;
+use crate::allocation::request::AllocationState;
+use crate::config::duration;
+use crate::hooks::{Abort, AbortCause};
+use crate::host::Shared;
+use crate::simulation::{Identity, Instance};
+use crate::state::MatchState;
+use crate::storage::journal::Journal;
+use crate::storage::records::{Head, Spec, StoredResult};
+use crate::storage::{Part, ReadError, StoredHead};
+use crate::ticket::TicketKey;
+
+/// Crashes of a child process without a snapshot in between. A further one aborts the match.
+const CRASHES_MAX: u32 = 3;
+
+pub(crate) enum Opening {
+    Running(Box<Runner>),
+    /// The match cannot continue. The result is not stored yet.
+    Aborted(Box<(Journal, StoredResult, Abort)>),
+    /// Only the settlement remains.
+    Ended(Box<(Journal, StoredResult)>),
+    /// Its child process failed during the recovery.
+    Crashed(Abort),
+    /// This host has nothing to do for it.
+    Nothing,
+}
+
+/// Starts a match that is allocated to this host.
+pub(crate) async fn start(shared: &Arc<Shared>, inbox: &Arc<Inbox>, id: u64) -> Opening {
+    let record = shared.transact(id, "read an allocation", |tx| shared.allocator.get(tx, id)).await;
+    let is_due = |it: &Arc<AllocationRecord>| {
+        it.state() == AllocationState::Allocated && it.host == shared.node.as_str()
+    };
+    let Some(record) = record.filter(is_due) else { return Opening::Nothing };
+    let (key, spec) = ((id, record.generation), record.spec.clone().unwrap_or_default());
+    let timeout = duration(shared.config.start_timeout);
+    let created = tokio::time::timeout(timeout, create(shared, id, &record, &spec)).await;
+    let (mut journal, state, identity) =
+        match created.unwrap_or_else(|_| Err(format!("it timed out after {timeout:?}"))) {
+            Ok(created) => created,
+            Err(cause) => {
+                shared.stats.failed_starts.increment(1);
+                tracing::warn!(match_id = id, cause, "failed to start a match; releasing its reservation");
+                let fail = |tx: &mut Tx| shared.allocator.fail(tx, key, &cause, &shared.placeable_hosts());
+                shared.transact(id, "release a reservation", fail).await;
+                return Opening::Nothing;
+            }
+        };
+    // Tickets are issued as soon as Ready commits. Their joins wait in the inbox until the first tick.
+    open(inbox, &journal.head, &spec);
+    if !ready(shared, key, Some(&identity)).await {
+        tracing::info!(
+            match_id = id,
+            "the allocation of a starting match was cancelled or has failed; stopping it"
+        );
+        drop(state);
+        let _ = journal.discard().await;
+        return Opening::Nothing;
+    }
+    journal.head.ready = true;
+    match journal.commit().await {
+        Ok(()) => Opening::Running(Box::new(Runner::new(shared, inbox, journal, state, &spec))),
+        Err(_) => Opening::Nothing,
+    }
+}
+
+/// Launches the simulation and stores the head.
+async fn create(
+    shared: &Shared,
+    id: u64,
+    record: &AllocationRecord,
+    spec: &Spec,
+) -> Result<(Journal, MatchState, Identity), String> {
+    if record.incarnation != shared.incarnation || shared.is_suspended() {
+        return Err("its host has stopped or restarted".to_owned());
+    }
+    if shared.hosted() > shared.config.capacity {
+        return Err("its host is at capacity".to_owned());
+    }
+    let details = |abort: Abort| abort.details;
+    let launched = Instance::launch(&shared.game, &shared.config, shared.identity(record.instance)).await;
+    let (instance, identity) = launched.map_err(details)?;
+    let mut state = MatchState::start(instance, spec, None).await.map_err(details)?;
+    let head = Head {
+        node: shared.node.to_string(),
+        incarnation: shared.incarnation,
+        epoch: 1,
+        generation: record.generation,
+        build: record.build.clone(),
+        content: record.content,
+        region: spec.region.clone(),
+        hash: state.hash().await.map_err(details)?,
+        logged: spec.ticks_per_commit > 0,
+        ..Head::default()
+    };
+    let journal = Journal::create(&shared.store, id, head, spec).await.map_err(|error| error.to_string())?;
+    Ok((journal.ok_or("another host has started it")?, state, identity))
+}
+
+async fn ready(shared: &Shared, key: (u64, u64), identity: Option<&Identity>) -> bool {
+    let ready = |tx: &mut Tx| shared.allocator.ready(tx, key, identity, &shared.placeable_hosts());
+    shared.transact(key.0, "publish the route of a match", ready).await
+}
+
+fn open(inbox: &Inbox, head: &Head, spec: &Spec) {
+    inbox.opened.get_or_init(|| Opened {
+        key: TicketKey::new(&spec.secret),
+        generation: head.generation,
+        epoch: head.epoch,
+    });
+}
+
+/// Returns why a head cannot be resumed by any host.
+pub(crate) fn unrecoverable(StoredHead { head, damaged, .. }: &StoredHead) -> Option<Abort> {
+    if damaged.is_some() {
+        return Some(crate::storage::damaged(format_args!("the head")));
+    }
+    if head.crashes > CRASHES_MAX {
+        return Some(AbortCause::Crash.because(format!("its process failed {} times", head.crashes)));
+    }
+    let is_lost = head.ready && !head.logged && !head.released;
+    is_lost
+        .then(|| AbortCause::HostLost.because("it commits only its result, and lost its host or its process"))
+}
+
+/// Takes a match over. With `verdict`, it is aborted instead of recovered.
+pub(crate) async fn take_over(
+    shared: &Arc<Shared>,
+    inbox: &Arc<Inbox>,
+    old: &StoredHead,
+    verdict: Option<Abort>,
+) -> Opening {
+    let (id, verdict) = (old.id, unrecoverable(old).or(verdict));
+    let mut journal =
+        match Journal::claim(&shared.store, old, (shared.node.as_str(), shared.incarnation)).await {
+            Ok(Some(journal)) => journal,
+            Ok(None) => return Opening::Nothing,
+            Err(error) => {
+                tracing::warn!(match_id = id, %error, "failed to take a match over; retrying");
+                return Opening::Nothing;
+            }
+        };
+    // A damaged head may belong to a match that has ended. It must not get a second result.
+    if journal.head.ended || old.damaged.is_some() {
+        match shared.read(id, || shared.store.result(id)).await {
+            Ok(Some(result)) => {
+                journal.head.events = result.head.events;
+                return Opening::Ended(Box::new((journal, result)));
+            }
+            Ok(None) if !journal.head.ended => journal.head.events = count_events(shared, id).await,
+            lost => {
+                let cause =
+                    lost.err().unwrap_or_else(|| AbortCause::Damaged.because("its result is missing"));
+                return aborted(shared, journal, cause).await;
+            }
+        }
+    } else if !journal.head.ready && !ready(shared, (id, journal.head.generation), None).await {
+        let _ = journal.discard().await;
+        return Opening::Nothing;
+    }
+    journal.head.ready = true;
+    let recovered = match verdict {
+        Some(abort) => return aborted(shared, journal, abort).await,
+        None => shared.read(id, || recover(shared, id, &journal.head)).await,
+    };
+    match recovered {
+        Ok((spec, state, segments)) => {
+            journal.segments = segments;
+            // Without a log, the snapshot must stop being a point of recovery before any player sees a later tick.
+            if std::mem::take(&mut journal.head.released)
+                && !journal.head.logged
+                && journal.commit().await.is_err()
+            {
+                return Opening::Nothing;
+            }
+            open(inbox, &journal.head, &spec);
+            Opening::Running(Box::new(Runner::new(shared, inbox, journal, state, &spec)))
+        }
+        Err(abort) if abort.cause == AbortCause::Crash => Opening::Crashed(abort),
+        // These ticks did not panic before.
+        Err(Abort { cause: AbortCause::Panic | AbortCause::Limit, details }) => {
+            aborted(
+                shared,
+                journal,
+                AbortCause::HashMismatch.because(format!("the replay failed: {details}")),
+            )
+            .await
+        }
+        Err(abort) => aborted(shared, journal, abort).await,
+    }
+}
+
+async fn recover(shared: &Shared, id: u64, head: &Head) -> Result<(Spec, MatchState, Vec<u64>), ReadError> {
+    let spec = shared.store.part(id, Part::Spec).await?;
+    let instance = shared.launch_for(head).await?;
+    let (state, segments) =
+        MatchState::recover(instance, (&shared.store, id), (&spec, head), head.snapshot).await?;
+    Ok((spec, state, segments))
+}
+
+/// Finds the number of committed events without the head.
+async fn count_events(shared: &Shared, id: u64) -> u64 {
+    let mut count = 0;
+    loop {
+        let key = shared.store.part_key(id, Part::Event(count + 1));
+        match shared.read(id, || async { Ok(shared.store.load(crate::storage::DATA, &key).await?) }).await {
+            Ok(Some(_)) => count += 1,
+            _ => return count,
+        }
+    }
+}
+
+/// Builds the result of a match without a state, from its allocation.
+async fn aborted(shared: &Shared, journal: Journal, abort: Abort) -> Opening {
+    let id = journal.id;
+    let record = shared.transact(id, "read an allocation", |tx| shared.allocator.get(tx, id)).await;
+    let spec = record.and_then(|record| record.spec.clone()).unwrap_or_default();
+    let mut result = result_of(&journal, abort.cause.name(), spec.public);
+    let occupied = (0..).zip(spec.seats).filter(|(_, seat)| !seat.account.is_empty());
+    result.result.players = occupied
+        .map(|(seat, it)| Participant { seat, account: it.account, ..Participant::default() })
+        .collect();
+    Opening::Aborted(Box::new((journal, result, abort)))
+}

@@ -1,0 +1,368 @@
+//! The tick loop of one match: select, simulate, commit, and only then reply and send.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use client::arena::message::{Applied, MatchResult, Participant, State};
+use prost::Message;
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+use super::admission::{Held, Limits, Selection, Selector};
+use super::inbox::{Handover, Inbox};
+use super::snapshots::Snapshots;
+use crate::config::duration;
+use crate::error::Error;
+use crate::hooks::{Abort, AbortCause};
+use crate::host::{Push, Shared};
+use crate::simulation::{Call, Output};
+use crate::state::MatchState;
+use crate::stats::TickTimes;
+use crate::storage::journal::{Deposed, Journal};
+use crate::storage::records::{LogSegment, LoggedTick, Spec, StoredResult};
+use crate::view::Viewer;
+
+/// Overdue ticks that run together and share one commit. A match that is further behind slows down.
+const CATCH_UP_MAX: u32 = 5;
+/// Uncommitted bytes that force a commit, so that a log segment fits in a record.
+const PENDING_BYTES: usize = 256 * 1024;
+/// Limits on the events that wait for the result in mode `results_only`.
+const UNLOGGED_EVENTS_MAX: usize = 10_000;
+const UNLOGGED_BYTES_MAX: usize = 8 * 1024 * 1024;
+/// A connection that sends nothing for this long counts as lost.
+const IDLE: Duration = Duration::from_secs(10);
+
+/// Why the tick loop ends.
+pub(crate) enum Stop {
+    /// The result is durable.
+    Finished(Box<StoredResult>),
+    Aborted(Abort),
+    Released(Handover),
+    Deposed,
+}
+
+impl From<Abort> for Stop {
+    fn from(abort: Abort) -> Self {
+        Self::Aborted(abort)
+    }
+}
+
+impl From<Deposed> for Stop {
+    fn from(_: Deposed) -> Self {
+        Self::Deposed
+    }
+}
+
+/// The ticks since the last commit.
+#[derive(Default)]
+struct Uncommitted {
+    ticks: Vec<LoggedTick>,
+    events: Vec<Vec<u8>>,
+    bytes: usize,
+}
+
+pub(crate) struct Runner {
+    shared: Arc<Shared>,
+    inbox: Arc<Inbox>,
+    pub journal: Journal,
+    pub state: MatchState,
+    pub selector: Selector,
+    snapshots: Snapshots,
+    uncommitted: Uncommitted,
+    ticks_per_commit: u64,
+    public: bool,
+    /// The seats as of the last commit.
+    pub players: Vec<Participant>,
+    /// The number of committed events.
+    pub events: watch::Sender<u64>,
+    /// The last tick with a connected player.
+    attended_tick: u64,
+}
+
+impl Runner {
+    pub fn new(
+        shared: &Arc<Shared>,
+        inbox: &Arc<Inbox>,
+        journal: Journal,
+        state: MatchState,
+        spec: &Spec,
+    ) -> Self {
+        let (head, game) = (&journal.head, &shared.game);
+        let spectators_max = shared.config.spectators_max as usize;
+        let limits = Limits {
+            epoch: head.epoch,
+            tick_rate: game.tick_rate,
+            spectators_max,
+            idle_ticks: game.ticks(IDLE),
+        };
+        Self {
+            shared: shared.clone(),
+            inbox: inbox.clone(),
+            selector: Selector::new(limits, head.tick),
+            snapshots: Snapshots::new(shared, head),
+            uncommitted: Uncommitted::default(),
+            ticks_per_commit: spec.ticks_per_commit.into(),
+            public: spec.public,
+            players: state.ledger.participants(),
+            events: watch::Sender::new(head.events),
+            attended_tick: head.tick,
+            journal,
+            state,
+        }
+    }
+
+    pub async fn run(&mut self) -> Stop {
+        let period = self.shared.game.period();
+        let (mut due, mut took) = (self.shared.next_tick(Instant::now()), Duration::ZERO);
+        loop {
+            if let Some(handover) = self.inbox.end_tick(due, took)
+                && let Err(stop) = self.release(handover).await
+            {
+                return stop;
+            }
+            tokio::time::sleep_until(due).await;
+            let overdue = (due.elapsed().as_nanos() / period.as_nanos()).min(CATCH_UP_MAX.into()) as u32;
+            took = match self.tick(due, (overdue + 1).min(CATCH_UP_MAX)).await {
+                Ok(times) => self.shared.stats.record(times),
+                Err(stop) => return stop,
+            };
+            due = match overdue < CATCH_UP_MAX {
+                true => due + period * (overdue + 1),
+                false => self.shared.next_tick(Instant::now()),
+            };
+        }
+    }
+
+    /// Runs up to `count` ticks, commits them if that is due, and sends the last one's state.
+    pub async fn tick(&mut self, due: Instant, count: u32) -> Result<TickTimes, Stop> {
+        let mut clock = Stopwatch(due);
+        let mut times = TickTimes { queue: clock.lap(), ..TickTimes::default() };
+        let mut output = Output::default();
+        for left in (0..count).rev() {
+            let selection = self.selector.select(&self.inbox, &mut self.state.ledger, clock.0);
+            times.wait = times
+                .wait
+                .max(selection.oldest.map_or(Duration::ZERO, |at| due.saturating_duration_since(at)));
+            output = self.step(selection, left == 0).await?;
+            if output.summary.is_some() || self.is_logged() && self.uncommitted.bytes >= PENDING_BYTES {
+                break;
+            }
+        }
+        times.simulate = clock.lap();
+        times.serialise = Duration::from_nanos(output.serialise_nanos).min(times.simulate);
+        times.simulate -= times.serialise;
+        let overrun = self.overrun();
+        let commits = output.summary.is_some() || overrun.is_some() || self.is_commit_due();
+        if output.frame.is_none() && !self.selector.viewers.is_empty() {
+            output.frame = self.state.inspect(Call { view: true, ..Call::default() }).await?.frame;
+        }
+        let (match_id, epoch, tick) = (self.journal.id, self.journal.head.epoch, self.state.ledger.tick);
+        let template = State { match_id, epoch, tick, predicted: !commits, ..State::default() };
+        let states = output.frame.map(|frame| self.selector.viewers.encode(frame, &template));
+        let result = if commits { self.stage(output.hash, output.summary).await? } else { None };
+        times.serialise += clock.lap();
+        if commits {
+            self.commit().await?;
+        }
+        times.commit = clock.lap();
+        if commits || !self.is_logged() {
+            self.reply(!commits);
+        }
+        let states = states.unwrap_or_default();
+        states
+            .iter()
+            .for_each(|(member, state)| self.shared.env.push(&member.connection, Push::State(state)));
+        self.shared
+            .stats
+            .state_bytes
+            .increment(states.iter().map(|(_, state)| state.changes.len() as u64).sum());
+        times.send = clock.lap();
+        match (result, overrun) {
+            (Some(result), _) => Err(Stop::Finished(Box::new(result))),
+            (None, Some(abort)) => Err(abort.into()),
+            (None, None) => Ok(times),
+        }
+    }
+
+    fn is_logged(&self) -> bool {
+        self.ticks_per_commit > 0
+    }
+
+    async fn step(&mut self, selection: Selection, is_last: bool) -> Result<Output, Abort> {
+        let (Selection { entries, recorded, replies, .. }, tick) = (selection, self.state.ledger.tick + 1);
+        let (view, hash) =
+            (is_last && !self.selector.viewers.is_empty(), is_last && self.is_commit_tick(tick));
+        let mut output = self.state.step(Call { entries, view, hash, ..Call::default() }, recorded).await?;
+        for (reply, entry) in replies.into_iter().zip(output.entries.iter().skip(recorded)) {
+            let applied = Applied { tick, code: entry.code, reply: entry.reply.clone(), predicted: false };
+            self.selector.held.push(Held::Input(reply, applied));
+        }
+        let (is_logged, pending) = (self.is_logged(), &mut self.uncommitted);
+        pending.bytes += output.events.iter().map(Vec::len).sum::<usize>();
+        pending.events.append(&mut output.events);
+        if is_logged && !output.entries.is_empty() {
+            let logged = LoggedTick { tick, entries: std::mem::take(&mut output.entries) };
+            pending.bytes += logged.encoded_len();
+            pending.ticks.push(logged);
+        }
+        if pending.events.len() > UNLOGGED_EVENTS_MAX || pending.bytes > UNLOGGED_BYTES_MAX {
+            let details =
+                format!("the uncommitted events exceed {UNLOGGED_EVENTS_MAX} or {UNLOGGED_BYTES_MAX} bytes");
+            return Err(AbortCause::Limit.because(details));
+        }
+        Ok(output)
+    }
+
+    fn is_commit_tick(&self, tick: u64) -> bool {
+        self.is_logged() && tick >= self.journal.head.tick + self.ticks_per_commit
+    }
+
+    /// Events and the replies to anything but inputs do not wait for the next regular commit.
+    fn is_commit_due(&self) -> bool {
+        let Uncommitted { events, bytes, .. } = &self.uncommitted;
+        let is_urgent = || self.selector.held.iter().any(|held| !matches!(held, Held::Input(..)));
+        self.is_commit_tick(self.state.ledger.tick)
+            || self.is_logged() && (!events.is_empty() || *bytes >= PENDING_BYTES || is_urgent())
+    }
+
+    /// Returns why the match may not continue, if it has run too long or without players.
+    fn overrun(&mut self) -> Option<Abort> {
+        let (game, tick) = (&self.shared.game, self.state.ledger.tick);
+        if self.state.ledger.seats.iter().any(|seat| seat.connected) {
+            self.attended_tick = tick;
+        }
+        let abandon_after = duration(self.shared.config.abandon_after);
+        if tick - self.attended_tick >= game.ticks(abandon_after) {
+            return Some(
+                AbortCause::Abandoned.because(format!("no player was connected for {abandon_after:?}")),
+            );
+        }
+        let is_over = tick >= game.ticks(game.duration_max);
+        is_over.then(|| AbortCause::Timeout.because(format!("it has run for {:?}", game.duration_max)))
+    }
+
+    /// Adds the uncommitted ticks to the next commit, with the result or with a snapshot that is due.
+    async fn stage(
+        &mut self,
+        hash: Option<u64>,
+        summary: Option<Vec<u8>>,
+    ) -> Result<Option<StoredResult>, Abort> {
+        let hash = match hash {
+            Some(hash) => hash,
+            None => self.state.hash().await?,
+        };
+        let is_periodic = summary.is_none() && self.is_logged();
+        let snapshot = if is_periodic {
+            self.snapshots.take_if_due(self.journal.id, &mut self.state).await?
+        } else {
+            None
+        };
+        self.append(hash);
+        if is_periodic {
+            self.snapshots.stage(&mut self.journal, snapshot);
+        }
+        Ok(summary.map(|summary| {
+            let mut result = self.result("");
+            result.result.summary = summary.into();
+            self.journal.end(&mut result);
+            result
+        }))
+    }
+
+    fn append(&mut self, hash: u64) {
+        let Uncommitted { ticks, events, .. } = std::mem::take(&mut self.uncommitted);
+        let ledger = &self.state.ledger;
+        self.journal.append(&LogSegment { ticks, last: ledger.tick, hash }, events);
+        // Updating in place saves copying the accounts at every commit.
+        let occupied = ledger.seats.iter().filter(|seat| !seat.admission.account.is_empty());
+        if occupied.clone().count() != self.players.len() {
+            self.players = ledger.participants();
+        }
+        for (player, seat) in self.players.iter_mut().zip(occupied) {
+            (player.session, player.processed) = (seat.admission.session, seat.processed);
+        }
+    }
+
+    /// Returns a result as of the last staged tick.
+    pub fn result(&self, aborted: &str) -> StoredResult {
+        let mut result = super::settle::result_of(&self.journal, aborted, self.public);
+        result.result = MatchResult { players: self.players.clone(), ..result.result };
+        result
+    }
+
+    async fn commit(&mut self) -> Result<(), Deposed> {
+        self.journal.commit().await?;
+        let events = self.journal.head.events;
+        self.events.send_if_modified(|known| std::mem::replace(known, events) != events);
+        self.snapshots.committed(self.journal.id);
+        Ok(())
+    }
+
+    fn reply(&mut self, predicted: bool) {
+        // A caller may be gone.
+        for held in self.selector.held.drain(..) {
+            match held {
+                Held::Input(reply, applied) => reply.send(Ok(Applied { predicted, ..applied })),
+                Held::Joined(reply, joined) => drop(reply.send(Ok(joined))),
+                Held::Done(reply) => drop(reply.send(Ok(()))),
+                Held::Left(reply, member) => {
+                    let (shared, id) = (self.shared.clone(), self.journal.id);
+                    self.shared.spawn(async move {
+                        if member.viewer != Viewer::Spectator {
+                            shared.vacate(id, std::slice::from_ref(&member.account)).await;
+                        }
+                        shared.env.unbind(vec![member.connection.clone()]).await;
+                        drop(reply.send(Ok(())));
+                    });
+                }
+            }
+        }
+    }
+
+    /// Freezes the match, and releases it with a verified snapshot. Returns `Ok` if that fails and the match continues.
+    async fn release(&mut self, handover: Handover) -> Result<(), Stop> {
+        let hash = self.state.hash().await?;
+        let verified = match self.state.snapshot().await? {
+            Ok(bytes) => {
+                self.append(hash);
+                let snapshot = self.snapshots.replace(&mut self.journal, &bytes);
+                self.commit().await?;
+                self.reply(!self.is_logged());
+                self.shared
+                    .store
+                    .snapshot(self.journal.id, snapshot)
+                    .await
+                    .map(|_| snapshot)
+                    .map_err(|it| it.to_string())
+            }
+            Err(why) => Err(why),
+        };
+        match verified {
+            Ok(snapshot) => self.journal.publish(snapshot, self.shared.config.keep_log),
+            // The successor replays the log instead.
+            Err(why) if self.is_logged() => {
+                self.snapshots.failed(self.journal.id, &why);
+                self.append(hash);
+            }
+            Err(why) => {
+                self.snapshots.failed(self.journal.id, &why);
+                let _ =
+                    handover.reply.send(Err(Error::Unavailable(format!("failed to take a snapshot: {why}"))));
+                return Ok(());
+            }
+        }
+        (self.journal.head.released, self.journal.head.successor) = (true, handover.successor.clone());
+        self.commit().await?;
+        self.reply(!self.is_logged());
+        Err(Stop::Released(handover))
+    }
+}
+
+struct Stopwatch(Instant);
+
+impl Stopwatch {
+    fn lap(&mut self) -> Duration {
+        let now = Instant::now();
+        now.saturating_duration_since(std::mem::replace(&mut self.0, now))
+    }
+}

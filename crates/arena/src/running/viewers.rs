@@ -1,0 +1,95 @@
+//! The connections that receive a match's states, and the baselines of their deltas.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use bytes::Bytes;
+use client::arena::delta;
+use client::arena::message::{BASELINE_AGE_MAX, State};
+
+use super::inbox::{Inbox, Member};
+use crate::host::Connection;
+use crate::view::{Frame, Viewer};
+
+struct Attached {
+    member: Arc<Member>,
+    /// States before this tick were for an earlier join, so the client may have dropped them.
+    first_tick: u64,
+    active_tick: u64,
+}
+
+impl Attached {
+    fn acknowledged(&self) -> Option<u64> {
+        Some(self.member.acknowledged.load(Ordering::Relaxed)).filter(|tick| *tick >= self.first_tick)
+    }
+}
+
+#[derive(Default)]
+pub(crate) struct Viewers {
+    attached: Vec<Attached>,
+    /// The sent frames that may still become baselines, by ascending tick.
+    frames: VecDeque<(u64, Frame)>,
+}
+
+impl Viewers {
+    pub fn is_empty(&self) -> bool {
+        self.attached.is_empty()
+    }
+
+    pub fn members(&self) -> impl Iterator<Item = &Arc<Member>> {
+        self.attached.iter().map(|it| &it.member)
+    }
+
+    pub fn connections(&self) -> Vec<Connection> {
+        self.members().map(|member| member.connection.clone()).collect()
+    }
+
+    /// Adds a member in place of the earlier connection of its account.
+    pub fn attach(&mut self, inbox: &Inbox, member: Arc<Member>, tick: u64) {
+        self.detach(inbox, &member.account);
+        inbox.attach(&member);
+        self.attached.push(Attached { member, first_tick: tick, active_tick: tick });
+    }
+
+    pub fn detach(&mut self, inbox: &Inbox, account: &str) {
+        for old in self.attached.extract_if(.., |it| it.member.account == account) {
+            inbox.detach(&old.member.connection);
+        }
+    }
+
+    /// Removes the members that have disconnected or were idle for `idle_ticks`, and returns their roles.
+    pub fn expire(&mut self, inbox: &Inbox, tick: u64, idle_ticks: u64) -> Vec<Viewer> {
+        let is_gone = |it: &mut Attached| {
+            if it.member.is_active.swap(false, Ordering::Relaxed) {
+                it.active_tick = tick;
+            }
+            it.member.is_closed.load(Ordering::Relaxed) || tick - it.active_tick > idle_ticks
+        };
+        let gone = self.attached.extract_if(.., is_gone).inspect(|it| inbox.detach(&it.member.connection));
+        gone.map(|it| it.member.viewer).collect()
+    }
+
+    /// Returns each member's state message. `template` has the fields that all share.
+    pub fn encode(&mut self, frame: Frame, template: &State) -> Vec<(Arc<Member>, State)> {
+        let tick = template.tick;
+        let oldest = self.attached.iter().map(|it| it.acknowledged().unwrap_or(it.first_tick)).min();
+        let oldest = oldest.unwrap_or(tick).max((tick + 1).saturating_sub(BASELINE_AGE_MAX));
+        self.frames.drain(..self.frames.partition_point(|(tick, _)| *tick < oldest));
+        let (mut bytes, mut parts) = (Vec::with_capacity(128 * self.attached.len()), Vec::new());
+        for attached in &self.attached {
+            let find = |tick| self.frames.binary_search_by_key(&tick, |(tick, _)| *tick).ok();
+            let baseline = attached.acknowledged().and_then(find).map(|at| &self.frames[at]);
+            let (viewer, start) = (attached.member.viewer, bytes.len());
+            match baseline {
+                Some((_, old)) => delta::encode(old.visible(viewer), frame.visible(viewer), &mut bytes),
+                None => delta::encode(std::iter::empty(), frame.visible(viewer), &mut bytes),
+            }
+            parts.push((baseline.map_or(0, |(old, _)| tick - old), start..bytes.len()));
+        }
+        self.frames.push_back((tick, frame));
+        let bytes = Bytes::from(bytes);
+        let state = |(age, range)| State { age, changes: bytes.slice(range), ..template.clone() };
+        self.members().cloned().zip(parts.into_iter().map(state)).collect()
+    }
+}

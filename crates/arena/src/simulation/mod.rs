@@ -1,0 +1,148 @@
+//! Runs the game's code behind one message interface, so that it can be in the provider or in a child process.
+
+pub(crate) mod engine;
+pub(crate) mod process;
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use prost::Message;
+
+use crate::config::{Config, Launcher};
+use crate::game::Match;
+use crate::hooks::{Abort, AbortCause};
+use crate::storage::records::{Entry, Spec};
+use crate::view::Frame;
+use engine::Engine;
+use process::ChildProcess;
+
+/// The constants of a [`Match`] implementation, and a way to run it.
+#[derive(Debug, Clone, Copy)]
+pub struct MatchType {
+    /// [`Match::MODULE`].
+    pub module: i32,
+    /// [`Match::NAME`].
+    pub name: &'static str,
+    pub(crate) build: &'static str,
+    pub(crate) tick_rate: u32,
+    pub(crate) duration_max: Duration,
+    pub(crate) content_hash: fn() -> u64,
+    engine: fn() -> Box<dyn Simulate>,
+}
+
+impl MatchType {
+    /// Describes `M`.
+    pub fn of<M: Match>() -> Self {
+        const { assert!(M::TICK_RATE >= 1 && M::TICK_RATE <= 240, "`Match::TICK_RATE` must be 1 to 240") };
+        Self {
+            module: M::MODULE,
+            name: M::NAME,
+            build: M::BUILD,
+            tick_rate: M::TICK_RATE,
+            duration_max: M::DURATION_MAX,
+            content_hash: M::content_hash,
+            engine: || Box::new(Engine::<M>::default()),
+        }
+    }
+
+    pub(crate) fn period(&self) -> Duration {
+        Duration::from_secs(1) / self.tick_rate
+    }
+
+    /// Converts a duration to ticks, rounding up.
+    pub(crate) fn ticks(&self, duration: Duration) -> u64 {
+        u64::try_from(duration.as_nanos().div_ceil(self.period().as_nanos())).unwrap_or(u64::MAX)
+    }
+}
+
+/// The values that Ready compares with the allocation.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub(crate) struct Identity {
+    #[prost(fixed64, tag = "1")]
+    pub instance: u64,
+    #[prost(string, tag = "2")]
+    pub build: String,
+    #[prost(fixed64, tag = "3")]
+    pub content: u64,
+}
+
+/// A request to the simulation. Its parts run in the order of the fields.
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct Call {
+    /// Starts the match, from `restore` if that is set.
+    #[prost(message, optional, boxed, tag = "1")]
+    pub start: Option<Box<Spec>>,
+    #[prost(bytes = "bytes", optional, tag = "2")]
+    pub restore: Option<Bytes>,
+    #[prost(message, repeated, tag = "3")]
+    pub entries: Vec<Entry>,
+    #[prost(bool, tag = "4")]
+    pub tick: bool,
+    #[prost(bool, tag = "5")]
+    pub view: bool,
+    #[prost(bool, tag = "6")]
+    pub hash: bool,
+    #[prost(bool, tag = "7")]
+    pub snapshot: bool,
+}
+
+/// The response to a [`Call`].
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct Output {
+    /// The call's entries, with the results of the inputs.
+    #[prost(message, repeated, tag = "1")]
+    pub entries: Vec<Entry>,
+    #[prost(bytes = "vec", repeated, tag = "2")]
+    pub events: Vec<Vec<u8>>,
+    #[prost(bytes = "vec", optional, tag = "3")]
+    pub summary: Option<Vec<u8>>,
+    #[prost(message, optional, tag = "4")]
+    pub frame: Option<Frame>,
+    #[prost(fixed64, optional, tag = "5")]
+    pub hash: Option<u64>,
+    #[prost(bytes = "vec", tag = "6")]
+    pub snapshot: Vec<u8>,
+    /// Why the snapshot must not be used.
+    #[prost(string, optional, tag = "7")]
+    pub snapshot_error: Option<String>,
+    /// The time spent on the view, the hash and the snapshot.
+    #[prost(uint64, tag = "8")]
+    pub serialise_nanos: u64,
+}
+
+/// A type-erased [`Engine`].
+pub(crate) trait Simulate: Send {
+    fn call(&mut self, call: Call) -> Result<Output, Abort>;
+}
+
+/// A running simulation. Dropping it stops a child process.
+pub(crate) enum Instance {
+    Local(Box<dyn Simulate>),
+    Child(ChildProcess),
+}
+
+impl Instance {
+    pub fn local(game: &MatchType) -> Self {
+        Self::Local((game.engine)())
+    }
+
+    /// Launches a simulation, and returns the identity that it reports.
+    pub async fn launch(game: &MatchType, config: &Config, own: Identity) -> Result<(Self, Identity), Abort> {
+        match config.launcher {
+            Launcher::Provider => Ok((Self::local(game), own)),
+            Launcher::Process => {
+                let launched = ChildProcess::launch(config, game.module, own.instance).await;
+                let failed =
+                    |error| AbortCause::Crash.because(format!("failed to start a match process: {error}"));
+                launched.map(|(child, identity)| (Self::Child(child), identity)).map_err(failed)
+            }
+        }
+    }
+
+    pub async fn call(&mut self, call: Call) -> Result<Output, Abort> {
+        match self {
+            Self::Local(engine) => engine.call(call),
+            Self::Child(child) => child.call(&call).await,
+        }
+    }
+}

@@ -1,0 +1,146 @@
+//! The launcher of child processes, and their main loop.
+//!
+//! A child only simulates; its provider commits and sends. The two exchange length-prefixed messages over a socket
+//! pair that is the child's standard input, so the game may print freely. The child exits when the socket closes.
+
+use std::io::{self, Read, Write};
+use std::os::fd::{AsFd, OwnedFd};
+use std::os::unix::net::UnixStream;
+use std::os::unix::process::CommandExt;
+use std::path::PathBuf;
+use std::process::{Child, Command};
+use std::time::Duration;
+
+use prost::Message;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+use super::{Call, Identity, MatchType, Output};
+use crate::config::{Config, duration};
+use crate::hooks::{Abort, AbortCause};
+
+/// Above the largest snapshot.
+const MESSAGE_BYTES_MAX: usize = 32 * 1024 * 1024;
+
+#[derive(Clone, PartialEq, Message)]
+struct Response {
+    #[prost(message, optional, tag = "1")]
+    output: Option<Output>,
+    /// With the next field, the failure if there is no output.
+    #[prost(string, tag = "2")]
+    cause: String,
+    #[prost(string, tag = "3")]
+    details: String,
+}
+
+pub(crate) struct ChildProcess {
+    child: Option<Child>,
+    socket: tokio::net::UnixStream,
+    timeout: Duration,
+}
+
+impl ChildProcess {
+    pub async fn launch(config: &Config, module: i32, instance: u64) -> io::Result<(Self, Identity)> {
+        let (program, arguments) = match config.command.split_first() {
+            Some((program, arguments)) => (PathBuf::from(program), arguments),
+            None => (own_program()?, &[][..]),
+        };
+        let (parent_end, child_end) = UnixStream::pair()?;
+        parent_end.set_nonblocking(true)?;
+        let socket = tokio::net::UnixStream::from_std(parent_end)?;
+        let mut command = Command::new(&program);
+        command.args(arguments).arg("match-process");
+        command.args([format!("--module={module}"), format!("--instance={instance}")]);
+        // In its own process group, it outlasts a Ctrl-C until the provider has handed the match over.
+        command.stdin(OwnedFd::from(child_end)).process_group(0);
+        let named =
+            |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", program.display()));
+        let child = Some(command.spawn().map_err(named)?);
+        // It holds the child's end, which would hide the child's exit.
+        drop(command);
+        let mut process = Self { child, socket, timeout: duration(config.start_timeout) };
+        let identity = process.exchange(&[]).await.map_err(named)?;
+        Ok((process, identity))
+    }
+
+    pub async fn call(&mut self, call: &Call) -> Result<Output, Abort> {
+        let failed = |error| AbortCause::Crash.because(format!("the match process failed: {error}"));
+        let Response { output, cause, details } = self.exchange(&framed(call)).await.map_err(failed)?;
+        output.ok_or_else(|| AbortCause::from_name(&cause).because(details))
+    }
+
+    async fn exchange<R: Message + Default>(&mut self, request: &[u8]) -> io::Result<R> {
+        let socket = &mut self.socket;
+        let exchange = async {
+            socket.write_all(request).await?;
+            let mut bytes = buffer(socket.read_u32_le().await?)?;
+            socket.read_exact(&mut bytes).await?;
+            R::decode(&bytes[..]).map_err(io::Error::other)
+        };
+        match tokio::time::timeout(self.timeout, exchange).await {
+            Ok(Err(error)) if error.kind() == io::ErrorKind::UnexpectedEof => {
+                Err(io::Error::other("it exited"))
+            }
+            Ok(response) => response,
+            Err(_) => Err(io::Error::other(format!("it did not respond within {:?}", self.timeout))),
+        }
+    }
+}
+
+impl Drop for ChildProcess {
+    fn drop(&mut self) {
+        let Some(mut child) = self.child.take() else { return };
+        // Both fail only if the process has already ended.
+        let _ = child.kill();
+        let mut reap = move || drop(child.wait());
+        match tokio::runtime::Handle::try_current() {
+            Ok(runtime) => drop(runtime.spawn_blocking(reap)),
+            Err(_) => reap(),
+        }
+    }
+}
+
+/// On Linux this is the running build, even if a deployment has replaced the file.
+fn own_program() -> io::Result<PathBuf> {
+    let running = PathBuf::from("/proc/self/exe");
+    if running.exists() { Ok(running) } else { std::env::current_exe() }
+}
+
+/// Simulates one match for the provider that started this process, until that closes the socket.
+///
+/// # Errors
+///
+/// Fails if standard input is not a provider's socket.
+pub fn serve(game: &MatchType, instance: u64) -> io::Result<()> {
+    let mut socket = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
+    socket
+        .local_addr()
+        .map_err(|_| io::Error::other("standard input is no socket; only a provider starts this"))?;
+    let identity = Identity { instance, build: game.build.to_owned(), content: (game.content_hash)() };
+    socket.write_all(&framed(&identity))?;
+    let (mut engine, mut length) = ((game.engine)(), [0; 4]);
+    while socket.read_exact(&mut length).is_ok() {
+        let mut bytes = buffer(u32::from_le_bytes(length))?;
+        socket.read_exact(&mut bytes)?;
+        let response = match engine.call(Call::decode(&bytes[..]).map_err(io::Error::other)?) {
+            Ok(output) => Response { output: Some(output), ..Response::default() },
+            Err(Abort { cause, details }) => {
+                Response { output: None, cause: cause.name().to_owned(), details }
+            }
+        };
+        socket.write_all(&framed(&response))?;
+    }
+    Ok(())
+}
+
+fn framed(message: &impl Message) -> Vec<u8> {
+    let mut bytes = u32::try_from(message.encoded_len()).unwrap_or(u32::MAX).to_le_bytes().to_vec();
+    message.encode_raw(&mut bytes);
+    bytes
+}
+
+fn buffer(length: u32) -> io::Result<Vec<u8>> {
+    match length as usize {
+        length @ ..=MESSAGE_BYTES_MAX => Ok(vec![0; length]),
+        length => Err(io::Error::other(format!("a message of {length} bytes exceeds {MESSAGE_BYTES_MAX}"))),
+    }
+}

@@ -1,0 +1,171 @@
+//! The seats of a match: their sessions, consumed sequence numbers and dedup windows. It changes only by log
+//! entries, so a replay rebuilds it.
+
+use bytes::Bytes;
+use client::arena::Refusal;
+use client::arena::message::{Applied, INPUT_WINDOW, Participant};
+use prost::Message;
+
+use crate::storage::checksum;
+use crate::storage::records::{Admission, Entry, EntryKind, Spec};
+
+/// The external events of one match. Their ids are stored until its end, so none is ever applied twice.
+const EXTERNALS_MAX: usize = 4_096;
+
+/// The framework's part of a match's state.
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct Ledger {
+    #[prost(uint64, tag = "1")]
+    pub tick: u64,
+    #[prost(message, repeated, tag = "2")]
+    pub seats: Vec<SeatState>,
+    #[prost(message, repeated, tag = "3")]
+    pub externals: Vec<ExternalId>,
+    /// The number of emitted events.
+    #[prost(uint64, tag = "4")]
+    pub events: u64,
+    #[prost(bool, tag = "5")]
+    pub cancelled: bool,
+    /// A hash over all entries and events so far. It stands for the other fields in the state hash.
+    #[prost(fixed64, tag = "6")]
+    pub chain: u64,
+}
+
+/// One seat.
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct SeatState {
+    /// The latest join. Before the first, it has only the account.
+    #[prost(message, required, tag = "1")]
+    pub admission: Admission,
+    #[prost(bool, tag = "2")]
+    pub connected: bool,
+    #[prost(bool, tag = "3")]
+    pub left: bool,
+    /// The sequence number of the session's last input.
+    #[prost(uint64, tag = "4")]
+    pub processed: u64,
+    /// The results of the inputs up to `processed`.
+    #[prost(message, repeated, tag = "5")]
+    pub window: Vec<Remembered>,
+}
+
+/// The digest and the result of an input.
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct Remembered {
+    #[prost(fixed64, tag = "1")]
+    pub digest: u64,
+    #[prost(uint64, tag = "2")]
+    pub tick: u64,
+    #[prost(sint32, tag = "3")]
+    pub code: i32,
+    #[prost(bytes = "bytes", tag = "4")]
+    pub reply: Bytes,
+}
+
+/// An applied external event.
+#[derive(Clone, Copy, PartialEq, Message)]
+pub(crate) struct ExternalId {
+    #[prost(uint64, tag = "1")]
+    pub id: u64,
+    #[prost(fixed64, tag = "2")]
+    pub digest: u64,
+}
+
+impl Ledger {
+    pub fn new(spec: &Spec) -> Self {
+        let admission = |account: &String| Admission { account: account.clone(), ..Admission::default() };
+        let seats = spec
+            .seats
+            .iter()
+            .map(|it| SeatState { admission: admission(&it.account), ..SeatState::default() });
+        Self { seats: seats.collect(), ..Self::default() }
+    }
+
+    /// Records an entry of the next tick. An input must have its result.
+    pub fn apply(&mut self, entry: &Entry) {
+        let digest = checksum(&entry.body);
+        let numbers = [entry.kind as u64, entry.seat.into(), entry.sequence, digest, entry.code as u64];
+        self.extend_chain(numbers.map(u64::to_le_bytes).as_flattened());
+        self.extend_chain(&entry.reply);
+        let tick = self.tick + 1;
+        match (entry.kind(), self.seats.get_mut(entry.seat as usize)) {
+            (EntryKind::Cancel, _) => self.cancelled = true,
+            (EntryKind::External, _) => self.externals.push(ExternalId { id: entry.sequence, digest }),
+            (_, None) => {}
+            (EntryKind::Input, Some(seat)) => {
+                if seat.window.len() as u64 >= INPUT_WINDOW {
+                    seat.window.remove(0);
+                }
+                seat.window.push(Remembered { digest, tick, code: entry.code, reply: entry.reply.clone() });
+                seat.processed = entry.sequence;
+            }
+            (EntryKind::Connect, Some(seat)) => {
+                let admission = entry.admission.as_deref().cloned().unwrap_or_default();
+                if admission.session != seat.admission.session {
+                    (seat.processed, seat.window) = (0, Vec::new());
+                }
+                (seat.admission, seat.connected) = (admission, true);
+            }
+            (EntryKind::Disconnect, Some(seat)) => seat.connected = false,
+            (EntryKind::Leave, Some(seat)) => (seat.connected, seat.left) = (false, true),
+        }
+    }
+
+    /// Completes a tick.
+    pub fn end_tick(&mut self, events: &[Vec<u8>]) {
+        self.tick += 1;
+        self.events += events.len() as u64;
+        events.iter().for_each(|event| self.extend_chain(event));
+    }
+
+    fn extend_chain(&mut self, bytes: &[u8]) {
+        self.chain = base::hash::mix(self.chain ^ checksum(bytes));
+    }
+
+    /// Returns whether an external event is new.
+    pub fn is_new_external(&self, id: u64, body: &[u8]) -> Result<bool, Refusal> {
+        match self.externals.iter().find(|known| known.id == id) {
+            Some(known) if known.digest == checksum(body) => Ok(false),
+            Some(_) => Err(Refusal::InputConflict),
+            None if self.externals.len() >= EXTERNALS_MAX => Err(Refusal::RequestInvalid),
+            None => Ok(true),
+        }
+    }
+
+    pub fn participants(&self) -> Vec<Participant> {
+        let occupied = (0..).zip(&self.seats).filter(|(_, seat)| !seat.admission.account.is_empty());
+        let participant = |(seat, state): (u32, &SeatState)| {
+            let Admission { account, session, .. } = state.admission.clone();
+            Participant { seat, account, session, processed: state.processed }
+        };
+        occupied.map(participant).collect()
+    }
+}
+
+impl SeatState {
+    /// Checks a join with an authentic ticket. The client that has used a ticket may repeat it even after its expiry.
+    pub fn admits(&self, join: &Admission, is_expired: bool) -> Result<(), Refusal> {
+        let current = &self.admission;
+        match join.session.cmp(&current.session) {
+            _ if self.left => Err(Refusal::SessionClosed),
+            _ if !current.account.is_empty() && current.account != join.account => {
+                Err(Refusal::TicketInvalid)
+            }
+            std::cmp::Ordering::Less => Err(Refusal::SessionClosed),
+            std::cmp::Ordering::Equal if join.client != current.client => Err(Refusal::TicketReplayed),
+            std::cmp::Ordering::Greater if is_expired => Err(Refusal::TicketExpired),
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns the original result of an input that is already processed.
+    pub fn original(&self, sequence: u64, body: &[u8]) -> Result<Applied, Refusal> {
+        let age = usize::try_from(self.processed.saturating_sub(sequence)).unwrap_or(usize::MAX);
+        let remembered = self.window.iter().rev().nth(age).ok_or(Refusal::Resync)?;
+        if remembered.digest != checksum(body) {
+            return Err(Refusal::InputConflict);
+        }
+        let Remembered { tick, code, reply, .. } = remembered.clone();
+        Ok(Applied { tick, code, reply, predicted: false })
+    }
+}

@@ -1,0 +1,137 @@
+//! The replayable state of a match, and its recovery from a snapshot and the log.
+
+pub(crate) mod ledger;
+
+use bytes::Bytes;
+use prost::Message;
+
+use crate::hooks::{Abort, AbortCause};
+use crate::simulation::{Call, Instance, Output};
+use crate::storage::records::{Entry, Head, LogSegment, SnapshotRef, Spec};
+use crate::storage::{DATA, MatchStore, Part, ReadError, damaged, last_number, unseal};
+use ledger::Ledger;
+
+/// Log segments per read.
+const SEGMENTS_PER_PAGE: usize = 64;
+/// Replayed ticks after which other matches of the thread run.
+const TICKS_PER_YIELD: u64 = 32;
+
+pub(crate) struct MatchState {
+    pub ledger: Ledger,
+    instance: Instance,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct Snapshot {
+    #[prost(message, required, tag = "1")]
+    ledger: Ledger,
+    #[prost(bytes = "bytes", tag = "2")]
+    simulation: Bytes,
+}
+
+impl MatchState {
+    /// Creates the state of tick 0, or that of a snapshot.
+    pub async fn start(mut instance: Instance, spec: &Spec, snapshot: Option<&[u8]>) -> Result<Self, Abort> {
+        let undecodable =
+            |error| AbortCause::Damaged.because(format!("failed to decode the snapshot: {error}"));
+        let (ledger, restore) = match snapshot.map(Snapshot::decode).transpose().map_err(undecodable)? {
+            Some(Snapshot { ledger, simulation }) => (ledger, Some(simulation)),
+            None => (Ledger::new(spec), None),
+        };
+        // The simulation does not need the key of the tickets.
+        let start = Some(Box::new(Spec { secret: Vec::new(), ..spec.clone() }));
+        instance.call(Call { start, restore, ..Call::default() }).await?;
+        Ok(Self { ledger, instance })
+    }
+
+    /// Runs one tick. The first `recorded` entries are already in the ledger.
+    pub async fn step(&mut self, call: Call, recorded: usize) -> Result<Output, Abort> {
+        let mut output = self.instance.call(Call { tick: true, ..call }).await?;
+        output.entries.iter().skip(recorded).for_each(|entry| self.ledger.apply(entry));
+        self.ledger.end_tick(&output.events);
+        output.hash = output.hash.map(|hash| self.state_hash(hash));
+        Ok(output)
+    }
+
+    /// Returns the parts of the current state that `call` selects.
+    pub async fn inspect(&mut self, call: Call) -> Result<Output, Abort> {
+        let output = self.instance.call(call).await?;
+        Ok(Output { hash: output.hash.map(|hash| self.state_hash(hash)), ..output })
+    }
+
+    fn state_hash(&self, simulation: u64) -> u64 {
+        base::hash::mix(simulation ^ self.ledger.chain)
+    }
+
+    pub async fn hash(&mut self) -> Result<u64, Abort> {
+        Ok(self.inspect(Call { hash: true, ..Call::default() }).await?.hash.unwrap_or_default())
+    }
+
+    /// Returns an immutable copy of the current tick, or why the game's snapshot is unusable.
+    pub async fn snapshot(&mut self) -> Result<Result<Vec<u8>, String>, Abort> {
+        let output = self.inspect(Call { snapshot: true, ..Call::default() }).await?;
+        let snapshot = Snapshot { ledger: self.ledger.clone(), simulation: output.snapshot.into() };
+        Ok(output.snapshot_error.map_or_else(|| Ok(snapshot.encode_to_vec()), Err))
+    }
+
+    /// Loads `snapshot`, replays the log up to the head's tick and verifies every stored hash. Events are not
+    /// delivered again. Also returns the last ticks of the replayed segments.
+    pub async fn recover(
+        instance: Instance,
+        (store, id): (&MatchStore, u64),
+        (spec, head): (&Spec, &Head),
+        snapshot: Option<SnapshotRef>,
+    ) -> Result<(Self, Vec<u64>), ReadError> {
+        let bytes = match snapshot {
+            Some(snapshot) => Some(store.snapshot(id, snapshot).await?),
+            None => None,
+        };
+        let (mut state, mut segments) = (Self::start(instance, spec, bytes.as_deref()).await?, Vec::new());
+        let first = store.part_key(id, Part::Log(0));
+        let prefix = &first[..first.len() - 8];
+        while state.ledger.tick < head.tick {
+            let after = store.part_key(id, Part::Log(state.ledger.tick));
+            let mut page = store.page(DATA, prefix, Some(&after), SEGMENTS_PER_PAGE).await?;
+            // An operator's replay runs while the owner appends.
+            page.retain(|(key, _)| last_number(key) <= head.tick);
+            if page.is_empty() {
+                break;
+            }
+            for (key, stored) in page {
+                let last = last_number(&key);
+                let segment = unseal(&stored.value).filter(|segment: &LogSegment| segment.last == last);
+                state
+                    .replay(segment.ok_or_else(|| damaged(format_args!("the log segment of tick {last}")))?)
+                    .await?;
+                segments.push(last);
+            }
+        }
+        state.replay(LogSegment { ticks: Vec::new(), last: head.tick, hash: head.hash }).await?;
+        Ok((state, segments))
+    }
+
+    async fn replay(&mut self, segment: LogSegment) -> Result<(), Abort> {
+        let mut logged = segment.ticks.into_iter().peekable();
+        while self.ledger.tick < segment.last {
+            let tick = self.ledger.tick + 1;
+            let entries: Vec<Entry> =
+                logged.next_if(|it| it.tick == tick).map(|it| it.entries).unwrap_or_default();
+            if self.step(Call { entries: entries.clone(), ..Call::default() }, 0).await?.entries != entries {
+                return Err(
+                    AbortCause::HashMismatch.because(format!("an input of tick {tick} has another result"))
+                );
+            }
+            if tick.is_multiple_of(TICKS_PER_YIELD) {
+                tokio::task::yield_now().await;
+            }
+        }
+        let (hash, last, committed) = (self.hash().await?, segment.last, segment.hash);
+        if hash != committed {
+            let details = format!(
+                "the state hash after tick {last} is {hash:016x}, but {committed:016x} was committed"
+            );
+            return Err(AbortCause::HashMismatch.because(details));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,190 @@
+//! The owner's writes of one match. Each is a compare-and-set on the head, so a former owner can write nothing.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use prost::Message;
+use tables::BackendError;
+use tables::backend::{ConditionalWrite, RecordWrite};
+
+use super::records::{Head, LogSegment, SnapshotRef, Spec, StoredResult};
+use super::{DATA, EXPIRIES, HEADS, MatchStore, Part, RESULTS, StoredHead, checksum, seal};
+
+const SNAPSHOT_PART_BYTES: usize = 512 * 1024;
+const RETRY_DELAY: Duration = Duration::from_millis(50);
+/// Each generation starts at its own version, so that a removed head never reappears with an old one.
+const GENERATION_SHIFT: u32 = 40;
+
+/// Another host owns the match now.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Deposed;
+
+pub(crate) struct Journal {
+    store: MatchStore,
+    pub id: u64,
+    /// The head of the next commit.
+    pub head: Head,
+    version: u64,
+    staged: Vec<RecordWrite>,
+    /// The last ticks of the stored log segments.
+    pub segments: Vec<u64>,
+}
+
+impl Journal {
+    /// Stores a new match. It replaces the head of an earlier generation, which never became Ready.
+    pub async fn create(
+        store: &MatchStore,
+        id: u64,
+        head: Head,
+        spec: &Spec,
+    ) -> Result<Option<Self>, BackendError> {
+        let old = store.head(id).await?;
+        if old.as_ref().is_some_and(|old| old.damaged.is_some() || old.head.generation >= head.generation) {
+            return Ok(None);
+        }
+        let version = head.generation << GENERATION_SHIFT;
+        let mut journal = Self::new(store, id, head, old.map_or(0, |old| old.version));
+        journal.put(Part::Spec, spec);
+        journal.acquire(version).await
+    }
+
+    /// Takes a match over with the next epoch. Returns `None` if its head has changed since it was read.
+    pub async fn claim(
+        store: &MatchStore,
+        old: &StoredHead,
+        (node, incarnation): (&str, u64),
+    ) -> Result<Option<Self>, BackendError> {
+        let head = Head { node: node.to_owned(), incarnation, epoch: old.head.epoch + 1, ..old.head.clone() };
+        let mut journal = Self::new(store, old.id, Head { successor: String::new(), ..head }, old.version);
+        if let Some(bytes) = &old.damaged {
+            journal.put(Part::DamagedHead, bytes);
+        }
+        journal.acquire(old.version + 1).await
+    }
+
+    fn new(store: &MatchStore, id: u64, head: Head, version: u64) -> Self {
+        Self { store: store.clone(), id, head, version, staged: Vec::new(), segments: Vec::new() }
+    }
+
+    /// Tries once. If the outcome is unknown and the write did apply, the head names this host without a task, and
+    /// the next scan claims it again.
+    async fn acquire(mut self, version: u64) -> Result<Option<Self>, BackendError> {
+        let write =
+            ConditionalWrite::new(self.head_write(), self.version, version, std::mem::take(&mut self.staged));
+        self.version = version;
+        Ok(self.store.storage.commit(write).await?.then_some(self))
+    }
+
+    fn head_write(&self) -> RecordWrite {
+        RecordWrite::put(HEADS, self.store.key(&[self.id]), seal(&self.head))
+    }
+
+    fn put(&mut self, part: Part, message: &impl Message) {
+        self.staged.push(RecordWrite::put(DATA, self.store.part_key(self.id, part), seal(message)));
+    }
+
+    fn remove(&mut self, part: Part) {
+        self.staged.push(RecordWrite::remove(DATA, self.store.part_key(self.id, part)));
+    }
+
+    /// Adds ticks and their events to the next commit.
+    pub fn append(&mut self, segment: &LogSegment, events: Vec<Vec<u8>>) {
+        (self.head.tick, self.head.hash) = (segment.last, segment.hash);
+        if !segment.ticks.is_empty() {
+            self.put(Part::Log(segment.last), segment);
+            self.segments.push(segment.last);
+        }
+        for event in events {
+            self.head.events += 1;
+            self.put(Part::Event(self.head.events), &event);
+        }
+    }
+
+    /// Adds a snapshot of the head's tick to the next commit, without publishing it.
+    pub fn write_snapshot(&mut self, bytes: &[u8]) -> SnapshotRef {
+        let parts = bytes.len().div_ceil(SNAPSHOT_PART_BYTES) as u32;
+        let snapshot =
+            SnapshotRef { epoch: self.head.epoch, tick: self.head.tick, parts, checksum: checksum(bytes) };
+        for (index, part) in (0..).zip(bytes.chunks(SNAPSHOT_PART_BYTES)) {
+            self.put(Part::Snapshot(snapshot, index), &Bytes::copy_from_slice(part));
+        }
+        snapshot
+    }
+
+    /// Makes the next commit publish a durable and verified snapshot, and remove the data that it replaces.
+    pub fn publish(&mut self, snapshot: SnapshotRef, keep_log: bool) {
+        if let Some(old) = self.head.snapshot.replace(snapshot).filter(|old| *old != snapshot) {
+            self.discard_snapshot(old);
+        }
+        let covered = self.segments.partition_point(|last| *last <= snapshot.tick);
+        for last in self.segments.drain(..covered).filter(|_| !keep_log).collect::<Vec<_>>() {
+            self.remove(Part::Log(last));
+            self.head.truncated = true;
+        }
+    }
+
+    pub fn discard_snapshot(&mut self, snapshot: SnapshotRef) {
+        (0..snapshot.parts).for_each(|index| self.remove(Part::Snapshot(snapshot, index)));
+    }
+
+    /// Adds the result to the next commit.
+    pub fn end(&mut self, result: &mut StoredResult) {
+        self.head.ended = true;
+        result.head = self.head.clone();
+        self.staged.push(RecordWrite::put(RESULTS, self.store.key(&[self.id]), seal(result)));
+    }
+
+    /// Commits the head and the staged changes. It waits out a storage outage.
+    pub async fn commit(&mut self) -> Result<(), Deposed> {
+        self.write(self.head_write()).await
+    }
+
+    /// Removes the head of a settled match, and schedules the removal of its data.
+    pub async fn close(mut self, expires_ms: Option<u64>) -> Result<(), Deposed> {
+        let expiry = |time| RecordWrite::put(EXPIRIES, self.store.key(&[time, self.id]), Bytes::new());
+        self.staged.extend(expires_ms.map(expiry));
+        self.write(RecordWrite::remove(HEADS, self.store.key(&[self.id]))).await
+    }
+
+    /// Removes a match that never became Ready.
+    pub async fn discard(mut self) -> Result<(), Deposed> {
+        self.remove(Part::Spec);
+        self.close(None).await
+    }
+
+    /// A write whose outcome is unknown is repeated on the current version. That is idempotent, and its commit also
+    /// proves that the first attempt is durable.
+    async fn write(&mut self, head: RecordWrite) -> Result<(), Deposed> {
+        let staged = std::mem::take(&mut self.staged);
+        let mut has_warned = false;
+        loop {
+            let write = ConditionalWrite::new(head.clone(), self.version, self.version + 1, staged.clone());
+            let error = match self.store.storage.commit(write).await {
+                Ok(true) => {
+                    self.version += 1;
+                    return Ok(());
+                }
+                Ok(false) => match self.store.head(self.id).await {
+                    Ok(Some(stored)) if self.owns(&stored.head) => {
+                        self.version = stored.version;
+                        None
+                    }
+                    Ok(_) => return Err(Deposed),
+                    Err(error) => Some(error),
+                },
+                Err(error) => Some(error),
+            };
+            if let Some(error) = error
+                && !std::mem::replace(&mut has_warned, true)
+            {
+                tracing::warn!(match_id = self.id, %error, "failed to commit a match; pausing it and retrying");
+            }
+            tokio::time::sleep(RETRY_DELAY).await;
+        }
+    }
+
+    fn owns(&self, stored: &Head) -> bool {
+        let owner = |head: &Head| (head.incarnation, head.epoch, head.generation);
+        stored.node == self.head.node && owner(stored) == owner(&self.head)
+    }
+}

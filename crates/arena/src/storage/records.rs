@@ -1,0 +1,226 @@
+//! The stored messages of running and ended matches. Their tags are part of the storage format.
+
+use bytes::Bytes;
+use client::arena::message::MatchResult;
+use prost::Message;
+use tables::Shape;
+
+/// The immutable parameters of a match.
+#[derive(Clone, PartialEq, Message, Shape)]
+#[record(crate = "tables")]
+pub(crate) struct Spec {
+    #[prost(message, repeated, tag = "1")]
+    pub seats: Vec<SeatSpec>,
+    #[prost(bytes = "vec", tag = "2")]
+    pub setup: Vec<u8>,
+    #[prost(fixed64, tag = "3")]
+    pub seed: u64,
+    /// The key of its join tickets.
+    #[prost(bytes = "vec", tag = "4")]
+    pub secret: Vec<u8>,
+    /// 0 if only the result commits.
+    #[prost(uint32, tag = "5")]
+    pub ticks_per_commit: u32,
+    /// Empty for any region.
+    #[prost(string, tag = "6")]
+    pub region: String,
+    /// Any account may watch it and read its result.
+    #[prost(bool, tag = "7")]
+    pub public: bool,
+}
+
+/// A seat; its account is empty while it is open.
+#[derive(Clone, PartialEq, Message, Shape)]
+#[record(crate = "tables")]
+pub(crate) struct SeatSpec {
+    #[prost(string, tag = "1")]
+    pub account: String,
+    #[prost(uint32, tag = "2")]
+    pub party: u32,
+}
+
+/// The ownership and the progress of a match. Every write of the match is conditional on the version of this record.
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct Head {
+    /// With the next two fields, the owner.
+    #[prost(string, tag = "1")]
+    pub node: String,
+    #[prost(uint64, tag = "2")]
+    pub incarnation: u64,
+    #[prost(uint64, tag = "3")]
+    pub epoch: u64,
+    #[prost(uint64, tag = "4")]
+    pub generation: u64,
+    #[prost(string, tag = "5")]
+    pub build: String,
+    #[prost(fixed64, tag = "6")]
+    pub content: u64,
+    #[prost(string, tag = "7")]
+    pub region: String,
+    /// The last durable tick.
+    #[prost(uint64, tag = "8")]
+    pub tick: u64,
+    /// The state hash after that tick.
+    #[prost(fixed64, tag = "9")]
+    pub hash: u64,
+    /// The number of committed events.
+    #[prost(uint64, tag = "10")]
+    pub events: u64,
+    /// The published snapshot. Without one, a recovery starts from the spec.
+    #[prost(message, optional, tag = "11")]
+    pub snapshot: Option<SnapshotRef>,
+    /// The allocation is known to be Ready.
+    #[prost(bool, tag = "12")]
+    pub ready: bool,
+    /// Ticks are logged, so a successor can recover the match.
+    #[prost(bool, tag = "13")]
+    pub logged: bool,
+    /// The owner has stopped at the snapshot.
+    #[prost(bool, tag = "14")]
+    pub released: bool,
+    /// The host that should take a released match; empty for any.
+    #[prost(string, tag = "15")]
+    pub successor: String,
+    /// The result is stored, and only the settlement remains.
+    #[prost(bool, tag = "16")]
+    pub ended: bool,
+    /// Crashes of its child process since the last snapshot.
+    #[prost(uint32, tag = "17")]
+    pub crashes: u32,
+    /// Log segments before the snapshot have been removed.
+    #[prost(bool, tag = "18")]
+    pub truncated: bool,
+}
+
+/// The key and the checksum of a snapshot.
+#[derive(Clone, Copy, PartialEq, Message)]
+pub(crate) struct SnapshotRef {
+    #[prost(uint64, tag = "1")]
+    pub epoch: u64,
+    #[prost(uint64, tag = "2")]
+    pub tick: u64,
+    #[prost(uint32, tag = "3")]
+    pub parts: u32,
+    #[prost(fixed64, tag = "4")]
+    pub checksum: u64,
+}
+
+/// The ticks of one commit that have entries. A commit without any has no segment.
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct LogSegment {
+    #[prost(message, repeated, tag = "1")]
+    pub ticks: Vec<LoggedTick>,
+    /// The commit's last tick.
+    #[prost(uint64, tag = "2")]
+    pub last: u64,
+    /// The state hash after that tick.
+    #[prost(fixed64, tag = "3")]
+    pub hash: u64,
+}
+
+/// The entries of a tick, in the order in which they were applied.
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct LoggedTick {
+    #[prost(uint64, tag = "1")]
+    pub tick: u64,
+    #[prost(message, repeated, tag = "2")]
+    pub entries: Vec<Entry>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, prost::Enumeration)]
+pub(crate) enum EntryKind {
+    Input = 0,
+    Connect = 1,
+    Disconnect = 2,
+    Leave = 3,
+    External = 4,
+    Cancel = 5,
+}
+
+/// Anything from outside that affects a tick.
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct Entry {
+    #[prost(enumeration = "EntryKind", tag = "1")]
+    pub kind: i32,
+    #[prost(uint32, tag = "2")]
+    pub seat: u32,
+    /// The number of an input, or the id of an external event.
+    #[prost(uint64, tag = "3")]
+    pub sequence: u64,
+    #[prost(bytes = "bytes", tag = "4")]
+    pub body: Bytes,
+    /// With the next field, the result of an input.
+    #[prost(sint32, tag = "5")]
+    pub code: i32,
+    #[prost(bytes = "bytes", tag = "6")]
+    pub reply: Bytes,
+    #[prost(message, optional, boxed, tag = "7")]
+    pub admission: Option<Box<Admission>>,
+}
+
+/// An admitted join.
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct Admission {
+    #[prost(string, tag = "1")]
+    pub account: String,
+    /// The ticket's serial number.
+    #[prost(uint64, tag = "2")]
+    pub session: u64,
+    #[prost(fixed64, tag = "3")]
+    pub client: u64,
+    /// With the next two fields, the connection. A successor routes it to itself.
+    #[prost(string, tag = "4")]
+    pub linkd: String,
+    #[prost(uint64, tag = "5")]
+    pub linkd_epoch: u64,
+    #[prost(uint64, tag = "6")]
+    pub sid: u64,
+}
+
+/// A result, with the data for access control and replay.
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct StoredResult {
+    #[prost(message, required, tag = "1")]
+    pub result: MatchResult,
+    #[prost(bool, tag = "2")]
+    pub public: bool,
+    /// The final head.
+    #[prost(message, required, tag = "3")]
+    pub head: Head,
+}
+
+/// A host's state. Each heartbeat raises the version of this record.
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct HostRecord {
+    #[prost(string, tag = "1")]
+    pub node: String,
+    #[prost(uint64, tag = "2")]
+    pub incarnation: u64,
+    #[prost(string, tag = "3")]
+    pub region: String,
+    #[prost(string, tag = "4")]
+    pub build: String,
+    #[prost(fixed64, tag = "5")]
+    pub content: u64,
+    #[prost(uint32, tag = "6")]
+    pub capacity: u32,
+    #[prost(uint32, tag = "7")]
+    pub matches: u32,
+    #[prost(uint64, tag = "8")]
+    pub lease_ms: u64,
+    /// It is not draining, and has its gateways and its records.
+    #[prost(bool, tag = "9")]
+    pub available: bool,
+    /// Its ticks are late.
+    #[prost(bool, tag = "10")]
+    pub slow: bool,
+    /// It has ended, so its lease does not need to expire.
+    #[prost(bool, tag = "11")]
+    pub stopped: bool,
+}
+
+impl Entry {
+    pub fn new(kind: EntryKind, seat: u32) -> Self {
+        Self { kind: kind.into(), seat, ..Self::default() }
+    }
+}

@@ -1,0 +1,177 @@
+//! Runs a match without a cluster, and checks at every tick that it is deterministic.
+
+use std::collections::BTreeMap;
+
+use prost::Message;
+
+use crate::allocation::request::MatchRequest;
+use crate::game::Match;
+use crate::hooks::Abort;
+use crate::running::admission::connect;
+use crate::simulation::engine::Engine;
+use crate::simulation::{Call, Output, Simulate};
+use crate::storage::records::{Admission, Entry, EntryKind, Spec};
+use crate::view::Viewer;
+
+/// A failure of a match under test. It prints as its message.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+#[non_exhaustive]
+pub struct TestError(String);
+
+impl From<Abort> for TestError {
+    fn from(abort: Abort) -> Self {
+        Self(format!("the match would be aborted: {abort}"))
+    }
+}
+
+/// Drives a match tick by tick, in a unit test.
+///
+/// Each tick also runs on a replica that replays from the start, and on one that is restored from its snapshot before
+/// every tick. A tick fails if their hashes, replies, events or views differ. This finds state that the snapshot
+/// omits, and any use of clocks, hash map order or other randomness.
+pub struct MatchTester<M: Match> {
+    spec: Spec,
+    engine: Engine<M>,
+    replayed: Engine<M>,
+    snapshot: Vec<u8>,
+    entries: Vec<Entry>,
+    tick: u64,
+    last: Output,
+    events: Vec<M::Event>,
+}
+
+impl<M: Match> MatchTester<M> {
+    /// Starts the match of a request, with seed 0 unless it has one. Its players connect in the first tick.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the request is invalid or [`Match::init`] fails.
+    pub fn new(request: &MatchRequest<M>) -> Result<Self, TestError> {
+        request.erased.check().map_err(|error| TestError(error.to_string()))?;
+        let spec = Spec { seed: request.erased.seed.unwrap_or_default(), ..request.erased.spec.clone() };
+        let start = Call { start: Some(Box::new(spec.clone())), ..Call::default() };
+        let (mut engine, mut replayed) = (Engine::default(), Engine::default());
+        engine.call(start.clone())?;
+        replayed.call(start)?;
+        let (snapshot, entries, last, events) = Default::default();
+        let mut tester =
+            Self { spec: spec.clone(), engine, replayed, snapshot, entries, tick: 0, last, events };
+        for (seat, it) in (0..).zip(&spec.seats).filter(|(_, seat)| !seat.account.is_empty()) {
+            tester.connect(seat, &it.account);
+        }
+        Ok(tester)
+    }
+
+    /// Adds an input to the next tick.
+    pub fn input(&mut self, seat: u32, input: &M::Input) {
+        self.entries.push(Entry { body: input.encode_to_vec().into(), ..Entry::new(EntryKind::Input, seat) });
+    }
+
+    /// Adds an external event to the next tick.
+    pub fn external(&mut self, event: &M::External) {
+        self.entries.push(Entry { body: event.encode_to_vec().into(), ..Entry::new(EntryKind::External, 0) });
+    }
+
+    /// Connects a player in the next tick.
+    pub fn connect(&mut self, seat: u32, account: &str) {
+        self.entries.push(connect(seat, Admission { account: account.to_owned(), ..Admission::default() }));
+    }
+
+    /// Disconnects a player in the next tick.
+    pub fn disconnect(&mut self, seat: u32) {
+        self.entries.push(Entry::new(EntryKind::Disconnect, seat));
+    }
+
+    /// Makes a player leave in the next tick.
+    pub fn leave(&mut self, seat: u32) {
+        self.entries.push(Entry::new(EntryKind::Leave, seat));
+    }
+
+    /// Cancels the allocation in the next tick.
+    pub fn cancel(&mut self) {
+        self.entries.push(Entry::new(EntryKind::Cancel, 0));
+    }
+
+    /// Runs one tick. Returns the reply or the rejection code of each of its inputs.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the match has finished, panics, exceeds a limit or is not deterministic.
+    pub fn tick(&mut self) -> Result<Vec<Result<M::Reply, i32>>, TestError> {
+        if self.last.summary.is_some() {
+            return Err(TestError(format!("the match has finished at tick {}", self.tick)));
+        }
+        self.tick += 1;
+        let call = Call {
+            entries: std::mem::take(&mut self.entries),
+            tick: true,
+            view: true,
+            hash: true,
+            ..Call::default()
+        };
+        self.last = self.engine.call(call.clone())?;
+        let replayed = self.replayed.call(call.clone())?;
+        self.compare(
+            &replayed,
+            "a replay of the same inputs",
+            "take time and randomness only from the context",
+        )?;
+        let (start, restore) = (Some(Box::new(self.spec.clone())), std::mem::take(&mut self.snapshot));
+        let restore = (self.tick > 1).then(|| restore.into());
+        let restored = Engine::<M>::default().call(Call { start, restore, snapshot: true, ..call })?;
+        self.compare(
+            &restored,
+            "a restored snapshot",
+            "put all state that affects later ticks into the snapshot",
+        )?;
+        if let Some(why) = restored.snapshot_error {
+            return Err(TestError(format!("the snapshot of tick {} is unusable: {why}", self.tick)));
+        }
+        self.snapshot = restored.snapshot;
+        self.events.extend(self.last.events.iter().filter_map(|event| M::Event::decode(&event[..]).ok()));
+        let inputs = self.last.entries.iter().filter(|entry| entry.kind() == EntryKind::Input);
+        let reply = |entry: &Entry| match entry.code {
+            0 => Ok(M::Reply::decode(&entry.reply[..]).unwrap_or_default()),
+            code => Err(code),
+        };
+        Ok(inputs.map(reply).collect())
+    }
+
+    fn compare(&self, other: &Output, replica: &str, remedy: &str) -> Result<(), TestError> {
+        let differences = [
+            ("state hash", other.hash != self.last.hash),
+            ("replies", other.entries != self.last.entries),
+            ("events", other.events != self.last.events),
+            ("summary", other.summary != self.last.summary),
+            ("view", other.frame != self.last.frame),
+        ];
+        match differences.iter().find(|(_, differs)| *differs) {
+            Some((what, _)) => {
+                Err(TestError(format!("at tick {}, {replica} differs in its {what}; {remedy}", self.tick)))
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// Returns the game's state, or `None` after a panic.
+    pub fn game(&self) -> Option<&M> {
+        self.engine.game.as_ref()
+    }
+
+    /// Returns the entities that a viewer saw in the last tick.
+    pub fn view(&self, viewer: Viewer) -> BTreeMap<u32, M::Entity> {
+        let visible = self.last.frame.iter().flat_map(|frame| frame.visible(viewer));
+        visible.map(|(id, bytes)| (id, M::Entity::decode(bytes).unwrap_or_default())).collect()
+    }
+
+    /// Returns all events so far.
+    pub fn events(&self) -> &[M::Event] {
+        &self.events
+    }
+
+    /// Returns the summary once the match has finished.
+    pub fn summary(&self) -> Option<M::Summary> {
+        self.last.summary.as_ref().and_then(|summary| M::Summary::decode(&summary[..]).ok())
+    }
+}

@@ -1,0 +1,121 @@
+//! The module that serves the clients of one match type.
+
+use std::marker::PhantomData;
+use std::sync::Arc;
+
+use arena::host::{Connection, Host};
+use arena::{Match, Refusal};
+use client::arena::message::{self, Protocols};
+use client::{ErrorCode, GameCode};
+use wire::{Level, code};
+
+use super::module::{Handlers, Module};
+use crate::api::cx::Cx;
+use crate::gateway::link_ref::LinkRef;
+use crate::shared::descriptor::{Descriptor, Protocol};
+use crate::shared::error::{Error, Result};
+
+/// All are parallel: an input waits for its tick, and a join may wait for a frozen owner.
+const fn protocol(
+    id: i32,
+    name: &'static str,
+    level: Level,
+    [request, reply]: [&'static str; 2],
+) -> Protocol {
+    Protocol { id, name, route_by: 0, level, parallel: true, notify: false, request, reply }
+}
+
+const TICKET: Protocol = protocol(1, "Match.ticket", Level::Normal, ["TicketRequest", "Ticket"]);
+const JOIN: Protocol = protocol(2, "Match.join", Level::Critical, ["Join", "Joined"]);
+const INPUT: Protocol = protocol(3, "Match.input", Level::Critical, ["Input", "Applied"]);
+const ACK: Protocol = Protocol { notify: true, ..protocol(4, "Match.ack", Level::Critical, ["Ack", ""]) };
+const LEAVE: Protocol = protocol(5, "Match.leave", Level::Normal, ["Leave", ""]);
+const RESULT: Protocol = protocol(6, "Match.result", Level::Normal, ["ResultRequest", "MatchResult"]);
+
+/// The protocols that a match checks itself, by the seat's connection. The fence of cluster-wide sessions would make
+/// them wait for records that a dead host holds.
+pub(crate) const UNFENCED: [i32; 3] = [JOIN.id, INPUT.id, ACK.id];
+
+pub(crate) struct MatchModule<M> {
+    host: Host,
+    game: PhantomData<fn(M)>,
+}
+
+impl<M> MatchModule<M> {
+    pub fn new(host: Host) -> Self {
+        Self { host, game: PhantomData }
+    }
+}
+
+impl<M: Match> Module for MatchModule<M> {
+    const DESCRIPTOR: Descriptor = Descriptor {
+        id: M::MODULE,
+        name: M::NAME,
+        choice: "request",
+        dynamic: true,
+        package: "linkstead",
+        protocols: &[TICKET, JOIN, INPUT, ACK, LEAVE, RESULT],
+        pushes: &[
+            ("Match.State", message::STATE),
+            ("Match.Moved", message::MOVED),
+            ("Match.Ended", message::ENDED),
+        ],
+        methods: &[],
+    };
+
+    const ERROR_CODES: &'static [&'static [GameCode]] = &[Refusal::CODES];
+
+    fn handlers(handlers: &mut Handlers<Self>) {
+        let protocols = Protocols::of(M::MODULE);
+        handlers.request(&TICKET, protocols.ticket, |module: Arc<Self>, cx: Cx, request| async move {
+            let ticket = Box::pin(module.host.ticket(cx.account().as_str(), request.match_id)).await;
+            reply(cx, ticket)
+        });
+        handlers.request(&JOIN, protocols.join, |module: Arc<Self>, cx: Cx, join| async move {
+            let joined = Box::pin(module.host.join(&connection(&cx), cx.account().as_str(), join)).await;
+            reply(cx, joined)
+        });
+        handlers.request(&INPUT, protocols.input, |module: Arc<Self>, cx: Cx, input| async move {
+            let applied = module.host.input(&connection(&cx), input);
+            reply(cx, applied.await)
+        });
+        handlers.request(&ACK, protocols.ack, |module: Arc<Self>, cx: Cx, ack| async move {
+            module.host.acknowledge(&connection(&cx), &ack);
+            (cx, Ok(()))
+        });
+        handlers.request(&LEAVE, protocols.leave, |module: Arc<Self>, cx: Cx, leave| async move {
+            let left = module.host.leave(&connection(&cx), &leave).await;
+            reply(cx, left)
+        });
+        handlers.request(&RESULT, protocols.result, |module: Arc<Self>, cx: Cx, request| async move {
+            let result = module.host.result(cx.account().as_str(), request.match_id).await;
+            reply(cx, result)
+        });
+        handlers.broken(|module: Arc<Self>, cx: Cx| async move {
+            // A provider that leaves ends its sessions, but their players are still connected.
+            if !cx.gateways().is_leaving() {
+                module.host.disconnected(&connection(&cx));
+            }
+        });
+    }
+}
+
+fn reply<T>(cx: Cx, result: Result<T, arena::Error>) -> (Cx, Result<T>) {
+    (cx, result.map_err(Error::from))
+}
+
+fn connection(cx: &Cx) -> Connection {
+    let LinkRef { linkd, epoch, sid } = cx.link();
+    Connection { sid, epoch, linkd }
+}
+
+/// A refusal becomes a game error. List [`Refusal`] in the module's `errors(…)` so that clients receive its name.
+impl From<arena::Error> for Error {
+    fn from(error: arena::Error) -> Self {
+        match error {
+            arena::Error::Refused(refusal, details) => Self::detailed(&refusal, details),
+            arena::Error::Records(error) => error.into(),
+            other => Self::framework(&code::UNAVAILABLE, other.to_string()),
+        }
+    }
+}

@@ -1,0 +1,125 @@
+//! Connects a match host to the provider's gateways and to the mesh.
+
+use std::sync::{Arc, Weak};
+
+use arena::host::{Condition, Connection, Environment, Host, PeerReply, PeerRequest, Pending, Push};
+use client::arena::message;
+use prost::Message;
+use wire::Level;
+
+use crate::api::links::Links;
+use crate::dispatch::table::type_id;
+use crate::gateway::bind;
+use crate::gateway::link_ref::LinkRef;
+use crate::runtime::parts::Parts;
+use crate::runtime::setup::Setup;
+use crate::shared::descriptor::Descriptor;
+use crate::shared::error::Result;
+
+pub(super) struct ProviderEnvironment {
+    /// Weak, because the parts own the host.
+    #[cfg_attr(not(feature = "cluster"), allow(dead_code, reason = "only the mesh needs it"))]
+    parts: Weak<Parts>,
+    links: Links,
+    module: &'static Descriptor,
+}
+
+impl ProviderEnvironment {
+    pub fn new(parts: &Arc<Parts>, module: &'static Descriptor) -> Self {
+        Self { parts: Arc::downgrade(parts), links: Links(parts.gateways.clone()), module }
+    }
+
+    fn send(&self, to: &Connection, protocol: i32, message: &impl Message) {
+        // The failure is counted. The client joins again, or requests the result.
+        let _ = self.links.send_to(&link(to), (type_id(self.module.id, protocol), Level::Critical), message);
+    }
+}
+
+fn link(Connection { sid, epoch, linkd }: &Connection) -> LinkRef {
+    LinkRef { linkd: linkd.clone(), epoch: *epoch, sid: *sid }
+}
+
+impl Environment for ProviderEnvironment {
+    fn condition(&self) -> Condition {
+        let gateways = &self.links.0;
+        if gateways.is_leaving() {
+            Condition::Leaving
+        } else if gateways.is_disabled() {
+            Condition::Draining
+        } else if !gateways.conns.all().iter().any(|conn| conn.is_introduced()) {
+            Condition::Unreachable
+        } else if gateways.records_unavailable.borrow().is_some() {
+            Condition::WithoutRecords
+        } else {
+            Condition::Serving
+        }
+    }
+
+    fn push(&self, to: &Connection, push: Push<'_>) {
+        match push {
+            Push::State(state) => self.send(to, message::STATE, state),
+            Push::Moved(moved) => self.send(to, message::MOVED, moved),
+            Push::Ended(result) => self.send(to, message::ENDED, result),
+        }
+    }
+
+    /// The bind is not stored with a cluster-wide session, because a client joins again after a resume.
+    fn bind(&self, connections: Vec<Connection>) -> Pending<'_, Result<(), String>> {
+        Box::pin(async move {
+            let links: Vec<_> = connections.iter().map(link).collect();
+            let refused = bind::bind(&self.links.0, self.module, &links).await;
+            refused.and_then(|refused| bind::only(&refused)).map_err(|error| error.to_string())
+        })
+    }
+
+    fn unbind(&self, connections: Vec<Connection>) -> Pending<'_, ()> {
+        Box::pin(async move {
+            let links: Vec<_> = connections.iter().map(link).collect();
+            if let Err(error) = bind::unbind(&self.links.0, self.module, &links).await {
+                tracing::debug!(%error, "failed to unbind the players of a match; their next join replaces the bind");
+            }
+        })
+    }
+
+    #[cfg(feature = "cluster")]
+    fn call<'a>(&'a self, node: &'a str, request: PeerRequest) -> Pending<'a, Result<PeerReply, String>> {
+        /// Longer than a handover or the commit of a join normally takes.
+        const TIMEOUT: std::time::Duration = std::time::Duration::from_secs(5);
+        Box::pin(async move {
+            let nodes =
+                crate::runtime::cluster::Nodes::new(self.parts.upgrade().ok_or("this provider has stopped")?);
+            let target = format!("{node}:{}", service_name(self.module.id));
+            nodes.call(&target, "serve", &request, TIMEOUT).await.map_err(|error| error.to_string())
+        })
+    }
+
+    #[cfg(not(feature = "cluster"))]
+    fn call<'a>(&'a self, _: &'a str, _: PeerRequest) -> Pending<'a, Result<PeerReply, String>> {
+        Box::pin(async { Err("this program was built without the feature `cluster`".to_owned()) })
+    }
+}
+
+#[cfg(feature = "cluster")]
+fn service_name(module: i32) -> String {
+    format!("{}.{module}", super::SERVICE)
+}
+
+/// Offers a host to the other providers. Without a mesh, it must be the only one of its storage.
+pub(super) fn offer(setup: &Setup, host: &Host) -> Result<()> {
+    #[cfg(feature = "cluster")]
+    if setup.parts.common.config.mesh.listen.is_some() {
+        let (name, host) = (service_name(host.game().module), host.clone());
+        let serve = move |request: PeerRequest| {
+            let host = host.clone();
+            async move { Ok(Box::pin(host.serve(request)).await) }
+        };
+        return setup.service(&name, mesh::Service::new().method("serve", serve));
+    }
+    if setup.parts.records.get().is_some_and(|records| records.is_shared()) {
+        tracing::warn!(
+            match_type = host.game().name,
+            "this provider has no mesh, so it cannot forward joins to other match hosts; set provider.mesh.listen"
+        );
+    }
+    Ok(())
+}
