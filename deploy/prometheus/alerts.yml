@@ -112,3 +112,45 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} fails to fire timers. Its log names the timer."
+      - alert: LinksteadMatchDamaged
+        expr: increase(linkstead_match_ended_total{cause=~"damaged|hash_mismatch"}[10m]) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} failed to recover a {{ $labels.type }} match: {{ $labels.cause }}. Its log names the match, whose data is retained. Run linkstead match replay."
+      - alert: LinksteadMatchAborted
+        expr: increase(linkstead_match_ended_total{cause!~"finished|abandoned|damaged|hash_mismatch"}[10m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} aborted a {{ $labels.type }} match: {{ $labels.cause }}. Its log names the match. Run linkstead match show."
+      - alert: LinksteadMatchHostSlow
+        expr: linkstead_match_host_slow > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} ticks late or cannot commit, and takes no new {{ $labels.type }} matches. Find the slow phase in linkstead_match_tick_seconds; add hosts or check the database."
+      - alert: LinksteadMatchOrphaned
+        expr: linkstead_match_orphans > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} finds {{ $labels.type }} matches without a host. Run linkstead match list, and start a host of their region and build before provider.matches.orphan_timeout."
+      - alert: LinksteadMatchDeliveriesFailing
+        expr: rate(linkstead_match_failed_deliveries_total[2m]) > 0
+        for: 3m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} fails to deliver the events or results of {{ $labels.type }} matches, so rewards are delayed. Its log gives the cause; check the game's hooks and the database."
+      - alert: LinksteadMatchSnapshotsFailing
+        expr: rate(linkstead_match_failed_snapshots_total[2m]) > 0
+        for: 3m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} fails to write snapshots of {{ $labels.type }} matches, so recoveries take longer. Its log gives the cause; check the snapshot size and the database."
+      - alert: LinksteadMatchHostsUnbalanced
+        expr: >-
+          (linkstead_match_running > 10)
+          > on (job, type) group_left () 2 * avg by (job, type) (linkstead_match_running)
+        for: 30s
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} runs more than twice the mean number of {{ $labels.type }} matches. Check the other hosts in linkstead match list; move matches with linkstead match handover."

@@ -198,3 +198,85 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, job: linkstead, instance: bad }
             exp_annotations: { summary: "bad fails to fire timers. Its log names the timer." }
+  - interval: 1m
+    input_series:
+      - { series: 'linkstead_match_ended_total{type="t",cause="damaged",job="linkstead",instance="bad"}', values: 0x15 1x15 }
+      - { series: 'linkstead_match_ended_total{type="t",cause="hash_mismatch",job="linkstead",instance="bad"}', values: 0x15 1x15 }
+      - { series: 'linkstead_match_ended_total{type="t",cause="damaged",job="linkstead",instance="good"}', values: 3x30 }
+      - { series: 'linkstead_match_ended_total{type="t",cause="panic",job="linkstead",instance="good"}', values: 0x15 1x15 }
+    alert_rule_test:
+      - alertname: LinksteadMatchDamaged
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: linkstead, instance: bad, type: t, cause: damaged }
+            exp_annotations: { summary: "bad failed to recover a t match: damaged. Its log names the match, whose data is retained. Run linkstead match replay." }
+          - exp_labels: { severity: critical, job: linkstead, instance: bad, type: t, cause: hash_mismatch }
+            exp_annotations: { summary: "bad failed to recover a t match: hash_mismatch. Its log names the match, whose data is retained. Run linkstead match replay." }
+  - interval: 1m
+    input_series:
+      - { series: 'linkstead_match_ended_total{type="t",cause="panic",job="linkstead",instance="bad"}', values: 0x15 1x15 }
+      - { series: 'linkstead_match_ended_total{type="t",cause="panic",job="linkstead",instance="good"}', values: 3x30 }
+      - { series: 'linkstead_match_ended_total{type="t",cause="finished",job="linkstead",instance="good"}', values: 0x15 1x15 }
+      - { series: 'linkstead_match_ended_total{type="t",cause="abandoned",job="linkstead",instance="good"}', values: 0x15 1x15 }
+      - { series: 'linkstead_match_ended_total{type="t",cause="damaged",job="linkstead",instance="good"}', values: 0x15 1x15 }
+      - { series: 'linkstead_match_ended_total{type="t",cause="hash_mismatch",job="linkstead",instance="good"}', values: 0x15 1x15 }
+    alert_rule_test:
+      - alertname: LinksteadMatchAborted
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: linkstead, instance: bad, type: t, cause: panic }
+            exp_annotations: { summary: "bad aborted a t match: panic. Its log names the match. Run linkstead match show." }
+  - interval: 1m
+    input_series:
+      - { series: 'linkstead_match_host_slow{type="t",job="linkstead",instance="bad"}', values: 1x30 }
+      - { series: 'linkstead_match_host_slow{type="t",job="linkstead",instance="good"}', values: 0x19 1 0x9 }
+    alert_rule_test:
+      - alertname: LinksteadMatchHostSlow
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: linkstead, instance: bad, type: t }
+            exp_annotations: { summary: "bad ticks late or cannot commit, and takes no new t matches. Find the slow phase in linkstead_match_tick_seconds; add hosts or check the database." }
+  - interval: 1m
+    input_series:
+      - { series: 'linkstead_match_orphans{type="t",job="linkstead",instance="bad"}', values: 2x30 }
+      - { series: 'linkstead_match_orphans{type="t",job="linkstead",instance="good"}', values: 0x19 2 0x9 }
+    alert_rule_test:
+      - alertname: LinksteadMatchOrphaned
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: linkstead, instance: bad, type: t }
+            exp_annotations: { summary: "bad finds t matches without a host. Run linkstead match list, and start a host of their region and build before provider.matches.orphan_timeout." }
+  - interval: 1m
+    input_series:
+      - { series: 'linkstead_match_failed_deliveries_total{type="t",job="linkstead",instance="bad"}', values: 0+5x30 }
+      - { series: 'linkstead_match_failed_deliveries_total{type="t",job="linkstead",instance="good"}', values: 0x18 1x11 }
+    alert_rule_test:
+      - alertname: LinksteadMatchDeliveriesFailing
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: linkstead, instance: bad, type: t }
+            exp_annotations: { summary: "bad fails to deliver the events or results of t matches, so rewards are delayed. Its log gives the cause; check the game's hooks and the database." }
+  - interval: 1m
+    input_series:
+      - { series: 'linkstead_match_failed_snapshots_total{type="t",job="linkstead",instance="bad"}', values: 0+5x30 }
+      - { series: 'linkstead_match_failed_snapshots_total{type="t",job="linkstead",instance="good"}', values: 0x18 1x11 }
+    alert_rule_test:
+      - alertname: LinksteadMatchSnapshotsFailing
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: linkstead, instance: bad, type: t }
+            exp_annotations: { summary: "bad fails to write snapshots of t matches, so recoveries take longer. Its log gives the cause; check the snapshot size and the database." }
+  - interval: 1m
+    input_series:
+      - { series: 'linkstead_match_running{type="t",job="linkstead",instance="bad"}', values: 90x30 }
+      - { series: 'linkstead_match_running{type="t",job="linkstead",instance="good"}', values: 20x30 }
+      - { series: 'linkstead_match_running{type="t",job="linkstead",instance="idle"}', values: 0x30 }
+      - { series: 'linkstead_match_running{type="few",job="linkstead",instance="good"}', values: 9x30 }
+      - { series: 'linkstead_match_running{type="few",job="linkstead",instance="bad"}', values: 0x30 }
+      - { series: 'linkstead_match_running{type="few",job="linkstead",instance="idle"}', values: 0x30 }
+    alert_rule_test:
+      - alertname: LinksteadMatchHostsUnbalanced
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: linkstead, instance: bad, type: t }
+            exp_annotations: { summary: "bad runs more than twice the mean number of t matches. Check the other hosts in linkstead match list; move matches with linkstead match handover." }
