@@ -29,12 +29,15 @@
  * @property {string} problem why existing descriptors lack them
  */
 
+/** The full names of a match type's messages. @typedef {Record<"input" | "reply" | "entity" | "summary", string>} MatchMessages */
+
 /**
  * @typedef {object} Module
  * @property {number} id
  * @property {string} name
  * @property {Protocol[]} protocols
  * @property {{ code: number, name: string, text: string }[]} errors
+ * @property {MatchMessages} [match] set for a match type
  */
 
 /**

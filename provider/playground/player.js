@@ -5,6 +5,8 @@ import { counted, duration, folded, formatMessage, visible } from "./format.js";
 import { messageType, typeId } from "./game.js";
 import { LinksteadError, connect, findCode } from "./linkstead.js";
 import { Log, entry } from "./log.js";
+import { MatchError } from "./match.js";
+import { Matches } from "./matches.js";
 
 /** @import { Game, Protocol } from "./game.js" */
 /** @import { Numbered, StateEvent } from "./linkstead.js" */
@@ -31,6 +33,7 @@ export class Player {
   #totals = el("span", { class: "muted" });
   #toggle;
   #log;
+  #matches;
 
   /**
    * Logs in.
@@ -45,6 +48,7 @@ export class Player {
     this.#client = this.#connect();
     this.#subscribe();
     this.#log = new Log(`Log of ${account}`, () => this.#showTotals());
+    this.#matches = new Matches(this.#log);
     this.#toggle = button("Disconnect", `Disconnect ${account}`, () => {
       if (this.#state.dataset.state === "closed") this.#reconnect();
       else this.#disconnect();
@@ -104,12 +108,14 @@ export class Player {
         sent.append(el("p", { class: "comment" }, `request id ${numbered.number}`));
       }
       start = performance.now();
-      const reply = await (numbered ? client.requestNumbered(numbered) : client.request(rpc, message));
+      const arena = game.modules.find((module) => module.id === protocol.module && module.match);
+      const request = () => (numbered ? client.requestNumbered(numbered) : client.request(rpc, message));
+      const reply = await (arena ? this.#matches.request(game, client, arena, protocol, message) : request());
       const ms = performance.now() - start;
       node.classList.add("ok");
       finish("OK", ms, protocol.reply !== "" && folded(formatMessage(game, protocol.reply, reply)));
     } catch (error) {
-      const refused = error instanceof LinksteadError && error.kind === "refused";
+      const refused = (error instanceof LinksteadError || error instanceof MatchError) && error.kind === "refused";
       const { name, text } = explain(game, error);
       this.#counts.errors++;
       node.classList.add("failed");
@@ -188,6 +194,9 @@ export class Player {
 
 /** Returns the name and the text of a failure. @param {Game} game @param {unknown} error */
 function explain(game, error) {
+  if (error instanceof MatchError) {
+    return { name: error.refusal || error.kind.replaceAll("_", " "), text: error.message.replace(/^[A-Z_]+: /, "") };
+  }
   if (!(error instanceof LinksteadError)) return { name: "Error", text: messageOf(error) };
   if (!error.game) {
     const text = error.message.replace(`${error.codeName} (${error.code}): `, "");

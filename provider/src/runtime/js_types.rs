@@ -1,7 +1,9 @@
 //! The builder's methods for generating client types.
 
+use super::matches::DeclaredMatch;
 use super::start::Builder;
 use crate::shared::request_field::{self, Purpose};
+use crate::types::matches::MatchMessages;
 use crate::types::shapes::Shapes;
 use crate::types::{ModuleDetails, TypesError, js};
 
@@ -26,7 +28,16 @@ impl Builder {
     /// Fails unless every protocol message is in the descriptors exactly once, in `proto3`.
     pub fn types_js(&self) -> Result<String, TypesError> {
         let shapes = Shapes::read(self.descriptors.ok_or(TypesError::NoDescriptors)?)?;
-        js::module(&self.modules, &self.details, &shapes)
+        js::module(&self.modules, &self.details, &self.match_messages(), &shapes)
+    }
+
+    pub(crate) fn match_messages(&self) -> Vec<MatchMessages> {
+        let describe = |it: &DeclaredMatch| MatchMessages {
+            module: it.game.module,
+            name: it.game.name,
+            paths: it.messages,
+        };
+        self.match_types.iter().map(describe).collect()
     }
 
     /// Returns the module id, number, name and text of each code that the modules list in `errors(…)`.

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{Display, Write};
 
+use super::matches::{MatchMessages, ROLES};
 use super::shapes::{Field, Kind, Shapes};
 use super::{ModuleDetails, TypesError, last, named};
 use crate::shared::descriptor::{Descriptor, Protocol};
@@ -78,11 +79,18 @@ const TAKEN: &[&str] = &[
 pub fn module(
     modules: &[Descriptor],
     details: &[ModuleDetails],
+    match_types: &[MatchMessages],
     shapes: &Shapes,
 ) -> Result<String, TypesError> {
+    // The protocols and error codes of a match type are in match.js.
+    let is_own = |module: &Descriptor| match_types.iter().all(|it| it.module != module.id);
+    let own = || modules.iter().filter(|module| is_own(module));
     let mut roots = Vec::new();
-    for (message, protocol) in named(modules) {
+    for (message, protocol) in named(own()) {
         roots.push(shapes.find(message, protocol)?);
+    }
+    for match_type in match_types {
+        roots.extend(match_type.resolve(shapes)?.into_iter().filter(|full| !full.is_empty()));
     }
     let reachable = shapes.reachable(roots);
     distinct(shapes, &reachable)?;
@@ -103,17 +111,49 @@ pub fn module(
         write(&format!("  {{ id: {id}, name: \"{name}\", choice: \"{choice}\", dynamic: {dynamic} }},\n"));
     }
     write(&"]);\n");
-    for module in modules {
+    for module in own() {
         write(&protocols(module, shapes)?);
     }
-    write(&errors(modules, details)?);
+    let exports = [
+        ("matches", matches(match_types, shapes)?),
+        ("errors", errors(modules.iter().zip(details).filter(|(module, _)| is_own(module)))),
+    ];
+    for (name, text) in exports {
+        if !text.is_empty() && own().any(|module| module.name == name) {
+            return Err(TypesError::Name(name.to_owned()));
+        }
+        write(&text);
+    }
+    Ok(out)
+}
+
+/// Returns the match types, or nothing if there are none.
+fn matches(match_types: &[MatchMessages], shapes: &Shapes) -> Result<String, TypesError> {
+    if match_types.is_empty() {
+        return Ok(String::new());
+    }
+    let mut out = String::from("\n/** The match types, for `joinMatch` of match.js. */\n");
+    out.push_str("export const matches = Object.freeze({\n");
+    for match_type in match_types {
+        let names = match_type.resolve(shapes)?.map(|full| (!full.is_empty()).then(|| local(shapes, full)));
+        let types = names.each_ref().map(|name| name.as_deref().unwrap_or("object")).join(", ");
+        let [key, name] = [&match_type.name.replace('.', "_"), match_type.name].map(serde_json::Value::from);
+        let _ = writeln!(out, "  /** @type {{import(\"./match.js\").MatchType<{types}>}} */");
+        let _ = writeln!(out, "  {key}: {{\n    name: {name},\n    module: {},", match_type.module);
+        for (role, name) in ROLES.iter().zip(names) {
+            let shape = name.map_or("null".to_owned(), |name| format!("messages.{name}"));
+            let _ = writeln!(out, "    {role}: {shape},");
+        }
+        out.push_str("  },\n");
+    }
+    out.push_str("});\n");
     Ok(out)
 }
 
 /// Returns the error codes by module, or nothing if no module lists any.
-fn errors(modules: &[Descriptor], details: &[ModuleDetails]) -> Result<String, TypesError> {
+fn errors<'a>(modules: impl Iterator<Item = (&'a Descriptor, &'a ModuleDetails)>) -> String {
     let mut lists = String::new();
-    for (module, details) in modules.iter().zip(details).filter(|(_, details)| !details.codes.is_empty()) {
+    for (module, details) in modules.filter(|(_, details)| !details.codes.is_empty()) {
         let _ = writeln!(lists, "  {}: Object.freeze({{", module.name.replace('.', "_"));
         for code in details.codes.iter().copied().flatten() {
             let [name, text] = [code.name, code.text].map(|text| serde_json::Value::from(text).to_string());
@@ -126,14 +166,11 @@ fn errors(modules: &[Descriptor], details: &[ModuleDetails]) -> Result<String, T
         lists.push_str("  }),\n");
     }
     if lists.is_empty() {
-        return Ok(lists);
+        return lists;
     }
-    if modules.iter().any(|module| module.name == "errors") {
-        return Err(TypesError::Name("errors".to_owned()));
-    }
-    Ok(format!(
+    format!(
         "\n/** The error codes of each module, for `error.is(…)`. */\nexport const errors = Object.freeze({{\n{lists}}});\n"
-    ))
+    )
 }
 
 /// Rejects messages of different packages that have the same JavaScript name.

@@ -4,6 +4,7 @@
 //! game's `.proto` files.
 
 pub(crate) mod js;
+pub(crate) mod matches;
 pub(crate) mod shapes;
 
 use crate::shared::descriptor::Descriptor;
@@ -61,8 +62,8 @@ pub enum TypesError {
 }
 
 /// Returns each message that a protocol uses, with the protocol's name for errors.
-fn named(modules: &[Descriptor]) -> impl Iterator<Item = (&str, &str)> {
-    modules.iter().flat_map(|module| {
+fn named<'a>(modules: impl Iterator<Item = &'a Descriptor>) -> impl Iterator<Item = (&'a str, &'a str)> {
+    modules.flat_map(|module| {
         let handlers = module
             .protocols
             .iter()

@@ -7,6 +7,7 @@ use prost_types::{DescriptorProto, FieldDescriptorProto, FileDescriptorProto, Fi
 
 use super::TypesError;
 use super::js::module;
+use super::matches::MatchMessages;
 use super::shapes::Shapes;
 use crate::shared::descriptor::{Descriptor, Protocol};
 
@@ -74,7 +75,7 @@ fn say() -> DescriptorProto {
 fn protocols_and_the_messages_they_use_are_written() {
     let unused = message("Unused", vec![]);
     let shapes = read(vec![file("game", vec![say(), message("Said", vec![]), unused])]).unwrap();
-    let text = module(&[ROOMS], &[], &shapes).unwrap();
+    let text = module(&[ROOMS], &[], &[], &shapes).unwrap();
     let body = text.split_once("Push */\n").unwrap().1;
     assert!(!body.contains("Unused"));
     expect![[r#"
@@ -125,7 +126,7 @@ fn error_codes_are_written_with_escaped_texts() {
     const CODES: &[client::GameCode] = &[client::GameCode::new(3, "NO_ROOM", "Say \"hi\" first.")];
     let shapes = read(vec![file("game", vec![say(), message("Said", vec![])])]).unwrap();
     let details = [super::ModuleDetails { id: 2, codes: &[CODES], fields: Vec::new() }];
-    let text = module(&[ROOMS], &details, &shapes).unwrap();
+    let text = module(&[ROOMS], &details, &[], &shapes).unwrap();
     expect![[r#"
         errors = Object.freeze({
           Rooms: Object.freeze({
@@ -134,14 +135,14 @@ fn error_codes_are_written_with_escaped_texts() {
         });
     "#]]
     .assert_eq(text.rsplit_once("export const ").unwrap().1);
-    let clash = module(&[Descriptor { name: "errors", ..ROOMS }], &details, &shapes);
+    let clash = module(&[Descriptor { name: "errors", ..ROOMS }], &details, &[], &shapes);
     assert_eq!(clash, Err(TypesError::Name("errors".to_owned())));
 }
 
 #[test]
 fn errors_name_the_unsupported_item() {
     let refused = |files: Vec<FileDescriptorProto>, modules: &[Descriptor]| {
-        read(files).and_then(|shapes| module(modules, &[], &shapes)).unwrap_err().to_string()
+        read(files).and_then(|shapes| module(modules, &[], &[], &shapes)).unwrap_err().to_string()
     };
     let said = || message("Said", vec![]);
     let missing = refused(vec![file("game", vec![said()])], &[ROOMS]);
@@ -160,4 +161,38 @@ fn errors_name_the_unsupported_item() {
     let unreadable = Shapes::read(&[0xff]).unwrap_err();
     assert!(matches!(unreadable, TypesError::Unreadable(_)), "{unreadable}");
     assert_eq!(crate::provider("game").types_js(), Err(TypesError::NoDescriptors));
+}
+
+#[test]
+fn match_type_replaces_its_framework_protocols() {
+    const JOIN: Protocol = Protocol { name: "Match.join", request: "Join", ..SAY };
+    const DUEL: Descriptor = Descriptor { id: 20, name: "Duel", protocols: &[JOIN], pushes: &[], ..ROOMS };
+    let shapes = read(vec![file("game", vec![say(), message("Said", vec![])])]).unwrap();
+    let duel = MatchMessages { module: 20, name: "Duel", paths: ["a::b::Say", "()", "a::Said", "()"] };
+    let text = module(&[DUEL], &[], &[duel], &shapes).unwrap();
+    assert!(text.contains("@typedef {object} Said"));
+    expect![[r#"
+        modules = Object.freeze([
+          { id: 20, name: "Duel", choice: "load", dynamic: true },
+        ]);
+
+        /** The match types, for `joinMatch` of match.js. */
+        export const matches = Object.freeze({
+          /** @type {import("./match.js").MatchType<Say, object, Said, object>} */
+          "Duel": {
+            name: "Duel",
+            module: 20,
+            input: messages.Say,
+            reply: null,
+            entity: messages.Said,
+            summary: null,
+          },
+        });
+    "#]]
+    .assert_eq(&text[text.find("modules = ").unwrap()..]);
+    let clash = module(&[DUEL, Descriptor { name: "matches", ..ROOMS }], &[], &[duel], &shapes);
+    assert_eq!(clash, Err(TypesError::Name("matches".to_owned())));
+    let unknown =
+        module(&[DUEL], &[], &[MatchMessages { paths: ["()", "a::Shot", "()", "()"], ..duel }], &shapes);
+    assert!(unknown.unwrap_err().to_string().contains("a message `Shot`, which Duel.reply uses"));
 }

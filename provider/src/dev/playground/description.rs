@@ -6,11 +6,18 @@ use serde_json::{Map, Value, json};
 use crate::runtime::start::Builder;
 use crate::shared::descriptor::Descriptor;
 use crate::types::TypesError;
+use crate::types::matches::{MatchMessages, ROLES};
 use crate::types::shapes::{Field, Kind, Shapes};
 
 const NO_DESCRIPTORS: &str = "This game has no message descriptors, so there are no forms. Define its \
     messages in a `.proto` file and pass the compiled file to `.descriptors(…)` on the builder. \
     `linkstead new` creates a project that does this.";
+
+const MATCH_JOIN: &str = "linkstead.match.Join";
+const MATCH_JOINED: &str = "linkstead.match.Joined";
+/// Stands for an input of type `()`.
+const MATCH_INPUT: &str = "linkstead.match.Input";
+const MATCH_LEAVE: &str = "linkstead.match.Leave";
 
 pub(super) fn of(game: &Builder) -> Value {
     let (shapes, hint) = match game.descriptors.map(Shapes::read) {
@@ -18,14 +25,22 @@ pub(super) fn of(game: &Builder) -> Value {
         Some(Err(error)) => (None, format!("There are no forms: {error}.")),
         None => (None, NO_DESCRIPTORS.to_owned()),
     };
-    let modules: Value = game.modules.iter().map(|one| module(game, one, shapes.as_ref())).collect();
+    let match_types = game.match_messages();
+    let describe = |one: &Descriptor| match match_types.iter().find(|it| it.module == one.id) {
+        Some(match_type) => match_module(match_type, shapes.as_ref()),
+        None => module(game, one, shapes.as_ref()),
+    };
+    let modules: Value = game.modules.iter().map(describe).collect();
     let shapes = shapes.unwrap_or_default();
     let messages = shapes.messages.iter().map(|(name, shape)| {
         let fields: Value = shape.fields.iter().map(|one| field(&shapes, one)).collect();
         (name.clone(), json!({ "comment": shape.comment, "fields": fields }))
     });
     let enums = shapes.enums.iter().map(|(name, one)| (name.clone(), json!(one.values)));
-    let (messages, enums): (Map<_, _>, Map<_, _>) = (messages.collect(), enums.collect());
+    let (mut messages, enums): (Map<_, _>, Map<_, _>) = (messages.collect(), enums.collect());
+    if !match_types.is_empty() {
+        messages.extend(match_forms(&shapes));
+    }
     json!({ "name": game.name, "hint": hint, "modules": modules, "messages": messages, "enums": enums })
 }
 
@@ -53,6 +68,53 @@ fn module(game: &Builder, module: &Descriptor, shapes: Option<&Shapes>) -> Value
     let errors = errors.map(|(_, code, name, text)| json!({ "code": code, "name": name, "text": text }));
     let (protocols, errors): (Value, Value) = (handlers.chain(pushes).collect(), errors.collect());
     json!({ "id": module.id, "name": module.name, "protocols": protocols, "errors": errors })
+}
+
+/// Describes a match type by the three operations of `provider/playground/matches.js`, not by its protocols.
+fn match_module(match_type: &MatchMessages, shapes: Option<&Shapes>) -> Value {
+    let (described, problem, names) = match shapes.map(|shapes| match_type.resolve(shapes)) {
+        Some(Ok(full)) => (true, String::new(), full),
+        Some(Err(error)) => {
+            (false, format!("The descriptors lack this match type: {error}."), match_type.names())
+        }
+        None => (false, String::new(), match_type.names()),
+    };
+    let input = if names[0].is_empty() { MATCH_INPUT } else { names[0] };
+    let operations =
+        [("join", 2, MATCH_JOIN, MATCH_JOINED), ("input", 3, input, names[1]), ("leave", 5, MATCH_LEAVE, "")];
+    let protocols = operations.map(|(operation, id, message, reply)| {
+        json!({
+            "module": match_type.module, "id": id, "name": format!("{}.{operation}", match_type.name),
+            "kind": "request", "message": message, "reply": reply, "once": 0, "described": described,
+            "problem": problem,
+        })
+    });
+    let messages: Map<_, _> =
+        ROLES.into_iter().zip(names).map(|(role, name)| (role.into(), name.into())).collect();
+    json!({
+        "id": match_type.module, "name": match_type.name, "protocols": protocols, "errors": [], "match": messages,
+    })
+}
+
+/// Returns the messages of those operations that are not the game's.
+fn match_forms(shapes: &Shapes) -> [(String, Value); 4] {
+    let scalar = |tag, name: &str, kind, comment: &str| {
+        let (name, comment, kind) = (name.to_owned(), comment.to_owned(), Kind::Scalar(kind));
+        field(
+            shapes,
+            &Field { tag, name, comment, kind, repeated: false, packed: false, optional: false, oneof: None },
+        )
+    };
+    let join = vec![scalar(1, "matchId", "uint64", "The match to watch; 0 for the player's own.")];
+    let joined =
+        vec![scalar(1, "matchId", "uint64", ""), scalar(2, "seat", "uint32", "Absent for a spectator.")];
+    [
+        (MATCH_JOIN, "Joins a match. It waits while the player is queued.", join),
+        (MATCH_JOINED, "", joined),
+        (MATCH_INPUT, "", Vec::new()),
+        (MATCH_LEAVE, "Gives up the seat for good, or stops watching.", Vec::new()),
+    ]
+    .map(|(name, comment, fields)| (name.to_owned(), json!({ "comment": comment, "fields": fields })))
 }
 
 /// Resolves the Rust names of a protocol's message and reply. An empty name stands for no reply.

@@ -29,11 +29,13 @@ const FILES: &[(&str, &str, &str)] = &[
     ("/format.js", SCRIPT, include_str!("../../../playground/format.js")),
     ("/game.js", SCRIPT, include_str!("../../../playground/game.js")),
     ("/log.js", SCRIPT, include_str!("../../../playground/log.js")),
+    ("/matches.js", SCRIPT, include_str!("../../../playground/matches.js")),
     ("/player.js", SCRIPT, include_str!("../../../playground/player.js")),
     ("/records.js", SCRIPT, include_str!("../../../playground/records.js")),
     ("/request.js", SCRIPT, include_str!("../../../playground/request.js")),
     ("/scalars.js", SCRIPT, include_str!("../../../playground/scalars.js")),
     ("/linkstead.js", SCRIPT, js_client::SOURCE),
+    ("/match.js", SCRIPT, js_client::MATCH_SOURCE),
 ];
 
 /// The playground of one game.
