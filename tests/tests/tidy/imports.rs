@@ -48,6 +48,7 @@ const TABLE: &[(&str, Option<&[&str]>)] = &[
     ("hello", None),
     ("bazaar", None),
     ("leaderboard", None),
+    ("skirmish", None),
     ("tavern", None),
     ("fuzz", None),
     ("tests", None),

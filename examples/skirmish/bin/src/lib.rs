@@ -1,0 +1,3 @@
+//! Re-exports `linkstead-skirmish` under the name of its program.
+
+pub use linkstead_skirmish::*;

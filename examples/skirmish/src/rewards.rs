@@ -1,0 +1,123 @@
+//! Purses and the leaderboard of wins. The framework runs each hook exactly once per event or result, in a
+//! transaction.
+
+use linkstead::arena::{Arena, Hooks, Outcome};
+use linkstead::{Db, DbTx, Leaderboard, LeaderboardConfig, Record, Result, Scored, Service, Setup, Table};
+
+use crate::messages::Row;
+use crate::rules::Skirmish;
+
+/// Results that a rebuild reads at once.
+const PAGE: usize = 500;
+/// The key of the only [`Edition`].
+const CURRENT: u32 = 0;
+
+/// An account's coins, keyed by account name.
+#[derive(Clone, PartialEq, prost::Message, Record)]
+#[record(table = "purse", id = 301, key = String, durability = "sync")]
+pub struct Purse {
+    #[prost(uint64, tag = "1")]
+    pub coins: u64,
+}
+
+/// The number of the leaderboard's current edition. Each rebuild starts an empty one.
+#[derive(Clone, PartialEq, prost::Message, Record)]
+#[record(table = "edition", id = 302, key = u32, durability = "sync")]
+struct Edition {
+    #[prost(uint64, tag = "1")]
+    number: u64,
+}
+
+/// The latest edition that includes a win, keyed by match id. A match that ends during a rebuild is seen by both the
+/// hook and the rebuild, and must count once.
+#[derive(Clone, PartialEq, prost::Message, Record)]
+#[record(table = "counted_win", id = 303, key = u64, durability = "sync")]
+struct CountedWin {
+    #[prost(uint64, tag = "1")]
+    edition: u64,
+}
+
+/// Returns the hooks that pay coins and count wins, and offers the rebuild to operators.
+pub(crate) fn hooks(setup: &Setup) -> Result<Hooks<Skirmish>> {
+    let (purses, wins) = (setup.table::<_, Purse>()?, Wins::open(setup)?);
+    let rebuilt = wins.clone();
+    let service = Service::new().operable("rebuild", move |(): ()| {
+        let wins = rebuilt.clone();
+        async move { Ok(wins.rebuild().await?) }
+    });
+    // This fails only without a mesh, which a single provider does not need for anything else.
+    let _ = setup.service("wins", service);
+    Ok(Hooks::<Skirmish>::new()
+        .on_event(move |tx, delivery| -> Result<()> {
+            purses.get_or_default(tx, &delivery.event.account)?.coins += u64::from(delivery.event.coins);
+            Ok(())
+        })
+        .on_result(move |tx, outcome| wins.count(tx, outcome)))
+}
+
+/// The leaderboard of wins.
+#[derive(Clone)]
+pub(crate) struct Wins {
+    db: Db,
+    arena: Arena<Skirmish>,
+    board: Leaderboard<String>,
+    editions: Table<u32, Edition>,
+    counted: Table<u64, CountedWin>,
+}
+
+impl Wins {
+    pub fn open(setup: &Setup) -> Result<Self> {
+        let config = LeaderboardConfig { groups: 16, scores: true, ..LeaderboardConfig::default() };
+        let (db, arena, board) = (setup.db()?, setup.arena()?, setup.leaderboard("wins", config)?);
+        Ok(Self { db, arena, board, editions: setup.table()?, counted: setup.table()? })
+    }
+
+    /// Returns an account's wins.
+    pub fn of(&self, tx: &mut DbTx, account: &String) -> Result<u64> {
+        Ok(match self.current(tx)?.1.score(tx, account)? {
+            Scored::Is(score) => score.points.unsigned_abs(),
+            Scored::None | Scored::Beyond => 0,
+        })
+    }
+
+    pub async fn top(&self, count: usize) -> Result<Vec<Row>> {
+        let (_, board) = self.db.run(|tx| self.current(tx)).await?;
+        let entries = board.top(count).await?.entries.into_iter();
+        Ok(entries.map(|it| Row { account: it.member, wins: it.score.points.unsigned_abs() }).collect())
+    }
+
+    fn current(&self, tx: &mut DbTx) -> Result<(u64, Leaderboard<String>)> {
+        let edition = self.editions.get(tx, &CURRENT)?.map_or(0, |it| it.number);
+        Ok((edition, self.board.period(&format!("edition-{edition}"))?))
+    }
+
+    /// Adds a match's win to the current edition, unless it is there.
+    fn count(&self, tx: &mut DbTx, outcome: &Outcome<Skirmish>) -> Result<()> {
+        let winner = match &outcome.summary {
+            Ok(summary) if !summary.winner.is_empty() => &summary.winner,
+            _ => return Ok(()),
+        };
+        let (edition, board) = self.current(tx)?;
+        if self.counted.get(tx, &outcome.match_id)?.is_none_or(|it| it.edition != edition) {
+            self.counted.put(tx, &outcome.match_id, CountedWin { edition })?;
+            let wins = self.of(tx, winner)? + 1;
+            board.update(tx, winner, wins.cast_signed())?;
+        }
+        Ok(())
+    }
+
+    /// Fills a new edition from the stored results, while matches go on. Returns the number of results.
+    async fn rebuild(&self) -> Result<usize> {
+        let start = |tx: &mut DbTx| self.editions.get_or_default(tx, &CURRENT).map(|it| it.number += 1);
+        self.db.run(start).await?;
+        let (mut after, mut total) = (0, 0);
+        loop {
+            let page = self.arena.results(after, PAGE).await?;
+            let Some(last) = page.last() else { return Ok(total) };
+            for outcome in &page {
+                self.db.run(|tx| self.count(tx, outcome)).await?;
+            }
+            (after, total) = (last.match_id, total + page.len());
+        }
+    }
+}
