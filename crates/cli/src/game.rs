@@ -11,6 +11,8 @@ pub enum Game {
     Bazaar,
     /// A ranking of each player's best score.
     Leaderboard,
+    /// Authoritative matches in a top-down arena.
+    Skirmish,
 }
 
 impl Game {
@@ -20,6 +22,7 @@ impl Game {
             Self::Tavern => tavern::provider(),
             Self::Bazaar => bazaar::provider(),
             Self::Leaderboard => leaderboard::provider(),
+            Self::Skirmish => skirmish::provider(),
         }
     }
 
@@ -29,6 +32,7 @@ impl Game {
             Self::Tavern => bots::run(tavern::bots(), plan).await,
             Self::Bazaar => bots::run(bazaar::bots(), plan).await,
             Self::Leaderboard => bots::run(leaderboard::bots(), plan).await,
+            Self::Skirmish => bots::run(skirmish::bots(), plan).await,
         }
     }
 }

@@ -62,7 +62,7 @@ pub struct Options {
     /// exist only in memory and no other process can join; `--game none` then uses plaintext on loopback.
     #[arg(long)]
     pub certs: Option<PathBuf>,
-    /// Address of the tavern's web page, or `off`. Defaults to the base port +80.
+    /// Address of the web page of the tavern or the skirmish, or `off`. Defaults to the base port +80.
     #[arg(long, value_name = "ADDR|off")]
     web: Option<Web>,
     /// Log filter for standard error. The default hides the warnings that the service manager is in-memory and
@@ -90,6 +90,8 @@ pub enum Served {
     Bazaar,
     /// A ranking of each player's best score.
     Leaderboard,
+    /// Authoritative matches in a top-down arena.
+    Skirmish,
     /// No providers.
     None,
 }
@@ -100,6 +102,7 @@ impl Options {
             Served::Tavern => Some(Game::Tavern),
             Served::Bazaar => Some(Game::Bazaar),
             Served::Leaderboard => Some(Game::Leaderboard),
+            Served::Skirmish => Some(Game::Skirmish),
             Served::None => None,
         }
     }
@@ -173,13 +176,13 @@ async fn start(
     issuer: Option<TicketIssuer>,
 ) -> Result<(Cluster, Option<Page>), dev::Error> {
     let web = options.web.unwrap_or(Web::At(plan.ports.web()));
+    let files = options.game().map(web::files).unwrap_or_default();
     let games = (0..options.providers).filter_map(|_| Some(options.game()?.provider())).collect();
     let providers = ProviderPlan::new(storage.storage());
     let cluster = Cluster::start(Services::start(plan).await?, games, &providers).await?;
-    // The page is the tavern's.
-    let listener = PageListener::bind(if options.game == Served::Tavern { web } else { Web::Off })?;
-    let page =
-        listener.map(|listener| web::serve(listener, &cluster.services().ws_addrs(), issuer)).transpose()?;
+    let listener = PageListener::bind(if files.is_empty() { Web::Off } else { web })?;
+    let gateways = cluster.services().ws_addrs();
+    let page = listener.map(|listener| web::serve(listener, files, &gateways, issuer)).transpose()?;
     greet(cluster.services(), page.as_ref(), options);
     Ok((cluster, page))
 }

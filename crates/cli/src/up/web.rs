@@ -1,8 +1,10 @@
-//! The tavern's web page for `up`: embedded files, the gateway addresses and, if needed, tickets.
+//! A game's web page for `up`: embedded files, the gateway addresses and, if needed, tickets.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
+use std::sync::Arc;
 
-use axum::extract::{DefaultBodyLimit, Path};
+use axum::extract::{DefaultBodyLimit, Path, State};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
@@ -10,16 +12,32 @@ use axum::{Json, Router};
 use dev::web::{Page, PageListener};
 use node::tickets::TicketIssuer;
 use serde_json::json;
-use tavern::web::FILES;
+
+use crate::game::Game;
 
 /// Where the page requests a ticket. The body of the request is the account.
 const TICKET: &str = "ticket";
 /// Larger than the longest account name.
 const TICKET_REQUEST_BYTES_MAX: usize = 256;
 
+/// The content type and the text of each file, by its path.
+pub type Files = BTreeMap<&'static str, (&'static str, &'static str)>;
+
+/// Returns the files of a game's page; none if it has no page.
+pub fn files(game: Game) -> Files {
+    match game {
+        Game::Tavern => tavern::web::FILES.iter().map(|it| (it.path, (it.content_type, it.text))).collect(),
+        Game::Skirmish => {
+            skirmish::web::FILES.iter().map(|it| (it.path, (it.content_type, it.text))).collect()
+        }
+        Game::Bazaar | Game::Leaderboard => Files::new(),
+    }
+}
+
 /// Serves the page; it connects to `gateways`, in this order, with tickets of `issuer`.
 pub fn serve(
     listener: PageListener,
+    files: Files,
     gateways: &[SocketAddr],
     issuer: Option<TicketIssuer>,
 ) -> Result<Page, dev::Error> {
@@ -34,18 +52,19 @@ pub fn serve(
     };
     let tickets = Router::new().route(&format!("/{TICKET}"), post(ticket));
     let router = Router::new()
-        .route("/", get(|| file(Path(String::new()))))
+        .route("/", get(|files| file(files, Path(String::new()))))
         .route("/config.json", get(Json(config)))
         .route("/{file}", get(file))
+        .with_state(Arc::new(files))
         .merge(listener.same_origin_only(tickets))
         .layer(DefaultBodyLimit::max(TICKET_REQUEST_BYTES_MAX))
         .fallback(StatusCode::NOT_FOUND);
     listener.serve(gateways, router)
 }
 
-async fn file(Path(path): Path<String>) -> Response {
-    match FILES.iter().find(|file| file.path == path) {
-        Some(file) => ([(header::CONTENT_TYPE, file.content_type)], file.text).into_response(),
+async fn file(State(files): State<Arc<Files>>, Path(path): Path<String>) -> Response {
+    match files.get(path.as_str()) {
+        Some(&(content_type, text)) => ([(header::CONTENT_TYPE, content_type)], text).into_response(),
         None => (StatusCode::NOT_FOUND, "there is no such file here\n").into_response(),
     }
 }
