@@ -4,6 +4,7 @@ mod acquire;
 mod acquire_load;
 mod call_echo;
 mod callgrind;
+mod cluster;
 mod cold;
 mod cold_load;
 mod connections;

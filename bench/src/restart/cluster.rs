@@ -1,38 +1,18 @@
 //! The eleven processes of the cluster, restarted as an operator does: SIGTERM, start, wait until ready.
 
-use std::io::{BufRead, BufReader};
-use std::os::unix::process::CommandExt;
-use std::process::{Child, Stdio};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail, ensure};
-use node::admin::Client;
-use rustix::process::{Pid, Signal, kill_process};
+use anyhow::{Context, Result};
 use serde_json::Value;
 use tempfile::TempDir;
-use tokio::sync::oneshot;
 
 use super::PROVIDER;
+use crate::cluster::{GLOBAL_CACHE, LINKD, Node, SERVICE_MANAGER, poll};
 use crate::process;
 
 /// The settings that differ from the defaults and bear on the result.
 pub const LIMITS: &str = "node.stop.propagation=1s, provider.max_online_new=10000";
-const SERVICE_MANAGER: &str = "service-manager";
-const GLOBAL_CACHE: &str = "global-cache";
-const LINKD: &str = "linkd";
-const GAME: &str = "game";
 const PROVIDERS: usize = 3;
-/// Timeout for every wait.
-const WAIT_MAX: Duration = Duration::from_secs(90);
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
-
-struct Node {
-    role: &'static str,
-    name: String,
-    ops: String,
-    settings: Vec<String>,
-    child: Option<Child>,
-}
 
 /// Dropping it kills the processes.
 pub struct Cluster {
@@ -53,15 +33,13 @@ impl Cluster {
         let (managers, clients) = (free_addrs(3)?, free_addrs(2)?);
         let mut nodes = Vec::new();
         let mut add = |role, index: usize, mut settings: Vec<String>| {
-            let (name, ops) = (format!("{role}-{}", index + 1), process::free_addr()?);
+            let name = format!("{}-{}", if role == PROVIDER { "game" } else { role }, index + 1);
             settings.extend([
-                format!("node.id={name}"),
-                format!("node.ops={ops}"),
                 format!("node.log.level={log}"),
+                format!("node.directory={managers:?}"),
+                "node.stop.propagation=1s".to_owned(),
             ]);
-            settings.extend(["node.insecure=true", "node.stop.propagation=1s"].map(String::from));
-            settings.push(format!("node.directory={managers:?}"));
-            nodes.push(Node { role, name, ops, settings, child: None });
+            nodes.push(Node::new(role, &name, settings)?);
             anyhow::Ok(())
         };
         for (role, section, mode, listen) in [
@@ -93,16 +71,14 @@ impl Cluster {
                  records.global_cache=service_manager",
                 index + 1
             );
-            add(GAME, index, settings.split(' ').map(|setting| format!("provider.{setting}")).collect())?;
+            add(PROVIDER, index, settings.split(' ').map(|setting| format!("provider.{setting}")).collect())?;
         }
         let mut cluster = Self { nodes, client_addrs: clients.join(","), _dir: dir };
-        for role in [SERVICE_MANAGER, GLOBAL_CACHE, LINKD, GAME] {
+        for role in [SERVICE_MANAGER, GLOBAL_CACHE, LINKD, PROVIDER] {
             // The members of a new Raft group wait for each other.
-            let of_role = cluster.nodes.iter_mut().filter(|node| node.role == role);
-            for (name, ready) in
-                of_role.map(|node| Ok((node.name.clone(), node.spawn()?))).collect::<Result<Vec<_>>>()?
-            {
-                wait_until_ready(&name, ready).await?;
+            cluster.nodes.iter_mut().filter(|node| node.role == role).try_for_each(Node::spawn)?;
+            for node in &mut cluster.nodes {
+                node.ready().await?;
             }
         }
         Ok(cluster)
@@ -115,7 +91,7 @@ impl Cluster {
     /// Returns the names of all nodes: the Raft groups with their leaders last, the providers, the linkds.
     pub async fn restart_order(&self) -> Result<Vec<String>> {
         let mut order = Vec::new();
-        for role in [SERVICE_MANAGER, GLOBAL_CACHE, GAME, LINKD] {
+        for role in [SERVICE_MANAGER, GLOBAL_CACHE, PROVIDER, LINKD] {
             let is_replicated = [SERVICE_MANAGER, GLOBAL_CACHE].contains(&role);
             let leader = if is_replicated { Some(self.leader(role).await?) } else { None };
             let mut names: Vec<_> = self.of(role).map(|node| node.name.clone()).collect();
@@ -131,7 +107,7 @@ impl Cluster {
         let node = self.nodes.iter_mut().find(|node| node.name == name).context("no such node")?;
         node.terminate()?;
         node.exited().await?;
-        wait_until_ready(name, node.spawn()?).await?;
+        node.start().await?;
         match node.role {
             role @ (SERVICE_MANAGER | GLOBAL_CACHE) => drop(self.leader(role).await?),
             _ => self.connected().await?,
@@ -141,8 +117,8 @@ impl Cluster {
 
     /// Stops the providers, so that the database has every commit.
     pub async fn stop_providers(&mut self) -> Result<()> {
-        self.of(GAME).try_for_each(Node::terminate)?;
-        for node in self.nodes.iter_mut().filter(|node| node.role == GAME) {
+        self.of(PROVIDER).try_for_each(Node::terminate)?;
+        for node in self.nodes.iter_mut().filter(|node| node.role == PROVIDER) {
             node.exited().await?;
         }
         Ok(())
@@ -171,84 +147,9 @@ impl Cluster {
 
     /// Waits until every linkd can route to every provider.
     async fn connected(&self) -> Result<()> {
-        poll("every linkd routes to every provider", async || {
-            for node in self.of(LINKD) {
-                let status = node.status().await?;
-                status["modules"]["Bank"].as_array().filter(|providers| providers.len() == PROVIDERS)?;
-            }
-            Some(())
-        })
-        .await
-    }
-}
-
-impl Node {
-    /// Starts the process, and returns a receiver for its ready line.
-    fn spawn(&mut self) -> Result<oneshot::Receiver<()>> {
-        let mut command = process::ourselves(&[], false)?;
-        if self.role == GAME {
-            command.arg0(PROVIDER)
-        } else {
-            command.arg(self.role)
-        };
-        command.args(self.settings.iter().flat_map(|setting| ["--set", setting]));
-        let spawned = command.stdin(Stdio::null()).stdout(Stdio::piped()).spawn();
-        let child = self.child.insert(spawned.with_context(|| format!("failed to start {}", self.name))?);
-        let output = child.stdout.take().context("the node has no output")?;
-        let (sender, ready) = oneshot::channel();
-        std::thread::spawn(move || {
-            let mut lines = BufReader::new(output).lines().map_while(Result::ok);
-            if lines.any(|line| line.contains(" ready")) {
-                let _ = sender.send(());
-            }
-            lines.for_each(drop);
-        });
-        Ok(ready)
-    }
-
-    fn terminate(&self) -> Result<()> {
-        let child = self.child.as_ref().context("the node is not running")?;
-        kill_process(Pid::from_child(child), Signal::TERM)
-            .with_context(|| format!("failed to signal {}", self.name))
-    }
-
-    async fn exited(&mut self) -> Result<()> {
-        let child = self.child.as_mut().context("the node is not running")?;
-        let status =
-            poll(&format!("{} has exited", self.name), async || child.try_wait().transpose()).await??;
-        ensure!(status.success(), "{} did not stop cleanly: {status}", self.name);
+        for linkd in self.of(LINKD) {
+            linkd.routes("Bank", PROVIDERS).await?;
+        }
         Ok(())
-    }
-
-    async fn status(&self) -> Option<Value> {
-        Client::connect(&self.ops).await.ok()?.status().await.ok()
-    }
-}
-
-impl Drop for Node {
-    fn drop(&mut self) {
-        if let Some(child) = &mut self.child {
-            // It may have ended by itself.
-            let _ = child.kill();
-            let _ = child.wait();
-        }
-    }
-}
-
-async fn wait_until_ready(name: &str, ready: oneshot::Receiver<()>) -> Result<()> {
-    match tokio::time::timeout(WAIT_MAX, ready).await {
-        Ok(ready) => ready.with_context(|| format!("{name} exited before it was ready")),
-        Err(_) => bail!("timed out waiting until {name} is ready"),
-    }
-}
-
-async fn poll<T>(until: &str, mut check: impl AsyncFnMut() -> Option<T>) -> Result<T> {
-    let began = Instant::now();
-    loop {
-        if let Some(found) = check().await {
-            return Ok(found);
-        }
-        ensure!(began.elapsed() < WAIT_MAX, "timed out waiting until {until}");
-        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }

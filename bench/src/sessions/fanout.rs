@@ -13,8 +13,9 @@ use serde_json::json;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
 
-use super::cluster::{self, Cluster};
+use super::cluster::{self, LINKD};
 use super::game::{self, Letter, Post, Town};
+use crate::cluster::Node;
 use crate::load::Measured;
 use crate::process;
 use crate::report::{self, Row};
@@ -53,11 +54,13 @@ pub async fn run(options: &Options) -> Result<()> {
     let is_chosen =
         |name: &str| options.workload.is_empty() || options.workload.iter().any(|one| one == name);
     for (workload, members) in WORKLOADS.into_iter().filter(|(name, _)| is_chosen(name)) {
-        let cluster = Cluster::start(game::WITH_SESSIONS, 1).await?;
+        let mut cluster = cluster::start(game::WITH_SESSIONS, 1).await?;
         let addrs = [process::free_addr()?, process::free_addr()?];
-        let linkds =
-            [cluster.linkd("linkd-1", &addrs[0], "").await?, cluster.linkd("linkd-2", &addrs[1], "").await?];
-        let servers: Vec<u32> = linkds.iter().chain(&cluster.providers).map(process::Part::pid).collect();
+        let linkds = [
+            cluster.linkd("linkd-1", &addrs[0], LINKD).await?,
+            cluster.linkd("linkd-2", &addrs[1], LINKD).await?,
+        ];
+        let servers = linkds.iter().chain(&cluster.providers).map(Node::pid).collect::<Result<Vec<_>>>()?;
         let (deliveries, _members) = join(&addrs.join(","), members).await?;
         let sender = Client::connect(ClientOptions::new(&addrs[0], "herald")).await?;
         let mut results = Vec::new();

@@ -6,7 +6,7 @@ use anyhow::Result;
 use clap::Args;
 use serde_json::json;
 
-use super::cluster::{self, Cluster};
+use super::cluster::{self, LINKD};
 use super::game;
 use crate::acquire::resident;
 use crate::process;
@@ -50,14 +50,14 @@ pub async fn run(options: &Options) -> Result<()> {
     Ok(())
 }
 
-async fn bytes_per_player(program: &str, count: u32) -> Result<f64> {
-    let (cluster, addr) = (Cluster::start(program, 1).await?, process::free_addr()?);
-    let _linkd = cluster.linkd("linkd-1", &addr, "").await?;
+async fn bytes_per_player(program: &'static str, count: u32) -> Result<f64> {
+    let (mut cluster, addr) = (cluster::start(program, 1).await?, process::free_addr()?);
+    let _linkd = cluster.linkd("linkd-1", &addr, LINKD).await?;
     let (mut online, mut readings) = (Vec::new(), Vec::new());
     for players in [0..WARM_UP, WARM_UP..WARM_UP + count] {
         online.push(cluster::log_in(&addr, players).await?);
         tokio::time::sleep(SETTLE).await;
-        readings.push(resident(cluster.providers[0].pid())?);
+        readings.push(resident(cluster.providers[0].pid()?)?);
     }
     Ok(readings[1].saturating_sub(readings[0]) as f64 / f64::from(count))
 }

@@ -14,7 +14,7 @@ use serde_json::json;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, interval_at, sleep};
 
-use super::cluster::{self, Cluster};
+use super::cluster::{self, LINKD};
 use super::game::{self, Letter, Post, Town};
 use crate::load::Measured;
 use crate::process;
@@ -71,13 +71,13 @@ struct Observations {
 
 pub async fn run(options: &Options) -> Result<()> {
     let (victims, all) = (options.sessions, options.sessions + options.others);
-    let cluster = Cluster::start(game::WITH_SESSIONS, 2).await?;
+    let mut cluster = cluster::start(game::WITH_SESSIONS, 2).await?;
     let (first, second) = (process::free_addr()?, process::free_addr()?);
     // The second linkd starts later, so that these players know both and are all on the first.
-    let doomed = cluster.linkd("linkd-1", &first, "").await?;
+    let doomed = cluster.linkd("linkd-1", &first, LINKD).await?;
     let mut clients = cluster::log_in(&format!("{first},{second}"), 0..victims).await?;
     let pace = format!(
-        "linkd.login_queue.resumes_per_second={} linkd.login_queue.resumes_burst=10 \
+        "{LINKD} linkd.login_queue.resumes_per_second={} linkd.login_queue.resumes_burst=10 \
          linkd.login_queue.waiting_max={victims}",
         options.resumes_per_second
     );
