@@ -156,7 +156,7 @@ benchmarks() {
         test-cluster "timers --count 20000 --seconds 1" "storm --sessions 500 --others 500 --seconds 1" \
         "overload --seconds 1 --workload cpu-20ms-2x" \
         "fanout --workload 100 --seconds 0.2" "presence --count 2000" \
-        "restart --bots 50 --rate 50 --rounds 1 --seconds 1"; do
+        "restart --bots 50 --rate 50 --rounds 1 --seconds 1" "match --matches 10 --rounds 1 --seconds 1"; do
         "$target/release/linkstead" bench $benchmark --json || status=1
     done
     return $status

@@ -19,6 +19,7 @@ mod haproxy;
 mod hold;
 mod limits;
 mod load;
+mod matches;
 mod nats;
 mod node_echo;
 mod overload;
@@ -92,6 +93,8 @@ enum Bench {
     Presence(sessions::presence::Options),
     /// Count the requests, connections and logins that a rolling restart of every process fails.
     Restart(restart::Options),
+    /// Measure the tick times, state sizes, recoveries and handovers of authoritative matches.
+    Match(matches::Options),
     /// One process of a benchmark; the benchmarks start these themselves.
     #[command(name = "bench-part", subcommand, hide = true)]
     Part(parts::Part),
@@ -133,6 +136,9 @@ fn main() -> ExitCode {
         }
         Some(test_cluster::PROVIDER) => block_on(async { Ok(test_cluster::provider().run().await?) }),
         _ if restart::is_provider() => block_on(restart::provide()),
+        _ if std::env::args_os().next().is_some_and(|name| name == matches::PROVIDER) => {
+            block_on(async { Ok(skirmish::provider().run().await?) })
+        }
         _ => run(Bench::parse()),
     };
     match ran {
@@ -163,6 +169,7 @@ fn run(bench: Bench) -> anyhow::Result<()> {
         Bench::Fanout(options) => block_on(sessions::fanout::run(&options)),
         Bench::Presence(options) => block_on(sessions::presence::run(&options)),
         Bench::Restart(options) => block_on(restart::run(&options)),
+        Bench::Match(options) => matches::run(&options),
         Bench::Part(part) => parts::run(part),
     }
 }

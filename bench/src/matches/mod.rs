@@ -1,0 +1,105 @@
+//! `bench match`: skirmish matches, from TCP clients through a linkd to provider processes and their storage.
+
+mod audit;
+mod capacity;
+mod deltas;
+mod handover;
+mod players;
+mod recovery;
+mod stage;
+
+use std::time::Duration;
+
+use anyhow::Result;
+use clap::{Args, ValueEnum, value_parser};
+
+use crate::records::Storage;
+use crate::report::{self, Target};
+
+const BENCH: &str = "match";
+/// The program name that makes this binary a provider.
+pub const PROVIDER: &str = "skirmish-provider";
+
+/// How to measure.
+#[derive(Debug, Clone, Args)]
+pub struct Options {
+    /// Only this workload; may be given more than once.
+    #[arg(long)]
+    workload: Vec<Workload>,
+    /// Measured seconds per subject, 0.1 to 300. `recovery` divides them among its rounds.
+    #[arg(long, default_value = "10", value_parser = seconds)]
+    seconds: Duration,
+    /// Matches of 10 players. The default is 200 for `capacity`, 20 for `deltas`, and otherwise 100.
+    #[arg(long, value_parser = value_parser!(u32).range(1..=2_000))]
+    matches: Option<u32>,
+    /// Only this storage for `capacity`. `deltas` uses redb, and the other workloads PostgreSQL.
+    #[arg(long)]
+    backend: Option<Backend>,
+    /// Hosts that `recovery` kills, one after the other.
+    #[arg(long, default_value_t = 3, value_parser = value_parser!(u32).range(1..=30))]
+    rounds: u32,
+    /// The log filter of the nodes, which write to standard error.
+    #[arg(long, default_value = "error")]
+    log: String,
+    /// One JSON object a line.
+    #[arg(long)]
+    json: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Workload {
+    /// Tick times of one host that commits every tick, and of one that commits only results.
+    Capacity,
+    /// The bytes of deltas, and of full states.
+    Deltas,
+    /// The time from `kill -9` of a host to each player's next acknowledged input.
+    Recovery,
+    /// The pause that players see when their match moves to another host.
+    Handover,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Backend {
+    Redb,
+    Postgres,
+}
+
+fn seconds(text: &str) -> Result<Duration, &'static str> {
+    let seconds = text.parse().ok().filter(|seconds| (0.1..=300.0).contains(seconds));
+    seconds.map(Duration::from_secs_f64).ok_or("it must be a number from 0.1 to 300")
+}
+
+/// Measures and prints; fails if a cluster does not start, or loses an acknowledged input or a reward.
+pub fn run(options: &Options) -> Result<()> {
+    // The players leave half of the cores to the servers. The workloads run on this thread, so they may block.
+    let workers = std::thread::available_parallelism()?.get().div_ceil(2);
+    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(workers).enable_all().build()?;
+    let is_chosen = |workload: &&Workload| options.workload.is_empty() || options.workload.contains(workload);
+    for workload in Workload::value_variants().iter().filter(is_chosen) {
+        match workload {
+            Workload::Capacity => {
+                for (backend, storage) in
+                    [(Backend::Redb, Storage::Redb), (Backend::Postgres, Storage::Postgres)]
+                {
+                    if options.backend.is_none_or(|only| only == backend) {
+                        runtime.block_on(capacity::run(options, storage))?;
+                    }
+                }
+            }
+            Workload::Deltas => runtime.block_on(deltas::run(options))?,
+            Workload::Recovery => runtime.block_on(recovery::run(options))?,
+            Workload::Handover => runtime.block_on(handover::run(options))?,
+        }
+    }
+    Ok(())
+}
+
+impl Options {
+    fn at_most(&self, workload: &str, figure: &'static str, measured: f64, target: f64) {
+        report::target(BENCH, workload, &Target { figure, least: false, measured, target }, self.json);
+    }
+
+    fn at_least(&self, workload: &str, figure: &'static str, measured: f64, target: f64) {
+        report::target(BENCH, workload, &Target { figure, least: true, measured, target }, self.json);
+    }
+}
