@@ -30,6 +30,8 @@ mod state;
 mod stats;
 mod storage;
 mod tester;
+#[cfg(test)]
+mod tests;
 mod ticket;
 mod view;
 

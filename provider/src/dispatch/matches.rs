@@ -119,3 +119,9 @@ impl From<arena::Error> for Error {
         }
     }
 }
+
+impl From<Refusal> for Error {
+    fn from(refusal: Refusal) -> Self {
+        Self::detailed(&refusal, "")
+    }
+}

@@ -8,6 +8,7 @@ mod faults;
 mod guild;
 mod http;
 mod login_queue;
+mod matches;
 mod records;
 mod restarts;
 mod sessions;

@@ -325,6 +325,3 @@ where
     let failed = |_| Error::Unavailable("failed to read the system's random numbers".to_owned());
     Ok(generate::<[u8; N]>(&SystemRandom::new()).map_err(failed)?.expose())
 }
-
-#[cfg(test)]
-mod tests;

@@ -237,7 +237,6 @@ mod tests {
         }
     }
 
-    /// Holds: D8.
     #[test]
     fn host_is_dead_after_its_lease_and_returns_by_itself() {
         let (mut membership, start) = (Membership::new(("a".to_owned(), 0), LEASE), Instant::now());

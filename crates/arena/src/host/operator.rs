@@ -168,6 +168,6 @@ fn result_json(StoredResult { result, head, .. }: &StoredResult) -> Value {
     let summary: String = result.summary.iter().map(|byte| format!("{byte:02x}")).collect();
     json!({
         "epoch": result.epoch, "tick": result.tick, "aborted": Some(&result.aborted).filter(|it| !it.is_empty()),
-        "events": head.events, "players": players.collect::<Vec<_>>(), "summary_hex": summary,
+        "build": head.build, "events": head.events, "players": players.collect::<Vec<_>>(), "summary_hex": summary,
     })
 }

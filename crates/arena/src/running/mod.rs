@@ -5,7 +5,7 @@ pub(crate) mod inbox;
 pub(crate) mod opening;
 pub(crate) mod runner;
 pub(crate) mod settle;
-mod snapshots;
+pub(crate) mod snapshots;
 mod viewers;
 
 use std::sync::Arc;
@@ -206,6 +206,3 @@ async fn abort(
     }
     settle::settle(shared, journal, &result.result, viewers).await;
 }
-
-#[cfg(test)]
-mod tests;

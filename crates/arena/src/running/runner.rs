@@ -67,7 +67,7 @@ pub(crate) struct Runner {
     pub journal: Journal,
     pub state: MatchState,
     pub selector: Selector,
-    snapshots: Snapshots,
+    pub snapshots: Snapshots,
     uncommitted: Uncommitted,
     ticks_per_commit: u64,
     public: bool,

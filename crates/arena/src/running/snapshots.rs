@@ -85,6 +85,11 @@ impl Snapshots {
         journal.write_snapshot(bytes)
     }
 
+    #[cfg(test)]
+    pub fn is_verified(&self) -> bool {
+        matches!(&self.progress, Progress::Verifying(_, verified) if !verified.is_empty())
+    }
+
     pub fn failed(&self, match_id: u64, why: &str) {
         self.shared.stats.failed_snapshots.increment(1);
         tracing::error!(match_id, "failed to take a snapshot of a match: {why}; the log is not truncated");

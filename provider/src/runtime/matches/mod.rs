@@ -142,7 +142,8 @@ impl Matches {
     /// Hands the matches over or releases them, for at most `limit`. Returns whether none is left.
     pub async fn suspend(&self, limit: Duration) -> bool {
         let mut suspending = tokio::task::JoinSet::new();
-        for host in self.hosts().iter().cloned() {
+        for host in self.hosts() {
+            let host = host.clone();
             suspending.spawn(async move { host.suspend().await });
         }
         suspending.is_empty() || tokio::time::timeout(limit, suspending.join_all()).await.is_ok()

@@ -1,0 +1,157 @@
+//! Leases, slow hosts, drains and the end of matches that cannot continue.
+
+use std::time::Duration;
+
+use client::arena::Refusal;
+use node::config::Time;
+
+use super::crashes::{play, running};
+use super::game::{FINISH, PANIC, PRIZE, Range, SHOOT, WAIT};
+use super::world::{World, arena, eventually, request};
+use crate::host::{Condition, Host};
+use crate::storage::DATA;
+use crate::{AbortCause, AllocationState, CommitMode, MatchRequest};
+
+async fn owner(host: &Host, id: u64) -> (String, u64) {
+    host.owner(id).await.unwrap().unwrap()
+}
+
+async fn abort_cause(host: &Host, id: u64) -> AbortCause {
+    eventually(async || arena(host).result(id).await.unwrap()).await.summary.unwrap_err()
+}
+
+/// Holds: M-24, M-34.
+#[tokio::test]
+async fn frozen_host_loses_its_match_and_returns_by_itself() {
+    let world = World::new(|config| config.lease = Time::secs(1));
+    let a = world.start("a");
+    let id = running(&world, &request("r", 9)).await;
+    let mut ann = world.player(&a, "ann", id).await;
+    assert_eq!(play(&world, &mut ann, 1, SHOOT).await, Some(Ok(8)));
+    let frozen = world.pause("a").await;
+    let (late, b) = (a.input(&ann.connection, ann.input(2, FINISH)), world.start("b"));
+    eventually(async || (owner(&b, id).await == ("b".to_owned(), 2)).then_some(())).await;
+    drop(frozen);
+    assert_eq!(late.await, Err(Refusal::Recovering.into()));
+    assert_eq!(play(&world, &mut ann, 2, SHOOT).await, Some(Ok(7)));
+    eventually(async || (b.placeable() == 2 && a.hosted() == 0).then_some(())).await;
+    let allocation = async || world.run(|tx| arena(&b).allocation(tx, id)).await.unwrap();
+    eventually(async || allocation().await.filter(|it| it.host == "b")).await;
+    assert_eq!(world.reserved().await, [id]);
+}
+
+/// The frozen host starts the first generation after the second has become Ready elsewhere.
+/// Holds: M-10, M-12.
+#[tokio::test]
+async fn late_start_of_a_frozen_host_creates_no_second_match() {
+    let world = World::new(|config| config.lease = Time::secs(1));
+    let a = world.start("a");
+    eventually(async || (a.placeable() == 1).then_some(())).await;
+    let frozen = world.pause("a").await;
+    let id = world.allocate(&a, &request("r", 9)).await.id;
+    let b = world.start("b");
+    let allocation = async || world.run(|tx| arena(&b).allocation(tx, id)).await.unwrap();
+    eventually(async || allocation().await.filter(|it| it.state == AllocationState::Failed)).await;
+    assert_eq!(world.reserved().await, [0u64; 0]);
+    eventually(async || world.run(|tx| arena(&b).reallocate(tx, id, 1)).await.ok()).await;
+    eventually(async || allocation().await.filter(|it| it.state == AllocationState::Ready)).await;
+    drop(frozen);
+    eventually(async || a.0.inbox(id).is_none().then_some(())).await;
+    play(&world, &mut world.player(&b, "ann", id).await, 1, FINISH).await;
+    eventually(async || (world.rewards(id).await == (PRIZE, 1)).then_some(())).await;
+    assert_eq!(b.result("ann", id).await.unwrap().generation, 2);
+}
+
+/// Holds: M-18, M-19, M-20.
+#[tokio::test]
+async fn slow_host_takes_no_new_match_and_keeps_its_own() {
+    let world = World::new(|config| config.tick_delay_max = Time::millis(300));
+    let a = world.start("a");
+    let id = running(&world, &request("r", 9)).await;
+    let mut ann = world.player(&a, "ann", id).await;
+    play(&world, &mut ann, 1, WAIT).await;
+    let stalled = world.pause("a").await;
+    eventually(async || (a.status(false)["slow"] == true).then_some(())).await;
+    drop(stalled);
+    assert_eq!((play(&world, &mut ann, 2, SHOOT).await, owner(&a, id).await.1), (Some(Ok(8)), 1));
+
+    let slow = world.host_with("a", |_, resources| resources.config.tick_delay_max = Time(Duration::ZERO));
+    a.halt();
+    slow.start();
+    eventually(async || (owner(&slow, id).await.1 == 2 && slow.placeable() == 0).then_some(())).await;
+    let other = MatchRequest::<Range>::new("other", &1).player("eve");
+    assert_eq!(world.run(|tx| arena(&slow).allocate(tx, &other)).await, Err(Refusal::NoCapacity.into()));
+    assert_eq!(play(&world, &mut ann, 3, SHOOT).await, Some(Ok(7)));
+}
+
+/// Holds: M-16, M-26.
+#[tokio::test]
+async fn drain_finishes_or_hands_over_in_every_mode() {
+    for mode in [CommitMode::EveryTick, CommitMode::EveryN, CommitMode::ResultsOnly] {
+        let world = World::new(|config| config.commit = mode);
+        let a = world.start("a");
+        let id = running(&world, &request("r", 9)).await;
+        let mut ann = world.player(&a, "ann", id).await;
+        world.network.conditions.lock().insert("a".to_owned(), Condition::Draining);
+        let b = world.start("b");
+        eventually(async || (a.placeable(), b.placeable()).eq(&(1, 1)).then_some(())).await;
+        assert_eq!((play(&world, &mut ann, 1, SHOOT).await, owner(&a, id).await.1), (Some(Ok(8)), 1));
+        world.network.conditions.lock().insert("a".to_owned(), Condition::Leaving);
+        eventually(async || (b.hosted() == 1).then_some(())).await;
+        assert_eq!(play(&world, &mut ann, 2, SHOOT).await, Some(Ok(7)), "{mode:?}");
+
+        // Without a successor, the match waits for the next host.
+        b.suspend().await;
+        world.kill("b").await;
+        world.start("c");
+        assert_eq!(play(&world, &mut ann, 2, SHOOT).await, Some(Ok(7)), "{mode:?}");
+        play(&world, &mut ann, 3, FINISH).await;
+        eventually(async || (world.rewards(id).await == (2 + PRIZE, 1)).then_some(())).await;
+        assert_eq!(a.result("ann", id).await.unwrap().epoch, 3);
+    }
+}
+
+#[tokio::test]
+async fn panic_ends_only_its_own_match() {
+    let world = World::new(|_| {});
+    let a = world.start("a");
+    let (broken, other) =
+        (running(&world, &request("r", 9)).await, MatchRequest::new("other", &9).player("eve"));
+    let other = running(&world, &other).await;
+    let (mut ann, mut eve) = (world.player(&a, "ann", broken).await, world.player(&a, "eve", other).await);
+    play(&world, &mut ann, 1, SHOOT).await;
+    assert_eq!(play(&world, &mut ann, 2, PANIC).await, None);
+    let result = a.result("ann", broken).await.unwrap();
+    assert_eq!((&*result.aborted, result.players[0].processed), ("panic", 1));
+    eventually(async || (world.rewards(broken).await == (1, 1)).then_some(())).await;
+    assert_eq!((play(&world, &mut eve, 1, SHOOT).await, world.reserved().await), (Some(Ok(8)), vec![other]));
+}
+
+#[tokio::test]
+async fn unused_allocation_ends_and_its_data_expires() {
+    let world = World::new(|config| config.abandon_after = Time::millis(50));
+    let a = world.start("a");
+    let id = world.allocate(&a, &request("r", 9)).await.id;
+    assert_eq!(abort_cause(&a, id).await, AbortCause::Abandoned);
+    eventually(async || a.0.inbox(id).is_none().then_some(())).await;
+    assert!(world.reserved().await.is_empty() && a.replay(id).await.is_ok());
+    world.clock.advance(Duration::from_secs(3_601));
+    eventually(async || a.0.store.all(DATA).await.unwrap().is_empty().then_some(())).await;
+    assert_eq!(a.replay(id).await.unwrap_err().refusal(), Some(Refusal::RequestInvalid));
+    assert_eq!(arena(&a).results(0, 9).await.unwrap().len(), 1);
+}
+
+#[tokio::test]
+async fn host_of_another_build_or_without_gateway_takes_nothing() {
+    let world = World::new(|config| config.orphan_timeout = Time::millis(700));
+    let a = world.start("a");
+    let id = running(&world, &request("r", 9)).await;
+    play(&world, &mut world.player(&a, "ann", id).await, 1, SHOOT).await;
+    world.network.conditions.lock().insert("c".to_owned(), Condition::Unreachable);
+    let (b, _) = (world.host_with("b", |game, _| game.build = "2"), world.start("c"));
+    b.start();
+    assert_eq!(a.hand_over(id, "").await.unwrap_err().refusal(), Some(Refusal::NoCapacity));
+    world.kill("a").await;
+    assert_eq!(abort_cause(&b, id).await, AbortCause::NoHost);
+    eventually(async || (world.rewards(id).await == (1, 1)).then_some(())).await;
+}

@@ -1,0 +1,11 @@
+//! Tests of hosts over one in-memory storage, without gateways.
+
+mod allocation;
+mod crashes;
+mod determinism;
+mod game;
+mod health;
+mod inputs;
+mod manual;
+mod recovery;
+mod world;
