@@ -10,7 +10,7 @@ use skirmish::Skirmish;
 use tokio::time::{Instant, sleep};
 
 use super::players::SEATS;
-use super::stage::{Setup, Stage, operate};
+use super::trial::{Setup, Trial, operate};
 use super::{BENCH, Options};
 use crate::load::Measured;
 use crate::records::Storage;
@@ -37,12 +37,12 @@ pub async fn run(options: &Options, storage: Storage) -> Result<()> {
 }
 
 async fn measure(options: &Options, workload: &str, setup: Setup) -> Result<(Measured, Value)> {
-    let stage = Stage::start(options, setup).await?;
-    let (host, processes) = (&stage.cluster.providers[0], processes(&stage)?);
+    let trial = Trial::start(options, setup).await?;
+    let (host, processes) = (&trial.cluster.providers[0], processes(&trial)?);
     operate(host, "status", json!({ "reset": true })).await?;
-    let before = Reading::take(&stage, &processes);
+    let before = Reading::take(&trial, &processes);
     sleep(options.seconds).await;
-    let after = Reading::take(&stage, &processes);
+    let after = Reading::take(&trial, &processes);
     let phases = operate(host, "status", json!({})).await?[0]["ticks"].take();
 
     let of_phases = |figure: &str| -> BTreeMap<_, _> {
@@ -65,14 +65,14 @@ async fn measure(options: &Options, workload: &str, setup: Setup) -> Result<(Mea
         "states_per_s": rate((after.states - before.states) as f64 / players),
         "cpu_cores": cores,
     });
-    let outcome = stage.finish().await?;
+    let outcome = trial.finish().await?;
     let measured = outcome.inputs(&(before.at..after.at))?;
     outcome.print(options, [workload, setup.commit], measured, figures.clone())?;
     Ok((measured, figures))
 }
 
 /// Returns the name and the id of every process. Those of the database share a name.
-fn processes(Stage { cluster, linkd, .. }: &Stage) -> Result<Vec<(String, u32)>> {
+fn processes(Trial { cluster, linkd, .. }: &Trial) -> Result<Vec<(String, u32)>> {
     let mut all = vec![("players".to_owned(), std::process::id())];
     for node in cluster.providers.iter().chain(&cluster.services).chain([linkd]) {
         all.push((node.name.clone(), node.pid()?));
@@ -95,8 +95,8 @@ struct Reading {
 }
 
 impl Reading {
-    fn take(stage: &Stage, processes: &[(String, u32)]) -> Self {
-        let games = || stage.players.all.iter().map(|player| &player.game);
+    fn take(trial: &Trial, processes: &[(String, u32)]) -> Self {
+        let games = || trial.players.all.iter().map(|player| &player.game);
         Self {
             at: Instant::now(),
             ticks: games().map(|game| game.state().map_or(0, |state| state.tick)).collect(),

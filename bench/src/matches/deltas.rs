@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep};
 
 use super::Options;
 use super::players::Watch;
-use super::stage::{Setup, Stage};
+use super::trial::{Setup, Trial};
 use crate::records::Storage;
 
 const WORKLOAD: &str = "deltas";
@@ -63,10 +63,10 @@ fn full_bytes(match_id: u64, state: &MatchState) -> u64 {
 pub async fn run(options: &Options) -> Result<()> {
     let setup =
         Setup { storage: Storage::Redb, hosts: 1, watch: Watch::Sizes, ..Setup::new(options, MATCHES) };
-    let stage = Stage::start(options, setup).await?;
-    let (_warm_up, began) = (take(&stage), Instant::now());
+    let trial = Trial::start(options, setup).await?;
+    let (_warm_up, began) = (take(&trial), Instant::now());
     sleep(options.seconds).await;
-    let (Sample { states, received_bytes, full_bytes }, period) = (take(&stage), began..Instant::now());
+    let (Sample { states, received_bytes, full_bytes }, period) = (take(&trial), began..Instant::now());
     ensure!(states > 0, "failed to sample a state: the players are overloaded; lower --matches");
     let ratio = received_bytes as f64 / full_bytes as f64;
     let figures = json!({
@@ -75,16 +75,16 @@ pub async fn run(options: &Options) -> Result<()> {
         "received_bytes_per_state": received_bytes / states,
         "full_bytes_per_state": full_bytes / states,
     });
-    let outcome = stage.finish().await?;
+    let outcome = trial.finish().await?;
     outcome.print(options, [WORKLOAD, setup.commit], outcome.inputs(&period)?, figures)?;
     options.at_most(WORKLOAD, "delta_ratio", ratio, RATIO_MAX);
     Ok(())
 }
 
 /// Returns the sum of the players' samples, and empties them.
-fn take(stage: &Stage) -> Sample {
+fn take(trial: &Trial) -> Sample {
     let mut sum = Sample::default();
-    for player in &stage.players.all {
+    for player in &trial.players.all {
         let sample = std::mem::take(&mut player.log.lock().sizes.sample);
         sum.states += sample.states;
         sum.received_bytes += sample.received_bytes;

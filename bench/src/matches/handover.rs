@@ -9,7 +9,7 @@ use serde_json::json;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::players::{SEATS, Watch};
-use super::stage::{Outcome, Setup, Stage, operate};
+use super::trial::{Outcome, Setup, Trial, operate};
 use super::{BENCH, Options};
 use crate::cluster::poll;
 use crate::load::Measured;
@@ -25,11 +25,11 @@ const DRAIN_DEADLINE: Duration = Duration::from_secs(60);
 
 pub async fn run(options: &Options) -> Result<()> {
     let setup = Setup { watch: Watch::Arrivals, ..Setup::new(options, MATCHES) };
-    let stage = Stage::start(options, setup).await?;
+    let trial = Trial::start(options, setup).await?;
     let calm = Instant::now() + MARGIN;
     sleep(2 * MARGIN).await;
-    let moves = [("operator", move_each(&stage, options.seconds).await?), ("drain", drain(&stage).await?)];
-    let outcome = stage.finish().await?;
+    let moves = [("operator", move_each(&trial, options.seconds).await?), ("drain", drain(&trial).await?)];
+    let outcome = trial.finish().await?;
 
     let calm_gaps = outcome.players.iter().map(|player| longest_gap(&player.log.lock().arrivals, calm));
     let period = calm - MARGIN..calm + MARGIN;
@@ -46,21 +46,21 @@ pub async fn run(options: &Options) -> Result<()> {
 }
 
 /// Hands each match over once, evenly over `time`. Returns the period and the number of matches.
-async fn move_each(stage: &Stage, time: Duration) -> Result<(Range<Instant>, usize)> {
-    let (began, matches) = (Instant::now(), stage.players.all.chunks(SEATS as usize));
+async fn move_each(trial: &Trial, time: Duration) -> Result<(Range<Instant>, usize)> {
+    let (began, matches) = (Instant::now(), trial.players.all.chunks(SEATS as usize));
     let count = matches.len();
     for (number, seated) in (0..).zip(matches) {
         sleep_until(began + time * number / count as u32).await;
-        operate(&stage.cluster.providers[0], "handover", json!({ "id": seated[0].game.match_id() })).await?;
+        operate(&trial.cluster.providers[0], "handover", json!({ "id": seated[0].game.match_id() })).await?;
     }
     sleep(2 * MARGIN).await;
     Ok((began..Instant::now(), count))
 }
 
 /// Moves all matches of the busiest host, as `linkstead drain --move` does.
-async fn drain(stage: &Stage) -> Result<(Range<Instant>, usize)> {
-    let (host, matches) = stage.busiest_host().await?;
-    let (host, began) = (&stage.cluster.providers[host], Instant::now());
+async fn drain(trial: &Trial) -> Result<(Range<Instant>, usize)> {
+    let (host, matches) = trial.busiest_host().await?;
+    let (host, began) = (&trial.cluster.providers[host], Instant::now());
     host.admin().await?.evacuate(DRAIN_DEADLINE).await?;
     poll(&format!("{} has no matches", host.name), async || {
         (host.status().await?["drain"]["matches"] == 0).then_some(())

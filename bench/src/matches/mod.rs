@@ -6,7 +6,7 @@ mod deltas;
 mod handover;
 mod players;
 mod recovery;
-mod stage;
+mod trial;
 
 use std::time::Duration;
 

@@ -7,7 +7,7 @@ use anyhow::Result;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use super::stage::{self, Setup, Stage};
+use super::trial::{self, Setup, Trial};
 use super::{BENCH, Options};
 use crate::load::Measured;
 use crate::report;
@@ -33,19 +33,19 @@ pub async fn run(options: &Options) -> Result<()> {
 
 /// Returns the recovery times with the rate of inputs, and the audit's differences.
 async fn measure(options: &Options, subject: &str, setup: Setup) -> Result<(Measured, u64)> {
-    let mut stage = Stage::start(options, setup).await?;
+    let mut trial = Trial::start(options, setup).await?;
     let (mut times, mut orphaned, began) = (Vec::new(), Vec::new(), Instant::now());
     for _ in 0..options.rounds {
         sleep(options.seconds / options.rounds).await;
-        let (host, matches) = stage.busiest_host().await?;
-        times.extend(kill(&mut stage, host, &matches).await);
+        let (host, matches) = trial.busiest_host().await?;
+        times.extend(kill(&mut trial, host, &matches).await);
         orphaned.push(matches.len());
         // The host restarts only now, so that the others had to detect its death by its lease.
-        stage.cluster.providers[host].start().await?;
-        stage::all_available(&stage.cluster.providers).await?;
+        trial.cluster.providers[host].start().await?;
+        trial::all_available(&trial.cluster.providers).await?;
     }
     let (period, longest) = (began..Instant::now(), times.iter().max().copied().unwrap_or_default());
-    let (players, outcome) = (times.len(), stage.finish().await?);
+    let (players, outcome) = (times.len(), trial.finish().await?);
     let measured = Measured { ops_per_s: outcome.inputs(&period)?.ops_per_s, ..outcome.percentiles(times)? };
     let figures = json!({
         "recovery_p99_s": measured.p99_us / 1e6,
@@ -58,13 +58,13 @@ async fn measure(options: &Options, subject: &str, setup: Setup) -> Result<(Meas
 }
 
 /// Kills a host, and returns the recovery time of each player of its matches.
-async fn kill(stage: &mut Stage, host: usize, matches: &[u64]) -> Vec<Duration> {
+async fn kill(trial: &mut Trial, host: usize, matches: &[u64]) -> Vec<Duration> {
     let killed = Instant::now();
-    stage.cluster.providers[host].kill();
+    trial.cluster.providers[host].kill();
     // Only a successor can have applied an input that was sent after this.
     let dead = Instant::now();
     let mut times = Vec::new();
-    for player in stage.players.all.iter().filter(|player| matches.contains(&player.game.match_id())) {
+    for player in trial.players.all.iter().filter(|player| matches.contains(&player.game.match_id())) {
         times.push(loop {
             let first = player.log.lock().inputs.iter().find(|input| input.start >= dead).cloned();
             match first {

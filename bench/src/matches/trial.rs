@@ -45,14 +45,14 @@ impl Setup {
 }
 
 /// A running cluster with its players.
-pub struct Stage {
+pub struct Trial {
     pub players: Players,
     pub linkd: Node,
     pub cluster: Cluster,
     setup: Setup,
 }
 
-impl Stage {
+impl Trial {
     /// Returns when all players have played for the warm-up.
     pub async fn start(options: &Options, setup: Setup) -> Result<Self> {
         let Setup { matches, storage, hosts, profile, commit, watch } = setup;
