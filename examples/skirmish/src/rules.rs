@@ -25,7 +25,7 @@ const CRATE_RETURN_TICKS: u32 = 100;
 pub const HIT_COINS: u32 = 1;
 /// Paid in addition to the hit.
 pub const KILL_COINS: u32 = 5;
-/// Paid at the end to each player who has not left, with `OUTRANK_COINS` for each fighter in a lower place.
+/// Paid at the end to each remaining player, with `OUTRANK_COINS` for each fighter in a lower place.
 pub const FINISH_COINS: u32 = 5;
 pub const OUTRANK_COINS: u32 = 10;
 /// Ticks between two actions of a computer opponent.

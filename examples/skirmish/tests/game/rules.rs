@@ -89,7 +89,7 @@ fn third_hit_kills_and_the_victim_respawns() {
     assert!(motion(&game, 1).is_some());
 }
 
-/// Bob walks down to the wall at y = 170. Ann's line to him crosses the wall at y = 120.
+/// Bob walks down to the wall at y = 170. Ann's line of fire crosses the wall at y = 120.
 #[test]
 fn walls_stop_fighters_and_bullets() {
     let mut game = duel(SETUP);
