@@ -16,6 +16,7 @@ mod duration;
 #[cfg(feature = "examples")]
 mod game;
 mod locks;
+mod matches;
 #[doc(hidden)]
 pub mod memory;
 mod new;
@@ -86,6 +87,9 @@ enum Command {
     /// Read, write and list a game's records at a provider.
     #[command(subcommand)]
     Record(record::Command),
+    /// List, show, move or replay authoritative matches.
+    #[command(subcommand, alias = "matches")]
+    Match(matches::Command),
     /// Find an account's sessions or a record's holders.
     Lookup(control::Lookup),
     /// Show the records that providers contend for.
@@ -213,6 +217,7 @@ async fn run_async(command: Command) -> Result<(), Failed> {
         Command::Undrain(drain) => control::drain(&drain, false).await,
         Command::Call(call) => call::run(&call).await,
         Command::Record(command) => record::run(command).await,
+        Command::Match(command) => matches::run(command).await,
         Command::Lookup(lookup) => control::lookup(&lookup).await,
         Command::Locks(command) => locks::run(command).await,
         Command::Raft(command) => raft::run(command).await,

@@ -145,6 +145,9 @@ fn line(status: &Value) -> String {
             _ => {}
         }
     }
+    if !crate::matches::types(status).is_empty() {
+        words.push(format!("matches {}", crate::matches::hosted(status)));
+    }
     if let Some(nodes) = status["mesh"]["nodes"].as_array() {
         let online = nodes.iter().filter(|node| text(node, "state") == "online").count();
         words.push(format!("mesh {online} of {} online", nodes.len()));

@@ -17,7 +17,7 @@ const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
 pub struct Provider {
     pub node: String,
     pub ops: String,
-    status: Result<Value, String>,
+    pub status: Result<Value, String>,
 }
 
 /// A table of a provider.
@@ -92,6 +92,10 @@ impl Providers {
         let mut all = queries.join_all().await;
         all.sort_by(|a, b| a.node.cmp(&b.node));
         Self(all)
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = &Provider> {
+        self.0.iter()
     }
 
     pub fn table_with_id(&self, id: u32) -> Option<Table> {

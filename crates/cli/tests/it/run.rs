@@ -34,6 +34,7 @@ fn a_cluster_that_is_not_there_is_exit_code_3() {
         &["kick", "ann"],
         &["drain", "game-1"],
         &["lookup", "ann"],
+        &["match", "list"],
         &["stop", "linkd-1"],
         &["stop", "--all"],
     ] {
