@@ -24,10 +24,10 @@ const LINGER: Duration = Duration::from_secs(3);
 pub struct Options {
     #[command(flatten)]
     drain: Drain,
-    /// Also move the sessions of a provider's movable modules to other providers, and wait for that.
+    /// Also move a provider's matches and the sessions of its movable modules to other providers, and wait for that.
     #[arg(long = "move")]
     moves: bool,
-    /// Wait at most this long, such as `30s`, until the node has no sessions. A linkd needs it, and closes the
+    /// Wait at most this long, such as `30s`, until the node has no sessions and no matches. A linkd needs it, and closes the
     /// clients that are left by then.
     #[arg(long, value_parser = crate::duration::parse)]
     deadline: Option<Duration>,
@@ -51,6 +51,7 @@ pub async fn run(Options { drain, moves, deadline }: &Options) -> Result<(), Fai
     }
     let is_done = |progress: &Value| match (is_linkd, deadline) {
         (true, _) => progress["stage"] == "drained",
+        _ if matches(progress) > 0 => false,
         (false, Some(_)) => progress["sessions"] == 0,
         (false, None) => progress["moving"] == 0,
     };
@@ -73,6 +74,17 @@ pub async fn run(Options { drain, moves, deadline }: &Options) -> Result<(), Fai
     }
     if is_done {
         return Ok(());
+    }
+    if let count @ 1.. = matches(&last) {
+        let why = match moves {
+            true => "A match moves only to a provider of its build and region that has free capacity",
+            false => "Only --move hands matches over",
+        };
+        return Err(Failed::Unreachable(format!(
+            "timed out after {limit:?} draining {}: {count} matches and {left} sessions remain; it stays closed to \
+             new players. {why}; otherwise it must finish there. Wait longer, stop it or undrain it",
+            drain.node
+        )));
     }
     Err(Failed::Unreachable(format!(
         "timed out after {limit:?} draining {}: {left} sessions remain; it stays closed to new players. Check \
@@ -112,8 +124,13 @@ async fn follow(
     }
 }
 
+/// Returns the matches that a provider still hosts.
+fn matches(progress: &Value) -> u64 {
+    progress["matches"].as_u64().unwrap_or(0)
+}
+
 fn describe(progress: &Value) -> String {
-    let keys = ["sessions", "moving", "in_flight", "hinted", "closed", "rejected", "aborted"];
+    let keys = ["sessions", "moving", "matches", "in_flight", "hinted", "closed", "rejected", "aborted"];
     let figures = keys.into_iter().filter_map(|key| Some(format!("{key} {}", progress[key].as_u64()?)));
     let waiting = (progress["stage"] == "waiting").then(|| "waiting for load balancers".to_owned());
     figures.chain(waiting).collect::<Vec<_>>().join("  ")

@@ -5,6 +5,8 @@ use std::fmt;
 use clap::Args;
 use serde::Serialize;
 
+use super::matches::MatchLoad;
+
 /// How many linkds or providers restart at once, and the reserve that they must leave.
 #[derive(Debug, Clone, Args)]
 pub struct Strategy {
@@ -68,6 +70,8 @@ pub struct Estimate {
     with_reconnects_percent: Option<f64>,
     /// The worst case, in percent of the capacity.
     peak_load_percent: Option<f64>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    matches: Vec<MatchLoad>,
     fits: bool,
 }
 
@@ -95,8 +99,14 @@ impl Estimate {
             with_failures_percent: load_without(batch + failures, 1.0),
             with_reconnects_percent: worst,
             peak_load_percent,
+            matches: Vec::new(),
             fits: peak_load_percent.is_some_and(|peak| peak <= 100.0),
         }
+    }
+
+    /// Adds the load of the pool's match types.
+    pub fn with_matches(self, matches: Vec<MatchLoad>) -> Self {
+        Self { fits: self.fits && matches.iter().all(MatchLoad::fits), matches, ..self }
     }
 
     /// Returns the cause and the remedies if the load does not fit.
@@ -108,6 +118,11 @@ impl Estimate {
                 "with {batch} restarting and {failures} failed, none of {} would remain; use \
                  --surge 1 --max-unavailable 0, or lower --failures",
                 nodes + surge
+            )),
+            _ if let Some(load) = self.matches.iter().find(|load| !load.fits()) => Err(format!(
+                "{} matches of {} are running, and the remaining providers could host {}; add providers with \
+                 --surge, raise provider.matches.capacity, or wait for fewer matches",
+                load.matches, load.name, load.remaining_capacity
             )),
             (_, None) => {
                 Err("the nodes do not report their capacity; give their load with --load".to_owned())
@@ -136,8 +151,18 @@ impl fmt::Display for Estimate {
             ("and their players reconnecting".to_owned(), show(self.with_reconnects_percent, present)),
         ];
         let peak = self.peak_load_percent.map(|peak| ("worst case".to_owned(), show(Some(peak), "capacity")));
-        let lines: Vec<_> =
-            rows.into_iter().chain(peak).map(|(case, load)| format!("  {case:<32} {load}")).collect();
+        let matches = self.matches.iter().map(|MatchLoad { name, matches, remaining_capacity }| {
+            (
+                format!("matches of {name}"),
+                format!("{matches}, with a remaining capacity of {remaining_capacity}"),
+            )
+        });
+        let lines: Vec<_> = rows
+            .into_iter()
+            .chain(peak)
+            .chain(matches)
+            .map(|(case, load)| format!("  {case:<32} {load}"))
+            .collect();
         f.write_str(&lines.join("\n"))
     }
 }
@@ -169,6 +194,16 @@ mod tests {
                 Estimate::new(&strategy(max_unavailable, 0), nodes, Some(0.0)).verdict().unwrap_err();
             assert!(refusal.contains("none of"), "{refusal}");
         }
+    }
+
+    #[test]
+    fn matches_must_fit_although_the_players_do() {
+        let verdict = |matches| {
+            let load = MatchLoad { name: "Duel".to_owned(), matches, remaining_capacity: 30 };
+            Estimate::new(&strategy(1, 0), 9, Some(1.0)).with_matches(vec![load]).verdict()
+        };
+        assert_eq!(verdict(30), Ok(()));
+        assert!(verdict(31).unwrap_err().starts_with("31 matches of Duel are running"));
     }
 
     #[test]

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | [`survey`] | queries the nodes |
 //! | [`capacity`] | the load on the remaining nodes |
+//! | [`matches`] | the capacity for matches, and those that have not left a provider |
 //! | [`plan`] | pools of interchangeable nodes, and their batches |
 //! | [`journal`] | the progress on disk |
 //! | [`shell`] | runs the operator's commands |
@@ -11,6 +12,7 @@
 
 mod capacity;
 mod journal;
+mod matches;
 mod plan;
 mod run;
 mod shell;
@@ -91,7 +93,11 @@ pub struct RunOptions {
     /// The time limit of each command, and of each wait for nodes.
     #[arg(long, default_value = "3m", value_parser = crate::duration::parse)]
     timeout: Duration,
-    /// Restart the last providers of an old major version although they have players.
+    /// How long a batch waits for its providers' matches to move or finish.
+    #[arg(long, default_value = "30m", value_parser = crate::duration::parse)]
+    match_deadline: Duration,
+    /// Restart the last providers of an old major version although they have players, and providers that still have
+    /// matches after `--match-deadline`.
     #[arg(long)]
     retire_old_version: bool,
     /// The file that records the progress. It is removed at the end.

@@ -11,6 +11,7 @@ use serde_json::json;
 
 use super::Scope;
 use super::capacity::{Estimate, Strategy};
+use super::matches;
 use super::survey::Node;
 use crate::Failed;
 use crate::operate::text;
@@ -53,7 +54,9 @@ impl Pool {
         let own = || nodes.iter().filter(|node| self.nodes.contains(&node.name));
         let capacity: Option<u64> = own().map(|node| node.capacity).sum();
         let load = capacity.filter(|sum| *sum > 0).map(|capacity| 100.0 * players as f64 / capacity as f64);
-        self.has_players().then(|| Estimate::new(strategy, own().count() as u32, load))
+        let admitted = nodes.iter().filter(|node| self.admits(node));
+        let matches = matches::loads(strategy, admitted, |node| self.nodes.contains(&node.name));
+        self.has_players().then(|| Estimate::new(strategy, own().count() as u32, load).with_matches(matches))
     }
 
     /// Returns the batches of the nodes that are not `done`. Raft members restart singly, the leader last.

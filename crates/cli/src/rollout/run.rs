@@ -13,6 +13,7 @@ use tokio::time::{Instant, sleep};
 
 use super::RunOptions;
 use super::journal::{Journal, Progress, Restarting};
+use super::matches;
 use super::plan::{self, Pool};
 use super::shell::Job;
 use super::survey::{self, Node};
@@ -126,6 +127,7 @@ impl Rollout<'_> {
         let is_new = |node: &Node| batch.get(&node.name).is_some_and(|old| old.instance != node.instance());
         let is_back =
             |name: &str| nodes.iter().any(|node| node.name == name && is_new(node) && node.problem.is_none());
+        self.drain_matches(&nodes, |name| batch.contains_key(name) && !is_back(name)).await?;
         let mut jobs = Vec::new();
         for (name, node) in batch.iter().filter(|(name, _)| !is_back(name)) {
             self.report("restarting", [name], &format!("restarting {name}"));
@@ -159,6 +161,39 @@ impl Rollout<'_> {
         self.progress.batch.clear();
         self.progress.done.extend(names);
         self.save()
+    }
+
+    /// Has the selected providers hand their matches over, and waits for those that must finish instead. A stop would
+    /// release them, and without a host of their build they would be aborted.
+    async fn drain_matches(&self, nodes: &[Node], is_selected: impl Fn(&str) -> bool) -> Result<()> {
+        let RunOptions { scope, match_deadline, retire_old_version, .. } = self.options;
+        let is_host =
+            |node: &&Node| is_selected(&node.name) && !crate::matches::types(&node.status).is_empty();
+        if !nodes.iter().any(|node| is_host(&node)) {
+            return Ok(());
+        }
+        for node in nodes.iter().filter(is_host) {
+            let draining =
+                async { scope.credentials.connect(&node.ops).await?.evacuate(*match_deadline).await };
+            draining.await.with_context(|| format!("failed to drain {}", node.name))?;
+        }
+        let (end, mut reported) = (Instant::now() + *match_deadline, String::new());
+        loop {
+            let nodes = self.wait(|_| None).await?;
+            let remaining = |node: &Node| Some((node.name.clone(), matches::remaining(node, &nodes)?));
+            let Some((name, why)) = nodes.iter().filter(is_host).find_map(remaining) else { return Ok(()) };
+            if why != reported {
+                self.report("draining", [&name], &why);
+            }
+            if Instant::now() >= end && *retire_old_version {
+                return Ok(());
+            } else if Instant::now() >= end {
+                let waited = humantime::format_duration(*match_deadline);
+                bail!("after {waited}, {why}. It stays drained; --retire-old-version restarts it regardless");
+            }
+            reported = why;
+            sleep(POLL_INTERVAL).await;
+        }
     }
 
     /// Probes until the observation window is over. No node may fail or restart meanwhile.
