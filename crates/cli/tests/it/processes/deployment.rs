@@ -17,7 +17,7 @@ use crate::up::get;
 /// A process and its ops port.
 pub struct Node {
     pub process: Process,
-    ops: String,
+    pub ops: String,
 }
 
 impl Node {

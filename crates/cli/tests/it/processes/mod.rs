@@ -9,6 +9,7 @@ mod deployment;
 mod discovery;
 mod hosting;
 mod market;
+mod matches;
 mod order;
 mod players;
 mod preflight;

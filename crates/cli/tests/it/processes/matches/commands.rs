@@ -1,0 +1,127 @@
+//! `match`, `drain` and `rollout run` while a match is played.
+
+use servers::Kind;
+
+use super::players::Players;
+use super::site::Site;
+use crate::process::{Process, linkstead};
+
+fn assert_prints(site: &Site, args: &[&str], wanted_code: i32, text: &str) {
+    let (code, out, err) = site.run(args);
+    assert!(code == wanted_code && format!("{out}{err}").contains(text), "{args:?}: {code}: {out}{err}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn match_commands_list_show_move_and_replay() {
+    let site = Site::shared(Kind::Postgres, &[]).await;
+    let mut players = Players::start(&site).await;
+    let ((owner, other), id) = (site.owner(players.id), &players.id.to_string());
+
+    let listed = site.json(&["matches", "list"]);
+    let [skirmish] = &listed.as_array().unwrap()[..] else {
+        panic!("one type must be listed once: {listed}")
+    };
+    assert!(
+        skirmish["matches"][0]["id"] == players.id && skirmish["matches"][0]["node"] == owner,
+        "{listed}"
+    );
+    let hosts = skirmish["hosts"].as_array().unwrap();
+    let ticks = |node| &hosts.iter().find(|host| host["node"] == node).unwrap()["ticks"]["total"];
+    assert!(
+        hosts.len() == 2 && ticks(owner)["p99_us"].as_u64() > Some(0) && ticks(other)["count"] == 0,
+        "{listed}"
+    );
+    assert_prints(&site, &["match", "list"], 0, "Skirmish (module 32): 1 matches");
+    assert_prints(&site, &["match", "list", "--limit=0"], 0, "and 1 more");
+    assert_prints(&site, &["status"], 0, "matches 1");
+    assert_prints(&site, &["match", "show", id], 0, "fay");
+    assert_prints(&site, &["match", "replay", id], 0, "replays from tick 0");
+    for command in ["show", "handover", "replay"] {
+        assert_prints(&site, &["match", command, "987654321"], 1, "no match has this id");
+    }
+
+    assert_prints(&site, &["match", "handover", id, "--to=linkd-1"], 2, "there are game-1, game-2");
+    assert_prints(&site, &["match", "handover", id, "--to", owner], 1, "no other host fits");
+    assert_prints(&site, &["match", "handover", id, "--to", other], 0, &format!("from {owner} to {other}"));
+    players.hit().await;
+    assert_eq!(site.json(&["match", "handover", id])["to"], owner);
+    players.finish(&site, 3).await;
+    assert_prints(&site, &["match", "show", id], 0, "state ended");
+    assert_prints(&site, &["match", "handover", id], 1, "failed to hand match");
+}
+
+/// Holds: M-16.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn drain_keeps_matches_unless_it_moves_them() {
+    let site = Site::shared(Kind::Postgres, &[]).await;
+    let mut players = Players::start(&site).await;
+    let (owner, other) = site.owner(players.id);
+    assert_prints(&site, &["drain", owner, "--deadline=500ms"], 3, "1 matches and");
+    players.play_on().await;
+    assert_eq!(site.owner(players.id).0, owner);
+    assert_eq!(site.json(&["drain", owner, "--move"])["matches"], 0);
+    players.play_on().await;
+    assert_eq!(site.owner(players.id).0, other);
+    players.finish(&site, 2).await;
+}
+
+/// Runs a rollout, and restarts the providers as it orders. Returns its output.
+fn rollout(site: &mut Site, args: &[&str]) -> Vec<String> {
+    let mut command = linkstead(&["rollout", "run", "--ops", site.ops(), "--role=provider", "--failures=0"]);
+    command.args(["--observe=0s", "--probe=true", "--restart=echo order $ROLLOUT_NODE"]);
+    command.args(args).current_dir(site.dir.path());
+    let mut rollout = Process::spawn_with_log(command);
+    tokio::task::block_in_place(|| {
+        loop {
+            let line = rollout.wait_for("");
+            if let Some(name) = line.strip_prefix("order ") {
+                // The stop would hand a match over too, and so hide a rollout that had not waited.
+                assert!(
+                    site.run(&["status"])
+                        .1
+                        .lines()
+                        .any(|it| it.starts_with(name) && it.contains("matches 0"))
+                );
+                site.game(name).stop();
+                site.start(name);
+            } else if line.starts_with("the rollout ") {
+                assert_eq!(rollout.end().success(), line.contains("has restarted"), "{line}");
+                return std::mem::take(&mut rollout.seen);
+            }
+        }
+    })
+}
+
+fn assert_has(lines: &[String], text: &str) {
+    assert!(lines.iter().any(|line| line.contains(text)), "no {text:?} in {lines:#?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn rollout_moves_a_live_match_and_loses_no_input() {
+    let mut site = Site::shared(Kind::Postgres, &[]).await;
+    let players = Players::start(&site).await;
+    let lines = rollout(&mut site, &[]);
+    assert_has(&lines, "1, with a remaining capacity of 256");
+    assert_has(&lines, "the rollout has restarted 2 nodes");
+    players.finish(&site, 2).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn rollout_waits_for_a_match_of_the_old_build() {
+    let mut site = Site::shared(Kind::Postgres, &[]).await;
+    let players = Players::start(&site).await;
+    if site.owner(players.id).0 == "game-1" {
+        site.json(&["match", "handover", &players.id.to_string()]);
+    }
+    site.cluster.game = "game_next_build";
+    let lines = rollout(&mut site, &["--match-deadline=1s"]);
+    assert_has(
+        &lines,
+        "paused: after 1s, game-2 has 1 matches of Skirmish; no other provider runs their build",
+    );
+
+    // The other build has no lobby, and the checker needs one.
+    assert_prints(&site, &["undrain", "game-2"], 0, "game-2 is open");
+    players.finish(&site, 1).await;
+    assert_has(&rollout(&mut site, &[]), "the rollout has restarted 2 nodes");
+}

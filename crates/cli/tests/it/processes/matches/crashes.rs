@@ -1,0 +1,85 @@
+//! A match's host is killed or frozen.
+
+use client::arena::message::{Input, Protocols};
+use linkstead::arena::Match;
+use prost::Message;
+use servers::Kind;
+use skirmish::Skirmish;
+
+use super::checker::assert_detects_forgeries;
+use super::players::Players;
+use super::site::{SHORT_LEASE, Site, until};
+
+async fn other_provider_takes_over(kind: Kind) {
+    let mut site = Site::shared(kind, &[SHORT_LEASE]).await;
+    let mut players = Players::seat(&site).await;
+    let (owner, other) = site.owner(players.id);
+    players.hit().await;
+    site.game(owner).kill();
+    players.play_on().await;
+    assert_eq!(site.owner(players.id).0, other);
+    players.finish(&site, 2).await;
+}
+
+/// Holds: M-29, M-39, M-48, M-49, M-50.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn match_survives_kill_on_postgres() {
+    other_provider_takes_over(Kind::Postgres).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn match_survives_kill_on_mariadb() {
+    other_provider_takes_over(Kind::Mariadb).await;
+}
+
+/// The provider is killed twice, each time right after a hit.
+async fn restart_resumes(backend: &str) {
+    let mut site = Site::single(backend, &[]);
+    let mut players = Players::seat(&site).await;
+    for _ in 0..2 {
+        players.hit().await;
+        site.game("game-1").kill();
+        site.start("game-1");
+        players.play_on().await;
+    }
+    assert_detects_forgeries(&players.finish(&site, 3).await);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn match_survives_kill_and_restart_on_redb() {
+    restart_resumes("redb").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn match_survives_kill_and_restart_on_sled() {
+    restart_resumes("sled").await;
+}
+
+/// An input reaches the frozen owner and is never resent. The checker also finds it absent from the result.
+/// Holds: M-01, M-24, M-34.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn frozen_owner_acknowledges_nothing_after_it_wakes() {
+    let mut site = Site::shared(Kind::Postgres, &[SHORT_LEASE]).await;
+    let mut players = Players::start(&site).await;
+    let (owner, other) = site.owner(players.id);
+    site.game(owner).process.signal("STOP");
+    let (client, game) = players.idlers[0].clone();
+    let body = skirmish::messages::Input::shoot(1, 0).encode_to_vec().into();
+    let input =
+        Input { match_id: players.id, session: game.session(), sequence: 1, body, ..Input::default() };
+    let stale =
+        tokio::spawn(async move { client.request(Protocols::of(Skirmish::MODULE).input, input).await });
+    players.play_on().await;
+
+    site.game(owner).process.signal("CONT");
+    let old = &site.games[owner];
+    until("the old owner drops the match", async || {
+        (old.status().await["matches"][0]["matches"] == 0).then_some(())
+    })
+    .await;
+    let reply = stale.await.unwrap();
+    assert!(reply.is_err(), "{reply:?}");
+    players.play_on().await;
+    assert_eq!(site.owner(players.id).0, other);
+    players.finish(&site, 2).await;
+}

@@ -1,0 +1,141 @@
+//! A cluster of skirmish processes, and its operator commands.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde_json::Value;
+use servers::{Kind, Server};
+use tokio::time::Instant;
+
+use super::super::deployment::{Deployment, Node};
+use super::checker::BULLETS;
+use crate::process::{PATIENCE, output};
+
+/// For tests that wait for a takeover. The others have the default leases, which a busy machine does not exceed.
+pub const SHORT_LEASE: &str = "provider.matches.lease=2s";
+
+pub struct Site {
+    pub cluster: Deployment,
+    pub games: BTreeMap<String, Node>,
+    /// The service manager is the first.
+    services: Vec<Node>,
+    sets: Vec<String>,
+    _server: Option<Server>,
+    pub dir: tempfile::TempDir,
+}
+
+impl Site {
+    /// Starts two providers that share a database.
+    pub async fn shared(kind: Kind, sets: &[&str]) -> Self {
+        let server = Server::start(kind).unwrap();
+        let url = server.create("skirmish").unwrap();
+        let mut site = Self::new(Some(server), sets);
+        let lease = ["global_cache.self_release=3s", "global_cache.flush=100ms", "global_cache.eviction=5s"];
+        site.services.push(site.cluster.global_cache(if sets.contains(&SHORT_LEASE) { &lease } else { &[] }));
+        site.sets.extend([
+            format!("provider.records.backend={}", url.split(':').next().unwrap()),
+            format!("provider.records.url={url}"),
+            "provider.records.arbiter=directory".to_owned(),
+            "provider.mesh.listen=127.0.0.1:0".to_owned(),
+        ]);
+        ["game-1", "game-2"].into_iter().for_each(|name| site.start(name));
+        site.until_connected().await;
+        site
+    }
+
+    /// Starts one provider, without a mesh, on a local backend.
+    pub fn single(backend: &str, sets: &[&str]) -> Self {
+        let mut site = Self::new(None, sets);
+        site.sets.push(format!("provider.records.backend={backend}"));
+        site.sets.push(format!("provider.records.data_dir={}/records", site.dir.path().display()));
+        site.start("game-1");
+        site
+    }
+
+    fn new(server: Option<Server>, sets: &[&str]) -> Self {
+        let mut cluster = Deployment::new();
+        cluster.game = "skirmish";
+        let services = vec![cluster.service_manager(), cluster.linkd()];
+        // Recoveries load a snapshot and replay a log, and `match replay` starts at the first tick.
+        let always = ["provider.matches.snapshot_every=7", "provider.matches.keep_log=true"];
+        let mut sets: Vec<_> = always.iter().chain(sets).map(ToString::to_string).collect();
+        sets.extend([format!("game.ammunition={BULLETS}"), "game.kills_max=1".to_owned()]);
+        let (games, dir) = (BTreeMap::new(), tempfile::tempdir().unwrap());
+        Self { cluster, games, services, sets, _server: server, dir }
+    }
+
+    /// Starts a provider, or starts it again.
+    pub fn start(&mut self, name: &str) {
+        let is_known = |set: &&str| self.cluster.game == "skirmish" || !set.starts_with("game.");
+        let sets: Vec<_> = self.sets.iter().map(String::as_str).filter(is_known).collect();
+        let number = name.strip_prefix("game-").unwrap().parse().unwrap();
+        self.games.insert(name.to_owned(), self.cluster.provider_with(number, &sets).ready());
+    }
+
+    pub fn game(&mut self, name: &str) -> &mut Node {
+        self.games.get_mut(name).unwrap()
+    }
+
+    /// Waits until each provider has the other's heartbeat and a mesh connection to it.
+    pub async fn until_connected(&self) {
+        for game in self.games.values() {
+            game.shows("/status", r#""state":"online""#).await;
+        }
+        for name in self.games.keys() {
+            let knows_both = || {
+                let (_, listed, _) = self.run(&["call", &format!("{name}:_matches"), "list"]);
+                listed.matches(r#""available":true"#).count() == 2
+            };
+            until("the providers know each other", async || knows_both().then_some(())).await;
+        }
+    }
+
+    pub fn ops(&self) -> &str {
+        &self.services[0].ops
+    }
+
+    /// Runs an operator's command, and returns its exit code, standard output and standard error.
+    pub fn run(&self, args: &[&str]) -> (i32, String, String) {
+        tokio::task::block_in_place(|| output(&[args, &["--ops", self.ops()]].concat()))
+    }
+
+    /// Runs a command that must succeed.
+    pub fn json(&self, args: &[&str]) -> Value {
+        let (code, out, err) = self.run(&[args, &["--json"]].concat());
+        assert_eq!(code, 0, "{args:?}: {out}{err}");
+        serde_json::from_str(&out).unwrap()
+    }
+
+    pub fn show(&self, id: u64) -> Value {
+        self.json(&["match", "show", &id.to_string()])
+    }
+
+    /// Returns the match's owner and the other provider.
+    pub fn owner(&self, id: u64) -> (&'static str, &'static str) {
+        match self.show(id)["head"]["node"].as_str().unwrap() {
+            "game-1" => ("game-1", "game-2"),
+            _ => ("game-2", "game-1"),
+        }
+    }
+}
+
+impl Drop for Site {
+    fn drop(&mut self) {
+        for (name, game) in self.games.iter_mut().filter(|_| std::thread::panicking()) {
+            eprintln!("log of {name}:\n{}", game.process.said().join("\n"));
+        }
+    }
+}
+
+/// Polls until `probe` returns a value.
+pub async fn until<T>(description: &str, mut probe: impl AsyncFnMut() -> Option<T>) -> T {
+    let end = Instant::now() + PATIENCE;
+    loop {
+        if let Some(value) = probe().await {
+            return value;
+        }
+        assert!(Instant::now() < end, "timed out waiting for this condition: {description}");
+        // Sleep: other processes send no notifications.
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+}
