@@ -35,6 +35,7 @@ mod redis;
 mod report;
 mod restart;
 mod rounds;
+mod runtime;
 mod sessions;
 mod tally;
 mod test_cluster;
@@ -169,7 +170,7 @@ fn run(bench: Bench) -> anyhow::Result<()> {
         Bench::Fanout(options) => block_on(sessions::fanout::run(&options)),
         Bench::Presence(options) => block_on(sessions::presence::run(&options)),
         Bench::Restart(options) => block_on(restart::run(&options)),
-        Bench::Match(options) => matches::run(&options),
+        Bench::Match(options) => block_on(matches::run(&options)),
         Bench::Part(part) => parts::run(part),
     }
 }

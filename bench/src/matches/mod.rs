@@ -70,10 +70,7 @@ fn seconds(text: &str) -> Result<Duration, &'static str> {
 }
 
 /// Measures and prints; fails if a cluster does not start, or loses an acknowledged input or a reward.
-pub fn run(options: &Options) -> Result<()> {
-    // The players leave half of the cores to the servers. The workloads run on this thread, so they may block.
-    let workers = std::thread::available_parallelism()?.get().div_ceil(2);
-    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(workers).enable_all().build()?;
+pub async fn run(options: &Options) -> Result<()> {
     let is_chosen = |workload: &&Workload| options.workload.is_empty() || options.workload.contains(workload);
     for workload in Workload::value_variants().iter().filter(is_chosen) {
         match workload {
@@ -82,13 +79,13 @@ pub fn run(options: &Options) -> Result<()> {
                     [(Backend::Redb, Storage::Redb), (Backend::Postgres, Storage::Postgres)]
                 {
                     if options.backend.is_none_or(|only| only == backend) {
-                        runtime.block_on(capacity::run(options, storage))?;
+                        capacity::run(options, storage).await?;
                     }
                 }
             }
-            Workload::Deltas => runtime.block_on(deltas::run(options))?,
-            Workload::Recovery => runtime.block_on(recovery::run(options))?,
-            Workload::Handover => runtime.block_on(handover::run(options))?,
+            Workload::Deltas => deltas::run(options).await?,
+            Workload::Recovery => recovery::run(options).await?,
+            Workload::Handover => handover::run(options).await?,
         }
     }
     Ok(())

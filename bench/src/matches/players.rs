@@ -25,6 +25,7 @@ use wire::Rpc;
 
 use super::audit::Score;
 use super::deltas::Sizes;
+use crate::runtime::Background;
 
 pub const SEATS: u32 = 10;
 pub const INPUT_PERIOD: Duration = Duration::from_millis(200);
@@ -67,11 +68,15 @@ pub struct Players {
     pub all: Vec<Arc<Player>>,
     tasks: JoinSet<()>,
     stop: CancellationToken,
+    /// Overloaded players must not delay the operator's calls.
+    _runtime: Background,
 }
 
 impl Players {
     /// Creates and joins the matches, and then starts to play.
     pub async fn start(addr: &str, matches: u32, watch: Watch) -> Result<Self> {
+        // The other half of the cores is for the servers.
+        let runtime = Background::start(std::thread::available_parallelism()?.get().div_ceil(2))?;
         let (mut pending, mut all) = (JoinSet::new(), Vec::new());
         for number in 0..matches {
             if pending.len() == STARTS_MAX
@@ -79,7 +84,7 @@ impl Players {
             {
                 all.extend(done??);
             }
-            pending.spawn(fill_match(addr.to_owned(), number));
+            pending.spawn_on(fill_match(addr.to_owned(), number), &runtime.handle);
         }
         while let Some(done) = pending.join_next().await {
             all.extend(done??);
@@ -88,16 +93,16 @@ impl Players {
         for (number, player) in (0..).zip(&all) {
             // The phases are even within each match, and over all matches.
             let phase = INPUT_PERIOD * (number % SEATS * matches + number / SEATS) / (SEATS * matches);
-            tasks.spawn(play(player.clone(), (number, now + phase), watch, stop.child_token()));
+            let playing = play(player.clone(), (number, now + phase), watch, stop.child_token());
+            tasks.spawn_on(playing, &runtime.handle);
         }
-        Ok(Self { all, tasks, stop })
+        Ok(Self { all, tasks, stop, _runtime: runtime })
     }
 
     /// Waits for the last replies and gives up the seats, which finishes the matches.
-    pub async fn leave(self) -> Vec<Arc<Player>> {
+    pub async fn leave(&mut self) {
         self.stop.cancel();
-        self.tasks.join_all().await;
-        self.all
+        std::mem::take(&mut self.tasks).join_all().await;
     }
 }
 

@@ -90,8 +90,9 @@ impl Trial {
     }
 
     /// Ends the matches, and compares what the players have seen with the stored results and purses.
-    pub async fn finish(self) -> Result<Outcome> {
-        let players = self.players.leave().await;
+    pub async fn finish(mut self) -> Result<Outcome> {
+        self.players.leave().await;
+        let players = self.players.all.clone();
         poll("every match is settled", async || {
             (list(&self.cluster.providers[0]).await.ok()?["total"] == 0).then_some(())
         })
@@ -163,7 +164,7 @@ impl Outcome {
 pub async fn operate(host: &Node, method: &str, arguments: Value) -> Result<Value> {
     let (service, json) = ("_matches".to_owned(), arguments.to_string());
     let call = Call { service, method: method.to_owned(), json, timeout: CALL_TIMEOUT };
-    let reply = host.admin().await?.call(call).await?;
+    let reply = host.admin().await?.call(call).await.with_context(|| format!("failed to call {method}"))?;
     let reply =
         reply.map_err(|failure| anyhow!("failed to call {method} at {}: {}", host.name, failure.text))?;
     Ok(serde_json::from_str(&reply)?)

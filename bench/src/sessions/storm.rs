@@ -19,6 +19,7 @@ use super::game::{self, Letter, Post, Town};
 use crate::load::Measured;
 use crate::process;
 use crate::report::{self, Row, Target};
+use crate::runtime::Background;
 
 const BENCH: &str = "storm";
 const WORKLOAD: &str = "kill-linkd";
@@ -83,16 +84,16 @@ pub async fn run(options: &Options) -> Result<()> {
     );
     let _survivor = cluster.linkd("linkd-2", &second, &pace).await?;
     // The measured clients have their own thread, so that they do not queue behind the resuming ones here.
-    let (apart, _thread) = runtime_apart()?;
+    let apart = Background::start(1)?;
     let addr = second.clone();
-    clients.extend(apart.spawn(async move { cluster::log_in(&addr, victims..all).await }).await??);
+    clients.extend(apart.handle.spawn(async move { cluster::log_in(&addr, victims..all).await }).await??);
 
     let players = (0..all).map(|_| Mutex::default()).collect();
     let seen = Arc::new(Observations { players, requests: Mutex::default(), post_errors: AtomicU64::new(0) });
     let (mut playing, mut posting, start) = (JoinSet::new(), JoinSet::new(), Instant::now());
     for (player, client) in clients {
         let (runtime, rank, of) = match player.checked_sub(victims) {
-            Some(rank) => (apart.clone(), rank, options.others),
+            Some(rank) => (apart.handle.clone(), rank, options.others),
             None => (tokio::runtime::Handle::current(), player, victims),
         };
         playing.spawn_on(receive(client.clone(), player, seen.clone()), &runtime);
@@ -115,14 +116,6 @@ pub async fn run(options: &Options) -> Result<()> {
     posting.shutdown().await;
     until(DELIVERY_TIMEOUT, &seen.players, |player| player.lost() == 0).await;
     print(options, &seen, killed - calm, killed, back)
-}
-
-/// Starts a runtime on a thread that ends when the returned sender is dropped.
-fn runtime_apart() -> Result<(tokio::runtime::Handle, tokio::sync::oneshot::Sender<()>)> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let (handle, (alive, dropped)) = (runtime.handle().clone(), tokio::sync::oneshot::channel());
-    std::thread::Builder::new().spawn(move || runtime.block_on(dropped))?;
-    Ok((handle, alive))
 }
 
 /// Waits until every player is done, or for `timeout`. The results count those that are not.
