@@ -206,6 +206,7 @@ function explain(game, error) {
   const module = game.modules.find((one) => one.id === id);
   const known = module?.errors.find((one) => one.code === code);
   const place = `code ${code} of ${module?.name ?? `module ${id}`}`;
+  if (module?.match) return { name: place, text: "The match's rules rejected the input." };
   const name = known?.name ?? error.gameName;
   if (name) return { name, text: `${known?.text ?? ""} (${place})`.trim() };
   return { name: place, text: "To see a name here, derive ErrorCode and list the enum in #[module(errors(…))]." };

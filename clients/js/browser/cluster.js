@@ -17,6 +17,7 @@ const built = resolve(root, process.env.CARGO_TARGET_DIR ?? "target");
 
 /** What is tested; whoever starts the tests has built it. */
 export const [LINKSTEAD, TAVERN, HELLO] = ["linkstead", "tavern", "hello"].map((program) => join(built, "debug", program));
+export const SKIRMISH = join(built, "debug", "skirmish");
 
 /** Longer than anything here takes on a busy machine. */
 export const PATIENCE = 30_000;
@@ -67,6 +68,19 @@ export function after(line, label) {
   const word = line.split(label)[1]?.trim().split(/[\s,]/)[0];
   if (!word) throw new Error(`no ${label} in: ${line}`);
   return word;
+}
+
+let nextPort = 19_000 + Math.floor(Math.random() * 900);
+
+/** Returns a free port below the ephemeral range, so that no outgoing connection takes it first. */
+export async function freePort() {
+  for (;;) {
+    const port = nextPort++;
+    const server = createServer().listen(port, "127.0.0.1");
+    const [{ status }] = await Promise.allSettled([once(server, "listening")]);
+    await new Promise((closed) => server.close(closed));
+    if (status === "fulfilled") return port;
+  }
 }
 
 /** `linkstead up` on free ports, with the page; and beside it, when a test asks, parts that can be killed. */

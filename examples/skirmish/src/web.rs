@@ -1,4 +1,6 @@
-//! The static files of the browser client.
+//! The static files of the browser client. The page also fetches `config.json`, which lists the gateways:
+//! `{"gateways": ["ws://127.0.0.1:7711"]}`. With `"ticket": "PATH"`, the page POSTs the player's name to that
+//! path to get a login ticket.
 
 /// One file of the page.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -9,5 +11,46 @@ pub struct File {
     pub text: &'static str,
 }
 
-/// All files of the page.
-pub const FILES: &[File] = &[];
+const JS: &str = "text/javascript; charset=utf-8";
+
+const fn file(path: &'static str, content_type: &'static str, text: &'static str) -> File {
+    File { path, content_type, text }
+}
+
+/// All files of the page. The client library comes from `clients/js`.
+pub const FILES: &[File] = &[
+    file("", "text/html; charset=utf-8", include_str!("../web/index.html")),
+    file("style.css", "text/css; charset=utf-8", include_str!("../web/style.css")),
+    file("icon.svg", "image/svg+xml", include_str!("../web/icon.svg")),
+    file("app.js", JS, include_str!("../web/app.js")),
+    file("controls.js", JS, include_str!("../web/controls.js")),
+    file("dom.js", JS, include_str!("../web/dom.js")),
+    file("play.js", JS, include_str!("../web/play.js")),
+    file("scene.js", JS, include_str!("../web/scene.js")),
+    file("skirmish.js", JS, include_str!("../web/skirmish.js")),
+    file("linkstead.js", JS, js_client::SOURCE),
+    file("match.js", JS, js_client::MATCH_SOURCE),
+];
+
+#[cfg(test)]
+mod tests {
+    use expect_test::expect_file;
+
+    use super::*;
+
+    /// `UPDATE_EXPECT=1` rewrites the file.
+    #[test]
+    fn browser_types_match_the_modules() {
+        expect_file!["../web/skirmish.js"].assert_eq(&crate::provider().types_js().unwrap());
+    }
+
+    /// Players choose their names, so the page must render them only as text.
+    #[test]
+    fn page_never_builds_html_from_strings() {
+        for file in FILES {
+            for bad in ["innerHTML", "outerHTML", "insertAdjacentHTML", "document.write", "eval("] {
+                assert!(!file.text.contains(bad), "{} has {bad}", file.path);
+            }
+        }
+    }
+}

@@ -1,0 +1,312 @@
+// @ts-check
+/**
+ * The skirmish in Chromium, against real processes: its page, also while the match's host is killed, and its matches in
+ * the playground. Screenshots go to a directory that is printed at the end, or to the one in the variable PICTURES.
+ */
+
+import assert from "node:assert/strict";
+import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, afterEach, before, describe, it } from "node:test";
+import { setTimeout as delay } from "node:timers/promises";
+
+import { Cluster, LINKSTEAD, PATIENCE, Process, SKIRMISH, after as wordAfter, browser, freePort } from "./cluster.js";
+import { startPostgres } from "./postgres.js";
+
+/** @typedef {import("playwright-core").Page} Page */
+
+const HOSTILE = "<img src=x onerror=alert(1)>";
+const BULLETS = 1000;
+/** On the map. The first is between the spawn points of seats 0 and 1, and a shot at the second misses both. */
+const [OPPONENT, FLOOR] = [{ x: 280, y: 60 }, { x: 280, y: 600 }];
+
+const pictures = process.env.PICTURES ?? mkdtempSync(join(tmpdir(), "linkstead-pictures-"));
+mkdirSync(pictures, { recursive: true });
+
+/** Serves the page. @type {Cluster} */
+let up;
+/** @type {Awaited<ReturnType<typeof browser>>} */
+let chromium;
+/** Undoes what a test has started, last first. @type {(() => unknown)[]} */
+const cleanups = [];
+/** Uncaught errors and violations of the Content-Security-Policy. @type {string[]} */
+const faults = [];
+
+before(async () => {
+  [up, chromium] = await Promise.all([Cluster.start("--game", "skirmish"), browser()]);
+});
+
+after(async () => {
+  await chromium?.close();
+  await up?.stop();
+  console.log(`pictures: ${pictures}`);
+});
+
+afterEach(async () => {
+  for (const page of chromium.context.pages().slice(1)) await page.close();
+  for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
+  assert.deepEqual(faults.splice(0), []);
+});
+
+/** @param {string} program @param {string[]} args @param {{ cwd: string, env: NodeJS.ProcessEnv }} [options] */
+function run(program, args, options) {
+  const process = new Process(program, args, options);
+  cleanups.push(() => process.end("SIGKILL"));
+  return process;
+}
+
+/** Starts `skirmish dev`, and returns the address of its playground. @param {Record<string, string>} [env] */
+async function startDev(env) {
+  const cwd = mkdtempSync(join(tmpdir(), "linkstead-skirmish-"));
+  cleanups.push(() => rmSync(cwd, { recursive: true, force: true }));
+  const dev = run(SKIRMISH, ["dev", "--base-port", "0", "--web", "127.0.0.1:0"], { cwd, env: { ...process.env, ...env } });
+  return /http:\S+/.exec(await dev.line("playground:"))?.[0] ?? "";
+}
+
+/** Starts a gateway and two providers on PostgreSQL. The first kill ends a match. */
+async function startCluster() {
+  const postgres = await startPostgres();
+  cleanups.push(postgres.stop);
+  /** @type {(program: string, role: string, settings: string[]) => Process} */
+  const node = (program, role, settings) => {
+    const all = ["node.insecure=true", "node.ops=127.0.0.1:0", ...settings];
+    return run(program, [role, "--profile", "low-latency", ...all.flatMap((setting) => ["--set", setting])]);
+  };
+  const manager = node(LINKSTEAD, "service-manager", ["service_manager.listen=127.0.0.1:0"]);
+  const directory = `node.directory=["${wordAfter(await manager.line("service-manager ready"), "ready on ")}"]`;
+  node(LINKSTEAD, "global-cache", [directory, "global_cache.listen=127.0.0.1:0"]);
+  const ports = ["listen", "ws_listen", "provider_listen"].map((port) => `linkd.${port}=127.0.0.1:0`);
+  const linkd = node(LINKSTEAD, "linkd", [directory, "node.id=linkd-1", ...ports]);
+  const ops = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`];
+  const providers = ops.map((address, index) =>
+    node(SKIRMISH, "run", [
+      ...[directory, `node.id=game-${index + 1}`, `node.ops=${address}`],
+      ...[`provider.server_id=${index + 1}`, "provider.mesh.listen=127.0.0.1:0"],
+      ...["backend=postgres", `url=${postgres.url}`, "global_cache=service_manager"].map((it) => `provider.records.${it}`),
+      ...["kills_max=1", `ammunition=${BULLETS}`, "match_length=10m", "fill_wait=100ms"].map((it) => `game.${it}`),
+    ]),
+  );
+  await Promise.all(providers.map((provider) => provider.line(" ready")));
+  /** Returns the provider that runs the only match. */
+  async function findHost() {
+    // The gauge follows with the next heartbeat.
+    for (const deadline = Date.now() + PATIENCE; Date.now() < deadline; await delay(100)) {
+      const metrics = await Promise.all(ops.map(async (address) => (await fetch(`http://${address}/metrics`)).text()));
+      const hosts = providers.filter((_, index) => /^linkstead_match_running\{.*\} 1$/m.test(metrics[index]));
+      if (hosts.length === 1) return hosts[0];
+    }
+    assert.fail("no provider runs the match");
+  }
+  return { findHost, url: await up.pageOf([wordAfter(await linkd.line("linkd ready"), "WebSocket on ")]) };
+}
+
+/** @param {string} url */
+async function open(url, viewport = { width: 1280, height: 720 }) {
+  const page = await chromium.context.newPage();
+  page.setDefaultTimeout(PATIENCE);
+  page.on("pageerror", (error) => faults.push(String(error)));
+  page.on("console", (message) => message.type() === "error" && faults.push(message.text()));
+  await page.setViewportSize(viewport);
+  await page.goto(url);
+  return page;
+}
+
+/** @param {Page} page @param {string} name */
+const press = (page, name) => page.getByRole("button", { name, exact: true }).click();
+/** @param {Page} page @param {string} id @param {string | RegExp} hasText */
+const shows = (page, id, hasText) => page.locator(`#${id}`, { hasText }).waitFor();
+/** @param {Page} page @param {string} id */
+const figure = async (page, id) => Number(await page.locator(`#${id}`).textContent());
+/** @param {Page} page @param {string} name */
+const picture = (page, name) => page.screenshot({ path: join(pictures, `skirmish-${name}.png`) });
+
+/** @param {Page} page @param {string} name */
+async function logIn(page, name) {
+  await page.getByLabel("Your name").fill(name);
+  await press(page, "Enter");
+  await page.locator("#lobby, #match").filter({ visible: true }).waitFor();
+  return page;
+}
+
+/** Moves the mouse to a point of the map. @param {Page} page @param {{ x: number, y: number }} point */
+async function aim(page, { x, y }) {
+  const box = await page.locator("#canvas").boundingBox();
+  assert.ok(box);
+  await page.mouse.move(box.x + (x / 960) * box.width, box.y + (y / 640) * box.height);
+}
+
+/**
+ * Clicks until the server has accepted `count` more shots, or with `untilSent`, until a shot is on its way.
+ * @param {Page} page @param {number} count
+ */
+async function shoot(page, count, untilSent = false) {
+  // The page ignores a click while it reloads. Both figures are read together, since they change together.
+  const read = () => page.evaluate(() => ["shots", "unconfirmed"].map((id) => Number(document.getElementById(id)?.textContent)));
+  const wanted = (await read())[0] + count;
+  for (const deadline = Date.now() + PATIENCE; Date.now() < deadline; await delay(50)) {
+    const [shots, unconfirmed] = await read();
+    if (shots >= wanted || (untilSent && unconfirmed > 0)) return;
+    // A button that is held fires again.
+    if (unconfirmed === 0) await Promise.all([page.mouse.down(), page.mouse.up()]);
+  }
+  assert.fail(`the server did not accept ${count} shots`);
+}
+
+/** Records every text of an element, since polling may miss a brief one. @param {Page} page @param {string} id */
+const record = (page, id) =>
+  page.locator(`#${id}`).evaluateHandle((element) => {
+    /** @type {(string | null)[]} */
+    const texts = [];
+    new MutationObserver(() => texts.push(element.textContent)).observe(element, { childList: true });
+    return texts;
+  });
+
+/** Opens the page on a phone and enters the queue. @param {string} name */
+async function phone(name) {
+  const page = await open(up.page, { width: 390, height: 780 });
+  const devtools = await chromium.context.newCDPSession(page);
+  await devtools.send("Emulation.setTouchEmulationEnabled", { enabled: true, maxTouchPoints: 2 });
+  await press(await logIn(page, name), "Find a match");
+  /** @type {{ id: number, x: number, y: number }[]} */
+  const touchPoints = [];
+  /** Puts one more finger on the middle of an element, at a fraction of its height. @param {string} id @param {number} down */
+  async function touch(id, down) {
+    await page.locator(`#${id}`).waitFor();
+    const box = await page.locator(`#${id}`).boundingBox();
+    assert.ok(box);
+    touchPoints.push({ id: touchPoints.length, x: box.x + box.width / 2, y: box.y + box.height * down });
+    await devtools.send("Input.dispatchTouchEvent", { type: "touchStart", touchPoints });
+  }
+  return { page, touch };
+}
+
+describe("the skirmish's page", () => {
+  it("plays on after kill -9 of the host, with every shot and coin counted once", async () => {
+    const { findHost, url } = await startCluster();
+    const [bob, ann] = [await logIn(await open(url, { width: 640, height: 400 }), HOSTILE), await logIn(await open(url), "ann")];
+    await press(ann, "Find a match");
+    await press(ann, "Cancel");
+    for (const page of [ann, bob]) await press(page, "Find a match");
+    await shows(ann, "bullets", `${BULLETS}`);
+    await aim(ann, OPPONENT);
+    await shoot(ann, 1);
+    await aim(ann, FLOOR);
+    await shoot(ann, 2);
+    await shows(bob, "health", "♥♥♡");
+    assert.equal(await ann.locator("#predicted").isVisible(), false, "every tick is durable");
+
+    // Ticks stop during the outage, so the reload must be over before it.
+    await ann.waitForFunction((texts) => texts.length >= 2, await record(ann, "clock"));
+    // Freezing the host first guarantees that a shot is unanswered at its death.
+    const [host, notices, epoch] = [await findHost(), await record(ann, "notice"), await figure(ann, "epoch")];
+    host.child.kill("SIGSTOP");
+    await shoot(ann, 1, true);
+    await host.end("SIGKILL");
+    await picture(ann, "reconnecting");
+    for (const page of [ann, bob]) {
+      await page.waitForFunction((old) => Number(document.getElementById("epoch")?.textContent) > old, epoch);
+    }
+    await shows(ann, "shots", /^4$/);
+    await shows(ann, "bullets", `${BULLETS - 4}`);
+    await shows(bob, "health", "♥♥♡");
+    await ann.locator("#notice").waitFor({ state: "hidden" });
+    assert.match(String(await notices.jsonValue()), /Reconnecting/);
+
+    await aim(ann, OPPONENT);
+    await shoot(ann, 2);
+    await shows(ann, "result-title", "You win");
+    const cells = (/** @type {number} */ row) => ann.locator("#standings tr").nth(row).locator("td").allTextContents();
+    // Place, kills, deaths, hits, shots and coins.
+    assert.deepEqual(await cells(0), ["ann", "1", "1", "0", "3", "6", "23"]);
+    assert.deepEqual(await cells(1), [HOSTILE, "2", "0", "1", "0", "0", "5"]);
+    await shows(ann, "won", "You won 23 coins.");
+    await shows(ann, "purse", /^23 coins · 1 win$/);
+    await shows(bob, "purse", /^5 coins · 0 wins$/);
+    await picture(ann, "result");
+
+    // A second match on the surviving provider gives a repeated reward the time to appear.
+    for (const page of [ann, bob]) await press(page, "Play again");
+    await shows(ann, "bullets", `${BULLETS}`);
+    await aim(ann, OPPONENT);
+    await shoot(ann, 3);
+    await shows(ann, "purse", /^46 coins · 2 wins$/);
+    await shows(bob, "purse", /^10 coins · 0 wins$/);
+  });
+
+  it("plays against computers, survives a reload, and can be watched", async () => {
+    const ann = await open(up.page);
+    await picture(ann, "login");
+    await logIn(ann, "ann");
+    await picture(ann, "lobby");
+    await press(ann, "Play against computers");
+    await shows(ann, "scores", "Computer 3");
+    const id = (await ann.locator("#match-id").textContent()) ?? "";
+    await ann.reload();
+    await logIn(ann, "ann");
+    await shows(ann, "match-id", id);
+    await aim(ann, FLOOR);
+    for (const key of ["KeyD", "Space"]) await ann.keyboard.down(key);
+    await shows(ann, "shots", /^[1-9]/);
+    await ann.keyboard.up("Space");
+    await picture(ann, "match");
+
+    const bob = await logIn(await open(up.page), "bob");
+    const watch = async (/** @type {string} */ match) => {
+      await bob.getByLabel("Match id").fill(match);
+      await press(bob, "Watch");
+    };
+    await watch("987654321");
+    await shows(bob, "error", "There is no such match.");
+    await watch(id);
+    await shows(bob, "scores", "ann");
+    assert.equal(await bob.locator("#own").isVisible(), false, "a spectator has no bullets");
+    await press(ann, "Leave");
+    await ann.locator("#lobby").waitFor();
+    await shows(bob, "standings", "Computer 1");
+    await press(bob, "Back to the lobby");
+    await watch(id);
+    await shows(bob, "standings", "Computer 1");
+  });
+
+  it("marks ticks that are not durable", async () => {
+    const playground = await startDev({ LINKSTEAD_PROVIDER__MATCHES__COMMIT: "every_n" });
+    const { gateways } = await (await fetch(new URL("game.json", playground))).json();
+    const page = await logIn(await open(await up.pageOf([new URL(gateways[0]).host])), "ann");
+    await press(page, "Play against computers");
+    await page.locator("#predicted").waitFor();
+  });
+
+  it("walks with the stick and shoots with a second finger", async () => {
+    const phones = [await phone("cara"), await phone("dan")];
+    for (const { touch } of phones) await touch("stick", 0.9);
+    // A crate lies below the spawn point of seat 0.
+    const { page, touch } = await Promise.any(phones.map((it) => shows(it.page, "bullets", /^30$/).then(() => it)));
+    await touch("canvas", 0.5);
+    await shows(page, "shots", /^[1-9]/);
+    await picture(page, "phone");
+    assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), "the page fits a phone");
+  });
+});
+
+describe("the playground", () => {
+  it("joins a match, sends inputs and follows the state", async () => {
+    const page = await open(await startDev(), { width: 1440, height: 860 });
+    const card = page.getByRole("article", { name: "Player ann", exact: true });
+    await card.locator("[data-state=open]").waitFor();
+    /** @param {string} protocol @param {string | RegExp} outcome @param {Record<string, string>} [fields] */
+    const send = async (protocol, outcome, fields = {}) => {
+      await press(page, protocol);
+      for (const [name, value] of Object.entries(fields)) await page.getByLabel(name, { exact: true }).fill(value);
+      await press(page, "Send");
+      await card.locator(".entry.request").last().filter({ hasText: protocol }).filter({ hasText: outcome }).waitFor();
+    };
+    await send("Skirmish.join", "NO_MATCH");
+    await send("Lobby.create", "OK", { computers: "1" });
+    await send("Skirmish.join", "seat: 0");
+    await card.locator(".entry.push", { hasText: /epoch 1, tick \d+.*Computer 1/s }).waitFor();
+    await send("Skirmish.input", "code 4 of Skirmish");
+    await picture(page, "playground");
+    await send("Skirmish.leave", "OK");
+  });
+});

@@ -1,0 +1,142 @@
+/** The screen of a running match: turns the controls into inputs, and states into the picture and the figures. */
+
+import { Controls } from "./controls.js";
+import { byId, setRows, setText, show, showText } from "./dom.js";
+import { HEALTH, Scene, positionOf, worldOf } from "./scene.js";
+
+/** @import { Entity, Input, Reply, Summary } from "./skirmish.js" */
+/** @import { MatchState } from "./match.js" */
+/** @import { Point, World } from "./scene.js" */
+/** @typedef {import("./match.js").Match<Input, Reply, Entity, Summary>} Match */
+
+/** The server requires 4 ticks between two shots. The fifth allows for jitter. */
+const RELOAD_TICKS = 5;
+/** The longest part of an aim that the server accepts is 10,000. */
+const AIM_LENGTH = 1000;
+
+/** Shows a match until it ends, and returns its result. @param {Match} match */
+export async function play(match) {
+  const stop = new AbortController();
+  show("match");
+  new MatchScreen(match, stop.signal);
+  try {
+    return await match.ended();
+  } finally {
+    stop.abort();
+  }
+}
+
+class MatchScreen {
+  #match;
+  #scene;
+  #controls;
+  /** The newest state. @type {World | null} */
+  #world = null;
+  /** The direction that the server has, or 0 if that is unknown. */
+  #direction = 0;
+  #reloadedAt = 0;
+  /** The shots that the server has accepted. */
+  #shots = 0;
+  /** The directions of the shots without a reply. @type {Set<Point>} */
+  #unconfirmed = new Set();
+  #predictedTick = -Infinity;
+  /** The content of the score table. */
+  #scores = "";
+
+  /** @param {Match} match @param {AbortSignal} signal */
+  constructor(match, signal) {
+    this.#match = match;
+    this.#scene = new Scene(/** @type {HTMLCanvasElement} */ (byId("canvas")), match.tickRate);
+    this.#controls = match.seat === null ? null : new Controls(signal, () => this.#act());
+    for (const id of ["own", "stick", "keys"]) byId(id).hidden = match.seat === null;
+    setText("match-id", match.matchId);
+    // A failure ends the match client, and `play` reports it.
+    byId("leave").addEventListener("click", () => match.leave().catch(() => {}), { signal });
+    match.on("state", (state) => this.#received(state));
+    match.on("recovering", () => {
+      // The server stops a fighter that was disconnected.
+      this.#direction = 0;
+      this.#showFigures();
+    });
+    if (match.state) this.#received(match.state);
+    this.#showFigures();
+    const frame = () => {
+      if (signal.aborted) return;
+      this.#scene.draw(match.seat, (from) => this.#aim(from), [...this.#unconfirmed]);
+      requestAnimationFrame(frame);
+    };
+    frame();
+    // The trigger repeats also while no state arrives.
+    const timer = setInterval(() => this.#act(), 25);
+    signal.addEventListener("abort", () => clearInterval(timer));
+  }
+
+  get #own() {
+    return this.#world?.fighters.find(({ seat }) => seat === this.#match.seat);
+  }
+
+  /** @param {MatchState<Entity>} state */
+  #received(state) {
+    this.#world = worldOf(state);
+    if (this.#world) this.#scene.add(this.#world);
+    this.#showFigures();
+  }
+
+  /** @param {Point} from @returns {Point} */
+  #aim(from) {
+    const { target = null, heading = { x: 1, y: 0 } } = this.#controls ?? {};
+    const map = this.#world?.map;
+    const { x, y } = target && map ? { x: target.x * map.width - from.x, y: target.y * map.height - from.y } : heading;
+    const scale = AIM_LENGTH / Math.hypot(x, y);
+    return scale === Infinity ? heading : { x: Math.round(x * scale), y: Math.round(y * scale) };
+  }
+
+  /** Sends what the controls request. During a recovery it sends nothing, because the input would be stale. */
+  #act() {
+    const [match, controls, world, motion] = [this.#match, this.#controls, this.#world, this.#own?.motion];
+    if (!controls || !world || match.recovering) return;
+    const walk = controls.direction();
+    if (walk !== this.#direction) {
+      this.#direction = walk;
+      match.input({ walk }).catch(() => (this.#direction = 0));
+    }
+    const isLoaded = performance.now() >= this.#reloadedAt && world.ammunition > 0;
+    if (controls.isFiring && isLoaded && motion) void this.#shoot(this.#aim(positionOf(world.map, motion, world.tick)));
+  }
+
+  /** @param {Point} direction */
+  async #shoot({ x, y }) {
+    const shot = { x, y };
+    this.#reloadedAt = performance.now() + (RELOAD_TICKS * 1000) / this.#match.tickRate;
+    this.#unconfirmed.add(shot);
+    this.#showFigures();
+    // A rejected shot costs no bullet. `play` reports an error that ends the match.
+    const reply = await this.#match.input({ shoot: { dx: x, dy: y } }).catch(() => null);
+    if (reply?.code === 0) this.#shots++;
+    this.#unconfirmed.delete(shot);
+    this.#showFigures();
+  }
+
+  #showFigures() {
+    const [match, world, own] = [this.#match, this.#world, this.#own];
+    const health = own?.score.health ?? 0;
+    const condition = !own ? "" : health === 0 ? "Respawning…" : world?.ammunition ? "" : "No bullets: collect a crate";
+    showText("notice", match.recovering ? "Reconnecting… The match continues in a moment." : condition);
+    if (!world) return;
+    const seconds = Math.max(Math.ceil((world.map.endTick - world.tick) / match.tickRate), 0);
+    setText("clock", `${Math.floor(seconds / 60)}:${String(seconds % 60).padStart(2, "0")}`);
+    setText("epoch", world.epoch);
+    // The badge stays for a second, or it would flicker with every commit.
+    if (world.predicted) this.#predictedTick = world.tick;
+    byId("predicted").hidden = world.tick - this.#predictedTick > match.tickRate;
+    setText("health", "♥".repeat(health).padEnd(HEALTH, "♡"));
+    setText("bullets", world.ammunition);
+    setText("shots", this.#shots);
+    setText("unconfirmed", this.#unconfirmed.size > 0 ? `+${this.#unconfirmed.size}` : "");
+    setText("earned", own?.score.coins ?? 0);
+    const rows = world.fighters
+      .toSorted((a, b) => b.score.kills - a.score.kills || a.seat - b.seat)
+      .map(({ seat, name, score }) => ({ seat, name: name.text, isMine: seat === match.seat, values: [score.kills, score.deaths] }));
+    if (this.#scores !== (this.#scores = JSON.stringify(rows))) setRows("scores", rows);
+  }
+}
