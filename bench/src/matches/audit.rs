@@ -36,7 +36,7 @@ impl Score {
         self.coins += u64::from(u32::from(hit) * HIT_COINS + u32::from(kill) * KILL_COINS);
     }
 
-    /// A player who leaves gets no coins for its place, so the purse holds only those of its hits.
+    /// A player that leaves gets no coins for its place, so the purse holds only those of its hits.
     fn stored(result: &MatchResult, seat: u32, coins: u64) -> Result<Self> {
         let summary = Summary::decode(&result.summary[..]).context("failed to decode a summary")?;
         let standing = summary.standings.into_iter().find(|it| it.seat == seat).unwrap_or_default();
@@ -80,7 +80,7 @@ impl Losses {
     }
 }
 
-/// Audits the players of settled matches, who are listed match by match.
+/// Audits the players of settled matches, listed match by match.
 pub async fn run(players: &[Arc<Player>]) -> Result<Losses> {
     let mut losses = Losses::default();
     for seated in players.chunks(SEATS as usize) {

@@ -1,4 +1,4 @@
-//! The load: players who each have a connection and a `MatchClient`, and choose their inputs as skirmish's bots do.
+//! The load. Each player has a connection and a `MatchClient`, and chooses its inputs as skirmish's bots do.
 //! Inputs are sent on schedule, whether or not the earlier ones are acknowledged.
 
 use std::collections::{BTreeMap, VecDeque};

@@ -17,7 +17,7 @@ const BASELINE: &str = "default-leases";
 const LOW_LATENCY: &str = "low-latency";
 const MATCHES: u32 = 100;
 const RECOVERY_P99_MAX_S: f64 = 3.0;
-/// A player who has not recovered by then counts with this time, and as an error.
+/// A player that has not recovered by then counts with this time, and as an error.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 

@@ -89,7 +89,7 @@ impl Trial {
         busiest.filter(|(_, ids)| !ids.is_empty()).context("failed to choose a host: no match is running")
     }
 
-    /// Ends the matches, and compares what the players have seen with the stored results and purses.
+    /// Ends the matches, and compares the players' replies with the stored results and purses.
     pub async fn finish(mut self) -> Result<Outcome> {
         self.players.leave().await;
         let players = self.players.all.clone();
