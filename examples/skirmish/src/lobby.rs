@@ -99,7 +99,7 @@ impl Lobby {
         let wanted = MatchRequest::new(id, &setup).player(account);
         let match_id = self.arena.allocate(tx, &wanted.open_seats(others as u32).public())?.id;
         match self.invitations.get(tx, &match_id)? {
-            Some(first) if first.accounts != invited => return Err(refused(arena::Refusal::RequestConflict)),
+            Some(first) if first.accounts != invited => return Err(arena::Refusal::RequestConflict.into()),
             Some(_) => {}
             None => {
                 self.invitations.put(tx, &match_id, Invitation { accounts: invited })?;
@@ -113,8 +113,7 @@ impl Lobby {
     #[handler]
     async fn take_seat(&self, tx: &mut Tx, request: TakeSeat) -> Result<Seated> {
         let account = caller(tx);
-        let invitation =
-            self.invitations.get(tx, &request.match_id)?.ok_or_else(|| refused(arena::Refusal::NoMatch))?;
+        let invitation = self.invitations.get(tx, &request.match_id)?.ok_or(arena::Refusal::NoMatch)?;
         if !invitation.accounts.is_empty() && !invitation.accounts.contains(&account) {
             return Err(Refusal::NotInvited.into());
         }
@@ -138,8 +137,4 @@ impl Lobby {
 
 fn caller(tx: &Tx) -> String {
     tx.account().as_str().to_owned()
-}
-
-fn refused(refusal: arena::Refusal) -> linkstead::Error {
-    arena::Error::from(refusal).into()
 }
