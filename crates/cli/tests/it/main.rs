@@ -27,6 +27,7 @@ mod record;
 mod reference;
 mod roles;
 mod run;
+mod skirmish;
 mod tavern_rooms;
 mod tickets;
 mod transfer;

@@ -48,6 +48,12 @@ async fn match_commands_list_show_move_and_replay() {
     players.finish(&site, 3).await;
     assert_prints(&site, &["match", "show", id], 0, "state ended");
     assert_prints(&site, &["match", "handover", id], 1, "failed to hand match");
+
+    // The keys of a log have 28 bytes, in the table 0xF0000052.
+    let flip = "update linkstead_record set value = set_bit(value, 9, 1 - get_bit(value, 9)) \
+                where tbl = 4026531922 and length(key) = 28 and get_byte(key, 19) = 2";
+    site.server.as_ref().unwrap().sql("skirmish", flip).unwrap();
+    assert_prints(&site, &["match", "replay", id], 1, "does not replay: damaged");
 }
 
 /// Holds: M-16.

@@ -20,7 +20,7 @@ pub struct Site {
     /// The service manager is the first.
     services: Vec<Node>,
     sets: Vec<String>,
-    _server: Option<Server>,
+    pub server: Option<Server>,
     pub dir: tempfile::TempDir,
 }
 
@@ -61,7 +61,7 @@ impl Site {
         let mut sets: Vec<_> = always.iter().chain(sets).map(ToString::to_string).collect();
         sets.extend([format!("game.ammunition={BULLETS}"), "game.kills_max=1".to_owned()]);
         let (games, dir) = (BTreeMap::new(), tempfile::tempdir().unwrap());
-        Self { cluster, games, services, sets, _server: server, dir }
+        Self { cluster, games, services, sets, server, dir }
     }
 
     /// Starts a provider, or starts it again.
