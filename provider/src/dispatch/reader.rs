@@ -26,6 +26,9 @@ use crate::shared::overload::level;
 
 /// After this time a batch runs no more requests inline, because other work waits behind it.
 const INLINE_BUDGET: Span = Span::micros(200);
+/// A batch of requests that are this cheap may run longer, up to the second limit. The run queue would cost more.
+const CHEAP_REQUEST: Span = Span::micros(2);
+const INLINE_BUDGET_MAX: Span = Span::millis(2);
 
 /// Requests between two checks of the send buffer.
 const REQUESTS_PER_CHECK: u32 = 8;
@@ -52,6 +55,8 @@ pub(crate) struct RequestReader {
     latest: Mono,
     /// Requests run since `now` was updated.
     unchecked: u32,
+    /// Requests that this batch has finished inline.
+    finished: u64,
     /// Counted locally and added to the metrics at the end of the batch.
     requests: u64,
     inline: u64,
@@ -69,7 +74,7 @@ impl Handler for RequestReader {
     fn frame(&mut self, frame: Frame<'_>) -> Result<(), Closed> {
         if self.batch.is_none() {
             self.now = self.conn.gateways.common.clock.now();
-            (self.batch, self.latest) = (Some(self.now), self.now);
+            (self.batch, self.latest, self.finished) = (Some(self.now), self.now, 0);
             self.conn.batch_begin();
         }
         match frame.meta.kind {
@@ -116,6 +121,7 @@ impl RequestReader {
             now: Mono::ZERO,
             latest: Mono::ZERO,
             unchecked: 0,
+            finished: 0,
             requests: 0,
             inline: 0,
             actions: Vec::new(),
@@ -182,7 +188,8 @@ impl RequestReader {
         let work = (entry.start)(Cx::new(session.clone()), answer, body).map_err(unreadable)?;
         let job = Job { work: level::scoped(class.level, work), answer };
         let used = self.batch.map_or(Span::ZERO, |began| self.latest.since(began));
-        let inline = used < INLINE_BUDGET && scheduler.allows_inline(self.latest, class);
+        let budget = Span(CHEAP_REQUEST.0 * self.finished).clamp(INLINE_BUDGET, INLINE_BUDGET_MAX);
+        let inline = used < budget && scheduler.allows_inline(self.latest, class);
         let request = Request { job, class, parallel: entry.protocol.parallel };
         Ok(sessions.submit(self.latest, sid, request, inline, actions))
     }
@@ -220,6 +227,7 @@ impl RequestReader {
             Poll::Ready(Err(text)) => self.conn.broke(sid, job.answer, &text),
         }
         self.inline += 1;
+        self.finished += 1;
         let mut actions = Vec::new();
         let next = self.conn.finish(self.latest, sid, job.answer, parallel, &mut actions);
         self.perform(&mut actions);
