@@ -91,8 +91,8 @@ pub enum OperateError {
     /// The node is not a linkd.
     #[error("this node has no client sessions; send the request to a linkd")]
     NotThisRole,
-    /// The node is not a provider.
-    #[error("this node is not a provider; only a provider can be drained")]
+    /// The node is neither a provider nor a linkd.
+    #[error("this node is neither a provider nor a linkd, so it cannot be drained")]
     NoProvider,
     /// The node is not a global cache.
     #[error("this node is not a global cache; only a global cache tracks the holders of records")]

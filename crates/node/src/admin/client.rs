@@ -209,7 +209,9 @@ impl Client {
         match status.code() {
             Code::Unavailable => AdminError::Unreachable { addr, why },
             Code::Unimplemented => {
-                let why = "it runs an older version that does not have this operation; upgrade it".to_owned();
+                let why =
+                    "it does not have this operation; check that the address is an ops port, or upgrade it"
+                        .to_owned();
                 AdminError::Refused { addr, why }
             }
             // A status that the node sent has no source. The outcome of the request is unknown.
