@@ -40,8 +40,9 @@ impl<M: Match> Hooks<M> {
         Self { erased: ErasedHooks::default(), game: PhantomData }
     }
 
-    /// Applies each committed event, in order. The transaction also marks the event as delivered, so its changes
-    /// commit exactly once. After an error it is retried with backoff, and the match's later events wait.
+    /// Applies each committed event, in order. The transaction, which several events may share, also marks the event
+    /// as delivered, so its changes commit exactly once. After an error it is retried with backoff, and the match's
+    /// later events wait.
     pub fn on_event<E: Display>(
         mut self,
         hook: impl Fn(&mut Tx, Delivery<M>) -> Result<(), E> + Send + Sync + 'static,

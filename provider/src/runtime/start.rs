@@ -238,6 +238,7 @@ impl Builder {
         }
         let Env { cluster, node, reconnect, budgets, security, linkds, storage } = env;
         let (directory, epoch, linkds) = linkds.found().await?;
+        Self::check_match_peers(&self.match_types, directory.as_ref(), (&node, &config)).await?;
         self.open_matches_first(home);
         if let Some(hooks) = self.sessions.filter(|hooks| hooks.applies(&config, storage.is_some())) {
             sessions::check_peers(directory.as_ref(), &node, &config).await?;

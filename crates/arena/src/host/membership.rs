@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tables::BackendError;
@@ -58,10 +59,11 @@ impl Membership {
     }
 
     /// After a gap in its own heartbeats, the storage may have been down for every host. All then get a new lease.
-    pub fn written(&mut self, now: Instant) {
-        if self.written_at.replace(now).is_some_and(|last| now > last + self.lease / 2) {
-            self.hosts.values_mut().for_each(|seen| seen.changed_at = now);
-        }
+    /// Returns whether there was such a gap.
+    pub fn written(&mut self, now: Instant) -> bool {
+        let has_gap = self.written_at.replace(now).is_some_and(|last| now > last + self.lease / 2);
+        self.hosts.values_mut().filter(|_| has_gap).for_each(|seen| seen.changed_at = now);
+        has_gap
     }
 
     pub fn observe(&mut self, (began, now): (Instant, Instant), rows: Vec<(HostRecord, u64)>) {
@@ -175,7 +177,8 @@ pub(super) async fn heartbeats(shared: Arc<Shared>) {
         }
         let beat = async {
             write(&shared.store, &record, &mut version).await?;
-            shared.membership.lock().written(Instant::now());
+            let has_gap = shared.membership.lock().written(Instant::now());
+            shared.pauses.fetch_add(has_gap.into(), Ordering::Relaxed);
             shared.scan_hosts().await
         };
         match (beat.await, is_failing) {

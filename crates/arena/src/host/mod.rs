@@ -11,7 +11,7 @@ mod upkeep;
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use base::NodeId;
@@ -84,6 +84,8 @@ pub(crate) struct Shared {
     /// The matches that have a task here.
     pub matches: Mutex<BTreeMap<u64, Arc<Inbox>>>,
     membership: Mutex<Membership>,
+    /// Counts the gaps in this host's heartbeats, during which others may have taken its matches.
+    pub pauses: AtomicU64,
     /// Cleared at the stop, because a hook may hold a handle to this host.
     hooks: Mutex<Option<Arc<ErasedHooks>>>,
     /// The provider is stopping, and takes no match any more.
@@ -113,6 +115,7 @@ impl Host {
             allocator: Allocator { tables, module, retention },
             stats: Stats::new(game.name),
             matches: Mutex::default(),
+            pauses: AtomicU64::new(0),
             hooks: Mutex::default(),
             suspended: AtomicBool::new(false),
             origin: Instant::now(),

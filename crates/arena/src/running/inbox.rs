@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use bytes::Bytes;
 use client::arena::Refusal;
@@ -115,7 +116,7 @@ struct Queues {
     inputs: Vec<PendingInput>,
     handover: Option<Handover>,
     /// When the current or next tick is due, and how long the last one took.
-    timing: Option<(Instant, std::time::Duration)>,
+    timing: Option<(Instant, Duration)>,
 }
 
 #[derive(Default)]
@@ -227,15 +228,16 @@ impl Inbox {
         queues.commands.drain(..count).collect()
     }
 
-    /// Records the timing after a tick, and returns a pending handover.
-    pub fn end_tick(&self, next_due: Instant, took: std::time::Duration) -> Option<Handover> {
-        let mut queues = self.queues.lock();
-        queues.timing = Some((next_due, took));
-        queues.handover.take()
+    pub fn take_handover(&self) -> Option<Handover> {
+        self.queues.lock().handover.take()
+    }
+
+    pub fn set_timing(&self, next_due: Instant, took: Duration) {
+        self.queues.lock().timing = Some((next_due, took));
     }
 
     /// Returns the time that the last tick took, or that the current one has taken so far if that is longer.
-    pub fn tick_delay(&self, now: Instant) -> Option<std::time::Duration> {
+    pub fn tick_delay(&self, now: Instant) -> Option<Duration> {
         self.queues.lock().timing.map(|(due, took)| took.max(now.saturating_duration_since(due)))
     }
 }

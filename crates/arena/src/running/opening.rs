@@ -131,7 +131,7 @@ pub(crate) fn unrecoverable(StoredHead { head, damaged, .. }: &StoredHead) -> Op
     if head.crashes > CRASHES_MAX {
         return Some(AbortCause::Crash.because(format!("its process failed {} times", head.crashes)));
     }
-    let is_lost = head.ready && !head.logged && !head.released;
+    let is_lost = head.ready && !head.logged && !head.frozen;
     is_lost
         .then(|| AbortCause::HostLost.because("it commits only its result, and lost its host or its process"))
 }
@@ -180,7 +180,7 @@ pub(crate) async fn take_over(
         Ok((spec, state, segments)) => {
             journal.segments = segments;
             // Without a log, the snapshot must stop being a point of recovery before any player sees a later tick.
-            if std::mem::take(&mut journal.head.released)
+            if std::mem::take(&mut journal.head.frozen)
                 && !journal.head.logged
                 && journal.commit().await.is_err()
             {
@@ -192,12 +192,8 @@ pub(crate) async fn take_over(
         Err(abort) if abort.cause == AbortCause::Crash => Opening::Crashed(abort),
         // These ticks did not panic before.
         Err(Abort { cause: AbortCause::Panic | AbortCause::Limit, details }) => {
-            aborted(
-                shared,
-                journal,
-                AbortCause::HashMismatch.because(format!("the replay failed: {details}")),
-            )
-            .await
+            let abort = AbortCause::HashMismatch.because(format!("the replay failed: {details}"));
+            aborted(shared, journal, abort).await
         }
         Err(abort) => aborted(shared, journal, abort).await,
     }

@@ -1,6 +1,7 @@
 //! The tick loop of one match: select, simulate, commit, and only then reply and send.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use client::arena::message::{Applied, MatchResult, Participant, State};
@@ -77,6 +78,8 @@ pub(crate) struct Runner {
     pub events: watch::Sender<u64>,
     /// The last tick with a connected player.
     attended_tick: u64,
+    /// [`Shared::pauses`] at the last tick.
+    pauses: u64,
 }
 
 impl Runner {
@@ -106,6 +109,7 @@ impl Runner {
             players: state.ledger.participants(),
             events: watch::Sender::new(head.events),
             attended_tick: head.tick,
+            pauses: shared.pauses.load(Ordering::Relaxed),
             journal,
             state,
         }
@@ -115,17 +119,19 @@ impl Runner {
         let period = self.shared.game.period();
         let (mut due, mut took) = (self.shared.next_tick(Instant::now()), Duration::ZERO);
         loop {
-            if let Some(handover) = self.inbox.end_tick(due, took)
-                && let Err(stop) = self.release(handover).await
-            {
-                return stop;
-            }
+            self.inbox.set_timing(due, took);
             tokio::time::sleep_until(due).await;
             let overdue = (due.elapsed().as_nanos() / period.as_nanos()).min(CATCH_UP_MAX.into()) as u32;
             took = match self.tick(due, (overdue + 1).min(CATCH_UP_MAX)).await {
                 Ok(times) => self.shared.stats.record(times),
                 Err(stop) => return stop,
             };
+            // Only after a tick, because a snapshot does not include the events of `init`.
+            if let Some(handover) = self.inbox.take_handover()
+                && let Err(stop) = self.release(handover).await
+            {
+                return stop;
+            }
             due = match overdue < CATCH_UP_MAX {
                 true => due + period * (overdue + 1),
                 false => self.shared.next_tick(Instant::now()),
@@ -161,7 +167,9 @@ impl Runner {
         let states = output.frame.map(|frame| self.selector.viewers.encode(frame, &template));
         let result = if commits { self.stage(output.hash, output.summary).await? } else { None };
         times.serialise += clock.lap();
-        if commits {
+        // A match without regular commits would not notice that it was taken over during a pause of its host.
+        let pauses = self.shared.pauses.load(Ordering::Relaxed);
+        if std::mem::replace(&mut self.pauses, pauses) != pauses || commits {
             self.commit().await?;
         }
         times.commit = clock.lap();
@@ -351,7 +359,8 @@ impl Runner {
                 return Ok(());
             }
         }
-        (self.journal.head.released, self.journal.head.successor) = (true, handover.successor.clone());
+        let head = &mut self.journal.head;
+        (head.released, head.frozen, head.successor) = (true, true, handover.successor.clone());
         self.commit().await?;
         self.reply(!self.is_logged());
         Err(Stop::Released(handover))

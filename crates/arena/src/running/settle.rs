@@ -15,8 +15,10 @@ use crate::hooks::AbortCause;
 use crate::host::{Connection, Push, Shared};
 use crate::storage::journal::Journal;
 use crate::storage::records::StoredResult;
-use crate::storage::{Part, ReadError};
+use crate::storage::{DATA, Part, last_number, unseal};
 
+/// Events that share a transaction, and so a flush.
+const EVENTS_PER_BATCH: u64 = 32;
 /// How long the notification waits for the rewards, so that a player usually has them on seeing the result.
 const REWARDS_WAIT: Duration = Duration::from_millis(500);
 
@@ -44,36 +46,78 @@ pub(crate) async fn follow_events(shared: &Shared, id: u64, mut committed: watch
 
 /// Delivers the events up to number `last`, in order.
 pub(crate) async fn deliver(shared: &Shared, id: u64, last: u64) -> Result<(), Error> {
-    let (allocator, hooks) = (&shared.allocator, shared.hooks()?);
     // Without its allocation, the match was settled long ago.
-    let delivered = |tx: &mut Tx| Ok::<_, Error>(allocator.get(tx, id)?.map_or(u64::MAX, |it| it.delivered));
-    for number in shared.db().run(delivered).await?.saturating_add(1)..=last {
-        let event = match shared.store.part::<Vec<u8>>(id, Part::Event(number)).await {
-            Ok(event) => Some(event),
-            Err(ReadError::Storage(error)) => return Err(error.into()),
-            Err(ReadError::Fatal(cause)) => {
-                shared.stats.failed_deliveries.increment(1);
-                tracing::error!(match_id = id, number, %cause, "failed to read an event of a match; skipping it");
-                None
+    let delivered =
+        |tx: &mut Tx| Ok::<_, Error>(shared.allocator.get(tx, id)?.map_or(u64::MAX, |it| it.delivered));
+    let mut delivered = shared.db().run(delivered).await?;
+    while delivered < last {
+        let events = read_events(shared, id, delivered, (last - delivered).min(EVENTS_PER_BATCH)).await?;
+        if let Err(error) = apply_events(shared, id, delivered, &events).await {
+            // A failing event must not hold back the earlier ones, and a batch may exceed a transaction's limits.
+            let is_divisible = events.len() > 1;
+            is_divisible.then_some(()).ok_or(error)?;
+            for (before, event) in (delivered..).zip(events.chunks(1)) {
+                apply_events(shared, id, before, event).await?;
             }
-        };
-        let apply = |tx: &mut Tx| {
-            // A commit that this loop has seen may have been lost with the provider's lease.
-            let Some(record) = allocator.get(tx, id)?.filter(|it| it.delivered < number) else {
-                return Ok(());
-            };
-            if record.delivered + 1 < number {
-                return Err(Error::Unavailable(format!("event {} is not delivered yet", number - 1)));
-            }
-            if let Some((hook, event)) = hooks.event.as_ref().zip(event.as_ref()) {
-                hook(tx, (id, number), event)?;
-            }
-            allocator.tables.allocations.get_or_default(tx, &(allocator.module, id))?.delivered = number;
-            Ok(())
-        };
-        shared.db().run(apply).await.inspect_err(|_| shared.stats.failed_deliveries.increment(1))?;
+        }
+        delivered += events.len() as u64;
     }
     Ok(())
+}
+
+/// Reads the `count` events that follow number `after`. A missing or damaged one is `None`.
+async fn read_events(
+    shared: &Shared,
+    id: u64,
+    after: u64,
+    count: u64,
+) -> Result<Vec<Option<Vec<u8>>>, Error> {
+    let store = &shared.store;
+    let first = store.part_key(id, Part::Event(after));
+    let rows = store.page(DATA, &first[..first.len() - 8], Some(&first), count as usize).await?;
+    let event = |number| {
+        let event =
+            rows.iter().find(|(key, _)| last_number(key) == number).and_then(|(_, it)| unseal(&it.value));
+        if event.is_none() {
+            shared.stats.failed_deliveries.increment(1);
+            tracing::error!(
+                match_id = id,
+                number,
+                "failed to read an event of a match: it is damaged; skipping it"
+            );
+        }
+        event
+    };
+    Ok((after + 1..=after + count).map(event).collect())
+}
+
+/// Applies the events that follow number `after` in one transaction, except those that are already delivered.
+async fn apply_events(shared: &Shared, id: u64, after: u64, events: &[Option<Vec<u8>>]) -> Result<(), Error> {
+    let (allocator, hooks, last) = (&shared.allocator, shared.hooks()?, after + events.len() as u64);
+    let apply = |tx: &mut Tx| {
+        let Some(record) = allocator.get(tx, id)?.filter(|it| it.delivered < last) else { return Ok(()) };
+        // An earlier commit may have been lost with the provider's lease.
+        if record.delivered < after {
+            return Err(tables::Error::Unknown.into());
+        }
+        allocator.tables.allocations.get_or_default(tx, &(allocator.module, id))?.delivered = last;
+        for (number, event) in (after + 1..).zip(events).filter(|(number, _)| *number > record.delivered) {
+            hooks
+                .event
+                .as_ref()
+                .zip(event.as_ref())
+                .map_or(Ok(()), |(hook, event)| hook(tx, (id, number), event))?;
+        }
+        Ok(())
+    };
+    shared.db().run(apply).await.inspect_err(|error| count_failure(shared, error))
+}
+
+/// Counts the failures of hooks. A wait for the records of a dead host is expected, and ends by itself.
+fn count_failure(shared: &Shared, error: &Error) {
+    if matches!(error, Error::Unavailable(_) | Error::Records(tables::Error::Panicked(_))) {
+        shared.stats.failed_deliveries.increment(1);
+    }
 }
 
 /// Delivers the remaining events and the result.
@@ -83,7 +127,7 @@ async fn apply_result(shared: &Shared, events: u64, result: &MatchResult) -> Res
     let apply = |tx: &mut Tx| {
         let Some(record) = allocator.get(tx, id)? else { return Ok(()) };
         if record.delivered < events {
-            return Err(Error::Unavailable(format!("event {events} is not delivered yet")));
+            return Err(tables::Error::Unknown.into());
         }
         if !record.settled {
             allocator.end(tx, id)?;
@@ -94,7 +138,7 @@ async fn apply_result(shared: &Shared, events: u64, result: &MatchResult) -> Res
         allocator.tables.allocations.get_or_default(tx, &(allocator.module, id))?.settled = true;
         Ok(())
     };
-    shared.db().run(apply).await.inspect_err(|_| shared.stats.failed_deliveries.increment(1))
+    shared.db().run(apply).await.inspect_err(|error| count_failure(shared, error))
 }
 
 /// Settles a match whose result is durable, notifies `viewers`, and removes the head.

@@ -38,14 +38,20 @@ impl Journal {
         head: Head,
         spec: &Spec,
     ) -> Result<Option<Self>, BackendError> {
-        let old = store.head(id).await?;
-        if old.as_ref().is_some_and(|old| old.damaged.is_some() || old.head.generation >= head.generation) {
-            return Ok(None);
+        loop {
+            let old = store.head(id).await?;
+            if old.as_ref().is_some_and(|old| old.damaged.is_some() || old.head.generation >= head.generation)
+            {
+                return Ok(None);
+            }
+            let mut journal = Self::new(store, id, head.clone(), old.map_or(0, |old| old.version));
+            journal.put(Part::Spec, spec);
+            if let Some(journal) = journal.acquire(head.generation << GENERATION_SHIFT).await? {
+                return Ok(Some(journal));
+            }
+            // Another host is removing the earlier head. The caller has a timeout.
+            tokio::time::sleep(RETRY_DELAY).await;
         }
-        let version = head.generation << GENERATION_SHIFT;
-        let mut journal = Self::new(store, id, head, old.map_or(0, |old| old.version));
-        journal.put(Part::Spec, spec);
-        journal.acquire(version).await
     }
 
     /// Takes a match over with the next epoch. Returns `None` if its head has changed since it was read.
@@ -55,7 +61,8 @@ impl Journal {
         (node, incarnation): (&str, u64),
     ) -> Result<Option<Self>, BackendError> {
         let head = Head { node: node.to_owned(), incarnation, epoch: old.head.epoch + 1, ..old.head.clone() };
-        let mut journal = Self::new(store, old.id, Head { successor: String::new(), ..head }, old.version);
+        let mut journal =
+            Self::new(store, old.id, Head { released: false, successor: String::new(), ..head }, old.version);
         if let Some(bytes) = &old.damaged {
             journal.put(Part::DamagedHead, bytes);
         }

@@ -75,7 +75,7 @@ pub(crate) struct Head {
     /// Ticks are logged, so a successor can recover the match.
     #[prost(bool, tag = "13")]
     pub logged: bool,
-    /// The owner has stopped at the snapshot.
+    /// The owner has stopped, and no successor has claimed the match yet.
     #[prost(bool, tag = "14")]
     pub released: bool,
     /// The host that should take a released match; empty for any.
@@ -90,6 +90,9 @@ pub(crate) struct Head {
     /// Log segments before the snapshot have been removed.
     #[prost(bool, tag = "18")]
     pub truncated: bool,
+    /// No tick has run since the release, so the match can be resumed even without a log.
+    #[prost(bool, tag = "19")]
+    pub frozen: bool,
 }
 
 /// The key and the checksum of a snapshot.

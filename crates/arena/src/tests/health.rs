@@ -10,7 +10,7 @@ use super::game::{FINISH, PANIC, PRIZE, Range, SHOOT, WAIT};
 use super::world::{World, arena, eventually, request};
 use crate::host::{Condition, Host};
 use crate::storage::DATA;
-use crate::{AbortCause, AllocationState, CommitMode, MatchRequest};
+use crate::{AbortCause, AllocationState, CommitMode, Delivery, Hooks, MatchRequest};
 
 async fn owner(host: &Host, id: u64) -> (String, u64) {
     host.owner(id).await.unwrap().unwrap()
@@ -109,6 +109,47 @@ async fn drain_finishes_or_hands_over_in_every_mode() {
         eventually(async || (world.rewards(id).await == (2 + PRIZE, 1)).then_some(())).await;
         assert_eq!(a.result("ann", id).await.unwrap().epoch, 3);
     }
+}
+
+/// Holds: M-56.
+#[tokio::test]
+async fn woken_host_stops_a_match_that_does_not_commit() {
+    let world = World::new(|config| (config.lease, config.commit) = (Time::secs(1), CommitMode::ResultsOnly));
+    let a = world.start("a");
+    let id = running(&world, &request("r", 9)).await;
+    play(&world, &mut world.player(&a, "ann", id).await, 1, WAIT).await;
+    let (frozen, b) = (world.pause("a").await, world.start("b"));
+    assert_eq!((abort_cause(&b, id).await, a.hosted()), (AbortCause::HostLost, 1));
+    drop(frozen);
+    eventually(async || (a.hosted() == 0).then_some(())).await;
+}
+
+#[tokio::test]
+async fn failing_hook_delays_only_later_events_and_the_result() {
+    let world = World::new(|config| config.commit = CommitMode::ResultsOnly);
+    let (a, (is_repaired, repaired)) = (world.host("a"), tokio::sync::watch::channel(false));
+    let (seen, delivered) = tokio::sync::watch::channel(Vec::new());
+    let hook = move |tx: &mut tables::Tx, Delivery { number, .. }: Delivery<Range>| {
+        let seen = seen.clone();
+        tx.on_commit(move || seen.send_modify(|numbers| numbers.push(number)));
+        if number == 3 && !*repaired.borrow() { Err("a bug in the hook") } else { Ok(()) }
+    };
+    a.set_hooks(Hooks::new().on_event(hook)).unwrap();
+    a.start();
+    let id = running(&world, &request("r", 9)).await;
+    let mut ann = world.player(&a, "ann", id).await;
+    for (input, action) in (1..).zip([SHOOT, SHOOT, SHOOT, FINISH]) {
+        play(&world, &mut ann, input, action).await;
+    }
+    eventually(async || {
+        (world.network.results.lock().len() == 1 && delivered.borrow().len() == 2).then_some(())
+    })
+    .await;
+    eventually(async || world.reserved().await.is_empty().then_some(())).await;
+    assert!(a.owner(id).await.unwrap().is_some());
+    is_repaired.send_replace(true);
+    eventually(async || a.owner(id).await.unwrap().is_none().then_some(())).await;
+    assert_eq!(*delivered.borrow(), [1, 2, 3, 4]);
 }
 
 #[tokio::test]

@@ -284,3 +284,41 @@ async fn results_only_is_aborted_by_a_crash_without_rewards() {
     assert_eq!((outcome.summary, outcome.players.len()), (Err(AbortCause::HostLost), 2));
     eventually(async || (world.rewards(id).await == (0, 1)).then_some(())).await;
 }
+
+/// `format_1.txt` has the records of match 42 after input 102: a snapshot of tick 100, two log segments and three events.
+/// Later releases must recover it unchanged.
+#[tokio::test]
+async fn stored_match_of_format_1_is_recovered() {
+    let world = World::new(|_| {});
+    let host = world.host("b");
+    let bytes = |hex: &str| -> Vec<u8> {
+        (0..hex.len()).step_by(2).map(|at| u8::from_str_radix(&hex[at..at + 2], 16).unwrap()).collect()
+    };
+    for line in include_str!("format_1.txt").lines() {
+        let [table, key, value] = line.split(' ').collect::<Vec<_>>()[..] else { panic!("{line}") };
+        let record = RecordWrite::put(TableId(u32::from_str_radix(table, 16).unwrap()), bytes(key), bytes(value));
+        assert!(host.0.store.storage.commit(ConditionalWrite::new(record, 0, 1, Vec::new())).await.unwrap());
+    }
+    let owner = Owner::take_over(&host, 42).await;
+    let (head, seat) = (head(&host, 42).await, &owner.runner.state.ledger.seats[0]);
+    assert_eq!((head.epoch, head.tick, head.events, head.snapshot.unwrap().tick), (8, 102, 3, 100));
+    let original = seat.original(100, &prost::Message::encode_to_vec(&SHOOT)).map_err(Into::into);
+    assert_eq!((&*seat.admission.account, seat.processed, shown(original)), ("ann", 102, Ok((100, Ok(49)))));
+}
+
+#[tokio::test]
+async fn zz_write_fixture() {
+    let (_world, mut a, ann) = match42(50).await;
+    a.accept(&ann, 100, SHOOT).await;
+    verified(&mut a).await;
+    a.accept(&ann, 101, SHOOT).await;
+    a.accept(&ann, 102, SHOOT).await;
+    let hex = |b: &[u8]| b.iter().map(|b| format!("{b:02x}")).collect::<String>();
+    let mut out = String::new();
+    for table in [HEADS, DATA] {
+        for (key, stored) in a.host.0.store.all(table).await.unwrap() {
+            out += &format!("{:x} {} {}\n", table.0, hex(&key), hex(&stored.value));
+        }
+    }
+    std::fs::write("src/tests/format_1.txt", out).unwrap();
+}

@@ -8,7 +8,9 @@ use std::time::Duration;
 
 use arena::host::{Host, MatchType, Resources, Storage, Tables};
 use arena::{Arena, Hooks, Match};
-use node::Placement;
+use base::NodeId;
+use node::config::BadSetting;
+use node::{Directory, Placement};
 use parking_lot::Mutex;
 use wire::code;
 
@@ -18,8 +20,10 @@ use super::threads::Pool;
 use crate::dispatch::matches::{MatchModule, UNFENCED};
 use crate::dispatch::module::Module;
 use crate::dispatch::table::type_id;
+use crate::shared::config::Config;
 use crate::shared::descriptor::Descriptor;
 use crate::shared::error::{Error, Result};
+use crate::shared::records_config::Arbiter;
 use crate::shared::start_error::StartError;
 use environment::ProviderEnvironment;
 pub(super) use operator::SERVICE;
@@ -30,7 +34,6 @@ pub(crate) struct DeclaredMatch {
     pub game: MatchType,
     descriptor: &'static Descriptor,
     /// The Rust paths of its input, reply, entity and summary messages.
-    #[allow(dead_code)]
     pub messages: [&'static str; 4],
 }
 
@@ -69,6 +72,33 @@ impl Builder {
             host.set_hooks(make(setup)?)?;
             Ok(MatchModule::<M>::new(host.clone()))
         })
+    }
+
+    /// Fails if another provider has one of these match types, and this one could not see its matches.
+    pub(super) async fn check_match_peers(
+        types: &[DeclaredMatch],
+        directory: Option<&Directory>,
+        (node, config): (&NodeId, &Config),
+    ) -> Result<(), BadSetting> {
+        let is_private = config.records.arbiter == Arbiter::Embedded && !types.is_empty();
+        let Some(directory) = directory.filter(|_| is_private) else { return Ok(()) };
+        for other in directory.nodes().await.iter().filter(|other| other.node != *node) {
+            let offers = |it: &&DeclaredMatch| {
+                other
+                    .services
+                    .iter()
+                    .any(|service| service.name == format!("{}{}", config.prefix, it.game.module))
+            };
+            if let Some(shared) = types.iter().find(offers) {
+                let why = format!(
+                    "{} also has match type {}, and the two providers do not share their records; give all providers \
+                     one postgres or mysql storage and set this to \"service_manager\", or run a single provider",
+                    other.node, shared.game.name
+                );
+                return Err(BadSetting::new("provider", "records.global_cache", why));
+            }
+        }
+        Ok(())
     }
 
     /// Makes the hosts exist before any module is built, whatever the order of the modules.

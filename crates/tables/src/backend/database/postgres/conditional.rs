@@ -5,7 +5,8 @@ use super::session::{Params, PostgresSession};
 use crate::backend::conditional::lock_order;
 use crate::backend::{ConditionalWrite, RecordWrite};
 
-/// `n` is the position of a write in the call. A null value removes its record.
+/// `n` is the position of a write in the call. A null value removes its record. `is true` makes the planner hash
+/// the winners; the session has disabled hash joins.
 pub(super) const STATEMENT: &str = "with
     guard as (select * from unnest($1::bigint[], $2::bigint[], $3::bytea[], $4::bytea[], $5::bigint[], $6::bigint[])
         as g (n, tbl, key, value, version, expected)),
@@ -19,7 +20,7 @@ pub(super) const STATEMENT: &str = "with
     won as (select n from updated union all select n from deleted
         union all select n from guard where expected = 0 and (tbl, key) = any (array(select (tbl, key) from inserted))),
     other as (select * from unnest($7::bigint[], $8::bigint[], $9::bytea[], $10::bytea[], $11::bigint[])
-        as o (n, tbl, key, value, version) where n = any (array(select n from won))),
+        as o (n, tbl, key, value, version) where (n in (select n from won)) is true),
     put as (insert into linkstead_record select tbl, key, 0, 0, version, value from other where value is not null
         on conflict (tbl, key) do update set version = excluded.version, value = excluded.value),
     removed as (delete from linkstead_record r using other o where o.value is null and r.tbl = o.tbl and r.key = o.key)
