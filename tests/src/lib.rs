@@ -44,6 +44,8 @@ mod pages {
     struct Settings;
     #[doc = include_str!("../../docs/guides/http.md")]
     struct Http;
+    #[doc = include_str!("../../docs/guides/matches.md")]
+    struct Matches;
     #[doc = include_str!("../../docs/guides/timers.md")]
     struct Timers;
     #[doc = include_str!("../../docs/guides/restarts.md")]

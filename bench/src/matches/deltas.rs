@@ -51,11 +51,7 @@ impl Sizes {
 fn full_bytes(match_id: u64, state: &MatchState) -> u64 {
     let MatchState { epoch, tick, predicted, .. } = *state;
     let mut changes = Vec::new();
-    delta::encode(
-        std::iter::empty(),
-        state.entities.iter().map(|(id, bytes)| (*id, &bytes[..])),
-        &mut changes,
-    );
+    delta::encode(std::iter::empty(), state.entities.iter(), &mut changes);
     State { match_id, epoch, tick, predicted, changes: changes.into(), ..State::default() }.encoded_len()
         as u64
 }

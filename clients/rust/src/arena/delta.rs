@@ -11,9 +11,8 @@
 //! | 2 | same length | one bit per byte, lowest bit first; then the bytes whose bits are set |
 //! | 3 | splice | varint lengths of the unchanged prefix and suffix; varint length and bytes of the middle |
 
-use std::collections::BTreeMap;
+use std::ops::Range;
 
-use bytes::Bytes;
 use prost::encoding::{decode_varint, encode_varint};
 
 /// The largest entity, in bytes.
@@ -26,8 +25,50 @@ const VALUE: u64 = 1;
 const MASKED: u64 = 2;
 const SPLICE: u64 = 3;
 
-/// A decoded state.
-pub type Entities = BTreeMap<u32, Bytes>;
+/// A decoded state. It has one buffer, because every delta creates a new state and leaves its baseline unchanged.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Entities {
+    /// Each entity's id and its end in `bytes`, by ascending id.
+    ends: Vec<(u32, u32)>,
+    bytes: Vec<u8>,
+}
+
+impl Entities {
+    /// Returns the number of entities.
+    pub fn len(&self) -> usize {
+        self.ends.len()
+    }
+
+    /// Returns whether there is no entity.
+    pub fn is_empty(&self) -> bool {
+        self.ends.is_empty()
+    }
+
+    /// Returns the encoded entity with this id.
+    pub fn get(&self, id: u32) -> Option<&[u8]> {
+        self.ends.binary_search_by_key(&id, |(id, _)| *id).ok().map(|at| self.at(at))
+    }
+
+    /// Returns the encoded entities by ascending id.
+    pub fn iter(&self) -> impl Iterator<Item = (u32, &[u8])> {
+        self.ends.iter().enumerate().map(|(at, (id, _))| (*id, self.at(at)))
+    }
+
+    fn start(&self, at: usize) -> u32 {
+        at.checked_sub(1).map_or(0, |before| self.ends[before].1)
+    }
+
+    fn at(&self, at: usize) -> &[u8] {
+        &self.bytes[self.start(at) as usize..self.ends[at].1 as usize]
+    }
+
+    /// Appends a run of unchanged entities.
+    fn copy(&mut self, from: &Self, run: Range<usize>) {
+        let (start, end, new_start) = (from.start(run.start), from.start(run.end), self.bytes.len() as u32);
+        self.bytes.extend_from_slice(&from.bytes[start as usize..end as usize]);
+        self.ends.extend(from.ends[run].iter().map(|(id, end)| (*id, end - start + new_start)));
+    }
+}
 
 /// A delta that is truncated, exceeds a limit, or does not fit its baseline.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -103,51 +144,54 @@ impl Writer<'_> {
     }
 }
 
-/// Applies a delta to its baseline.
+/// Returns the state that results from a delta and its baseline.
 ///
 /// # Errors
 ///
-/// Fails if the delta is malformed. `entities` is then partly changed.
-pub fn apply(entities: &mut Entities, mut delta: &[u8]) -> Result<(), MalformedDelta> {
-    let (delta, mut next) = (&mut delta, 0);
+/// Fails if the delta is malformed.
+pub fn apply(baseline: &Entities, mut delta: &[u8]) -> Result<Entities, MalformedDelta> {
+    let (ends, bytes) =
+        (Vec::with_capacity(baseline.len() + 4), Vec::with_capacity(baseline.bytes.len() + delta.len()));
+    let (mut new, delta, mut next_id, mut copied) = (Entities { ends, bytes }, &mut delta, 0, 0);
     while !delta.is_empty() {
         let head = decode_varint(delta).map_err(|_| MalformedDelta)?;
-        let id = u32::try_from(next + (head >> 2)).map_err(|_| MalformedDelta)?;
-        next = u64::from(id) + 1;
+        let id = u32::try_from(next_id + (head >> 2)).map_err(|_| MalformedDelta)?;
+        next_id = u64::from(id) + 1;
+        let at = copied + baseline.ends[copied..].partition_point(|(other, _)| *other < id);
+        new.copy(baseline, copied..at);
+        let old = baseline.ends.get(at).filter(|(other, _)| *other == id).map(|_| baseline.at(at));
+        copied = at + usize::from(old.is_some());
         if head & 3 == REMOVED {
-            entities.remove(&id).ok_or(MalformedDelta)?;
+            old.ok_or(MalformedDelta)?;
             continue;
         }
-        let new =
-            decode_entity(head & 3, entities.get(&id).map(AsRef::as_ref), delta).ok_or(MalformedDelta)?;
-        // Additions may precede removals.
-        if new.len() > ENTITY_BYTES_MAX || entities.len() >= 2 * ENTITIES_MAX {
+        let start = new.bytes.len();
+        decode_entity(head & 3, old, delta, &mut new.bytes).ok_or(MalformedDelta)?;
+        if new.bytes.len() - start > ENTITY_BYTES_MAX || new.len() >= ENTITIES_MAX {
             return Err(MalformedDelta);
         }
-        entities.insert(id, new.into());
+        new.ends.push((id, new.bytes.len() as u32));
     }
-    if entities.len() > ENTITIES_MAX { Err(MalformedDelta) } else { Ok(()) }
+    new.copy(baseline, copied..baseline.len());
+    if new.len() > ENTITIES_MAX { Err(MalformedDelta) } else { Ok(new) }
 }
 
-fn decode_entity(operation: u64, old: Option<&[u8]>, delta: &mut &[u8]) -> Option<Vec<u8>> {
+fn decode_entity(operation: u64, old: Option<&[u8]>, delta: &mut &[u8], out: &mut Vec<u8>) -> Option<()> {
     match operation {
         MASKED => {
-            let mut new = old?.to_vec();
-            let mask = delta.split_off(..new.len().div_ceil(8))?;
-            for (at, byte) in new.iter_mut().enumerate() {
-                if mask[at / 8] >> (at % 8) & 1 == 1 {
-                    *byte = *delta.split_off_first()?;
-                }
+            let mask = delta.split_off(..old?.len().div_ceil(8))?;
+            for (at, byte) in old?.iter().enumerate() {
+                out.push(*if mask[at / 8] >> (at % 8) & 1 == 1 { delta.split_off_first()? } else { byte });
             }
-            Some(new)
         }
         SPLICE => {
             let (prefix, rest) = old?.split_at_checked(length(delta)?)?;
             let suffix = &rest[rest.len().checked_sub(length(delta)?)?..];
-            Some([prefix, sized(delta)?, suffix].concat())
+            [prefix, sized(delta)?, suffix].iter().for_each(|part| out.extend_from_slice(part));
         }
-        _ => Some(sized(delta)?.to_vec()),
+        _ => out.extend_from_slice(sized(delta)?),
     }
+    Some(())
 }
 
 fn length(delta: &mut &[u8]) -> Option<usize> {
@@ -165,16 +209,20 @@ mod tests {
     use crate::bots::Random;
 
     fn between(old: &Entities, new: &Entities) -> Vec<u8> {
-        fn pairs(entities: &Entities) -> impl Iterator<Item = (u32, &[u8])> {
-            entities.iter().map(|(id, bytes)| (*id, &bytes[..]))
-        }
         let mut delta = Vec::new();
-        encode(pairs(old), pairs(new), &mut delta);
+        encode(old.iter(), new.iter(), &mut delta);
         delta
     }
 
-    fn state(entities: &[(u32, &'static str)]) -> Entities {
-        entities.iter().map(|(id, text)| (*id, Bytes::from_static(text.as_bytes()))).collect()
+    fn state(entities: &[(u32, impl AsRef<[u8]>)]) -> Entities {
+        let sorted: std::collections::BTreeMap<_, _> =
+            entities.iter().map(|(id, it)| (*id, it.as_ref())).collect();
+        let mut state = Entities::default();
+        for (id, bytes) in sorted {
+            state.bytes.extend_from_slice(bytes);
+            state.ends.push((id, state.bytes.len() as u32));
+        }
+        state
     }
 
     /// The JavaScript client's test has the same bytes.
@@ -192,19 +240,18 @@ mod tests {
             let mut random_state = || -> Entities {
                 let entity = |_| {
                     let id = [0, 1, 2, 3, 70, u32::MAX][random.below(6) as usize];
-                    (id, (0..8 + random.below(3)).map(|_| u8::from(random.below(5) == 0)).collect())
+                    (id, (0..8 + random.below(3)).map(|_| u8::from(random.below(5) == 0)).collect::<Vec<_>>())
                 };
-                (0..seed % 7).map(entity).collect()
+                state(&(0..seed % 7).map(entity).collect::<Vec<_>>())
             };
             let (old, new) = (random_state(), random_state());
-            let (mut delta, mut decoded) = (between(&old, &new), old.clone());
-            assert_eq!((apply(&mut decoded, &delta), &decoded), (Ok(()), &new), "seed {seed}");
+            let mut delta = between(&old, &new);
+            assert_eq!(apply(&old, &delta).as_ref(), Ok(&new), "seed {seed}");
             if let Some((_, truncated)) = delta.split_last() {
-                let mut decoded = old.clone();
-                assert!(apply(&mut decoded, truncated).is_err() || decoded != new, "seed {seed}");
+                assert_ne!(apply(&old, truncated), Ok(new), "seed {seed}");
                 let at = random.below(delta.len() as u64) as usize;
                 delta[at] = random.number() as u8;
-                let _ = apply(&mut old.clone(), &delta);
+                let _ = apply(&old, &delta);
             }
         }
     }

@@ -25,7 +25,7 @@ pub struct MatchState {
 impl MatchState {
     /// Decodes one entity. Returns `None` if the state has none with this id.
     pub fn entity<E: Message + Default>(&self, id: u32) -> Option<Result<E, DecodeError>> {
-        self.entities.get(&id).map(|bytes| E::decode(&bytes[..]))
+        self.entities.get(id).map(E::decode)
     }
 
     /// Decodes all entities, by ascending id.
@@ -34,7 +34,7 @@ impl MatchState {
     ///
     /// Fails if one is not an `E`.
     pub fn decode<E: Message + Default>(&self) -> Result<Vec<(u32, E)>, DecodeError> {
-        self.entities.iter().map(|(id, bytes)| Ok((*id, E::decode(&bytes[..])?))).collect()
+        self.entities.iter().map(|(id, bytes)| Ok((id, E::decode(bytes)?))).collect()
     }
 }
 
@@ -56,14 +56,12 @@ impl Baselines {
     pub fn add(&mut self, state: &State) -> bool {
         let State { epoch, tick, age, predicted, .. } = *state;
         let baseline = |old: &&Arc<MatchState>| old.epoch == epoch && tick.checked_sub(age) == Some(old.tick);
-        let (mut entities, oldest) = match self.0.iter().find(baseline) {
-            _ if age == 0 => (Entities::new(), 0),
-            Some(old) => (old.entities.clone(), old.tick),
+        let (old, oldest) = match self.0.iter().find(baseline) {
+            _ if age == 0 => (&Entities::default(), 0),
+            Some(old) => (&old.entities, old.tick),
             None => return false,
         };
-        if delta::apply(&mut entities, &state.changes).is_err() {
-            return false;
-        }
+        let Ok(entities) = delta::apply(old, &state.changes) else { return false };
         // The server's baseline only moves forwards.
         let oldest = oldest.max(tick.saturating_sub(BASELINE_AGE_MAX));
         while self.0.front().is_some_and(|old| old.epoch != epoch || old.tick < oldest) {

@@ -39,6 +39,9 @@ use crate::storage::{MatchStore, ReadError};
 pub use environment::{Condition, Connection, Environment, PeerReply, PeerRequest, Pending, Push};
 use membership::Membership;
 
+/// Matches tick at this many instants per period. Those of one slot share a commit, and the slots spread the load of
+/// the storage and the gateways.
+const TICK_SLOTS: u32 = 4;
 /// Bounds of the backoff between attempts of an operation that must succeed.
 const RETRY_FIRST: Duration = Duration::from_millis(20);
 const RETRY_MAX: Duration = Duration::from_secs(2);
@@ -90,7 +93,7 @@ pub(crate) struct Shared {
     hooks: Mutex<Option<Arc<ErasedHooks>>>,
     /// The provider is stopping, and takes no match any more.
     suspended: AtomicBool,
-    /// All matches tick at multiples of their period after this, and so share their commits.
+    /// The start of the first tick slot.
     origin: Instant,
     runtime: Handle,
     clock: GameClock,
@@ -238,10 +241,12 @@ impl Shared {
         self.inboxes().iter().filter(|(_, inbox)| !inbox.is_closed()).count() as u32
     }
 
-    /// Returns the first tick time after `now`.
-    pub fn next_tick(&self, now: Instant) -> Instant {
-        let period = self.game.period();
-        let into_period = now.saturating_duration_since(self.origin).as_nanos() % period.as_nanos();
+    /// Returns the time of a match's next tick.
+    pub fn next_tick(&self, id: u64) -> Instant {
+        let (now, period) = (Instant::now(), self.game.period());
+        let offset = period * (id % u64::from(TICK_SLOTS)) as u32 / TICK_SLOTS;
+        let into_period =
+            (now.saturating_duration_since(self.origin) + offset).as_nanos() % period.as_nanos();
         now + period - Duration::from_nanos(into_period as u64)
     }
 

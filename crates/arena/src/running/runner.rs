@@ -117,7 +117,7 @@ impl Runner {
 
     pub async fn run(&mut self) -> Stop {
         let period = self.shared.game.period();
-        let (mut due, mut took) = (self.shared.next_tick(Instant::now()), Duration::ZERO);
+        let (mut due, mut took) = (self.shared.next_tick(self.journal.id), Duration::ZERO);
         loop {
             self.inbox.set_timing(due, took);
             tokio::time::sleep_until(due).await;
@@ -134,7 +134,7 @@ impl Runner {
             }
             due = match overdue < CATCH_UP_MAX {
                 true => due + period * (overdue + 1),
-                false => self.shared.next_tick(Instant::now()),
+                false => self.shared.next_tick(self.journal.id),
             };
         }
     }

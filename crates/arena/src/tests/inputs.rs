@@ -139,12 +139,11 @@ async fn deltas_use_the_acknowledged_state_of_each_viewer() {
         let states = world.network.states.lock();
         states.iter().find(|(to, state)| *to == player.connection && state.tick == tick).unwrap().1.clone()
     };
-    let mut entities = Entities::new();
-    delta::apply(&mut entities, &state(&eve, 5).changes).unwrap();
-    assert_eq!((state(&eve, 5).age, entities.keys().copied().collect()), (0, vec![1_000]));
-    delta::apply(&mut entities, &state(&ann, 2).changes).unwrap();
-    delta::apply(&mut entities, &state(&ann, 5).changes).unwrap();
-    assert_eq!((state(&ann, 5).age, &entities[&0][..], entities.len()), (3, &[8, 199, 1][..], 2));
+    let watched = delta::apply(&Entities::default(), &state(&eve, 5).changes).unwrap();
+    assert_eq!((state(&eve, 5).age, watched.iter().map(|(id, _)| id).collect()), (0, vec![1_000]));
+    let baseline = delta::apply(&Entities::default(), &state(&ann, 2).changes).unwrap();
+    let played = delta::apply(&baseline, &state(&ann, 5).changes).unwrap();
+    assert_eq!((state(&ann, 5).age, played.get(0), played.len()), (3, Some(&[8, 199, 1][..]), 2));
     for _ in 6..=66 {
         owner.tick().await;
     }

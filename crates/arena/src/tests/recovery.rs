@@ -296,7 +296,8 @@ async fn stored_match_of_format_1_is_recovered() {
     };
     for line in include_str!("format_1.txt").lines() {
         let [table, key, value] = line.split(' ').collect::<Vec<_>>()[..] else { panic!("{line}") };
-        let record = RecordWrite::put(TableId(u32::from_str_radix(table, 16).unwrap()), bytes(key), bytes(value));
+        let record =
+            RecordWrite::put(TableId(u32::from_str_radix(table, 16).unwrap()), bytes(key), bytes(value));
         assert!(host.0.store.storage.commit(ConditionalWrite::new(record, 0, 1, Vec::new())).await.unwrap());
     }
     let owner = Owner::take_over(&host, 42).await;
