@@ -45,7 +45,7 @@ pub struct Config {
     pub allocation_retention: Time,
 }
 
-/// When a match commits, and so what a crash of its host costs.
+/// The frequency of a match's commits, which decides the cost of a crash.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]

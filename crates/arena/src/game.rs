@@ -110,7 +110,7 @@ pub trait Match: Sized + Send + 'static {
 pub struct Seat {
     /// Its player; `None` for an open seat.
     pub account: Option<String>,
-    /// Players who queued together have the same number.
+    /// The number of its party. The seats of one party have the same.
     pub party: u32,
 }
 

@@ -43,7 +43,7 @@ impl<M: Match> MatchRequest<M> {
         self.party([account])
     }
 
-    /// Adds seats for players who belong together.
+    /// Adds seats for the players of one party.
     pub fn party(mut self, accounts: impl IntoIterator<Item = impl ToString>) -> Self {
         self.erased.add_party(accounts.into_iter().map(|account| account.to_string()));
         self

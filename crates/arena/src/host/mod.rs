@@ -327,7 +327,7 @@ impl Shared {
         self.persist(match_id, "read the data of a match", attempt).await
     }
 
-    /// Lets players who have left enter another match.
+    /// Frees these players for another match.
     pub async fn vacate(&self, id: u64, accounts: &[String]) {
         self.transact(id, "release a player from a match", |tx| self.allocator.vacate(tx, accounts, id))
             .await;

@@ -1,4 +1,4 @@
-//! The periodic work of a host: starting its allocations, matchmaking, and removing what has expired.
+//! The periodic work of a host: starting its allocations, matchmaking, and removing expired data.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -92,7 +92,7 @@ impl QueueRules {
     }
 }
 
-/// Players who enter a queue together and get seats in the same match.
+/// A group of players that enters a queue together and gets seats in the same match.
 #[derive(Debug, Clone, PartialEq)]
 #[must_use]
 pub struct Party(PartyRecord);

@@ -37,7 +37,7 @@ pub(crate) enum Beginning {
     },
 }
 
-/// What remains to be done once this host no longer lists the match.
+/// The work that remains once this host no longer lists the match.
 enum Exit {
     Done,
     Released(Handover),

@@ -1,5 +1,5 @@
 //! Periodic snapshots. One commit writes a snapshot, a background task reads it back, and a later commit publishes
-//! it and truncates the log. A crash before that commit leaves the old snapshot and the whole log.
+//! it and starts to truncate the log. A crash before that commit leaves the old snapshot and the whole log.
 
 use std::sync::Arc;
 

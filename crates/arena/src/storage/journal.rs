@@ -1,5 +1,6 @@
 //! The owner's writes of one match. Each is a compare-and-set on the head, so a former owner can write nothing.
 
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -11,6 +12,8 @@ use super::records::{Head, LogSegment, SnapshotRef, Spec, StoredResult};
 use super::{DATA, EXPIRIES, HEADS, MatchStore, Part, RESULTS, StoredHead, checksum, seal};
 
 const SNAPSHOT_PART_BYTES: usize = 512 * 1024;
+/// Log segments that one commit removes, so that a truncation delays no tick.
+const REMOVALS_PER_COMMIT: usize = 32;
 const RETRY_DELAY: Duration = Duration::from_millis(50);
 /// Each generation starts at its own version, so that a removed head never reappears with an old one.
 const GENERATION_SHIFT: u32 = 40;
@@ -28,6 +31,8 @@ pub(crate) struct Journal {
     staged: Vec<RecordWrite>,
     /// The last ticks of the stored log segments.
     pub segments: Vec<u64>,
+    /// The segments before the snapshot that are not removed yet. If this owner stops, they expire with the match.
+    obsolete: VecDeque<u64>,
 }
 
 impl Journal {
@@ -70,7 +75,15 @@ impl Journal {
     }
 
     fn new(store: &MatchStore, id: u64, head: Head, version: u64) -> Self {
-        Self { store: store.clone(), id, head, version, staged: Vec::new(), segments: Vec::new() }
+        Self {
+            store: store.clone(),
+            id,
+            head,
+            version,
+            staged: Vec::new(),
+            segments: Vec::new(),
+            obsolete: VecDeque::new(),
+        }
     }
 
     /// Tries once. If the outcome is unknown and the write did apply, the head names this host without a task, and
@@ -118,16 +131,14 @@ impl Journal {
         snapshot
     }
 
-    /// Makes the next commit publish a durable and verified snapshot, and remove the data that it replaces.
+    /// Makes the next commit publish a durable and verified snapshot, and begin to remove the data that it replaces.
     pub fn publish(&mut self, snapshot: SnapshotRef, keep_log: bool) {
         if let Some(old) = self.head.snapshot.replace(snapshot).filter(|old| *old != snapshot) {
             self.discard_snapshot(old);
         }
         let covered = self.segments.partition_point(|last| *last <= snapshot.tick);
-        for last in self.segments.drain(..covered).filter(|_| !keep_log).collect::<Vec<_>>() {
-            self.remove(Part::Log(last));
-            self.head.truncated = true;
-        }
+        self.obsolete.extend(self.segments.drain(..covered).filter(|_| !keep_log));
+        self.head.truncated |= !self.obsolete.is_empty();
     }
 
     pub fn discard_snapshot(&mut self, snapshot: SnapshotRef) {
@@ -143,6 +154,9 @@ impl Journal {
 
     /// Commits the head and the staged changes. It waits out a storage outage.
     pub async fn commit(&mut self) -> Result<(), Deposed> {
+        for last in self.obsolete.drain(..self.obsolete.len().min(REMOVALS_PER_COMMIT)).collect::<Vec<_>>() {
+            self.remove(Part::Log(last));
+        }
         self.write(self.head_write()).await
     }
 

@@ -110,7 +110,9 @@ async fn last_bullet_at_100_survives_the_truncation() {
     let (world, mut a, mut ann) = match42(1).await;
     assert_eq!(a.play(&ann, 100, SHOOT).await, Ok((100, Ok(0))));
     verified(&mut a).await;
-    a.tick().await;
+    for _ in 0..4 {
+        a.tick().await;
+    }
     assert_eq!(log(&a.host, 42).await, [0u64; 0]);
 
     let mut b = Owner::take_over(&world.host("b"), 42).await;
@@ -305,21 +307,4 @@ async fn stored_match_of_format_1_is_recovered() {
     assert_eq!((head.epoch, head.tick, head.events, head.snapshot.unwrap().tick), (8, 102, 3, 100));
     let original = seat.original(100, &prost::Message::encode_to_vec(&SHOOT)).map_err(Into::into);
     assert_eq!((&*seat.admission.account, seat.processed, shown(original)), ("ann", 102, Ok((100, Ok(49)))));
-}
-
-#[tokio::test]
-async fn zz_write_fixture() {
-    let (_world, mut a, ann) = match42(50).await;
-    a.accept(&ann, 100, SHOOT).await;
-    verified(&mut a).await;
-    a.accept(&ann, 101, SHOOT).await;
-    a.accept(&ann, 102, SHOOT).await;
-    let hex = |b: &[u8]| b.iter().map(|b| format!("{b:02x}")).collect::<String>();
-    let mut out = String::new();
-    for table in [HEADS, DATA] {
-        for (key, stored) in a.host.0.store.all(table).await.unwrap() {
-            out += &format!("{:x} {} {}\n", table.0, hex(&key), hex(&stored.value));
-        }
-    }
-    std::fs::write("src/tests/format_1.txt", out).unwrap();
 }

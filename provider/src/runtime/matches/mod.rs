@@ -101,7 +101,7 @@ impl Builder {
         Ok(())
     }
 
-    /// Makes the hosts exist before any module is built, whatever the order of the modules.
+    /// Creates the hosts before any module is built, so that the order of the modules is free.
     pub(super) fn open_matches_first(&mut self, home: Placement) {
         let types = self.match_types.clone();
         if let Some(name) = types.first().map(|it| it.game.name) {
