@@ -197,7 +197,7 @@ through_pgbouncer() {
 }
 
 deploy_files() {
-    build --workspace --bins --examples && tests/scripts/deploy.sh "$target/debug"
+    cargo_linted build --workspace --bins --examples && tests/scripts/deploy.sh "$target/debug"
 }
 
 release_lane() {

@@ -194,5 +194,5 @@ async fn older_node_is_reported_as_such() {
     tokio::spawn(server.serve_with_incoming(tokio_stream::wrappers::TcpListenerStream::new(listener)));
     let mut client = Client::connect(&addr).await.unwrap();
     let error = client.table(RecordRequest::new(RecordOperation::Scan, "account")).await.unwrap_err();
-    assert!(error.to_string().contains("runs an older version"), "{error}");
+    assert!(error.to_string().contains("does not have this operation"), "{error}");
 }

@@ -70,9 +70,7 @@ impl Fixture {
 
     /// The process's resident memory.
     fn kib(&self) -> i64 {
-        let status = std::fs::read_to_string(format!("/proc/{}/status", self.process.id())).unwrap();
-        let line = status.lines().find(|line| line.starts_with("VmRSS:")).unwrap();
-        line.split_whitespace().nth(1).unwrap().parse().unwrap()
+        super::resident_kib(self.process.id())
     }
 
     /// Checks that the neighbour keeps its lease and can acquire records.

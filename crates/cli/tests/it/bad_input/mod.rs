@@ -15,6 +15,13 @@ mod world;
 use table::Table;
 use world::World;
 
+/// The resident memory of a process.
+fn resident_kib(pid: u32) -> i64 {
+    let status = std::fs::read_to_string(format!("/proc/{pid}/status")).unwrap();
+    let line = status.lines().find(|line| line.starts_with("VmRSS:")).unwrap();
+    line.split_whitespace().nth(1).unwrap().parse().unwrap()
+}
+
 /// Every input gets the expected response and connection state, uses little memory and does not disturb the
 /// neighbour. Inputs outside the table are listed with the test that covers them.
 ///

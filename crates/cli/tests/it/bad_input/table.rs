@@ -8,7 +8,7 @@ use super::elsewhere;
 use super::world::World;
 
 /// Allowed memory growth of the gateway per input and in total, mostly retained by the allocator.
-const GROWN_KIB_MAX: i64 = 16 * 1024;
+pub const GROWN_KIB_MAX: i64 = 16 * 1024;
 const GROWN_KIB_MAX_ALL: i64 = 64 * 1024;
 /// The neighbour plays on, this often while one input is tried.
 const ASKS: Duration = Duration::from_millis(20);

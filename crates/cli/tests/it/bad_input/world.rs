@@ -162,11 +162,7 @@ impl World {
 
     /// Resident memory of both gateways.
     pub fn kib(&self) -> i64 {
-        let of = |gateway: &Gateway| -> i64 {
-            let status = std::fs::read_to_string(format!("/proc/{}/status", gateway.process.id())).unwrap();
-            let line = status.lines().find(|line| line.starts_with("VmRSS:")).unwrap();
-            line.split_whitespace().nth(1).unwrap().parse().unwrap()
-        };
+        let of = |gateway: &Gateway| super::resident_kib(gateway.process.id());
         of(&self.open) + of(&self.guarded)
     }
 }

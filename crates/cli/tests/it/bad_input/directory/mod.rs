@@ -9,7 +9,7 @@ use wire::directory::{self as msg, from_directory::Kind as From, to_directory::K
 
 use super::client::Got;
 use super::table::After::{self, Closed, Open};
-use super::table::Table;
+use super::table::{GROWN_KIB_MAX, Table};
 use http2::Http2;
 use place::{Fixture, Session};
 
@@ -22,6 +22,8 @@ const FLOOD: usize = 1_000_000;
 /// CPU budget of a flood: a share of a core while it lasts, plus a fixed cost to detect it.
 const CPU_SHARE_MAX: f64 = 0.3;
 const CPU_TO_NOTICE: Duration = Duration::from_millis(600);
+/// How long the process may keep memory that it has freed.
+const PURGE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// One row: an input while the neighbours are served.
 async fn row(
@@ -34,6 +36,12 @@ async fn row(
     let before = place.kib();
     let got = got.await;
     place.neighbours_are_served().await;
+    let deadline = Instant::now() + PURGE_TIMEOUT;
+    while place.kib() - before > GROWN_KIB_MAX && Instant::now() < deadline {
+        // Sleep: the allocator returns freed pages after a delay, on a later allocation.
+        tokio::time::sleep(Duration::from_millis(100)).await;
+        place.neighbours_are_served().await;
+    }
     table.measured(id, input, expected, &got, place.kib() - before);
 }
 

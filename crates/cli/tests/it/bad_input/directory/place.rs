@@ -53,9 +53,7 @@ impl Fixture {
 
     /// The process's resident memory.
     pub fn kib(&self) -> i64 {
-        let status = std::fs::read_to_string(format!("/proc/{}/status", self.process.id())).unwrap();
-        let line = status.lines().find(|line| line.starts_with("VmRSS:")).unwrap();
-        line.split_whitespace().nth(1).unwrap().parse().unwrap()
+        crate::bad_input::resident_kib(self.process.id())
     }
 
     /// The process's CPU time so far.
