@@ -858,7 +858,9 @@ export class Match {
     for (const { sequence, sent, reject } of this.#pending.splice(0)) {
       sent.abandon();
       // The result counts only the inputs of a seat's last session.
-      const ours = (/** @type {Participant} */ { seat, session }) => seat === this.seat && session === this.session;
+      const ours = (/** @type {Participant} */ { seat, session }) =>
+        // An aborted match has no session for a seat if none of its inputs was stored.
+        seat === this.seat && (session === this.session || session === 0n);
       const player = end instanceof Error ? undefined : end.players.find(ours);
       reject(end instanceof Error ? end : player ? ended(sequence <= player.processed) : refused("SESSION_CLOSED"));
     }

@@ -411,6 +411,15 @@ describe("a match client", () => {
     }
   });
 
+  it("reports an abort without a stored session as the end", async () => {
+    const { owner, fire } = await playing();
+    const reply = fire("a");
+    await owner.expectInputs(1n);
+    owner.push("Ended", { aborted: "host_lost", players: [{ ...PLAYER, session: 0n, processed: 0n }] });
+    const { kind, applied } = await reply;
+    assert.deepEqual([kind, applied], ["ended", false]);
+  });
+
   it("leaves after its inputs, also across a takeover", async () => {
     const { owner, match, fire } = await playing();
     const [reply, leaving] = [fire("a"), match.leave()];

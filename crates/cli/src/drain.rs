@@ -82,7 +82,7 @@ pub async fn run(Options { drain, moves, deadline }: &Options) -> Result<(), Fai
         };
         return Err(Failed::Unreachable(format!(
             "timed out after {limit:?} draining {}: {count} matches and {left} sessions remain; it stays closed to \
-             new players. {why}; otherwise it must finish there. Wait longer, stop it or undrain it",
+             new players. {why}; the others must finish there. Wait longer, or stop or undrain the node",
             drain.node
         )));
     }

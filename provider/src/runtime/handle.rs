@@ -205,7 +205,7 @@ impl Status {
 
     /// Calls an operable method of a service of this provider, as an operator.
     pub(crate) async fn call(&self, call: Call) -> Result<String, CallFailure> {
-        match call.service == super::matches::SERVICE {
+        match call.service == super::matches::SERVICE && !self.parts.matches.hosts().is_empty() {
             true => self.parts.matches.operate(&call).await,
             false => self.call_service(call).await,
         }

@@ -259,6 +259,19 @@ async fn panic_gives_the_player_a_result_and_a_new_match() -> testing::Result {
 }
 
 #[tokio::test]
+async fn lost_host_of_results_only_ends_the_pending_input() -> testing::Result {
+    let mut cluster = Cluster::builder(game).set("provider.matches.commit", "results_only").start().await?;
+    let (_ann, seat) = solo(&cluster, cluster.options("ann")).await?;
+    assert!(seat.input::<u64>(&1u64).await?.predicted);
+    cluster.crash_match_host(seat.match_id()).await?;
+    let pending = seat.input::<u64>(&2u64);
+    cluster.restart_provider(0).await?;
+    assert_eq!(pending.await.unwrap_err(), MatchError::Ended { applied: false });
+    assert_eq!((&*seat.ended().await?.aborted, cluster.record::<Purse>("ann").await?), ("host_lost", None));
+    Ok(())
+}
+
+#[tokio::test]
 async fn invalid_match_settings_and_queues_fail_the_start() {
     let error = |builder: testing::ClusterBuilder| async { builder.start().await.err().unwrap().to_string() };
     let lease = error(Cluster::builder(game).set("provider.matches.lease", "1ms")).await;

@@ -75,6 +75,9 @@ impl Shared {
     /// Moves a match to `wanted`, or to any host if that is empty. Returns its new epoch.
     pub(super) async fn hand_over(&self, id: u64, inbox: &Inbox, wanted: &str) -> Result<u64, Error> {
         inbox.opened()?;
+        if wanted == self.node.as_str() {
+            return Err(Error::Unavailable(format!("{wanted} already owns it")));
+        }
         let is_other = |HostRecord { node, .. }: &&HostRecord| {
             node != self.node.as_str() && (wanted.is_empty() || node == wanted)
         };

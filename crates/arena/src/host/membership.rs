@@ -165,15 +165,20 @@ impl Shared {
 }
 
 pub(super) async fn heartbeats(shared: Arc<Shared>) {
-    let (mut version, mut is_failing, mut last) = (0, false, HostRecord::default());
+    let (mut version, mut is_failing, mut was_late) = (0, false, false);
     loop {
         let (began, record) = (Instant::now(), shared.record());
         shared.stats.running.set(record.matches);
         shared.stats.slow.set(u8::from(record.slow));
-        if record.slow && !last.slow && shared.condition() == Condition::Serving {
-            tracing::warn!(
+        // The provider logs it if the cause is its records.
+        let is_late = record.slow && shared.condition() != Condition::WithoutRecords;
+        match (std::mem::replace(&mut was_late, is_late), is_late, &shared.node) {
+            (false, true, node) => tracing::warn!(
+                %node, limit = %shared.config.tick_delay_max,
                 "match ticks exceed provider.matches.tick_delay_max; this host takes no new matches"
-            );
+            ),
+            (true, false, node) if !record.slow => tracing::info!(%node, "match ticks are on time again"),
+            _ => {}
         }
         let beat = async {
             write(&shared.store, &record, &mut version).await?;
@@ -188,7 +193,6 @@ pub(super) async fn heartbeats(shared: Arc<Shared>) {
             }
             (beat, _) => is_failing = beat.is_err(),
         }
-        last = record;
         let interval = shared.membership.lock().interval();
         tokio::time::sleep_until(began + interval).await;
     }

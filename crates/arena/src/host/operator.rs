@@ -121,12 +121,13 @@ impl Shared {
         };
         let spec = self.store.load(crate::storage::DATA, &self.store.part_key(id, Part::Spec)).await?;
         match (head.logged, spec) {
-            (false, _) => Err(Error::invalid(
-                "the match has no log: it commits only its result, or its head is damaged",
-            )),
-            (_, None) if head.ended => {
-                Err(Error::invalid("its log was removed after provider.matches.replay_retention"))
+            (false, _) if head.generation == 0 => {
+                Err(Error::Unavailable("its ownership record is damaged".to_owned()))
             }
+            (false, _) => Err(Error::Unavailable("its mode is results_only, which has no log".to_owned())),
+            (_, None) if head.ended => Err(Error::Unavailable(
+                "its log was removed after provider.matches.replay_retention".to_owned(),
+            )),
             _ => Ok(head),
         }
     }

@@ -23,6 +23,8 @@ use crate::storage::{HOSTS, StoredHead};
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The wait per rank.
 const RANK_DELAY: Duration = Duration::from_millis(400);
+/// Longer than the wait of the last rank.
+const OVERDUE: Duration = Duration::from_secs(4);
 
 /// When each orphan was first seen, by match and epoch.
 type Orphans = BTreeMap<(u64, u64), Instant>;
@@ -30,7 +32,7 @@ type Orphans = BTreeMap<(u64, u64), Instant>;
 /// Scans the heads when a host is lost, while there are orphans, and otherwise rarely.
 pub(super) async fn watch(shared: Arc<Shared>) {
     let (mut known, mut orphans, mut due) = (BTreeSet::new(), Orphans::new(), Instant::now());
-    let lease = duration(shared.config.lease);
+    let (lease, mut has_overdue) = (duration(shared.config.lease), false);
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
         let (alive, has_dead) = {
@@ -48,6 +50,14 @@ pub(super) async fn watch(shared: Arc<Shared>) {
             Ok(false) | Err(_) => continue,
         }
         shared.stats.orphans.set(orphans.len() as f64);
+        let overdue = orphans.values().filter(|since| since.elapsed() > OVERDUE).count();
+        if !std::mem::replace(&mut has_overdue, overdue > 0) && overdue > 0 {
+            tracing::warn!(
+                matches = overdue,
+                "failed to find a host for orphaned matches: none of their build and region has free capacity; add one \
+                 before provider.matches.orphan_timeout aborts them"
+            );
+        }
         due = Instant::now()
             + match orphans.values().max() {
                 Some(youngest) if youngest.elapsed() < lease * 2 => POLL_INTERVAL * 2,

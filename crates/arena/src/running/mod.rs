@@ -90,7 +90,9 @@ async fn own(shared: &Arc<Shared>, inbox: &Arc<Inbox>, id: u64, beginning: Begin
             if let Opening::Running(runner) = &opening {
                 let (head, stats) = (&runner.journal.head, &shared.stats);
                 if old.head.released { &stats.handovers } else { &stats.takeovers }.increment(1);
-                tracing::info!(match_id = id, head.epoch, head.tick, from = old.head.node, "resumed a match");
+                let (epoch, tick, how) =
+                    (head.epoch, head.tick, if old.head.released { "handover" } else { "takeover" });
+                tracing::info!(match_id = id, epoch, tick, from = old.head.node, how, "resumed a match");
                 announce(shared, runner);
             }
             (opening, opened)

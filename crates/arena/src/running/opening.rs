@@ -5,7 +5,6 @@
 
 use std::sync::Arc;
 
-use client::arena::message::Participant;
 use tables::Tx;
 
 use super::inbox::{Inbox, Opened};
@@ -132,8 +131,10 @@ pub(crate) fn unrecoverable(StoredHead { head, damaged, .. }: &StoredHead) -> Op
         return Some(AbortCause::Crash.because(format!("its process failed {} times", head.crashes)));
     }
     let is_lost = head.ready && !head.logged && !head.frozen;
-    is_lost
-        .then(|| AbortCause::HostLost.because("it commits only its result, and lost its host or its process"))
+    is_lost.then(|| {
+        AbortCause::HostLost
+            .because("its host or process died, and mode results_only has no log to recover from")
+    })
 }
 
 /// Takes a match over. With `verdict`, it is aborted instead of recovered.
@@ -224,10 +225,7 @@ async fn aborted(shared: &Shared, journal: Journal, abort: Abort) -> Opening {
     let id = journal.id;
     let record = shared.transact(id, "read an allocation", |tx| shared.allocator.get(tx, id)).await;
     let spec = record.and_then(|record| record.spec.clone()).unwrap_or_default();
-    let mut result = result_of(&journal, abort.cause.name(), spec.public);
-    let occupied = (0..).zip(spec.seats).filter(|(_, seat)| !seat.account.is_empty());
-    result.result.players = occupied
-        .map(|(seat, it)| Participant { seat, account: it.account, ..Participant::default() })
-        .collect();
+    let result =
+        result_of(&journal, abort.cause.name(), spec.public, spec.seats.iter().map(|seat| &seat.account));
     Opening::Aborted(Box::new((journal, result, abort)))
 }

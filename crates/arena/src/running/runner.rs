@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use client::arena::message::{Applied, MatchResult, Participant, State};
+use client::arena::message::{Applied, State};
 use prost::Message;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -72,8 +72,6 @@ pub(crate) struct Runner {
     uncommitted: Uncommitted,
     ticks_per_commit: u64,
     public: bool,
-    /// The seats as of the last commit.
-    pub players: Vec<Participant>,
     /// The number of committed events.
     pub events: watch::Sender<u64>,
     /// The last tick with a connected player.
@@ -106,7 +104,6 @@ impl Runner {
             uncommitted: Uncommitted::default(),
             ticks_per_commit: spec.ticks_per_commit.into(),
             public: spec.public,
-            players: state.ledger.participants(),
             events: watch::Sender::new(head.events),
             attended_tick: head.tick,
             pauses: shared.pauses.load(Ordering::Relaxed),
@@ -281,21 +278,17 @@ impl Runner {
         let Uncommitted { ticks, events, .. } = std::mem::take(&mut self.uncommitted);
         let ledger = &self.state.ledger;
         self.journal.append(&LogSegment { ticks, last: ledger.tick, hash }, events);
-        // Updating in place saves copying the accounts at every commit.
-        let occupied = ledger.seats.iter().filter(|seat| !seat.admission.account.is_empty());
-        if occupied.clone().count() != self.players.len() {
-            self.players = ledger.participants();
-        }
-        for (player, seat) in self.players.iter_mut().zip(occupied) {
-            (player.session, player.processed) = (seat.admission.session, seat.processed);
-        }
+        self.journal.head.progress.clear();
+        self.journal
+            .head
+            .progress
+            .extend(ledger.seats.iter().flat_map(|it| [it.admission.session, it.processed]));
     }
 
     /// Returns a result as of the last staged tick.
     pub fn result(&self, aborted: &str) -> StoredResult {
-        let mut result = super::settle::result_of(&self.journal, aborted, self.public);
-        result.result = MatchResult { players: self.players.clone(), ..result.result };
-        result
+        let accounts = self.state.ledger.seats.iter().map(|seat| &seat.admission.account);
+        super::settle::result_of(&self.journal, aborted, self.public, accounts)
     }
 
     async fn commit(&mut self) -> Result<(), Deposed> {

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use client::arena::message::MatchResult;
+use client::arena::message::{MatchResult, Participant};
 use tables::Tx;
 use tokio::sync::watch;
 
@@ -14,7 +14,7 @@ use crate::error::Error;
 use crate::hooks::AbortCause;
 use crate::host::{Connection, Push, Shared};
 use crate::storage::journal::Journal;
-use crate::storage::records::StoredResult;
+use crate::storage::records::{Head, StoredResult};
 use crate::storage::{DATA, Part, last_number, unseal};
 
 /// Events that share a transaction, and so a flush.
@@ -22,12 +22,22 @@ const EVENTS_PER_BATCH: u64 = 32;
 /// How long the notification waits for the rewards, so that a player usually has them on seeing the result.
 const REWARDS_WAIT: Duration = Duration::from_millis(500);
 
-/// Returns a result at the journal's tick, without players or summary.
-pub(crate) fn result_of(journal: &Journal, aborted: &str, public: bool) -> StoredResult {
-    let (head, aborted) = (&journal.head, aborted.to_owned());
-    let (generation, epoch, tick) = (head.generation, head.epoch, head.tick);
+/// Returns a result at the journal's tick, without a summary. `accounts` has one item per seat.
+pub(crate) fn result_of<'a>(
+    journal: &Journal,
+    aborted: &str,
+    public: bool,
+    accounts: impl Iterator<Item = &'a String>,
+) -> StoredResult {
+    let Head { generation, epoch, tick, ref progress, .. } = journal.head;
+    let participant = |(seat, account): (u32, &String)| {
+        let [session, processed] = progress.as_chunks().0.get(seat as usize).copied().unwrap_or_default();
+        Participant { seat, account: account.clone(), session, processed }
+    };
+    let players = (0..).zip(accounts).filter(|(_, account)| !account.is_empty()).map(participant).collect();
+    let (match_id, aborted) = (journal.id, aborted.to_owned());
     let result =
-        MatchResult { match_id: journal.id, generation, epoch, tick, aborted, ..MatchResult::default() };
+        MatchResult { match_id, generation, epoch, tick, aborted, players, ..MatchResult::default() };
     StoredResult { result, public, ..StoredResult::default() }
 }
 

@@ -63,9 +63,16 @@ impl ChildProcess {
     }
 
     pub async fn call(&mut self, call: &Call) -> Result<Output, Abort> {
-        let failed = |error| AbortCause::Crash.because(format!("the match process failed: {error}"));
-        let Response { output, cause, details } = self.exchange(&framed(call)).await.map_err(failed)?;
+        let response = self.exchange(&framed(call)).await;
+        let Response { output, cause, details } = response.map_err(|error| self.crashed(&error))?;
         output.ok_or_else(|| AbortCause::from_name(&cause).because(details))
+    }
+
+    fn crashed(&mut self, error: &io::Error) -> Abort {
+        let pid = self.child.as_ref().map_or(0, Child::id);
+        let status = self.child.as_mut().and_then(|child| child.try_wait().ok().flatten());
+        let cause = status.map_or_else(|| error.to_string(), |status| format!("it ended with {status}"));
+        AbortCause::Crash.because(format!("match process {pid} failed: {cause}"))
     }
 
     async fn exchange<R: Message + Default>(&mut self, request: &[u8]) -> io::Result<R> {

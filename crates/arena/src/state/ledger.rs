@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 use client::arena::Refusal;
-use client::arena::message::{Applied, INPUT_WINDOW, Participant};
+use client::arena::message::{Applied, INPUT_WINDOW};
 use prost::Message;
 
 use crate::storage::checksum;
@@ -130,15 +130,6 @@ impl Ledger {
             None if self.externals.len() >= EXTERNALS_MAX => Err(Refusal::RequestInvalid),
             None => Ok(true),
         }
-    }
-
-    pub fn participants(&self) -> Vec<Participant> {
-        let occupied = (0..).zip(&self.seats).filter(|(_, seat)| !seat.admission.account.is_empty());
-        let participant = |(seat, state): (u32, &SeatState)| {
-            let Admission { account, session, .. } = state.admission.clone();
-            Participant { seat, account, session, processed: state.processed }
-        };
-        occupied.map(participant).collect()
     }
 }
 

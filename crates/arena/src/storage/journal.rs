@@ -183,6 +183,9 @@ impl Journal {
             let error = match self.store.storage.commit(write).await {
                 Ok(true) => {
                     self.version += 1;
+                    if has_warned {
+                        tracing::info!(match_id = self.id, "committed a paused match; it continues");
+                    }
                     return Ok(());
                 }
                 Ok(false) => match self.store.head(self.id).await {

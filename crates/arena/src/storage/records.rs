@@ -93,6 +93,9 @@ pub(crate) struct Head {
     /// No tick has run since the release, so the match can be resumed even without a log.
     #[prost(bool, tag = "19")]
     pub frozen: bool,
+    /// Each seat's session and its last processed input, in pairs. A result needs them even if the state is lost.
+    #[prost(uint64, repeated, tag = "20")]
+    pub progress: Vec<u64>,
 }
 
 /// The key and the checksum of a snapshot.

@@ -178,7 +178,7 @@ async fn unused_allocation_ends_and_its_data_expires() {
     assert!(world.reserved().await.is_empty() && a.replay(id).await.is_ok());
     world.clock.advance(Duration::from_secs(3_601));
     eventually(async || a.0.store.all(DATA).await.unwrap().is_empty().then_some(())).await;
-    assert_eq!(a.replay(id).await.unwrap_err().refusal(), Some(Refusal::RequestInvalid));
+    assert!(a.replay(id).await.unwrap_err().to_string().contains("replay_retention"));
     assert_eq!(arena(&a).results(0, 9).await.unwrap().len(), 1);
 }
 
@@ -194,5 +194,7 @@ async fn host_of_another_build_or_without_gateway_takes_nothing() {
     assert_eq!(a.hand_over(id, "").await.unwrap_err().refusal(), Some(Refusal::NoCapacity));
     world.kill("a").await;
     assert_eq!(abort_cause(&b, id).await, AbortCause::NoHost);
+    let ann = b.result("ann", id).await.unwrap().players.remove(0);
+    assert_eq!((ann.session, ann.processed), (1, 1), "the result has the progress without the state");
     eventually(async || (world.rewards(id).await == (1, 1)).then_some(())).await;
 }

@@ -233,11 +233,11 @@ impl<'a> Hosts<'a> {
         moved.map_err(|error| error.during(&format!("hand match {id} over")))
     }
 
-    /// Only a provider of the match's build can replay it. An ended match does not show its build, so each provider
-    /// is tried.
+    /// Only a provider of the match's build and content can replay it, so each of that build is tried.
     async fn replay(&self, id: u64) -> Result<Value, Failed> {
         let (_, shown) = self.show(id).await?;
-        let build = shown["head"]["build"].as_str().filter(|build| !build.is_empty());
+        let build = shown["head"]["build"].as_str().or(shown["result"]["build"].as_str());
+        let build = build.filter(|build| !build.is_empty());
         let fits =
             |entry: &Value| entry["type"] == shown["type"] && build.is_none_or(|it| entry["build"] == it);
         let why = format!("no provider runs its build {:?}; start one", build.unwrap_or_default());

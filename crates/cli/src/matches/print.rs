@@ -93,6 +93,7 @@ fn condition(host: &Value) -> String {
     let state = match () {
         () if host["available"] == false => "closed",
         () if host["slow"] == true => "slow",
+        () if host["matches"].as_u64() >= host["capacity"].as_u64() => "full",
         () => "open",
     };
     state.to_owned()

@@ -143,6 +143,17 @@ impl Builder {
             let why = "linkd ignores load reports with a capacity of 0; set it to at least 1";
             warnings.push(loaded.problem("provider.propose_max_online", why));
         }
+        let arena::Config { launcher, command, .. } = &self.game.matches;
+        let why = match command.first() {
+            Some(_) if *launcher != arena::Launcher::Process => {
+                Some("it is ignored unless launcher is \"process\"")
+            }
+            Some(program) if program.contains('/') && !std::path::Path::new(program).is_file() => {
+                Some("this program does not exist, so every match will fail to start")
+            }
+            _ => None,
+        };
+        warnings.extend(why.map(|why| loaded.problem("provider.matches.command", why)));
         if self.program.sections.is_empty() && loaded.is_set(SECTION) {
             let why =
                 "this game declares no settings, so the section is ignored; add `.settings::<T>(\"game\")`";
@@ -193,6 +204,18 @@ fn refusal(loaded: &Loaded<Root>, bad: &[BadSetting]) -> StartError {
 mod tests {
     use super::*;
     use crate::shared::records_config::Arbiter;
+
+    #[test]
+    fn unusable_match_command_gets_a_warning() {
+        for (launcher, words) in [("provider", "it is ignored"), ("process", "does not exist")] {
+            let set = ["command=/not/there".to_owned(), format!("launcher={launcher}")];
+            let set = set.map(|setting| format!("provider.matches.{setting}")).to_vec();
+            let mut builder = Builder::new("game");
+            let loaded =
+                builder.load(&SourceArgs { set, ..SourceArgs::default() }.sources(), &[]).unwrap().loaded;
+            assert!(builder.warnings(&loaded).iter().any(|it| it.to_string().contains(words)), "{launcher}");
+        }
+    }
 
     /// The loader takes its keys from the schema, so the alias must be known there too.
     #[test]

@@ -308,7 +308,8 @@ impl Session {
         }
         let processed = end.as_ref().map_err(Clone::clone).and_then(|result| {
             let ours = |seat, session| {
-                self.joined.as_ref().is_some_and(|it| (it.seat, it.session) == (seat, session))
+                // An aborted match has no session for a seat if none of its inputs was stored.
+                self.joined.as_ref().is_some_and(|it| it.seat == seat && [0, it.session].contains(&session))
             };
             let player = result.players.iter().find(|player| ours(player.seat, player.session));
             // The result counts only the inputs of a seat's last session.

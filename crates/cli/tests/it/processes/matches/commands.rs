@@ -41,7 +41,7 @@ async fn match_commands_list_show_move_and_replay() {
     }
 
     assert_prints(&site, &["match", "handover", id, "--to=linkd-1"], 2, "there are game-1, game-2");
-    assert_prints(&site, &["match", "handover", id, "--to", owner], 1, "no other host fits");
+    assert_prints(&site, &["match", "handover", id, "--to", owner], 1, "already owns it");
     assert_prints(&site, &["match", "handover", id, "--to", other], 0, &format!("from {owner} to {other}"));
     players.hit().await;
     assert_eq!(site.json(&["match", "handover", id])["to"], owner);
