@@ -177,8 +177,7 @@ impl Host {
 
     /// Returns whether `other` should count this host in [`placeable`](Self::placeable).
     pub fn is_placeable_for(&self, other: &Self) -> bool {
-        let own = self.0.record();
-        own.available && !own.slow && own.has_build(other.0.game.build, other.0.content)
+        other.0.can_place_on(&self.0.record())
     }
 
     /// Ends all tasks at once. The matches that still run here are recovered elsewhere.
@@ -271,10 +270,11 @@ impl Shared {
     /// Returns the hosts of this build that take new matches.
     pub fn placeable_hosts(&self) -> Vec<HostRecord> {
         let membership = self.membership.lock();
-        let fits = |host: &&HostRecord| {
-            host.available && !host.slow && host.has_build(self.game.build, self.content)
-        };
-        membership.responsive(Instant::now()).filter(fits).cloned().collect()
+        membership.responsive(Instant::now()).filter(|host| self.can_place_on(host)).cloned().collect()
+    }
+
+    fn can_place_on(&self, host: &HostRecord) -> bool {
+        host.available && !host.slow && host.has_build(self.game.build, self.content)
     }
 
     /// Repeats an operation until it succeeds.
