@@ -21,7 +21,14 @@ const TABLE: &[(&str, Option<&[&str]>)] = &[
     ("service-manager", Some(SERVICE)),
     ("global-cache", Some(SERVICE)),
     ("linkd", Some(SERVICE)),
-    ("control", Some(SERVICE)),
+    ("agent", Some(&["base", "wire", "net", "node"])),
+    ("otlp", Some(&["net", "node"])),
+    // It uses the storage backends of `tables`, not its record cache.
+    ("control-store", Some(&["node", "tables", "servers"])),
+    (
+        "control",
+        Some(&["base", "wire", "net", "node", "mesh", "agent", "control-store", "js-client", "servers"]),
+    ),
     // It embeds the global cache core for standalone providers.
     ("tables", Some(&["base", "wire", "net", "node", "store", "global-cache", "redirect-macros", "servers"])),
     (
@@ -35,13 +42,16 @@ const TABLE: &[(&str, Option<&[&str]>)] = &[
             "tables",
             "redirect-macros",
             "arena",
+            "agent",
+            "control",
+            "otlp",
             "client",
             "servers",
             "dev",
             "js-client",
         ]),
     ),
-    ("dev", Some(&["base", "wire", "net", "node", "service-manager", "global-cache", "linkd"])),
+    ("dev", Some(&["base", "wire", "net", "node", "service-manager", "global-cache", "linkd", "control"])),
     ("arena", Some(&["base", "node", "tables", "client"])),
     ("client", Some(&["base", "wire", "net"])),
     ("cli", None),
@@ -71,6 +81,7 @@ const RESTRICTED: &[(&str, &[&str])] = &[
     ("redb", &["store", "tests", "bench"]),
     ("tokio-postgres", &["tables", "tests", "bench"]),
     ("mysql_async", &["tables", "tests", "bench"]),
+    ("redis", &["control-store"]),
     ("socket2", &["net", "tests", "bench"]),
     ("tokio-tungstenite", &["net", "linkd", "client", "tests", "cli", "workspace-hack"]),
 ];

@@ -1,0 +1,3 @@
+//! A provider's connection to the control plane.
+
+pub mod protocol;

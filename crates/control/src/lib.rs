@@ -1,0 +1,1 @@
+//! The control plane: game-master functions, tasks, audit and a console.

@@ -1,0 +1,1 @@
+//! Exports traces over OTLP.
