@@ -6,3 +6,13 @@ pub const SOURCE: &str = include_str!("linkstead.js");
 
 /// The text of `match.js`, the client of authoritative matches. It imports `./linkstead.js`.
 pub const MATCH_SOURCE: &str = include_str!("match.js");
+
+/// The components that the playground and the console share: path, content type and content. They are no part
+/// of the client's API.
+#[doc(hidden)]
+pub const UI_FILES: &[(&str, &str, &str)] = &[
+    ("/code.js", "text/javascript; charset=utf-8", include_str!("ui/code.js")),
+    ("/dom.js", "text/javascript; charset=utf-8", include_str!("ui/dom.js")),
+    ("/icon.svg", "image/svg+xml", include_str!("ui/icon.svg")),
+    ("/theme.css", "text/css; charset=utf-8", include_str!("ui/theme.css")),
+];

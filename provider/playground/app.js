@@ -1,7 +1,7 @@
 /** Starts the playground, manages the players, and follows restarts of the game. */
 
+import { visible } from "./code.js";
 import { byId, el, fill, load, messageOf, store } from "./dom.js";
-import { visible } from "./format.js";
 import { Player } from "./player.js";
 import { RecordsPanel } from "./records.js";
 import { RequestPanel } from "./request.js";

@@ -1,12 +1,11 @@
 /** Formats messages and records for display. */
 
+import { TEXT_MAX, code, visible } from "./code.js";
 import { button, el } from "./dom.js";
 import { fieldsOf } from "./game.js";
 
 /** @import { Field, Game } from "./game.js" */
 
-/** Characters shown of one message or record. */
-const TEXT_MAX = 8_000;
 /** A list or message up to this length stays on one line. */
 const LINE_MAX = 36;
 /** A message with more lines or characters starts folded. */
@@ -18,12 +17,6 @@ function group(open, items, close) {
   const line = open === "{" ? `{ ${items.join(", ")} }` : `[${items.join(", ")}]`;
   if (line.length <= LINE_MAX) return line;
   return `${open}\n${items.join(",\n").replace(/^/gm, "  ")}\n${close}`;
-}
-
-/** Escapes the characters that would hide or reorder the text around them. @param {string} text */
-export function visible(text) {
-  const escape = (/** @type {string} */ found) => `\\u${found.charCodeAt(0).toString(16).padStart(4, "0")}`;
-  return text.replace(/[\u007f-\u009f\u200b\u2028\u2029\p{Bidi_Control}]/gu, escape);
 }
 
 /** @param {Game} game @param {string} type @param {Record<string, unknown>} message @returns {string} */
@@ -59,23 +52,6 @@ function shortestFloat(value) {
   return value;
 }
 
-const TOKEN = /("(?:[^"\\]|\\.)*"?|<[\da-f ]*>?|[\w.+-]+)(:?)/g;
-
-/** Returns a formatted message or a JSON text as a coloured block, cut to {@link TEXT_MAX}. @param {string} whole */
-export function code(whole) {
-  const text = visible(whole.slice(0, TEXT_MAX));
-  const block = el("pre");
-  let end = 0;
-  for (const { 1: token, 2: colon, index } of text.matchAll(TOKEN)) {
-    const kind = colon ? "key" : token.startsWith('"') ? "string" : "literal";
-    block.append(text.slice(end, index), el("span", { class: kind }, token));
-    end = index + token.length;
-  }
-  block.append(text.slice(end));
-  if (whole.length > TEXT_MAX) block.append(el("em", { class: "muted" }, ` … cut at ${TEXT_MAX} characters`));
-  return block;
-}
-
 /** Like {@link code}, but a long text shows only its first lines until the user unfolds it. @param {string} text */
 export function folded(text) {
   const block = code(text);
@@ -87,9 +63,6 @@ export function folded(text) {
   block.classList.add("folded");
   return el("div", {}, block, toggle);
 }
-
-/** Returns a sentence with its `quoted` parts as code elements. @param {string} text */
-export const prose = (text) => text.split(/`([^`]*)`/).map((part, at) => (at % 2 ? el("code", {}, part) : part));
 
 /** @param {number} ms */
 export const duration = (ms) => (ms < 1000 ? `${ms.toFixed(1)} ms` : `${(ms / 1000).toFixed(2)} s`);

@@ -1,7 +1,8 @@
 /** A player's matches: the requests `join`, `input` and `leave`, and a log entry that follows the state. */
 
+import { code, visible } from "./code.js";
 import { el, fill, messageOf } from "./dom.js";
-import { code, folded, formatMessage, visible } from "./format.js";
+import { folded, formatMessage } from "./format.js";
 import { messageType } from "./game.js";
 import { LinksteadError } from "./linkstead.js";
 import { entry } from "./log.js";

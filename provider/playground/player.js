@@ -1,7 +1,8 @@
 /** One player: a connection to the gateway, and the card that shows its log. */
 
+import { visible } from "./code.js";
 import { button, el, fill, messageOf } from "./dom.js";
-import { counted, duration, folded, formatMessage, visible } from "./format.js";
+import { counted, duration, folded, formatMessage } from "./format.js";
 import { messageType, typeId } from "./game.js";
 import { LinksteadError, connect, findCode } from "./linkstead.js";
 import { Log, entry } from "./log.js";

@@ -1,7 +1,7 @@
 /** The records panel: a page of a table or one record, read-only and refreshed while it is shown. */
 
+import { code, visible } from "./code.js";
 import { byId, el, fill } from "./dom.js";
-import { code, visible } from "./format.js";
 
 /** @typedef {{ name: string, key: string, internal: boolean }} Table */
 /** @typedef {{ key: string, value: string }} Row the texts to show */

@@ -1,8 +1,9 @@
 /** The protocol list, and the panel with the form of the selected protocol. */
 
+import { prose } from "./code.js";
 import { byId, el, fill, load, store } from "./dom.js";
 import { FieldError, messageEditor } from "./form.js";
-import { counted, duration, prose } from "./format.js";
+import { counted, duration } from "./format.js";
 import { fieldsOf, shortName, typeName } from "./game.js";
 
 /** @import { Editor } from "./form.js" */

@@ -21,10 +21,8 @@ const SCRIPT: &str = "text/javascript; charset=utf-8";
 /// Path, content type and content.
 const FILES: &[(&str, &str, &str)] = &[
     ("/", "text/html; charset=utf-8", include_str!("../../../playground/index.html")),
-    ("/icon.svg", "image/svg+xml", include_str!("../../../playground/icon.svg")),
     ("/style.css", "text/css; charset=utf-8", include_str!("../../../playground/style.css")),
     ("/app.js", SCRIPT, include_str!("../../../playground/app.js")),
-    ("/dom.js", SCRIPT, include_str!("../../../playground/dom.js")),
     ("/form.js", SCRIPT, include_str!("../../../playground/form.js")),
     ("/format.js", SCRIPT, include_str!("../../../playground/format.js")),
     ("/game.js", SCRIPT, include_str!("../../../playground/game.js")),
@@ -53,7 +51,7 @@ impl Playground {
     pub(crate) fn router(mut self, gateways: &[SocketAddr], provider: Status) -> Router {
         self.description["gateways"] = gateways.iter().map(|gateway| format!("ws://{gateway}")).collect();
         let description = ("/game.json", "application/json", Bytes::from(self.description.to_string()));
-        let files = FILES.iter().map(|&(path, kind, text)| (path, kind, Bytes::from(text)));
+        let files = FILES.iter().chain(js_client::UI_FILES).map(|&(path, kind, text)| (path, kind, Bytes::from(text)));
         files.chain([description]).fold(records::router(provider), |router, (path, kind, body)| {
             router.route(path, get(move || ready(([(CONTENT_TYPE, kind)], body.clone()))))
         })
