@@ -192,6 +192,8 @@ pub struct Attempt {
     pub number: u32,
     /// The time limit of the run.
     pub timeout_ms: u64,
+    /// The control plane gives up on a run that sends no report for this long.
+    pub lease_ms: u64,
 }
 
 /// The cause of a [`Failure`].
