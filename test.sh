@@ -18,14 +18,14 @@ export PATH="$PATH:$HOME/.cargo/bin:/usr/sbin:$(echo /usr/lib/postgresql/*/bin |
 target="$(realpath -m "${CARGO_TARGET_DIR:-target}")"
 source tests/scripts/stages.sh
 
-# A linker, the tools of the docs' commands, and the database servers with the tools that confine and kill them.
+# A linker, the tools of the docs' commands, the servers that tests start, and the tools that confine and kill them.
 common_packages=(build-essential:cc git:git curl:curl python3:python3 postgresql:postgres mariadb-server:mariadbd
-    mariadb-client:mariadb util-linux:setpriv procps:pkill)
+    mariadb-client:mariadb redis-server:redis-server haproxy:haproxy util-linux:setpriv procps:pkill)
 # The browser test, wrong clocks, network namespaces with packet loss, and power cuts on a loop device.
 test_packages=(nodejs:node npm:npm chromium:chromium faketime:faketime iproute2:ip nftables:nft
     e2fsprogs:mkfs.ext4 xfsprogs:xfs_io)
 # The baselines of the benchmarks, and the instruction counter.
-bench_packages=(haproxy:haproxy redis-server:redis-server nats-server:nats-server etcd-server:etcd valgrind:valgrind)
+bench_packages=(nats-server:nats-server etcd-server:etcd valgrind:valgrind)
 
 # The connection pooler that the backend tests also run through.
 pooler_packages=(pgbouncer:pgbouncer)

@@ -4,6 +4,7 @@
 //! | module | contents |
 //! |---|---|
 //! | [`server`] | a running server |
+//! | [`redis`] | a running Redis server |
 //! | [`install`] | the template data directory |
 //! | [`program`] | the packages' programs and users |
 //! | [`variant`] | MySQL 8 and PgBouncer in place of the usual servers |
@@ -14,8 +15,10 @@ pub mod install;
 pub mod ours;
 pub mod program;
 pub mod proxy;
+pub mod redis;
 pub mod server;
 pub mod variant;
 
 pub use proxy::Proxy;
+pub use redis::Redis;
 pub use server::{Kind, Server};
