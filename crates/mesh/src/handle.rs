@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 use crate::config::{Config, Dial, Env};
 use crate::error::{StartError, Unreachable};
 use crate::meters::Metrics;
-use crate::peers::{Peers, Rules, State};
+use crate::peers::{Listed, Peers, Rules, State};
 use crate::services::Services;
 use crate::shell::{self, Inbound};
 use crate::snapshot::Snapshot;
@@ -42,6 +42,8 @@ pub(crate) struct Hub {
     pub peers: Mutex<Peers>,
     pub changes: watch::Sender<u64>,
     pub wanted: mpsc::Sender<NodeId>,
+    /// The latest argument of [`Mesh::set_peers`].
+    pub assigned: watch::Sender<Vec<Listed>>,
     pub meters: Metrics,
     /// Where methods run.
     pub runtime: Handle,
@@ -132,6 +134,14 @@ impl Mesh {
         nodes
     }
 
+    /// Replaces the list of nodes, each with its minimum epoch and its address. It is for a mesh whose members come
+    /// from neither the service manager nor the configuration.
+    pub fn set_peers(&self, peers: impl IntoIterator<Item = (NodeId, Epoch, String)>) {
+        let listed =
+            peers.into_iter().map(|(node, epoch, address)| Listed { node: Some((node, epoch)), address });
+        self.hub.assigned.send_replace(listed.collect());
+    }
+
     /// Returns this node's services.
     pub fn services(&self) -> &Services {
         &self.hub.services
@@ -174,6 +184,7 @@ fn hub(
         peers: Mutex::new(Peers::new(rules)),
         changes: watch::Sender::new(0),
         wanted,
+        assigned: watch::Sender::default(),
         meters: Metrics::new(),
         runtime,
         stop: CancellationToken::new(),

@@ -132,6 +132,10 @@ async fn work<N: NetIo, I: Inbound>(
 ) {
     let (hub, mut connections) = (shell.hub.clone(), JoinSet::new());
     let handshakes = HandshakeLimit::new(HANDSHAKES_MAX, HANDSHAKES_PER_ADDRESS_MAX);
+    let mut assigned = hub.assigned.subscribe();
+    if !assigned.borrow().is_empty() {
+        assigned.mark_changed();
+    }
     let mut offered = hub.services.changes();
     // A service may have been registered before this thread subscribed.
     offered.mark_changed();
@@ -156,6 +160,10 @@ async fn work<N: NetIo, I: Inbound>(
                 shell.publish();
             }
             Some(now) = changed(&mut listed) => shell.step(Event::Listed(now)),
+            Ok(()) = assigned.changed() => {
+                let peers = assigned.borrow_and_update().clone();
+                shell.step(Event::Listed(peers));
+            }
             Some(node) = wants.recv() => shell.step(Event::Wanted { node }),
             accepted = net.accept(&listener) => {
                 let (shell, inbound) = (shell.clone(), inbound.clone());
