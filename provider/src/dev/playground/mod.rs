@@ -51,7 +51,10 @@ impl Playground {
     pub(crate) fn router(mut self, gateways: &[SocketAddr], provider: Status) -> Router {
         self.description["gateways"] = gateways.iter().map(|gateway| format!("ws://{gateway}")).collect();
         let description = ("/game.json", "application/json", Bytes::from(self.description.to_string()));
-        let files = FILES.iter().chain(js_client::UI_FILES).map(|&(path, kind, text)| (path, kind, Bytes::from(text)));
+        let files = FILES
+            .iter()
+            .chain(js_client::UI_FILES)
+            .map(|&(path, kind, text)| (path, kind, Bytes::from(text)));
         files.chain([description]).fold(records::router(provider), |router, (path, kind, body)| {
             router.route(path, get(move || ready(([(CONTENT_TYPE, kind)], body.clone()))))
         })

@@ -1,0 +1,161 @@
+//! The periodic work of an instance. Each job has its own loop, so a slow one cannot delay the lease.
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use control_store::{Error, Write};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+
+use super::registry::{OWNERS, Owner, SNAPSHOTS, Snapshot};
+use super::sessions::TOUCHES_PER_TTL;
+use super::staleness::Staleness;
+use super::{Cluster, idempotency, millis, tasks, unix_millis};
+
+/// The interval at which expired tasks and idempotency keys are removed.
+const SWEEP_INTERVAL: Duration = Duration::from_secs(3_600);
+/// An agent without a claim stays listed for this many times `owner_ttl`.
+const SNAPSHOT_TTLS: u32 = 5;
+
+/// Runs all jobs. It never returns.
+pub(super) async fn run(cluster: &Cluster) {
+    tokio::join!(
+        renew_lease(cluster),
+        poll_members(cluster),
+        publish_report(cluster),
+        detect_drift(cluster),
+        reconcile_agents(cluster),
+        reconcile_tasks(cluster),
+        sweep(cluster),
+    );
+}
+
+/// The interval of the frequent jobs: 1 s by default.
+fn poll_interval(cluster: &Cluster) -> Duration {
+    (cluster.0.config.cluster.heartbeat.0 / 5).min(Duration::from_secs(1))
+}
+
+/// Logs an error of a job that runs again anyway. The membership poll reports an outage.
+fn ignore(job: &str, result: Result<(), Error>) {
+    match result {
+        Ok(()) => {}
+        Err(Error::Unavailable(cause)) => tracing::debug!(job, cause, "the control store is unavailable"),
+        Err(error) => tracing::error!(job, %error, "failed to maintain the control store; retrying"),
+    }
+}
+
+async fn renew_lease(cluster: &Cluster) {
+    let mut due = Instant::now() + cluster.0.config.cluster.heartbeat.0;
+    loop {
+        sleep_until(due).await;
+        let began = Instant::now();
+        let renewed = cluster.renew_lease().await;
+        due = began
+            + if renewed.is_ok() { cluster.0.config.cluster.heartbeat.0 } else { poll_interval(cluster) };
+        ignore("lease", renewed);
+    }
+}
+
+async fn poll_members(cluster: &Cluster) {
+    let mut staleness = Staleness::default();
+    loop {
+        let polled = cluster.poll_members(&mut staleness).await;
+        match (cluster.0.store_down.swap(polled.is_err(), Ordering::Relaxed), polled) {
+            (false, Err(error)) => {
+                tracing::warn!(%error, "failed to read the control store; using the last known instances and providers");
+            }
+            (true, Ok(())) => tracing::info!("the control store is available again"),
+            _ => {}
+        }
+        sleep(poll_interval(cluster)).await;
+    }
+}
+
+async fn publish_report(cluster: &Cluster) {
+    loop {
+        ignore("claims", cluster.touch_claims().await);
+        ignore("report", cluster.publish_report().await);
+        // The pause limits the write rate when many agents connect at once.
+        sleep(poll_interval(cluster) / 10).await;
+        let _ = timeout(poll_interval(cluster), cluster.0.sessions_changed.notified()).await;
+    }
+}
+
+/// It also keeps the registry's cache warm, which no call relies on.
+async fn detect_drift(cluster: &Cluster) {
+    loop {
+        let drifting = cluster
+            .read_topology()
+            .await
+            .map(|found| found.agents.iter().filter(|agent| agent.drift).count());
+        ignore(
+            "drift",
+            drifting.map(|count| metrics::gauge!("linkstead_control_ownership_drift").set(count as f64)),
+        );
+        sleep(poll_interval(cluster) * 2).await;
+    }
+}
+
+async fn reconcile_agents(cluster: &Cluster) {
+    let mut reconciler = AgentReconciler::default();
+    loop {
+        ignore("agents", reconciler.run(cluster).await);
+        sleep(cluster.0.config.cluster.owner_ttl.0 / TOUCHES_PER_TTL).await;
+    }
+}
+
+async fn reconcile_tasks(cluster: &Cluster) {
+    let mut staleness = Staleness::default();
+    loop {
+        ignore("tasks", cluster.reconcile_tasks(&mut staleness).await);
+        sleep(poll_interval(cluster)).await;
+    }
+}
+
+async fn sweep(cluster: &Cluster) {
+    let (store, retention) = (&cluster.0.store, cluster.0.config.task_retention.0);
+    loop {
+        ignore("sweep", tasks::sweep(store, unix_millis().saturating_sub(millis(retention))).await);
+        ignore("sweep", idempotency::sweep(store, unix_millis()).await);
+        sleep(SWEEP_INTERVAL.min(retention.max(poll_interval(cluster)))).await;
+    }
+}
+
+/// Expires claims and snapshots, and repairs this instance's own.
+#[derive(Default)]
+struct AgentReconciler {
+    claims: Staleness,
+    /// The snapshots without a claim, each with its version and the time when it was first seen so.
+    unclaimed: std::collections::BTreeMap<(String, u64), Instant>,
+}
+
+impl AgentReconciler {
+    async fn run(&mut self, cluster: &Cluster) -> Result<(), Error> {
+        let (store, ttl) = (&cluster.0.store, cluster.0.config.cluster.owner_ttl.0);
+        let mut claims = Vec::new();
+        for (row, unchanged) in self.claims.scan::<Owner>(store, OWNERS).await? {
+            if unchanged < ttl || !store.commit(Write::delete(&row.key, row.version)).await? {
+                claims.push(row.value);
+            }
+        }
+        // The grace period exceeds the TTL, so that a failed renewal alone removes no entry.
+        cluster.reconcile_sessions(&claims, ttl * 5 / 3).await?;
+
+        let (known, mut snapshots) = (std::mem::take(&mut self.unclaimed), Vec::new());
+        for row in store.scan_all::<Snapshot>(SNAPSHOTS).await? {
+            if !claims.iter().any(|claim| claim.agent == row.value.agent) {
+                let key = (row.key.clone(), row.version);
+                let since = known.get(&key).copied().unwrap_or_else(Instant::now);
+                // A registration changes the version, so this cannot remove a new snapshot.
+                if since.elapsed() >= ttl * SNAPSHOT_TTLS
+                    && store.commit(Write::delete(&row.key, row.version)).await?
+                {
+                    continue;
+                }
+                self.unclaimed.insert(key, since);
+            }
+            snapshots.push(row.value);
+        }
+        cluster.0.registry.set_unclaimed(snapshots);
+        Ok(())
+    }
+}

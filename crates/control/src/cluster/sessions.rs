@@ -1,0 +1,223 @@
+//! The agents that are connected to this instance, and their claims in the registry. An entry is added before its
+//! claim and removed before its release, and each step names the session generation. The late cleanup of an old
+//! connection therefore never affects a newer one, here or on another instance.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use agent::connection;
+use agent::protocol::{FUNCTIONS_MAX, Failure, Heartbeat, Registration, Request, Scope, check_name};
+use control_store::Error;
+use futures_util::future::BoxFuture;
+use futures_util::{StreamExt, stream};
+use parking_lot::Mutex;
+use serde_json::Value;
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+
+use super::Cluster;
+use super::registry::{AgentKey, Owner, Snapshot};
+
+/// Maximum number of agents of one instance.
+pub(super) const AGENTS_MAX: usize = 1_024;
+/// The number of renewals of a claim per `owner_ttl`.
+pub(super) const TOUCHES_PER_TTL: u32 = 6;
+const CONCURRENT_TOUCHES_MAX: usize = 16;
+
+/// The sending side of an agent's connection.
+pub(super) trait AgentLink: Send + Sync {
+    fn call<'a>(
+        &'a self,
+        request: &'a Request,
+    ) -> BoxFuture<'a, Result<Result<Value, Failure>, connection::Error>>;
+}
+
+/// A registered connection.
+pub(super) struct Session {
+    pub owner: Owner,
+    pub snapshot: Snapshot,
+    pub link: Arc<dyn AgentLink>,
+    /// Cancelling it closes the connection.
+    pub close: CancellationToken,
+    /// The calls in flight, for which a drain waits.
+    pub calls: TaskTracker,
+    pub activity: Mutex<Activity>,
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct Activity {
+    pub seen: Instant,
+    /// `None` if the claim must be renewed at once.
+    pub touched: Option<Instant>,
+    pub heartbeat: Option<Heartbeat>,
+}
+
+impl Cluster {
+    /// Validates the first registration of a connection.
+    pub(super) fn session(
+        &self,
+        id: &str,
+        registration: Registration,
+        link: Arc<dyn AgentLink>,
+        close: CancellationToken,
+    ) -> Result<Arc<Session>, String> {
+        let Registration { scope, generation, version, functions, .. } = registration;
+        let agent = AgentKey { scope: Scope::new(&scope.game, &scope.env)?, id: id.to_owned() };
+        if functions.len() > FUNCTIONS_MAX || version.len() > 64 {
+            return Err(format!("a provider may have {FUNCTIONS_MAX} functions and a version of 64 bytes"));
+        }
+        let mut ids = BTreeSet::new();
+        for function in &functions {
+            check_name("function id", &function.id)?;
+            if !ids.insert(&function.id) {
+                return Err(format!("function {} is registered twice", function.id));
+            }
+        }
+        let (instance, epoch) = (self.0.member.id.clone(), self.0.member.epoch);
+        Ok(Arc::new(Session {
+            owner: Owner { agent: agent.clone(), generation, instance, epoch },
+            snapshot: Snapshot { agent, agent_epoch: generation.epoch, version, functions },
+            link,
+            close,
+            calls: TaskTracker::new(),
+            activity: Mutex::new(Activity {
+                seen: Instant::now(),
+                touched: Some(Instant::now()),
+                heartbeat: None,
+            }),
+        }))
+    }
+
+    /// Makes this instance the owner. Repeating it changes nothing. After an error the caller closes the connection.
+    pub(super) async fn register(&self, session: &Arc<Session>) -> Result<(), String> {
+        self.insert(session)?;
+        match self.0.registry.claim(&session.owner, &session.snapshot).await {
+            Ok(true) => Ok(()),
+            Ok(false) => Err(superseded(session)),
+            Err(error) => Err(error.to_string()),
+        }
+    }
+
+    /// Records a heartbeat, and returns whether the session is registered. A lost entry is restored only if the claim
+    /// in the registry is this session's own.
+    pub(super) async fn heartbeat(&self, session: &Arc<Session>, heartbeat: Heartbeat) -> bool {
+        {
+            let mut activity = session.activity.lock();
+            activity.seen = Instant::now();
+            if activity.heartbeat.replace(heartbeat).is_none() {
+                self.0.sessions_changed.notify_one();
+            }
+        }
+        if self.has(session) {
+            return true;
+        }
+        let claim = self.0.registry.owner(&session.owner.agent).await;
+        claim.is_ok_and(|claim| claim.as_ref() == Some(&session.owner)) && self.insert(session).is_ok()
+    }
+
+    /// Cleans up after a closed connection.
+    pub(super) async fn disconnect(&self, session: &Session) {
+        self.remove(session);
+        if let Err(error) = self.0.registry.release(&session.owner).await {
+            tracing::debug!(%error, "failed to release a claim; the reconciler removes it");
+        }
+    }
+
+    /// Renews the claims that are due, and closes the connections that were superseded.
+    pub(super) async fn touch_claims(&self) -> Result<(), Error> {
+        let period = self.0.config.cluster.owner_ttl.0 / TOUCHES_PER_TTL;
+        let mut due = self.sessions();
+        due.retain(|session| session.activity.lock().touched.is_none_or(|at| at.elapsed() >= period));
+        let touches: Vec<_> = due.iter().map(|session| self.touch(session)).collect();
+        let mut touches = stream::iter(touches).buffer_unordered(CONCURRENT_TOUCHES_MAX);
+        while let Some(touched) = touches.next().await {
+            touched?;
+        }
+        Ok(())
+    }
+
+    /// Repairs the differences between the entries and the claims that were read from the registry.
+    pub(super) async fn reconcile_sessions(&self, claims: &[Owner], grace: Duration) -> Result<(), Error> {
+        for session in self.sessions().iter().filter(|session| !claims.contains(&session.owner)) {
+            let mut activity = session.activity.lock();
+            activity.touched = None;
+            if activity.seen.elapsed() >= grace {
+                self.remove(session);
+            }
+        }
+        for claim in claims.iter().filter(|claim| self.is_own(claim)) {
+            if self.local(&claim.agent).is_none_or(|session| session.owner != *claim) {
+                self.0.registry.release(claim).await?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn is_own(&self, claim: &Owner) -> bool {
+        claim.instance == self.0.member.id && claim.epoch == self.0.member.epoch
+    }
+
+    pub(super) fn local(&self, agent: &AgentKey) -> Option<Arc<Session>> {
+        self.0.sessions.lock().get(agent).cloned()
+    }
+
+    pub(super) fn sessions(&self) -> Vec<Arc<Session>> {
+        self.0.sessions.lock().values().cloned().collect()
+    }
+
+    /// Closes the connection, and removes the entry if it is this session's.
+    pub(super) fn remove(&self, session: &Session) {
+        session.close.cancel();
+        let mut sessions = self.0.sessions.lock();
+        if sessions.get(&session.owner.agent).is_some_and(|entry| entry.owner == session.owner) {
+            sessions.remove(&session.owner.agent);
+            self.0.sessions_changed.notify_one();
+        }
+    }
+
+    fn has(&self, session: &Session) -> bool {
+        self.local(&session.owner.agent).is_some_and(|entry| entry.owner == session.owner)
+    }
+
+    fn insert(&self, session: &Arc<Session>) -> Result<(), String> {
+        let mut sessions = self.0.sessions.lock();
+        match sessions.get(&session.owner.agent) {
+            _ if self.0.draining.is_cancelled() => return Err(format!("{} is stopping", self.instance())),
+            Some(entry) if Arc::ptr_eq(entry, session) => return Ok(()),
+            Some(entry) if entry.owner.generation >= session.owner.generation => {
+                return Err(superseded(session));
+            }
+            Some(entry) => entry.close.cancel(),
+            None if sessions.len() >= AGENTS_MAX => {
+                return Err(format!(
+                    "{} already has {AGENTS_MAX} providers; add an instance",
+                    self.instance()
+                ));
+            }
+            None => {}
+        }
+        sessions.insert(session.owner.agent.clone(), session.clone());
+        Ok(())
+    }
+
+    async fn touch(&self, session: &Session) -> Result<(), Error> {
+        let began = Instant::now();
+        if !self.0.registry.touch(&session.owner, &session.snapshot).await? {
+            self.remove(session);
+        } else if !self.has(session) {
+            // The connection closed meanwhile, and the touch may have restored its released claim.
+            self.0.registry.release(&session.owner).await?;
+        }
+        session.activity.lock().touched = Some(began);
+        Ok(())
+    }
+}
+
+fn superseded(session: &Session) -> String {
+    let AgentKey { scope, id } = &session.owner.agent;
+    format!(
+        "a newer connection of provider {id} is registered in {scope}; give each provider its own node.id"
+    )
+}
