@@ -1,10 +1,39 @@
 //! The files of the web console, embedded in the binary. They contain no inline script or style. The HTTP layer
 //! serves them and adds the security headers.
 
-const HTML: &str = "text/html; charset=utf-8";
+const SCRIPT: &str = "text/javascript; charset=utf-8";
 
 /// Path, content type and content.
-const FILES: &[(&str, &str, &str)] = &[("/index.html", HTML, include_str!("../console/index.html"))];
+const FILES: &[(&str, &str, &str)] = &[
+    ("/index.html", "text/html; charset=utf-8", include_str!("../console/index.html")),
+    ("/style.css", "text/css; charset=utf-8", include_str!("../console/style.css")),
+    ("/access.js", SCRIPT, include_str!("../console/access.js")),
+    ("/api.js", SCRIPT, include_str!("../console/api.js")),
+    ("/app.js", SCRIPT, include_str!("../console/app.js")),
+    ("/approvals.js", SCRIPT, include_str!("../console/approvals.js")),
+    ("/audit.js", SCRIPT, include_str!("../console/audit.js")),
+    ("/chart.js", SCRIPT, include_str!("../console/chart.js")),
+    ("/cluster.js", SCRIPT, include_str!("../console/cluster.js")),
+    ("/en.js", SCRIPT, include_str!("../console/en.js")),
+    ("/forms.js", SCRIPT, include_str!("../console/forms.js")),
+    ("/functions.js", SCRIPT, include_str!("../console/functions.js")),
+    ("/json.js", SCRIPT, include_str!("../console/json.js")),
+    ("/language.js", SCRIPT, include_str!("../console/language.js")),
+    ("/live.js", SCRIPT, include_str!("../console/live.js")),
+    ("/load.js", SCRIPT, include_str!("../console/load.js")),
+    ("/login.js", SCRIPT, include_str!("../console/login.js")),
+    ("/matches.js", SCRIPT, include_str!("../console/matches.js")),
+    ("/overview.js", SCRIPT, include_str!("../console/overview.js")),
+    ("/page.js", SCRIPT, include_str!("../console/page.js")),
+    ("/players.js", SCRIPT, include_str!("../console/players.js")),
+    ("/records.js", SCRIPT, include_str!("../console/records.js")),
+    ("/schema.js", SCRIPT, include_str!("../console/schema.js")),
+    ("/tasks.js", SCRIPT, include_str!("../console/tasks.js")),
+    ("/terms.js", SCRIPT, include_str!("../console/terms.js")),
+    ("/views.js", SCRIPT, include_str!("../console/views.js")),
+    ("/widgets.js", SCRIPT, include_str!("../console/widgets.js")),
+    ("/zh.js", SCRIPT, include_str!("../console/zh.js")),
+];
 
 /// Returns the content type and the content of the file at a URL's path, such as `/index.html`.
 pub fn file(path: &str) -> Option<(&'static str, &'static str)> {

@@ -1,0 +1,110 @@
+/** The audit log: filters, verification of the hash chain, and export. */
+
+import { get, url } from "./api.js";
+import { el, fill } from "./dom.js";
+import { checkbox, field, form, input, select, show, submitButton } from "./forms.js";
+import { number, t, term } from "./language.js";
+import { live, loading, pager } from "./live.js";
+import { scopeName } from "./page.js";
+import { action, badge, card, failure, json, mono, muted, row, table, text, time } from "./widgets.js";
+
+/** @import { Page } from "./page.js" */
+/** @import { Entry, Verdict } from "./types.js" */
+
+const VERIFY_TIMEOUT_MS = 10 * 60_000;
+const FILTERS = /** @type {const} */ (["actor", "action", "function", "text", "outcome", "since", "until"]);
+
+/** Returns the API's filters for the view's parameters. @param {Page} page */
+function queryOf(page) {
+  const { since, until, ...plain } = Object.fromEntries(FILTERS.map((name) => [name, page.parameter(name)]));
+  return {
+    ...plain,
+    ...(page.parameter("here") && page.scope),
+    since_ms: Date.parse(since),
+    until_ms: Date.parse(until),
+  };
+}
+
+/** @param {Page} page */
+function filters(page) {
+  const outcomes = ["started", "ok", "failed", "denied"].map((it) => /** @type {[string, string]} */ ([it, term(it)]));
+  const controls = FILTERS.map((name) => {
+    const value = page.parameter(name);
+    if (name === "outcome") return select([["", t("any")], ...outcomes], value, { name });
+    return input({ name, value, type: name === "since" || name === "until" ? "datetime-local" : "text" });
+  });
+  const here = checkbox(page.parameter("here") !== "");
+  const apply = () =>
+    page.go("audit", { ...Object.fromEntries(controls.map((it) => [it.name, it.value.trim()])), here: here.checked });
+  const fields = controls.map((control, at) => field(t(`filter.${FILTERS[at]}`), control));
+  const buttons = [
+    submitButton(t("applyFilters")),
+    action(t("clear"), () => page.go("audit")),
+    page.scope.game && field(t("onlyScope", scopeName(page.scope)), here),
+  ];
+  return form(fields, buttons, apply, "toolbar filters");
+}
+
+/** @param {HTMLElement} slot */
+async function verify(slot) {
+  fill(slot, loading());
+  try {
+    const { entries, head, problem } = /** @type {Verdict} */ (await get("/audit/verify", {}, VERIFY_TIMEOUT_MS));
+    const intact = el("p", { class: "hint good" }, t("chainIntact", number(entries)), " ", mono(head));
+    fill(slot, problem ? failure(t("chainBroken", problem.seq, problem.message)) : intact);
+  } catch (error) {
+    fill(slot, failure(error));
+  }
+}
+
+/** @param {Page} page */
+async function entries(page) {
+  /** @type {{ entries: Entry[], next: string | null }} */
+  const { entries: found, next } = await get("/audit", { ...queryOf(page), after: page.parameter("after") });
+  return [
+    card(
+      null,
+      null,
+      table(found, (it) => it.seq, t(next ? "noEntriesHere" : "noEntries"), [
+        ["#", (it) => muted(String(it.seq))],
+        [t("time"), (it) => time(it.at_ms)],
+        [t("filter.actor"), (it) => row(text(it.actor), it.token && muted(t("viaToken", it.token)))],
+        [
+          t("filter.action"),
+          (it) =>
+            row(
+              mono(it.action),
+              it.function && el("strong", {}, mono(it.function)),
+              it.forwarded && badge("forwarded"),
+            ),
+        ],
+        [t("scope"), (it) => mono(it.scope && scopeName(it.scope))],
+        [t("filter.outcome"), (it) => badge(it.outcome)],
+        [t("reason"), (it) => text(typeof it.detail?.reason === "string" ? it.detail.reason : "")],
+        ["", (it) => action(t("details"), () => show(t("entryTitle", it.seq), json(it)), { kind: "quiet" })],
+      ]),
+    ),
+    pager(page, "audit", next),
+  ];
+}
+
+/** @param {Page} page */
+export function audit(page) {
+  const verdict = el("div", { class: "stack", role: "status" });
+  const exports = ["csv", "json"].map((format) =>
+    el(
+      "a",
+      { class: "button", download: "", href: url("/audit/export", { ...queryOf(page), format }) },
+      t("exportAs", format.toUpperCase()),
+    ),
+  );
+  return [
+    filters(page),
+    row(
+      action(t("verifyChain"), () => verify(verdict)),
+      ...exports,
+    ),
+    verdict,
+    live(page.signal, () => entries(page)),
+  ];
+}

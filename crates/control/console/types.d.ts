@@ -1,0 +1,214 @@
+// The JSON of the HTTP API, as far as the console reads it.
+
+export type Scope = { game: string; env: string };
+export type Risk = "read" | "write" | "danger";
+export type Grant = { role: string; game: string; env: string };
+export type Session = {
+  name: string;
+  roles: Grant[];
+  admin: boolean;
+  audit: boolean;
+  approve: boolean;
+  csrf: string | null;
+  instance: string;
+  version: string;
+};
+
+export type Schema = {
+  $ref?: string;
+  type?: string | string[];
+  title?: string;
+  description?: string;
+  format?: string;
+  default?: unknown;
+  const?: unknown;
+  enum?: unknown[];
+  oneOf?: Schema[];
+  anyOf?: Schema[];
+  allOf?: Schema[];
+  properties?: Record<string, Schema>;
+  required?: string[];
+  additionalProperties?: Schema | boolean;
+  items?: Schema;
+  prefixItems?: Schema[];
+  minItems?: number;
+  maxItems?: number;
+  minimum?: number | bigint;
+  maximum?: number | bigint;
+  minLength?: number;
+  maxLength?: number;
+};
+export type Offered = {
+  id: string;
+  risk: Risk;
+  description: string;
+  input: Schema | boolean;
+  task: boolean;
+  builtin: boolean;
+  agents: string[];
+  allowed: boolean;
+};
+export type Reply<T = unknown> = { agent: string; owner: string; forwarded: boolean; replayed: boolean; result: T };
+export type Broadcast<T = unknown> = { replies: Reply<T>[]; failures: { agent: string; message: string }[] };
+
+export type Task = {
+  id: string;
+  function: string;
+  arguments: unknown;
+  caller: { name: string; reason: string; approved_by: string | null };
+  state: string;
+  agent: string | null;
+  attempt: number;
+  retries: number;
+  cancel_requested: boolean;
+  dead_letter: boolean;
+  done: number | bigint;
+  total: number | bigint;
+  message: string;
+  result: unknown;
+  error: string | null;
+  events: number;
+  created_ms: number;
+};
+export type TaskEvent = {
+  seq: number;
+  attempt: number;
+  at_ms: number;
+  type: string;
+  agent?: string;
+  message?: string;
+  dropped?: number;
+  done?: number | bigint;
+  total?: number | bigint;
+  failure?: { message: string };
+};
+export type Approval = {
+  id: string;
+  scope: Scope;
+  function: string;
+  action: string;
+  arguments: unknown;
+  agent: string | null;
+  reason: string;
+  requested_by: string;
+  created_ms: number;
+  expires_ms: number;
+  state: string;
+  decided_by: string | null;
+  comment: string;
+  result: Reply | Broadcast | Task | null;
+  error: { message: string } | null;
+  can_approve: boolean;
+};
+
+export type Sample = {
+  players: number;
+  requests: number;
+  errors: number;
+  shed: number;
+  p50_us: number;
+  p99_us: number;
+  overload: number;
+  matches: number;
+  draining: boolean;
+  uptime_ms: number;
+};
+export type Agent = {
+  scope: Scope;
+  id: string;
+  version: string;
+  live: boolean;
+  owner: string | null;
+  connected_to: string[];
+  reported_owner: string | null;
+  drift: boolean;
+  sample: Sample | null;
+};
+export type Instance = { id: string; address: string; version: string; agents: number; warnings: string[] };
+export type Topology = { instance: string; instances: Instance[]; agents: Agent[] };
+export type Raft = { part: string; leader: string | null; term: string; applied: number; silent: string[] };
+export type ClusterNode = {
+  node: string;
+  role: string;
+  host: string;
+  ops: string;
+  version: string | null;
+  reachable: boolean;
+  error: string | null;
+  raft: Raft | null;
+  drain: Record<string, number | string> | null;
+  status: { online?: number; sessions?: number; started_at?: string; lifecycle?: { ready: boolean } } | null;
+};
+export type Nodes = { nodes: ClusterNode[]; error: string | null };
+export type Lock = {
+  table: number;
+  table_name: string | null;
+  key: string;
+  decoded_key?: unknown;
+  per_second: number;
+  mode: string;
+  holders: { node: string }[];
+  waiting_count: number;
+};
+
+export type Table = { name: string; key: string; durability: string; history: boolean; internal: boolean };
+export type Stored = { key: unknown; value: unknown; omitted?: boolean };
+export type Change = {
+  time: string;
+  position: string;
+  account: string | null;
+  handler: string | null;
+  operator: string | null;
+  reason: string | null;
+  value: unknown;
+  omitted?: boolean;
+};
+export type Player = {
+  account: string;
+  session: Record<string, unknown> | null;
+  ban: { reason: string; by: string; until_ms: number | null } | null;
+  records: { table: string; key: string; value: unknown; omitted?: boolean }[];
+  unreached: string[];
+  truncated: boolean;
+};
+export type MatchHost = {
+  node: string;
+  build: string;
+  matches: number;
+  capacity: number;
+  available: boolean;
+  slow: boolean;
+};
+export type Match = { id: number | bigint; state: string; node: string; tick: number; build: string };
+export type MatchType = { type: string; total: number; hosts: MatchHost[]; matches: Match[] };
+export type MatchDetail = {
+  type: string;
+  allocation: { state: string; seats: { account: string; party: number }[] } | null;
+  head: Match | null;
+  result: { players: { account: string }[] } | null;
+};
+
+export type Entry = {
+  seq: number;
+  at_ms: number;
+  instance: string;
+  actor: string;
+  token: string | null;
+  address: string;
+  action: string;
+  outcome: string;
+  scope: Scope | null;
+  function: string | null;
+  forwarded: boolean;
+  detail: Record<string, unknown>;
+};
+export type Verdict = { ok: boolean; entries: number; head: string; problem: { seq: number; message: string } | null };
+export type Operator = { name: string; roles: Grant[]; disabled: boolean; has_password: boolean; created_ms: number };
+export type Role = {
+  name: string;
+  description: string;
+  builtin: boolean;
+  functions: { pattern: string; risk: Risk }[];
+  permissions: string[];
+};
+export type Token = { id: string; name: string; owner: string; read_only: boolean; expires_ms: number };
