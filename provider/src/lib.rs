@@ -39,13 +39,14 @@
 #![warn(missing_docs, unnameable_types)]
 
 // A folder imports only from those before it: shared, records, types, gateway, api, presence, redirect, tx, timers,
-// dispatch, runtime, dev, testing, command_line.
+// functions, dispatch, runtime, dev, testing, command_line.
 mod api;
 mod command_line;
 #[cfg(feature = "dev")]
 #[doc(hidden)]
 pub mod dev;
 mod dispatch;
+mod functions;
 mod gateway;
 mod presence;
 mod records;
@@ -70,6 +71,7 @@ pub use command_line::run;
 pub use dispatch::interceptor::{Interceptor, Outcome};
 pub use dispatch::methods::{Methods, Redirected};
 pub use dispatch::module::{Handlers, Module, Payload};
+pub use functions::call::GmCall;
 pub use gateway::auth::{AuthRequest, Authenticator};
 pub use gateway::broadcast::{Audience, BroadcastReport};
 pub use gateway::delivery::LinkCheck;
@@ -86,11 +88,12 @@ pub use presence::handle::{ChannelMember, Presence, Recipient};
 pub use presence::hooks::{LogoutReason, SessionHooks, SessionInfo};
 pub use redirect::{Answer, Answers, Argument, Caller, Calls};
 pub use redirect_macros::{
-    ErrorCode, every, handler, module, on_broken, on_start, on_stop, redirect_all, redirect_hash,
-    redirect_to_server,
+    ErrorCode, every, gm_function, handler, module, on_broken, on_start, on_stop, redirect_all,
+    redirect_hash, redirect_to_server,
 };
 #[cfg(feature = "cluster")]
 pub use runtime::cluster::Nodes;
+pub use runtime::functions::local::FunctionCall;
 pub use runtime::handle::{Running, Status};
 pub use runtime::operator::Operator;
 pub use runtime::program::Root;
@@ -98,6 +101,7 @@ pub use runtime::setup::{OnlineHandle, Setup};
 pub use runtime::start::{Builder, Env, Linkds};
 pub use runtime::transmit::Action;
 pub use shared::config::{Choice, Config, ModuleConfig, Overload, PRESETS};
+pub use shared::control_config::ControlConfig;
 pub use shared::descriptor::{Descriptor, Protocol};
 pub use shared::error::{Error, Result};
 pub use shared::method::{Method, RedirectMode};
@@ -170,6 +174,41 @@ pub mod arena {
     pub use client::arena::message::Ticket;
 }
 
+/// Game-master functions, which operators call through the control plane. See [`macro@gm_function`].
+///
+/// ```
+/// use linkstead::gm::schemars;
+/// use linkstead::serde::Deserialize;
+/// use linkstead::{Cx, GmCall, JsonSchema, Result, module};
+///
+/// #[derive(Deserialize, JsonSchema)]
+/// #[serde(crate = "linkstead::serde")]
+/// struct Greeting {
+///     /// The account to greet.
+///     #[schemars(length(min = 1, max = 128))]
+///     account: String,
+/// }
+///
+/// struct Hall;
+///
+/// #[module(id = 1)]
+/// impl Hall {
+///     /// Returns a greeting.
+///     #[gm_function(id = "hall.greet", risk = "read")]
+///     async fn greet(&self, _cx: &Cx, greeting: Greeting, call: &GmCall) -> Result<String> {
+///         Ok(format!("{} greets {}", call.operator(), greeting.account))
+///     }
+/// }
+/// ```
+pub mod gm {
+    pub use ::agent::protocol::{Caller, Cause, Failure, Function, Risk};
+    /// The crate that `#[derive(JsonSchema)]` needs in scope.
+    pub use ::schemars;
+
+    pub use crate::functions::call::Progress;
+    pub use crate::functions::entry::{Input, Output};
+}
+
 /// Types for a game's own [settings](Builder::settings).
 pub mod settings {
     pub use node::config::{Secret, Size, Time};
@@ -195,6 +234,7 @@ pub mod private {
     pub use tables::private::{Fields, Scalar, kept};
 
     pub use crate::dispatch::table::type_id;
+    pub use crate::functions::entry::{GmSpec, NoArguments};
     pub use crate::redirect::{GROUPS, TIMEOUT, server};
     pub use crate::shared::game_codes::overlap;
     pub use crate::shared::request_field::{RequestField, RequestId, RouteKey};

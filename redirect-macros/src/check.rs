@@ -45,6 +45,10 @@ pub fn block(block: &Block, unread: Option<Error>) -> Result<(), Error> {
         common(&redirect.method.sig, "method", &mut errors);
         crate::redirect::check(redirect, &mut |at, text| errors.add_at(at, text));
     }
+    for function in &block.functions {
+        common(&function.method.sig, "function", &mut errors);
+    }
+    crate::gm::check(block, &mut |at, text| errors.add_at(at, text));
     ids(block, &mut errors);
     pushes(block, &mut errors);
     hooks(block, &mut errors);

@@ -98,7 +98,7 @@ fn module(block: &Block) -> TokenStream {
             handlers.broken(|module, cx| async move { Self::#hook(&module, &cx).await });
         }
     });
-    let recurring = crate::every::registrations(block);
+    let (recurring, functions) = (crate::every::registrations(block), crate::gm::registrations(block));
     let (lifecycle, fields, errors) =
         (lifecycle::registrations(block), fields::method(block), error_codes(block));
     quote! {
@@ -119,6 +119,7 @@ fn module(block: &Block) -> TokenStream {
                 #broken
                 #lifecycle
                 #recurring
+                #functions
             }
 
             #movable

@@ -9,6 +9,7 @@
 //! | `expand` | generates the module's items |
 //! | `fields` | request fields of `once` and `route_by` |
 //! | `every` | `#[every]` |
+//! | `gm` | `#[gm_function]` |
 //! | `lifecycle` | `#[on_start]` and `#[on_stop]` |
 //! | `error_code` | `#[derive(ErrorCode)]` |
 //! | `redirect` | parses and validates redirect methods |
@@ -30,6 +31,7 @@ mod every;
 mod expand;
 mod fields;
 mod former_names;
+mod gm;
 mod lifecycle;
 mod lock;
 mod parse;
@@ -159,6 +161,23 @@ pub fn on_stop(_args: TokenStream, item: TokenStream) -> TokenStream {
 #[proc_macro_attribute]
 pub fn every(_args: TokenStream, item: TokenStream) -> TokenStream {
     misplaced("every", item.into()).into()
+}
+
+/// Marks a method that operators call through the control plane, inside a [`macro@module`] block: `async fn
+/// name(&self, cx: &Cx, arguments: Type, call: &GmCall) -> Result<Reply>`. The last two parameters are optional. With
+/// `tx: &mut Tx` it is a transaction, which is durable before the reply. Its doc comment is its description, and its
+/// JSON schemas come from its types; see `linkstead::gm`.
+///
+/// | argument | meaning | default |
+/// |---|---|---|
+/// | `id = "mail.send"` | its name: 1 to 64 letters, digits, `.`, `_` and `-` | required |
+/// | `risk = "write"` | `read`, `write`, or `danger`, which needs a second operator's approval | required |
+/// | `task` | runs in the background, with progress and cancellation; `&Cx` only | the caller waits |
+/// | `retries = 3` | how often a failed task is started again, at most 10 | 0 |
+/// | `timeout = "10m"` | the time limit of a call or of one attempt of a task, at most `24h` | the control plane's |
+#[proc_macro_attribute]
+pub fn gm_function(_args: TokenStream, item: TokenStream) -> TokenStream {
+    misplaced("gm_function", item.into()).into()
 }
 
 /// Marks a request handler inside a [`macro@module`] block, which documents its arguments.

@@ -20,6 +20,7 @@ pub struct Block {
     pub lifecycle: Vec<Hook>,
     pub recurring: Vec<crate::every::Every>,
     pub redirects: Vec<Redirect>,
+    pub functions: Vec<crate::gm::Function>,
 }
 
 #[derive(FromMeta, Default)]
@@ -208,7 +209,7 @@ pub fn bare(ident: &Ident) -> String {
 pub fn block(args: TokenStream, item: &mut ItemImpl) -> (Block, Option<syn::Error>) {
     let mut errors = darling::Error::accumulator();
     let args: ModuleArgs = errors.handle(attribute(args, "module")).unwrap_or_default();
-    let (mut handlers, mut recurring) = (Vec::new(), Vec::new());
+    let (mut handlers, mut recurring, mut functions) = (Vec::new(), Vec::new(), Vec::new());
     let (mut broken, mut redirects, mut lifecycle) = (Vec::new(), Vec::new(), Vec::new());
     for entry in &mut item.items {
         let ImplItem::Fn(method) = entry else {
@@ -234,6 +235,7 @@ pub fn block(args: TokenStream, item: &mut ItemImpl) -> (Block, Option<syn::Erro
             lifecycle.push(Hook { attribute, method: method.clone() });
         }
         recurring.extend(errors.handle(crate::every::take(method)).flatten());
+        functions.extend(errors.handle(crate::gm::take(method)).flatten());
         redirects.extend(errors.handle(crate::redirect::take(method)).flatten());
         if let Some(attr) = handler {
             let tokens = match &attr.meta {
@@ -245,7 +247,8 @@ pub fn block(args: TokenStream, item: &mut ItemImpl) -> (Block, Option<syn::Erro
         }
     }
     let name = args.name.as_ref().map_or_else(|| type_name(&item.self_ty), |name| name.as_ref().0.clone());
-    let block = Block { item: item.clone(), args, name, handlers, broken, lifecycle, recurring, redirects };
+    let item = item.clone();
+    let block = Block { item, args, name, handlers, broken, lifecycle, recurring, redirects, functions };
     (block, errors.finish().err().map(syn::Error::from))
 }
 
@@ -269,6 +272,7 @@ const OURS: &[&str] = &[
     "on_start",
     "on_stop",
     "every",
+    "gm_function",
     "redirect_hash",
     "redirect_all",
     "redirect_to_server",

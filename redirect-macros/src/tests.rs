@@ -4,6 +4,7 @@ use proc_macro2::TokenStream;
 
 use crate::lock::Lock;
 
+mod gm;
 mod redirect;
 
 fn errors(args: &str, block: &str) -> Vec<String> {

@@ -24,6 +24,8 @@ mod pages {
     struct Records;
     #[doc = include_str!("../../docs/guides/schema.md")]
     struct Schema;
+    #[doc = include_str!("../../docs/guides/gm-functions.md")]
+    struct GmFunctions;
     #[doc = include_str!("../../docs/guides/sessions.md")]
     struct Sessions;
     #[doc = include_str!("../../docs/guides/outbox.md")]

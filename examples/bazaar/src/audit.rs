@@ -9,7 +9,7 @@ use serde::Serialize;
 use tables::{Backend, BackendError};
 
 use crate::messages::Course;
-use crate::records::{Account, Bag, Offer, Parcel, Shelf};
+use crate::records::{Account, Bag, Grants, Offer, Parcel, Shelf};
 use crate::rules::{KINDS, START_COINS, START_ITEMS};
 
 /// Records per scan.
@@ -21,6 +21,7 @@ pub struct Audit {
     pub accounts: u64,
     /// Coins in accounts and parcels.
     pub coins: u64,
+    /// Starting coins and operators' grants, less the confiscated coins.
     pub coins_granted: u64,
     /// Items in bags, open offers and parcels, by kind.
     pub items: BTreeMap<String, u64>,
@@ -41,6 +42,7 @@ struct Snapshot {
     offers: BTreeMap<(String, u64), Offer>,
     shelves: BTreeMap<String, Shelf>,
     parcels: BTreeMap<(String, u64), Parcel>,
+    grants: BTreeMap<String, Grants>,
 }
 
 /// Reads all records and checks the totals.
@@ -55,6 +57,7 @@ pub async fn audit(storage: &dyn Backend) -> Result<Audit, BackendError> {
         offers: read(storage).await?,
         shelves: read(storage).await?,
         parcels: read(storage).await?,
+        grants: read(storage).await?,
     };
     Ok(snapshot.count())
 }
@@ -81,10 +84,12 @@ impl Snapshot {
     fn count(&self) -> Audit {
         let accounts = self.accounts.len() as u64;
         let own: u64 = self.accounts.values().map(|account| account.coins).sum();
+        let granted: u64 = self.grants.values().map(|grants| grants.granted).sum();
+        let confiscated: u64 = self.grants.values().map(|grants| grants.confiscated).sum();
         let mut audit = Audit {
             accounts,
             coins: own + self.parcels.values().map(Parcel::coins).sum::<u64>(),
-            coins_granted: accounts * START_COINS,
+            coins_granted: (accounts * START_COINS + granted).saturating_sub(confiscated),
             items_granted: accounts * START_ITEMS,
             offers: self.offers.len() as u64,
             parcels: self.parcels.values().filter(|parcel| parcel.items() > 0).count() as u64,
@@ -211,6 +216,15 @@ mod tests {
         assert_eq!(["apple", "fig", "horn"].map(|kind| audit.items[kind]), [20; 3]);
         let said = "2 accounts, 200 coins, 1 open offers, 2 parcels on their way, all there";
         assert_eq!(audit.to_string(), said);
+    }
+
+    #[test]
+    fn coins_of_operators_must_be_booked() {
+        let mut snapshot = snapshot();
+        snapshot.grants.insert("ann".into(), Grants { granted: 30, confiscated: 130, ..Grants::default() });
+        assert!(!snapshot.count().holds());
+        snapshot.accounts.get_mut("ann").unwrap().coins = 0;
+        assert!(snapshot.count().holds(), "{}", snapshot.count());
     }
 
     #[test]

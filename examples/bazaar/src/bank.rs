@@ -1,12 +1,13 @@
 //! Module `Bank`: accounts and their coins.
 
-use linkstead::{Result, Role, Tx, module};
+use linkstead::{Cx, GmCall, Result, Role, Tx, module};
 
 use crate::codes::Refusal;
 use crate::messages::{Balance, Enter, Entered, Look, Open, Opened, Received, Transfer};
 use crate::records::{Account, Bag};
 use crate::rules;
 use crate::store::{Store, who};
+use crate::treasury::{self, Change, Confiscation, Grant, PaidOut, Payout};
 
 pub struct Bank(pub(crate) Store);
 
@@ -58,5 +59,24 @@ impl Bank {
             tx.push_to(&link, &Received { from: from.clone(), coins });
         }
         self.0.balance(tx, &from)
+    }
+
+    /// Gives new coins to an account.
+    #[gm_function(id = "coins.grant", risk = "write")]
+    async fn grant(&self, tx: &mut Tx, grant: Grant) -> Result<Change> {
+        self.0.grants.get_or_default(tx, &grant.account)?.note = grant.note;
+        treasury::grant(&self.0, tx, &grant.account, grant.coins)
+    }
+
+    /// Gives new coins to every account. Accounts that were paid before a cancellation keep their coins.
+    #[gm_function(id = "coins.payout", risk = "write", task, retries = 3, timeout = "6h")]
+    async fn payout(&self, _cx: &Cx, payout: Payout, call: &GmCall) -> Result<PaidOut> {
+        treasury::pay_out(&self.0, &payout, call).await
+    }
+
+    /// Destroys all coins of an account.
+    #[gm_function(id = "coins.confiscate", risk = "danger")]
+    async fn confiscate(&self, tx: &mut Tx, confiscation: Confiscation) -> Result<Change> {
+        treasury::confiscate(&self.0, tx, &confiscation.account)
     }
 }

@@ -12,6 +12,7 @@
 //! | [`bank`] | module `Bank`: enter, open, balance, transfer |
 //! | [`market`] | module `Market`: offer, take, withdraw, list |
 //! | [`post`] | module `Post`: send, parcel, and the delivery saga |
+//! | `treasury` | the game-master functions of `Bank`: grant, payout, confiscate |
 //! | [`audit`] | checks that coins and items are conserved |
 //! | [`ledger`] | the bots' shared record of trades |
 //! | [`mod@bots`] | load-test bots |
@@ -29,6 +30,7 @@ pub mod records;
 pub mod rules;
 pub mod settings;
 pub mod store;
+mod treasury;
 
 pub use bank::Bank;
 pub use bots::bots;

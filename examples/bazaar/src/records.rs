@@ -96,6 +96,22 @@ pub struct Parcel {
     pub course: i32,
 }
 
+/// The coins that operators have given to an account and taken from it, keyed by account name.
+#[derive(Clone, PartialEq, prost::Message, Record)]
+#[record(table = "grants", id = 207, key = String, durability = "sync")]
+pub struct Grants {
+    #[prost(uint64, tag = "1")]
+    pub granted: u64,
+    #[prost(uint64, tag = "2")]
+    pub confiscated: u64,
+    /// The keys of its last payouts, newest first.
+    #[prost(string, repeated, tag = "3")]
+    pub payouts: Vec<String>,
+    /// The note of the last `coins.grant`.
+    #[prost(string, tag = "4")]
+    pub note: String,
+}
+
 /// The next step for a parcel. As an outbox entry, it is stored until it has been processed.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct Step {

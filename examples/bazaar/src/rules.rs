@@ -1,5 +1,5 @@
 //! The bazaar's rules for single records: coins and items are never created or lost, except when an account
-//! is opened. No I/O. A handler that fails halfway changes nothing, because its transaction is not committed.
+//! is opened and by operators. No I/O. A handler that fails halfway changes nothing, because its transaction is not committed.
 
 use crate::codes::Refusal;
 pub use crate::compat::{amount, kind};

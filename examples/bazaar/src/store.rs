@@ -1,10 +1,10 @@
 //! The bazaar's tables, and helpers that its modules share.
 
-use linkstead::{DbTx, LinkRef, OnlineHandle, Result, Setup, Table, Tx};
+use linkstead::{Db, DbTx, LinkRef, OnlineHandle, Result, Setup, Table, Tx};
 
 use crate::codes::Refusal;
 use crate::messages::Balance;
-use crate::records::{Account, Bag, Offer, Parcel, Shelf, Visits};
+use crate::records::{Account, Bag, Grants, Offer, Parcel, Shelf, Visits};
 
 /// All tables and the online sessions. Each module opens them, and all get the same tables.
 #[derive(Clone)]
@@ -15,6 +15,8 @@ pub struct Store {
     pub shelves: Table<String, Shelf>,
     pub visits: Table<String, Visits>,
     pub parcels: Table<(String, u64), Parcel>,
+    pub grants: Table<String, Grants>,
+    pub db: Db,
     online: OnlineHandle,
 }
 
@@ -32,6 +34,8 @@ impl Store {
             shelves: setup.table()?,
             visits: setup.table()?,
             parcels: setup.table()?,
+            grants: setup.table()?,
+            db: setup.db()?,
             online: setup.online(),
         })
     }

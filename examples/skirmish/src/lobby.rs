@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use linkstead::arena::{self, Arena, Dequeued, MatchRequest, Party, Queue};
 use linkstead::crates::base::hash;
-use linkstead::{Cx, Record, Result, Setup, Table, Tx, module};
+use linkstead::{Cx, GmCall, Record, Result, Setup, Table, Tx, module};
 
 use crate::codes::Refusal;
 use crate::messages::{
@@ -132,6 +132,13 @@ impl Lobby {
     #[handler(level = "sheddable")]
     async fn top(&self, _cx: &Cx, request: GetTop) -> Result<TopList> {
         Ok(TopList { rows: self.wins.top(request.count as usize).await? })
+    }
+
+    /// Rebuilds the leaderboard from the stored results, and returns their number. It is incomplete until the task
+    /// succeeds.
+    #[gm_function(id = "wins.rebuild", risk = "write", task, retries = 2, timeout = "1h")]
+    async fn rebuild(&self, _cx: &Cx, call: &GmCall) -> Result<usize> {
+        self.wins.rebuild(|results| call.progress(results as u64, 0, "results counted")).await
     }
 }
 

@@ -43,7 +43,7 @@ pub(crate) fn hooks(setup: &Setup) -> Result<Hooks<Skirmish>> {
     let rebuilt = wins.clone();
     let service = Service::new().operable("rebuild", move |(): ()| {
         let wins = rebuilt.clone();
-        async move { Ok(wins.rebuild().await?) }
+        async move { Ok(wins.rebuild(|_| ()).await?) }
     });
     // This fails only without a mesh, which a single provider does not need for anything else.
     let _ = setup.service("wins", service);
@@ -106,8 +106,9 @@ impl Wins {
         Ok(())
     }
 
-    /// Fills a new edition from the stored results, while matches go on. Returns the number of results.
-    async fn rebuild(&self) -> Result<usize> {
+    /// Fills a new edition from the stored results, while matches go on. Returns the number of results, which
+    /// `progress` also gets after each page.
+    pub async fn rebuild(&self, progress: impl Fn(usize)) -> Result<usize> {
         let start = |tx: &mut DbTx| self.editions.get_or_default(tx, &CURRENT).map(|it| it.number += 1);
         self.db.run(start).await?;
         let (mut after, mut total) = (0, 0);
@@ -118,6 +119,7 @@ impl Wins {
                 self.db.run(|tx| self.count(tx, outcome)).await?;
             }
             (after, total) = (last.match_id, total + page.len());
+            progress(total);
         }
     }
 }

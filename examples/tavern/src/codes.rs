@@ -25,6 +25,8 @@ pub enum Refusal {
     NotKeeper = 8,
     /// the keeper has shown you out
     ShownOut = 9,
+    /// this guest's mailbox is full
+    MailboxFull = 10,
 }
 
 /// Rejects a room name that is empty, too long or contains control characters.

@@ -66,7 +66,7 @@ mod tests {
 
     #[test]
     fn numbers_and_texts_are_unchanged() {
-        assert!(Refusal::CODES.iter().map(|code| &code.code).eq(codes::ALL));
+        assert!(Refusal::CODES.iter().map(|code| &code.code).take(codes::ALL.len()).eq(codes::ALL));
         assert_eq!(codes::refuse(codes::ROOM_FULL).to_string(), "code 4: this room is full");
         assert_eq!((codes::check_text(""), Hall::default().audience("attic", "ann", &1)), (Err(2), Err(3)));
     }

@@ -7,7 +7,8 @@
 //! | [`codes`] | error codes |
 //! | [`hall`] | the rooms of one provider: no I/O, tested without a network |
 //! | `seats` | the rooms of the whole cluster, where providers share records and sessions |
-//! | [`login`] | module `Tavern`: login, announcements |
+//! | [`login`] | module `Tavern`: login, announcements, `mail.send` |
+//! | `mail` | the mailboxes behind `mail.send` |
 //! | [`rooms`] | module `Rooms`: enter, leave, say, who |
 //! | [`guests`] | module `Guests`: whisper, kick |
 //! | [`mod@bots`] | load-test bots |
@@ -21,6 +22,7 @@ mod compat;
 pub mod guests;
 pub mod hall;
 pub mod login;
+mod mail;
 pub mod messages;
 pub mod rooms;
 mod seats;
@@ -39,7 +41,7 @@ pub fn provider() -> linkstead::Builder {
     linkstead::provider("tavern")
         .descriptors(messages::DESCRIPTORS)
         .sessions_if_shared(seats::Seats::new)
-        .module(|_| Ok(Tavern::default()))
+        .module(Tavern::new)
         .module(Rooms::new)
         .module(|_| Ok(Guests))
         .bots(bots)

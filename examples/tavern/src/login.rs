@@ -3,11 +3,12 @@
 
 use std::collections::BTreeMap;
 
-use linkstead::{Cx, LinkRef, Result, Role, module};
+use linkstead::{Account, Cx, LinkRef, Result, Role, Setup, module};
 use parking_lot::Mutex;
 
 use crate::KEEPER;
 use crate::codes::{self, Refusal};
+use crate::mail::{self, Letter, Mail, Sent};
 use crate::messages::{Announce, Announced, Login, Welcome};
 
 /// Maximum names in a login response.
@@ -17,6 +18,14 @@ pub const ONLINE_SHOWN_MAX: usize = 50;
 #[derive(Debug, Default)]
 pub struct Tavern {
     guests: Mutex<BTreeMap<String, LinkRef>>,
+    /// Set if the tavern has sessions.
+    mail: Option<Mail>,
+}
+
+impl Tavern {
+    pub(crate) fn new(setup: &Setup) -> Result<Self> {
+        Ok(Self { mail: setup.has_sessions().then(|| Mail::new(setup)).transpose()?, ..Self::default() })
+    }
 }
 
 #[module(id = 1, choice = "hash_account", pushes(Announced), errors(Refusal))]
@@ -31,6 +40,10 @@ impl Tavern {
             cx.change_role(role).await?
         } else {
             cx.set_role(role)?
+        }
+        if let Some(mail) = self.mail.clone() {
+            // The reply does not wait for the mailbox.
+            tokio::spawn(mail.deliver(cx.account().clone()));
         }
         let mut guests = self.guests.lock();
         guests.insert(account.to_owned(), cx.link());
@@ -47,6 +60,19 @@ impl Tavern {
         codes::validate_text(&request.text)?;
         cx.broadcast(&Announced { text: request.text });
         Ok(())
+    }
+
+    /// Sends a letter to a guest. An offline guest gets it at the next login.
+    #[gm_function(id = "mail.send", risk = "write")]
+    async fn send_mail(&self, cx: &Cx, letter: Letter) -> Result<Sent> {
+        codes::validate_text(&letter.text)?;
+        let to = Account::new(&letter.account).map_err(|_| Refusal::NotHere)?;
+        if let Some(mail) = &self.mail {
+            return mail.send(&to, &letter.text).await;
+        }
+        // Without records, only this provider's guests can be reached.
+        cx.push_to(&cx.online().account(&to).ok_or(Refusal::NotHere)?, &mail::whisper(&letter.text))?;
+        Ok(Sent { delivered: true })
     }
 
     /// Removes the guest when the session ends, unless the account has a newer session.

@@ -247,6 +247,7 @@ export const errors = Object.freeze({
     "NOT_HERE": { module: 1, code: 7, name: "NOT_HERE", text: "no such guest is here" },
     "NOT_KEEPER": { module: 1, code: 8, name: "NOT_KEEPER", text: "only the keeper may do this" },
     "SHOWN_OUT": { module: 1, code: 9, name: "SHOWN_OUT", text: "the keeper has shown you out" },
+    "MAILBOX_FULL": { module: 1, code: 10, name: "MAILBOX_FULL", text: "this guest's mailbox is full" },
   }),
   Rooms: Object.freeze({
     "BAD_ROOM_NAME": { module: 2, code: 1, name: "BAD_ROOM_NAME", text: "a room's name has 1 to 32 bytes without control characters" },
@@ -258,6 +259,7 @@ export const errors = Object.freeze({
     "NOT_HERE": { module: 2, code: 7, name: "NOT_HERE", text: "no such guest is here" },
     "NOT_KEEPER": { module: 2, code: 8, name: "NOT_KEEPER", text: "only the keeper may do this" },
     "SHOWN_OUT": { module: 2, code: 9, name: "SHOWN_OUT", text: "the keeper has shown you out" },
+    "MAILBOX_FULL": { module: 2, code: 10, name: "MAILBOX_FULL", text: "this guest's mailbox is full" },
   }),
   Guests: Object.freeze({
     "BAD_ROOM_NAME": { module: 3, code: 1, name: "BAD_ROOM_NAME", text: "a room's name has 1 to 32 bytes without control characters" },
@@ -269,5 +271,6 @@ export const errors = Object.freeze({
     "NOT_HERE": { module: 3, code: 7, name: "NOT_HERE", text: "no such guest is here" },
     "NOT_KEEPER": { module: 3, code: 8, name: "NOT_KEEPER", text: "only the keeper may do this" },
     "SHOWN_OUT": { module: 3, code: 9, name: "SHOWN_OUT", text: "the keeper has shown you out" },
+    "MAILBOX_FULL": { module: 3, code: 10, name: "MAILBOX_FULL", text: "this guest's mailbox is full" },
   }),
 });

@@ -20,6 +20,8 @@ pub(crate) struct CallOrigin {
     pub epoch: Epoch,
     /// [`Cx::account`] where there is no session.
     node_account: Account,
+    /// In a game-master function, the operator and the reason as the history of records stores them.
+    pub operator: Option<String>,
 }
 
 /// The context of a redirect method, or of a caller without a client.
@@ -44,7 +46,7 @@ pub(crate) struct CallScope {
 impl CallOrigin {
     pub fn new(gateways: Arc<Gateways>, node: NodeId, epoch: Epoch) -> Self {
         let node_account = node_account(&node);
-        Self { gateways, node, epoch, node_account }
+        Self { gateways, node, epoch, node_account, operator: None }
     }
 
     /// Returns the origin of this provider's calls to itself.
@@ -61,6 +63,18 @@ impl CallContext {
     /// Returns a context without a client or enclosing call.
     pub fn without_client(gateways: &Arc<Gateways>) -> Cx {
         Cx::of_call(Arc::new(Self { from: CallOrigin::ourselves(gateways), scope: CallScope::default() }))
+    }
+
+    /// Returns the context of a game-master function.
+    pub fn of_operator(gateways: &Arc<Gateways>, function: &str, caller: &agent::protocol::Caller) -> Cx {
+        let identity = &gateways.common.identity;
+        let operator =
+            Some(format!("operator {} {function}: {}", caller.name.replace(' ', "_"), caller.reason));
+        let from = CallOrigin {
+            operator,
+            ..CallOrigin::new(gateways.clone(), identity.node.clone(), identity.epoch)
+        };
+        Cx::of_call(Arc::new(Self { from: Arc::new(from), scope: CallScope::default() }))
     }
 
     pub fn account(&self) -> &Account {

@@ -81,7 +81,7 @@ async fn run_cluster(mut game: Builder, args: DevArgs, mut sources: SourceArgs) 
         let Some((play, count)) = scenario.zip(args.bots) else { return std::future::pending().await };
         play(bots::plan(&addrs, count, args.seconds, args.seed, None)).await
     };
-    match run_in_foreground(log, &warnings, start(games, &args, config), play).await? {
+    match run_in_foreground(log, &warnings, Box::pin(start(games, &args, config)), play).await? {
         Some(summary) => bots::report(&summary, args.json.then_some(&summary)).map_err(Error::Failed),
         None => interrupted(args.bots),
     }

@@ -1,6 +1,8 @@
 //! Dispatches requests and redirect calls to the game's modules.
 
+mod bans;
 pub(crate) mod dynamic;
+mod functions;
 pub(crate) mod interceptor;
 pub(crate) mod matches;
 pub(crate) mod methods;

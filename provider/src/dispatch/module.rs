@@ -15,6 +15,7 @@ use wire::code;
 use super::interceptor::Interceptors;
 use super::methods::Methods;
 use crate::api::cx::Cx;
+use crate::functions::entry;
 use crate::gateway::job::Work;
 use crate::gateway::moves::OneWay;
 use crate::gateway::reply::Answer;
@@ -87,6 +88,7 @@ pub struct Handlers<M> {
     pub(crate) on_start: Option<LifecycleHook>,
     pub(crate) on_stop: Option<LifecycleHook>,
     pub(crate) recurring: Vec<(Every, recurring::Method)>,
+    pub(crate) functions: Vec<entry::Entry<Cx>>,
     pub(crate) fields: Vec<RequestField>,
     /// The ids of the `once` protocols.
     pub(crate) deduplicated: Vec<i32>,
@@ -106,6 +108,7 @@ impl<M: Module> Handlers<M> {
             on_start: None,
             on_stop: None,
             recurring: Vec::new(),
+            functions: Vec::new(),
             fields: M::request_fields(),
             deduplicated: Vec::new(),
             transactions: Vec::new(),

@@ -85,7 +85,7 @@ pub(super) fn fenced(service: Arc<Service>, entry: Entry) -> Entry {
     Entry { type_id: entry.type_id, protocol, start, index: entry.index }
 }
 
-async fn reply(cx: &Cx, answer: Answer, protocol: &'static Protocol, result: Result<()>) {
+pub(super) async fn reply(cx: &Cx, answer: Answer, protocol: &'static Protocol, result: Result<()>) {
     if let Err(unsent) = answer.finish(cx.session(), protocol, &[], result) {
         Box::pin(answer.wait(cx.session(), unsent)).await;
     }

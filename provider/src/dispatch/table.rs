@@ -8,8 +8,9 @@ use base::{ModuleId, ProtocolId, TypeId};
 use super::interceptor::Interceptors;
 use super::methods::Methods;
 use super::module::{Entry, Handlers, Hook, LifecycleHook, Module};
-use super::{ranges, sessions};
+use super::{bans, ranges, sessions};
 use crate::api::cx::Cx;
+use crate::functions::entry;
 use crate::gateway::connection::ModuleHooks;
 use crate::gateway::job;
 use crate::gateway::session::Session;
@@ -43,6 +44,8 @@ pub(crate) struct Table {
     pub lifecycles: Vec<Lifecycle>,
     /// The `#[every]` methods with their module's name, until the timers take them.
     pub recurring: Vec<(&'static str, Every, recurring::Method)>,
+    /// The game-master functions, each with its module's name.
+    pub functions: Vec<(&'static str, entry::Entry<Cx>)>,
     pub modules: Vec<Descriptor>,
     /// The names of the game's handlers, by [`HandlerIndex`].
     pub names: Vec<&'static str>,
@@ -84,6 +87,7 @@ impl Table {
             on_start,
             on_stop,
             recurring,
+            functions,
             fields,
             deduplicated,
             transactional,
@@ -118,6 +122,7 @@ impl Table {
             self.lifecycles.push(Lifecycle { module: descriptor.name, on_start, on_stop });
         }
         self.recurring.extend(recurring.into_iter().map(|(every, method)| (descriptor.name, every, method)));
+        self.functions.extend(functions.into_iter().map(|function| (descriptor.name, function)));
         self.hooks.extend(hook.map(|hook| (descriptor.name, hook)));
         self.modules.push(descriptor);
         Ok(())
@@ -130,6 +135,14 @@ impl Table {
         entries.into_iter().for_each(|entry| self.insert(entry));
         let module = sessions::DESCRIPTOR;
         self.modules.push(Descriptor { choice: choice.unwrap_or(module.choice), ..module });
+    }
+
+    /// Makes the requests of all modules check for a ban, unless the login does.
+    pub fn enforce_bans(&mut self) {
+        if self.presence.is_none() {
+            let entries = std::mem::take(&mut self.entries).into_iter();
+            self.entries = entries.map(|(id, (entry, class))| (id, (bans::guarded(entry), class))).collect();
+        }
     }
 
     fn insert(&mut self, entry: Entry) {

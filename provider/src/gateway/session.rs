@@ -1,6 +1,7 @@
 //! One client session at this provider, from `Opened` to its end.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 
 use base::{Account, AppVersion, Generation, LinkSid, Role};
 use parking_lot::Mutex;
@@ -25,6 +26,8 @@ pub(crate) struct Session {
     pub app_version: AppVersion,
     pub data: SessionData,
     pub one_way: OneWayCount,
+    /// When a request must next read the account's ban, in microseconds of the provider's clock.
+    pub ban_check_due: AtomicU64,
     login: Mutex<Login>,
 }
 
@@ -61,6 +64,7 @@ impl Session {
             app_version,
             data: SessionData::default(),
             one_way: OneWayCount::default(),
+            ban_check_due: AtomicU64::new(0),
             login,
         });
         let gateways = &session.conn.gateways;

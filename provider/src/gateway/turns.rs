@@ -94,7 +94,7 @@ impl Conn {
         parallel: bool,
         actions: &mut Vec<ConnAction>,
     ) -> Option<Ticket> {
-        self.gateways.common.metrics.replied(answer.handler, now.since(answer.arrived));
+        self.gateways.common.metrics.replied(answer.handler, answer.arrived, now);
         self.sessions().finish(now, sid, (parallel, answer.level == Level::CriticalPlus), actions)
     }
 

@@ -18,7 +18,9 @@ use super::records::Bind;
 use super::service::{Service, TxStore, count, kick};
 use super::watch::Cause;
 use crate::gateway::connection::Conn;
+use crate::gateway::kick_sender;
 use crate::gateway::link_ref::LinkRef;
+use crate::shared::ban::Ban;
 use crate::shared::error::{Error, Result};
 
 /// The operation that an Attach requests.
@@ -49,7 +51,20 @@ impl Service {
         let (service, link) = (self.clone(), conn.link.clone());
         self.gateways.common.spawn(async move {
             let _permit = permit;
-            let result = service.transition(|machine| service.apply(machine, &to, &request)).await;
+            let mut ban = None;
+            let transition = service.transition(|machine| {
+                ban = service.ban(machine, &to, &request)?;
+                match &ban {
+                    Some(ban) => Err(Error::framework(&code::KICKED, ban.notice())),
+                    None => service.apply(machine, &to, &request),
+                }
+            });
+            let result = transition.await;
+            if let Some(ban) = ban {
+                // A refusal has no text for the client. The kick continues after an error.
+                let _ =
+                    kick_sender::kick(&service.gateways, &to.link, code::KICKED.number, &ban.notice()).await;
+            }
             let (cause, replay) = match request {
                 Request::Login { .. } => (Cause::Unopened, None),
                 Request::Resume { received, .. } => (Cause::Unopened, Some(received)),
@@ -83,6 +98,22 @@ impl Service {
             _ => return Err(&code::DECODE_ERROR),
         };
         Ok((self.here(account, conn.link_ref(LinkSid(attach.link_sid))), request))
+    }
+
+    /// Returns the ban that refuses a login. A ban ends the account's sessions, so there is none to resume.
+    fn ban(
+        &self,
+        machine: &mut Machine<TxStore<'_>>,
+        to: &Attachment,
+        request: &Request,
+    ) -> Result<Option<Ban>> {
+        let (Some(bans), Request::Login { .. }) = (self.gateways.common.bans.get(), request) else {
+            return Ok(None);
+        };
+        let (tx, account) = (&mut *machine.store.tx, std::slice::from_ref(&to.account));
+        // Both cache misses are fetched in one batch.
+        bans.prefetch(tx, account).and(self.accounts.prefetch_mut(tx, account))?;
+        Ok(Ban::find(bans, tx, &to.account)?)
     }
 
     fn apply(

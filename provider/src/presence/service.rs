@@ -3,7 +3,7 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, OnceLock};
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use base::fault::panic_text;
 use base::{Account, Role};
@@ -23,6 +23,7 @@ use super::watch::Watches;
 use crate::gateway::kick_sender;
 use crate::gateway::link_ref::LinkRef;
 use crate::gateway::state::Gateways;
+use crate::shared::ban::unix_ms;
 use crate::shared::error::{Error, Result};
 
 /// Limit on concurrent Attach calls; further ones get BUSY.
@@ -316,8 +317,4 @@ pub(super) fn count(event: &'static str) {
 /// Returns whether the same code would fail again.
 fn is_permanent(error: &tables::Error) -> bool {
     error.retry() == base::Retry::Never && !matches!(error, tables::Error::Stopping)
-}
-
-fn unix_ms(time: SystemTime) -> u64 {
-    time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_millis() as u64
 }

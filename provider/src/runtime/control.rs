@@ -12,6 +12,8 @@ use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
 use super::dial::Target;
+use super::functions::connection::Connection;
+use super::handle::Status;
 use super::parts::Parts;
 use super::{health, leave, lifecycle};
 use crate::dispatch::table::Lifecycle;
@@ -29,15 +31,15 @@ const DISABLE: Duration = Duration::from_millis(500);
 
 /// The state of the control thread.
 pub(crate) struct Control {
-    pub parts: Arc<Parts>,
-    pub lifecycles: Vec<Lifecycle>,
+    pub status: Status,
+    /// Set if the provider connects to the control plane.
+    pub scope: Option<agent::protocol::Scope>,
     /// The provider's entries at the service manager.
     pub services: Vec<Service>,
     pub linkds: watch::Receiver<Arc<Vec<Linkd>>>,
     pub workers: Vec<mpsc::Sender<Target>>,
     pub ended: mpsc::Receiver<Key>,
     pub wanted: watch::Sender<BTreeSet<Key>>,
-    pub shutdown: Shutdown,
     /// Held while requests are served, so that the drain waits for them.
     pub pass: Pass,
     pub directory: Option<Directory>,
@@ -49,20 +51,10 @@ pub(crate) struct Control {
 
 /// Runs until the provider has stopped.
 pub(crate) async fn control(control: Control) -> Result<(), node::shutdown::StopError> {
-    let Control {
-        parts,
-        lifecycles,
-        services,
-        linkds,
-        workers,
-        ended,
-        wanted,
-        shutdown,
-        pass,
-        directory,
-        settle,
-        cancel,
-    } = control;
+    let Control { status, scope, services, linkds, workers, ended, wanted, pass, directory, settle, cancel } =
+        control;
+    let Status { parts, table, shutdown } = status.clone();
+    let agent = scope.map(|scope| Connection::start(status, scope));
     parts.matches.hosts().iter().for_each(arena::host::Host::start);
     let stop_dialling = CancellationToken::new();
     let following = tokio::task::spawn_local(follow(
@@ -95,12 +87,18 @@ pub(crate) async fn control(control: Control) -> Result<(), node::shutdown::Stop
     };
     let save = || async {
         measuring.abort();
-        parts.matches.stop(settle / 2).await;
+        // The agent has stayed until now, so that the console shows the drain.
+        let disconnect = async {
+            if let Some(agent) = &agent {
+                agent.stop(settle / 2).await;
+            }
+        };
+        tokio::join!(parts.matches.stop(settle / 2), disconnect);
         stop_dialling.cancel();
         parts.gateways.goodbye.cancel();
         // Ends when the last connection has.
         let _ = following.await;
-        close_parts(&parts, &lifecycles, directory.as_ref(), settle).await
+        close_parts(&parts, &table.lifecycles, directory.as_ref(), settle).await
     };
     let stopped = shutdown.run(close, save).await;
     parts.matches.halt();

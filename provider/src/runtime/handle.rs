@@ -48,9 +48,9 @@ impl Drop for StopOnDrop {
 /// Reads a provider's status; may be held indefinitely. Cheap to clone.
 #[derive(Clone)]
 pub struct Status {
-    parts: Arc<Parts>,
-    table: Arc<Table>,
-    shutdown: Shutdown,
+    pub(super) parts: Arc<Parts>,
+    pub(super) table: Arc<Table>,
+    pub(super) shutdown: Shutdown,
 }
 
 impl Running {
@@ -228,6 +228,10 @@ impl Status {
         self.parts.records.get().map(|records| records.db().tables()).unwrap_or_default()
     }
 
+    pub(super) fn tables_json(&self) -> Value {
+        self.tables().iter().map(table).collect()
+    }
+
     /// Reads or writes records as an operator. [`Db::operate`](tables::Db::operate) describes the reply.
     pub(crate) async fn record(&self, request: RecordRequest) -> Result<Value, RecordFailure> {
         let Some(records) = self.parts.records.get() else {
@@ -269,8 +273,9 @@ impl Status {
             "matches": parts.matches.status(false),
             "lifecycle": node::ops::lifecycle_json(statistics),
             "records": parts.records.get().map(|records| records.json()),
-            "tables": self.tables().iter().map(table).collect::<Vec<_>>(),
+            "tables": self.tables_json(),
             "calls_here": parts.redirects.executor.len(),
+            "control": super::functions::connection::status(parts),
             "mesh": mesh(parts),
             "counts": parts.common.metrics.json(),
         })

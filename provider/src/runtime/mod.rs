@@ -5,6 +5,7 @@ pub(crate) mod cluster;
 pub(crate) mod control;
 pub(crate) mod dial;
 pub(crate) mod discovery;
+pub(crate) mod functions;
 pub(crate) mod handle;
 pub(crate) mod health;
 pub(crate) mod js_types;

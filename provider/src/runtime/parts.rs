@@ -4,6 +4,7 @@ use std::sync::{Arc, OnceLock};
 
 use node::config::BadSetting;
 use parking_lot::Mutex;
+use tokio::sync::watch;
 
 use super::matches::Matches;
 use crate::gateway::auth::AuthHandler;
@@ -22,6 +23,8 @@ pub(crate) struct Parts {
     pub records: OnceLock<Arc<Records>>,
     pub timers: Timers,
     pub matches: Matches,
+    /// The connection to the control plane, while it runs.
+    pub agent: watch::Sender<Option<(agent::Agent, agent::protocol::Scope)>>,
     /// The game's own HTTP routes.
     pub routes: Mutex<Option<axum::Router>>,
     /// The setting that stopped the provider after it had started.
@@ -41,6 +44,7 @@ impl Parts {
             records: OnceLock::new(),
             timers: Timers::default(),
             matches: Matches::default(),
+            agent: watch::Sender::new(None),
             routes: Mutex::new(None),
             fatal: OnceLock::new(),
             #[cfg(feature = "cluster")]

@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::parts::Parts;
 use super::setup::Setup;
-use super::{discovery, health, lifecycle, timers};
+use super::{discovery, functions, health, lifecycle, timers};
 use crate::api::call_context::CallContext;
 use crate::dispatch::interceptor::Interceptors;
 use crate::dispatch::table::Table;
@@ -94,6 +94,7 @@ fn build(plan: Plan, parts: &Arc<Parts>) -> Result<Table, StartError> {
     timers::open_recurring(&setup, &mut table)?;
     warn_about_choices(&table, parts);
     open_executor(&setup, &mut table)?;
+    functions::open(&setup, &mut table)?;
     Ok(table)
 }
 

@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::control::{self, Control};
 use super::discovery;
-use super::handle::Running;
+use super::handle::{Running, Status};
 use super::matches::DeclaredMatch;
 use super::parts::Parts;
 use super::prepare::{Make, MakeInterceptor, Plan, prepare};
@@ -237,6 +237,7 @@ impl Builder {
             return Err(StartError::NoModules);
         }
         let Env { cluster, node, reconnect, budgets, security, linkds, storage } = env;
+        let scope = self.game.control.scope(&self.name, &cluster)?;
         let (directory, epoch, linkds) = linkds.found().await?;
         Self::check_match_peers(&self.match_types, directory.as_ref(), (&node, &config)).await?;
         self.open_matches_first(home);
@@ -268,14 +269,13 @@ impl Builder {
         let (wanted, wanted_receiver) = watch::channel(BTreeSet::new());
         let (stopped, stopped_receiver) = watch::channel(None);
         let control = Control {
-            parts: parts.clone(),
-            lifecycles: table.lifecycles.clone(),
+            status: Status { parts: parts.clone(), table: table.clone(), shutdown: shutdown.clone() },
+            scope,
             services,
             linkds,
             workers,
             ended: ended_receiver,
             wanted,
-            shutdown: shutdown.clone(),
             pass,
             directory,
             settle,

@@ -16,7 +16,9 @@ use tokio::task::JoinHandle;
 use tokio_util::task::TaskTracker;
 use wire::link::message;
 
+use super::ban::Bans;
 use super::config::{Config, OverloadExtra};
+use super::control_config::ControlConfig;
 use super::descriptor::Descriptor;
 use super::metrics::Metrics;
 use super::overload::Gauge;
@@ -42,6 +44,7 @@ pub(crate) struct GameInputs {
     pub sessions: SessionsConfig,
     pub overload: OverloadExtra,
     pub matches: arena::Config,
+    pub control: ControlConfig,
 }
 
 /// Identity, configuration, metrics and the worker pool.
@@ -60,6 +63,8 @@ pub(crate) struct Common {
     /// The database, set when a module first requests a table.
     pub db: OnceLock<Db>,
     pub once: OnceLock<Table<(String, u64), Done>>,
+    /// Set before anything is served, if this provider enforces bans.
+    pub bans: OnceLock<Bans>,
     /// The tags of `route_by` fields that are given by name, by module and protocol id.
     pub route_tags: OnceLock<BTreeMap<(i32, i32), u32>>,
     /// No new work is accepted.
@@ -94,6 +99,7 @@ impl Common {
             metrics: Metrics::new(),
             db: OnceLock::new(),
             once: OnceLock::new(),
+            bans: OnceLock::new(),
             route_tags: OnceLock::new(),
             draining: AtomicBool::new(false),
             tables: Mutex::default(),

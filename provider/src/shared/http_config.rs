@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::common::GameInputs;
 use super::config::OverloadExtra;
+use super::control_config::ControlConfig;
 use super::sessions_config::SessionsConfig;
 
 /// Further keys of `[provider]`.
@@ -23,12 +24,14 @@ pub struct ProviderExtra {
     pub(crate) overload: OverloadExtra,
     /// Authoritative matches, for a game that has them.
     pub(crate) matches: arena::Config,
+    /// The connection to the control plane.
+    pub(crate) control: ControlConfig,
 }
 
 impl ProviderExtra {
     pub(crate) fn new(http: &HttpConfig, game: &GameInputs) -> Self {
-        let GameInputs { sessions, overload, matches, .. } = game.clone();
-        Self { http: http.clone(), sessions, overload, matches }
+        let GameInputs { sessions, overload, matches, control, .. } = game.clone();
+        Self { http: http.clone(), sessions, overload, matches, control }
     }
 }
 

@@ -4,12 +4,14 @@
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use base::Span;
+use base::Mono;
 use crossbeam::utils::CachePadded;
 use metrics::{Counter, Gauge, Histogram, counter, gauge, histogram};
 use serde_json::{Map, Value, json};
 use wire::Level;
 use wire::code::{self, Code};
+
+use super::latency::RecentLatency;
 
 /// A counter that can be read.
 pub(crate) struct Count {
@@ -147,6 +149,7 @@ pub(crate) struct Metrics {
     /// Results that were undeliverable because the connection was gone.
     pub results_undelivered: Count,
     pub wait: Histogram,
+    pub recent_latency: RecentLatency,
     pub sessions: Gauge,
     pub links: Gauge,
     pub overload_level: Gauge,
@@ -186,6 +189,7 @@ impl Metrics {
             calls_served: Count::new(counter!("linkstead_redirect_calls_served_total")),
             results_undelivered: Count::new(counter!("linkstead_redirect_results_unheard_total")),
             wait: histogram!("linkstead_provider_queue_wait_seconds"),
+            recent_latency: RecentLatency::new(),
             sessions: gauge!("linkstead_provider_sessions"),
             links: gauge!("linkstead_provider_links"),
             overload_level: gauge!("linkstead_provider_overload_level"),
@@ -219,8 +223,10 @@ impl Metrics {
     }
 
     /// Records the time from a request's arrival to its reply.
-    pub fn replied(&self, index: HandlerIndex, latency: Span) {
+    pub fn replied(&self, index: HandlerIndex, arrived: Mono, now: Mono) {
         if let Some(handler) = self.handler(index) {
+            let latency = now.since(arrived);
+            self.recent_latency.record(arrived, latency);
             handler.latency.record(latency.0 as f64 / 1e6);
         }
     }
@@ -244,6 +250,10 @@ impl Metrics {
     /// Counts a request or call that got BUSY instead of starting.
     pub fn shed(&self, level: Level) {
         self.shed[level as usize].add(1);
+    }
+
+    pub fn shed_total(&self) -> u64 {
+        self.shed.iter().map(Count::get).sum()
     }
 
     /// Returns all counters, for `/status`.

@@ -1,12 +1,15 @@
 //! Types and state that every other folder uses: errors, configuration, descriptors and metrics.
 
+pub(crate) mod ban;
 pub(crate) mod common;
 pub(crate) mod config;
+pub(crate) mod control_config;
 pub(crate) mod descriptor;
 pub(crate) mod error;
 pub(crate) mod fast_map;
 pub(crate) mod game_codes;
 pub(crate) mod http_config;
+pub(crate) mod latency;
 pub(crate) mod method;
 pub(crate) mod metrics;
 pub mod overload;

@@ -99,6 +99,6 @@ impl ClusterBuilder {
         if !config.loaded.is_set("linkd.workers") {
             services.linkd.workers = 1;
         }
-        Cluster::launch(self.game, first, config, self.providers).await
+        Box::pin(Cluster::launch(self.game, first, config, self.providers)).await
     }
 }

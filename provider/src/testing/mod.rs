@@ -51,6 +51,7 @@ mod builder;
 mod cluster;
 mod database;
 mod drain;
+mod functions;
 mod host;
 mod matches;
 mod network;

@@ -117,10 +117,7 @@ where
     if effects.is_elsewhere() {
         tx.require(Durability::Sync);
     }
-    tx.on_behalf_of(|| By {
-        account: cx.account().as_str().to_owned(),
-        handler: options.protocol.to_owned(),
-    });
+    tx.on_behalf_of(|| actor(cx, options.protocol));
     let succeeded = matches!(ran, Ok(Ok(_)));
     let ended = cx.common().storage_wait(Wait::Records, pin!(attempt.end(tx, succeeded))).await;
     drop(turn);
@@ -144,6 +141,14 @@ where
                 }
             }
         }
+    }
+}
+
+/// Returns the actor of a transaction, for the history.
+fn actor(cx: &Cx, protocol: &str) -> By {
+    match cx.called().and_then(|called| called.from.operator.clone()) {
+        Some(handler) => By { account: String::new(), handler },
+        None => By { account: cx.account().as_str().to_owned(), handler: protocol.to_owned() },
     }
 }
 

@@ -5,6 +5,7 @@
 mod api;
 mod cluster;
 mod faults;
+mod functions;
 mod guild;
 mod http;
 mod login_queue;

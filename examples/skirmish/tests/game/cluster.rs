@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use linkstead::arena::{self, Match};
 use linkstead::client::arena::{MatchClient, MatchError};
+use linkstead::serde_json::json;
 use linkstead::testing::{Cluster, ClusterBuilder, Player, Result, eventually};
 use linkstead_skirmish::codes::Refusal;
 use linkstead_skirmish::messages::{
@@ -157,6 +158,7 @@ async fn rebuilt_leaderboard_equals_the_live_one() -> Result {
     let nodes = cluster.provider(0)?.nodes();
     let results: usize = nodes.call("wins", "rebuild", &(), Duration::from_secs(30)).await?;
     assert_eq!(results, 3);
+    assert_eq!(cluster.call_function("wins.rebuild", json!({}))?.await?, 3);
     expect_top(&ann, &[("ann", 2), ("bob", 1)]).await?;
     expect_balance(&ann, 23 + 5 + 23, 2).await?;
     win(&duel(&ann, &bob, 4).await?[0], 3).await?;
@@ -175,4 +177,18 @@ async fn coins_of_bots_add_up() -> Result {
 async fn invalid_match_length_fails_the_start() {
     let error = builder().set("game.match_length", "31m").start().await.err().unwrap();
     assert!(format!("{error:?}").contains("game.match_length must be 1 s to 30 min"), "{error:?}");
+}
+
+#[tokio::test]
+async fn operator_lists_shows_and_moves_a_match() -> Result {
+    let cluster = builder().providers(2).start().await?;
+    let (ann, bob) = (cluster.player("ann").await?, cluster.player("bob").await?);
+    let games = duel(&ann, &bob, 1).await?;
+    let listed = cluster.call_function("match.list", json!({}))?.await?;
+    let id = json!({ "id": listed[0]["matches"][0]["id"].to_string().trim_matches('"') });
+    assert!(cluster.call_function("match.show", id.clone())?.await?.to_string().contains("bob"));
+    let moved = cluster.call_function("match.handover", id)?.await?;
+    assert_ne!(moved["from"], moved["to"]);
+    assert_eq!(win(&games[0], 3).await?, "ann");
+    Ok(())
 }

@@ -14,6 +14,7 @@ use super::reload::Reload;
 use super::settings::SECTION;
 use crate::runtime::start::Builder;
 use crate::shared::config::PRESETS;
+use crate::shared::control_config::ControlConfig;
 use crate::shared::http_config::{HttpConfig, ProviderExtra};
 use crate::shared::start_error::StartError;
 
@@ -94,6 +95,11 @@ impl Builder {
         bad.extend(extra.http.check().err());
         bad.extend(extra.sessions.check().err());
         bad.extend(extra.matches.check().err());
+        bad.extend(extra.control.scope(&self.name, &loaded.config.node.cluster).err());
+        // A value from `Builder::control` stays unless the configuration has its own.
+        if extra.control != ControlConfig::default() {
+            self.game.control = extra.control;
+        }
         self.game.matches = extra.matches;
         self.game.sessions = extra.sessions;
         self.game.overload = extra.overload;
@@ -154,6 +160,12 @@ impl Builder {
             _ => None,
         };
         warnings.extend(why.map(|why| loaded.problem("provider.matches.command", why)));
+        let ControlConfig { address, game, env, .. } = &self.game.control;
+        let unused = [("game", game), ("env", env)].into_iter().find(|(_, name)| !name.is_empty());
+        if let Some((key, _)) = unused.filter(|_| address.is_empty()) {
+            let why = "it is ignored unless provider.control.address is set";
+            warnings.push(loaded.problem(&format!("provider.control.{key}"), why));
+        }
         if self.program.sections.is_empty() && loaded.is_set(SECTION) {
             let why =
                 "this game declares no settings, so the section is ignored; add `.settings::<T>(\"game\")`";

@@ -1,0 +1,131 @@
+//! Offers the game's and the built-in game-master functions to the control plane.
+//!
+//! | module | purpose |
+//! |---|---|
+//! | [`connection`] | the agent, and the load samples that it sends |
+//! | [`local`] | calls without a control plane |
+//! | `builtin` | the built-in functions for the provider and its matches |
+//! | `records` | those for records |
+//! | `players` | those for players |
+//! | `peers` | finds and kicks sessions on all providers, without cluster-wide sessions |
+
+mod builtin;
+pub(crate) mod connection;
+pub(crate) mod local;
+mod peers;
+mod players;
+mod records;
+
+use agent::protocol::{Cause, FUNCTIONS_MAX, Failure, Function, Risk, truncated};
+use base::fault::panic_text;
+use serde_json::Value;
+use tokio_util::task::AbortOnDropHandle;
+
+use super::handle::Status;
+use super::setup::Setup;
+use super::start::Builder;
+use crate::api::call_context::CallContext;
+use crate::dispatch::table::Table;
+use crate::functions::call::GmCall;
+use crate::functions::entry::Reply;
+use crate::shared::control_config::ControlConfig;
+use crate::shared::error::Error;
+use crate::shared::start_error::StartError;
+
+impl Builder {
+    /// Sets `[provider.control]` for [`start`](Self::start), which reads no configuration.
+    ///
+    /// ```
+    /// let mut control = linkstead::ControlConfig::default();
+    /// control.address = "127.0.0.1:7752".to_owned();
+    /// linkstead::provider("game").control(control);
+    /// ```
+    pub fn control(mut self, control: ControlConfig) -> Self {
+        self.game.control = control;
+        self
+    }
+}
+
+/// Validates the game's functions, and prepares the built-in ones. Runs after the modules are built.
+pub(super) fn open(setup: &Setup, table: &mut Table) -> Result<(), StartError> {
+    check(table)?;
+    let (parts, control) = (&setup.parts, &setup.parts.common.game.control);
+    let failed = |error: Error| StartError::Module { name: "with bans", why: error.to_string() };
+    if control.bans.unwrap_or(control.is_in_use() && parts.records.get().is_some()) {
+        let bans = setup.table().map_err(failed)?;
+        parts.common.bans.get_or_init(|| bans);
+        table.enforce_bans();
+    }
+    if control.is_in_use() && table.presence.is_none() {
+        peers::offer(setup).map_err(failed)?;
+    }
+    Ok(())
+}
+
+fn check(table: &Table) -> Result<(), StartError> {
+    for (at, (name, entry)) in table.functions.iter().enumerate() {
+        let id = &entry.function.id;
+        let why = match table.functions[..at].iter().find(|(_, other)| other.function.id == *id) {
+            Some((other, _)) => format!("module {other} also has a function {id}; change one of the ids"),
+            None if builtin::find(id).is_some() => format!("{id} is a built-in function; choose another id"),
+            None if !entry.takes_an_object() => {
+                format!("the arguments of {id} must be a struct with named fields")
+            }
+            None if at + builtin::all().len() >= FUNCTIONS_MAX => {
+                format!("a provider has at most {FUNCTIONS_MAX} functions, including the built-in ones")
+            }
+            None => continue,
+        };
+        return Err(StartError::Module { name, why });
+    }
+    Ok(())
+}
+
+impl Status {
+    /// Returns the built-in functions and the game's.
+    fn functions(&self) -> Vec<Function> {
+        let builtin = builtin::all().iter().map(|entry| &entry.function);
+        builtin.chain(self.table.functions.iter().map(|(_, entry)| &entry.function)).cloned().collect()
+    }
+
+    /// Starts a call. Dropping the result aborts it.
+    fn start_function(&self, id: &str, arguments: Value, call: GmCall) -> Result<Reply, Failure> {
+        let game =
+            || self.table.functions.iter().map(|(_, entry)| entry).find(|entry| entry.function.id == id);
+        let (function, reply) = if let Some(entry) = builtin::find(id) {
+            (&entry.function, entry.start(self.clone(), arguments, call.clone())?)
+        } else if let Some(entry) = game() {
+            let cx = CallContext::of_operator(&self.parts.gateways, id, call.caller());
+            (&entry.function, entry.start(cx, arguments, call.clone())?)
+        } else {
+            let text = format_args!("this provider has no function {:?}", truncated(id, 80));
+            return Err(Failure::new(Cause::NotFound, text));
+        };
+        // The console must show a provider that is overloaded or stopping.
+        if function.polled {
+            return Ok(reply);
+        }
+        let stopping = |_| Failure::new(Cause::Busy, "the provider is stopping; retry");
+        // A graceful stop waits for a call, but interrupts a task.
+        let pass = Some(self.shutdown.enter().map_err(stopping)?).filter(|_| !function.task);
+        if function.risk != Risk::Read {
+            tracing::info!(function = id, operator = call.operator(), "an operator called a function");
+        }
+        let running = AbortOnDropHandle::new(self.parts.common.spawn(async move {
+            let _pass = pass;
+            reply.await
+        }));
+        let (common, id) = (self.parts.common.clone(), id.to_owned());
+        Ok(Box::pin(async move {
+            running.await.unwrap_or_else(|error| {
+                let Ok(panic) = error.try_into_panic() else {
+                    return Err(Failure::new(Cause::OutcomeUnknown, "the provider stopped during the call"));
+                };
+                let panic = panic_text(&*panic).unwrap_or("no message");
+                common.metrics.panics.add(1);
+                tracing::error!(function = id, panic, "a game-master function panicked; returning an error");
+                Err(Failure::new(Cause::Failed, format_args!("the function panicked: {panic}")))
+            })
+        }))
+    }
+}

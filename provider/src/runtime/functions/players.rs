@@ -1,0 +1,213 @@
+//! The built-in functions for players: lookup, kick and ban.
+
+use agent::protocol::{Cause, Failure};
+use base::Account;
+use node::admin::{RecordOperation, RecordRequest};
+use schemars::JsonSchema;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use tables::operator::KeyCodec;
+use tables::{Db, Durability};
+use wire::code;
+
+use super::builtin::Outcome;
+use super::peers::{self, Found, Request};
+use super::records;
+use crate::functions::call::GmCall;
+use crate::functions::entry::{failure, invalid};
+use crate::presence::handle::Presence;
+use crate::presence::hooks::SessionInfo;
+use crate::runtime::handle::Status;
+use crate::shared::ban::{Ban, Bans, unix_ms};
+use crate::shared::error::{Error, Result};
+use crate::shared::records_config::BackendKind;
+
+/// The most records of one table that a lookup returns.
+const RECORDS_PER_TABLE_MAX: u32 = 20;
+
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct Player {
+    /// The player's account.
+    account: String,
+}
+
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct Kick {
+    /// The player's account.
+    account: String,
+    /// The reason, which the player receives.
+    #[schemars(length(min = 1, max = 200))]
+    reason: String,
+}
+
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct NewBan {
+    /// The player's account.
+    account: String,
+    /// The reason, which the player receives.
+    #[schemars(length(min = 1, max = 200))]
+    reason: String,
+    /// The length of the ban. Without it, the ban is permanent.
+    #[schemars(range(min = 1, max = 3_153_600_000_u64))]
+    seconds: Option<u64>,
+}
+
+fn account(text: &str) -> Result<Account, Failure> {
+    Account::new(text).map_err(|error| invalid("account", &error.to_string()))
+}
+
+pub(super) async fn lookup(status: Status, player: Player, _: GmCall) -> Outcome {
+    let (account, common) = (account(&player.account)?, &status.parts.common);
+    let Found { sessions, unreached } = match presence(&status) {
+        Some((db, presence)) => {
+            let sessions = transact(db, |tx| presence.sessions(tx, &account)).await?;
+            Found { sessions: sessions.iter().map(session_json).collect(), ..Found::default() }
+        }
+        None => peers::find(&status.parts, &Request { account: player.account.clone(), kick: None }).await,
+    };
+    let ban = match common.db.get().zip(common.bans.get()) {
+        Some((db, bans)) => transact(db, |tx| Ok(Ban::find(bans, tx, &account)?)).await?,
+        None => None,
+    };
+    let (records, truncated) = records_of(&status, &player.account).await?;
+    Ok(json!({
+        "account": player.account,
+        "session": sessions.last(),
+        "sessions": sessions,
+        "unreached": unreached,
+        "ban": ban.as_ref().map(ban_json),
+        "records": records,
+        "truncated": truncated,
+    }))
+}
+
+/// Returns the records whose key is or begins with the account, and whether there are more.
+async fn records_of(status: &Status, account: &str) -> Result<(Vec<Value>, bool), Failure> {
+    let (mut found, mut truncated) = (Vec::new(), false);
+    for table in status.tables().into_iter().filter(|table| !table.internal) {
+        let records = if table.key == "text" {
+            let mut request = RecordRequest::new(RecordOperation::Get, table.name);
+            request.key = Some(json!(account).to_string());
+            vec![records::operate(status, request).await?]
+        } else if table.key.starts_with("(text,") && table.durability != Durability::Memory {
+            let mut request = RecordRequest::new(RecordOperation::Scan, table.name);
+            (request.prefix, request.count) = (Some(json!([account]).to_string()), RECORDS_PER_TABLE_MAX);
+            let mut page = records::operate(status, request).await?;
+            truncated |= !page["next"].is_null();
+            page["records"].as_array_mut().map(std::mem::take).unwrap_or_default()
+        } else {
+            continue;
+        };
+        found.extend(records.iter().filter(|record| !record["value"].is_null()).map(|record| {
+            let key = KeyCodec::display(&record["key"]);
+            json!({ "table": table.name, "key": key, "value": record["value"], "history": table.history })
+        }));
+    }
+    records::omit_values(&mut found);
+    Ok((found, truncated))
+}
+
+pub(super) async fn kick(status: Status, kick: Kick, _: GmCall) -> Outcome {
+    let account = account(&kick.account)?;
+    match presence(&status) {
+        Some((db, presence)) => {
+            let count =
+                transact(db, |tx| presence.log_out(tx, &account, code::KICKED.number, &kick.reason)).await?;
+            Ok(json!({ "sessions": count, "unreached": [] }))
+        }
+        None => Ok(kick_everywhere(&status, &account, kick.reason).await),
+    }
+}
+
+pub(super) async fn ban(status: Status, new: NewBan, call: GmCall) -> Outcome {
+    let (account, (db, bans)) = (account(&new.account)?, bans(&status)?);
+    check_storage(&status).await?;
+    let presence = presence(&status).map(|(_, presence)| presence);
+    // A concurrent login either reads the ban or has its session ended.
+    let store = transact(db, |tx| {
+        let until_ms = new.seconds.map(|seconds| unix_ms(tx.now()) + seconds * 1_000);
+        let ban = Ban { reason: new.reason.clone(), by: call.operator().to_owned(), until_ms };
+        bans.put(tx, &account, ban.clone())?;
+        let log_out =
+            |presence: &Presence| presence.log_out(tx, &account, code::KICKED.number, &ban.notice());
+        Ok((presence.as_ref().map(log_out).transpose()?, ban))
+    });
+    let (ended, ban) = store.await?;
+    let mut reply = match ended {
+        Some(count) => json!({ "sessions": count, "unreached": [] }),
+        None => kick_everywhere(&status, &account, ban.notice()).await,
+    };
+    reply["ban"] = ban_json(&ban);
+    Ok(reply)
+}
+
+pub(super) async fn unban(status: Status, player: Player, _: GmCall) -> Outcome {
+    let (account, (db, bans)) = (account(&player.account)?, bans(&status)?);
+    let remove = transact(db, |tx| {
+        let was_banned = Ban::find(bans, tx, &account)?.is_some();
+        bans.remove(tx, &account)?;
+        Ok(json!({ "was_banned": was_banned }))
+    });
+    remove.await
+}
+
+async fn kick_everywhere(status: &Status, account: &Account, text: String) -> Value {
+    let found = peers::find(&status.parts, &Request { account: account.to_string(), kick: Some(text) }).await;
+    json!({ "sessions": found.sessions.len(), "unreached": found.unreached })
+}
+
+fn bans(status: &Status) -> Result<(&Db, &Bans), Failure> {
+    let common = &status.parts.common;
+    common.db.get().zip(common.bans.get()).ok_or_else(|| match common.db.get() {
+        Some(_) => no_bans("they are turned off; set provider.control.bans = true"),
+        None => no_bans(
+            "this game has no records; configure [provider.records] and set provider.control.bans = true",
+        ),
+    })
+}
+
+/// Fails if a ban would be lost at a restart, or be unknown to other providers.
+async fn check_storage(status: &Status) -> Result<(), Failure> {
+    if status.parts.records.get().is_some_and(|records| records.is_shared()) {
+        return Ok(());
+    }
+    if let Some(other) = peers::others(&status.parts).await.first() {
+        return Err(no_bans(&format!(
+            "{other} does not share this provider's records; give all providers one postgres or mysql storage and set \
+             provider.records.global_cache to \"service_manager\""
+        )));
+    }
+    match status.parts.common.config.records.backend {
+        BackendKind::Memory => Err(no_bans("the records are in memory only; set provider.records.backend")),
+        _ => Ok(()),
+    }
+}
+
+fn no_bans(why: &str) -> Failure {
+    Failure::new(Cause::Failed, format_args!("failed to store bans: {why}"))
+}
+
+fn presence(status: &Status) -> Option<(&Db, Presence)> {
+    status.table.presence.as_ref().map(|service| (&service.db, Presence(status.parts.gateways.clone())))
+}
+
+async fn transact<T>(db: &Db, code: impl FnMut(&mut tables::Tx) -> Result<T>) -> Result<T, Failure> {
+    db.run(code).await.map_err(|error: Error| failure(&error, &[], true))
+}
+
+fn ban_json(ban: &Ban) -> Value {
+    json!({ "reason": ban.reason, "by": ban.by, "until_ms": ban.until_ms })
+}
+
+fn session_json(session: &SessionInfo) -> Value {
+    json!({
+        "id": session.id.to_string(),
+        "provider": session.home.as_ref().map(|home| home.as_str()),
+        "linkd": session.link.as_ref().map(|link| link.linkd.as_str()),
+        "link": session.link.as_ref().map(ToString::to_string),
+        "connected": session.link.is_some(),
+        "role": session.role.map(|role| role.0.to_string()),
+        "device": session.device,
+        "channels": session.channels,
+    })
+}

@@ -1,0 +1,45 @@
+//! The stored bans of accounts.
+
+use std::time::{Duration, SystemTime};
+
+use base::Account;
+use tables::{Record, Table, Tx};
+
+/// The ban of one account. An expired one stays until the account is banned again or unbanned.
+#[derive(Clone, PartialEq, prost::Message, Record)]
+#[record(crate = "tables", table = "_bans", id = 0xF000_0060, key = Account, durability = "sync")]
+pub(crate) struct Ban {
+    #[prost(string, tag = "1")]
+    pub reason: String,
+    /// The operator.
+    #[prost(string, tag = "2")]
+    pub by: String,
+    /// Its end on the game clock; `None` if it is permanent.
+    #[prost(uint64, optional, tag = "3")]
+    pub until_ms: Option<u64>,
+}
+
+pub(crate) type Bans = Table<Account, Ban>;
+
+impl Ban {
+    /// Returns the ban that applies to an account now.
+    pub fn find(bans: &Bans, tx: &mut Tx, account: &Account) -> Result<Option<Self>, tables::Error> {
+        let Some(ban) = bans.get(tx, account)? else { return Ok(None) };
+        Ok(ban.until_ms.is_none_or(|until| unix_ms(tx.now()) < until).then(|| Self::clone(&ban)))
+    }
+
+    /// Returns the text for the client. It does not name the operator.
+    pub fn notice(&self) -> String {
+        match self.until_ms {
+            Some(until) => {
+                let until = SystemTime::UNIX_EPOCH + Duration::from_millis(until);
+                format!("banned until {}: {}", humantime::format_rfc3339_seconds(until), self.reason)
+            }
+            None => format!("banned: {}", self.reason),
+        }
+    }
+}
+
+pub(crate) fn unix_ms(time: SystemTime) -> u64 {
+    time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_millis() as u64
+}

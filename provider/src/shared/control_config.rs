@@ -1,0 +1,80 @@
+//! The `[provider.control]` section.
+
+use std::time::Duration;
+
+use agent::protocol::{Scope, check_name};
+use node::config::{BadSetting, NodeConfig, Time};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// The provider's connection to the control plane.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct ControlConfig {
+    /// The agent port of a control instance, or of their L4 load balancer, as HOST:PORT. Empty: no connection.
+    pub address: String,
+    /// The game's name in the control plane. Empty: the provider's name.
+    pub game: String,
+    /// The environment's name in the control plane, such as `production`. Empty: the cluster's name.
+    pub env: String,
+    /// Interval between heartbeats, 100 ms to 60 s. After two without a reply, the provider connects again.
+    pub heartbeat: Time,
+    /// Whether bans are stored and enforced. If it is not set, they are when `address` is set and the game has records.
+    pub bans: Option<bool>,
+}
+
+impl Default for ControlConfig {
+    fn default() -> Self {
+        let (address, game, env) = Default::default();
+        Self { address, game, env, heartbeat: Time::secs(2), bans: None }
+    }
+}
+
+impl ControlConfig {
+    /// Validates the settings, and returns the scope if there is an address. `name` and `cluster` are the defaults of
+    /// `game` and `env`.
+    pub(crate) fn scope(&self, name: &str, cluster: &str) -> Result<Option<Scope>, BadSetting> {
+        let bad = |key, why: String| BadSetting::new("provider.control", key, why);
+        if !(Duration::from_millis(100)..=Duration::from_secs(60)).contains(&self.heartbeat.0) {
+            return Err(bad("heartbeat", "it must be 100 ms to 60 s".to_owned()));
+        }
+        let resolve = |key, given: &str, default: &str| {
+            let name = if given.is_empty() { default } else { given };
+            if !given.is_empty() || !self.address.is_empty() {
+                check_name("name", name).map_err(|why| bad(key, why))?;
+            }
+            Ok::<_, BadSetting>(name.to_owned())
+        };
+        let scope =
+            Scope { game: resolve("game", &self.game, name)?, env: resolve("env", &self.env, cluster)? };
+        if self.address.is_empty() {
+            return Ok(None);
+        }
+        // The rules are those of a service manager's address.
+        let peer = NodeConfig { directory: vec![self.address.clone()], ..NodeConfig::default() };
+        node::startup::service_managers(&peer).map_err(|error| bad("address", error.why))?;
+        Ok(Some(scope))
+    }
+
+    /// Returns whether operators may act on this provider's players.
+    pub(crate) fn is_in_use(&self) -> bool {
+        !self.address.is_empty() || self.bans == Some(true)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn default_names_matter_only_with_an_address() {
+        let mut config = ControlConfig::default();
+        assert_eq!(config.scope("my game", "eu"), Ok(None));
+        config.address = "localhost:7752".to_owned();
+        assert_eq!(config.scope("chat", "eu").unwrap().unwrap().to_string(), "chat/eu");
+        assert_eq!(config.scope("my game", "eu").unwrap_err().key, "provider.control.game");
+        config.game = "mine".to_owned();
+        assert_eq!(config.scope("my game", "eu").unwrap().unwrap().to_string(), "mine/eu");
+    }
+}

@@ -1,0 +1,24 @@
+//! Calls game-master functions in a test cluster, without a control instance.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use agent::protocol::Caller;
+use serde_json::Value;
+
+use super::{Cluster, Failure, Result};
+use crate::runtime::functions::local::FunctionCall;
+
+impl Cluster {
+    /// Calls a game-master function on the first running provider, as the operator `test`. Await the call for its
+    /// result. [`Running::call_function`](crate::Running::call_function) takes another provider, operator or key.
+    ///
+    /// # Errors
+    ///
+    /// Fails if no provider is running.
+    pub fn call_function(&self, id: &str, arguments: Value) -> Result<FunctionCall> {
+        static CALLS: AtomicU64 = AtomicU64::new(0);
+        let host = self.running().next().ok_or_else(|| Failure::new("no provider is running"))?;
+        let key = format!("test-{}", CALLS.fetch_add(1, Ordering::Relaxed));
+        Ok(host.provider.running.call_function(id, arguments, Caller::new("test"), &key))
+    }
+}
