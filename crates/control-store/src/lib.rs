@@ -214,6 +214,7 @@ impl Store {
         key: &str,
         mut decide: impl FnMut(Option<T>) -> (Update<T>, R),
     ) -> Result<R, Error> {
+        let began = tokio::time::Instant::now();
         for attempt in 0..ATTEMPTS_MAX {
             let row = self.get(key).await?;
             let version = row.as_ref().map_or(0, |row| row.version);
@@ -226,8 +227,9 @@ impl Store {
                 return Ok(result);
             }
             if attempt > 0 {
-                let spread_us = 1_000 << attempt.min(7);
-                tokio::time::sleep(Duration::from_micros(write::random() % spread_us)).await;
+                // The elapsed time serves as jitter. Unlike a random number, it repeats in a simulation.
+                let jitter = u64::from(began.elapsed().subsec_nanos()) * 7_919;
+                tokio::time::sleep(Duration::from_micros(jitter % (1_009 << attempt.min(7)))).await;
             }
         }
         Err(Error::Unavailable(format!(

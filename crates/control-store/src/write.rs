@@ -84,7 +84,7 @@ impl Change {
     }
 }
 
-pub(crate) fn random() -> u64 {
+fn random() -> u64 {
     getrandom::u64().expect("the operating system provides random numbers")
 }
 

@@ -26,6 +26,8 @@ mod sessions;
 mod staleness;
 mod start;
 mod tasks;
+#[cfg(test)]
+mod tests;
 mod topology;
 
 use std::collections::BTreeMap;

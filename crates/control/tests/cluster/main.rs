@@ -1,0 +1,7 @@
+//! Instances and agents in one process, over real connections.
+#![allow(clippy::unwrap_used)]
+
+mod calls;
+mod harness;
+mod ports;
+mod tasks;
