@@ -1,6 +1,7 @@
 //! Game-master functions, called without a control instance.
 
 mod builtin;
+mod connected;
 mod players;
 
 use std::time::Duration;
