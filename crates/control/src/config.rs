@@ -36,6 +36,10 @@ pub struct Config {
     pub registry: RegistryConfig,
     /// Forwarding between several instances.
     pub cluster: ClusterConfig,
+    /// The port of the API and the console.
+    pub http: crate::http::HttpConfig,
+    /// Sessions, approvals and rate limits.
+    pub access: crate::access::AccessConfig,
 }
 
 /// The kind of the shared store.
@@ -99,6 +103,8 @@ impl Default for Config {
             task_retention: Time::secs(30 * 24 * 3_600),
             registry: RegistryConfig::default(),
             cluster: ClusterConfig::default(),
+            http: Default::default(),
+            access: Default::default(),
         }
     }
 }
@@ -131,6 +137,8 @@ impl Config {
     /// Returns the first invalid setting.
     pub fn check(&self) -> Result<(), BadSetting> {
         self.check_cluster()?;
+        self.http.check()?;
+        self.access.check()?;
         if self.cluster.enabled && self.registry.store == StoreKind::Memory {
             let why = "is \"memory\", which several instances cannot share; set it to \"db\" or \"redis\"";
             return Err(BadSetting::new("control", "registry.store", why));

@@ -27,7 +27,18 @@ const TABLE: &[(&str, Option<&[&str]>)] = &[
     ("control-store", Some(&["node", "tables", "servers"])),
     (
         "control",
-        Some(&["base", "wire", "net", "node", "mesh", "agent", "control-store", "js-client", "servers"]),
+        Some(&[
+            "base",
+            "wire",
+            "net",
+            "node",
+            "mesh",
+            "tables",
+            "agent",
+            "control-store",
+            "js-client",
+            "servers",
+        ]),
     ),
     // It embeds the global cache core for standalone providers.
     ("tables", Some(&["base", "wire", "net", "node", "store", "global-cache", "redirect-macros", "servers"])),

@@ -1,0 +1,208 @@
+//! Reads the audit log: filtered pages, newest first, and exports, oldest first.
+
+use std::sync::Arc;
+
+use control_store::{Error, Row, Store};
+use schemars::JsonSchema;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::entry::{Entry, HEAD_KEY, Head, Outcome, PREFIX, key};
+
+/// Entries per read of the store.
+pub(super) const PAGE: u64 = 256;
+/// Reads of one listing. A filter that matches seldom gets a short page and a cursor.
+const PAGES_MAX: usize = 40;
+const COLUMNS: [&str; 17] = [
+    "seq",
+    "time",
+    "instance",
+    "actor",
+    "token",
+    "address",
+    "action",
+    "outcome",
+    "game",
+    "env",
+    "function",
+    "agent",
+    "forwarded",
+    "call",
+    "detail",
+    "prev",
+    "hash",
+];
+
+/// Selects entries. All given conditions must hold.
+#[derive(Debug, Clone, Default)]
+#[non_exhaustive]
+pub struct Filter {
+    pub actor: Option<String>,
+    pub action: Option<String>,
+    pub outcome: Option<Outcome>,
+    pub function: Option<String>,
+    pub game: Option<String>,
+    pub env: Option<String>,
+    /// A substring of the detail's JSON.
+    pub text: Option<String>,
+    pub since_ms: Option<u64>,
+    pub until_ms: Option<u64>,
+}
+
+impl Filter {
+    /// Returns whether the entry meets all conditions.
+    pub fn matches(&self, entry: &Entry) -> bool {
+        let is =
+            |wanted: &Option<String>, found: Option<&String>| wanted.is_none() || wanted.as_ref() == found;
+        is(&self.actor, Some(&entry.actor))
+            && is(&self.action, Some(&entry.action))
+            && is(&self.function, entry.function.as_ref())
+            && is(&self.game, entry.scope.as_ref().map(|scope| &scope.game))
+            && is(&self.env, entry.scope.as_ref().map(|scope| &scope.env))
+            && self.outcome.is_none_or(|outcome| outcome == entry.outcome)
+            && self.since_ms.is_none_or(|since| entry.at_ms >= since)
+            && self.until_ms.is_none_or(|until| entry.at_ms < until)
+            && self.text.as_ref().is_none_or(|text| json!(entry.detail).to_string().contains(text))
+    }
+}
+
+/// Returns up to `count` selected entries older than `after`, and the cursor of the next page.
+pub(crate) async fn list(
+    store: &Store,
+    mut after: Option<u64>,
+    count: usize,
+    is_selected: impl Fn(&Entry) -> bool,
+) -> Result<(Vec<Entry>, Option<u64>), Error> {
+    let mut entries = Vec::new();
+    for _ in 0..PAGES_MAX {
+        let rows = store.scan::<Entry>(PREFIX, after.map(key).as_deref(), PAGE as usize).await?;
+        let is_last = rows.len() < PAGE as usize;
+        for Row { value: entry, .. } in rows {
+            if entries.len() == count {
+                return Ok((entries, after));
+            }
+            after = Some(entry.seq);
+            entries.extend(is_selected(&entry).then_some(entry));
+        }
+        if is_last {
+            return Ok((entries, None));
+        }
+    }
+    Ok((entries, after))
+}
+
+/// Returns the rows stored under the numbers `first..=last`, oldest first.
+pub(super) async fn range<T: DeserializeOwned>(
+    store: &Store,
+    first: u64,
+    last: u64,
+) -> Result<Vec<Row<T>>, Error> {
+    let (after, oldest) = (key(last.saturating_add(1)), key(first));
+    let rows = store.scan::<T>(PREFIX, Some(&after), (last - first + 1) as usize).await?;
+    Ok(rows.into_iter().rev().filter(|row| row.key <= oldest).collect())
+}
+
+/// The file format of an export.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Format {
+    /// An array with one entry per line.
+    #[default]
+    Json,
+    Csv,
+}
+
+/// An export of the entries that existed at its start. It holds one page in memory.
+pub struct Export {
+    store: Store,
+    format: Format,
+    is_selected: Arc<dyn Fn(&Entry) -> bool + Send + Sync>,
+    /// `None` after the last chunk.
+    next: Option<u64>,
+    last: u64,
+    is_empty: bool,
+}
+
+impl Export {
+    /// # Errors
+    ///
+    /// The store is unavailable.
+    pub async fn start(
+        store: Store,
+        format: Format,
+        is_selected: impl Fn(&Entry) -> bool + Send + Sync + 'static,
+    ) -> Result<Self, Error> {
+        let newest = store.scan::<Head>(PREFIX, None, 1).await?.pop();
+        let head = store.get::<Head>(HEAD_KEY).await?;
+        let last = head.into_iter().chain(newest).map(|row| row.value.seq).max().unwrap_or(0);
+        Ok(Self { store, format, is_selected: Arc::new(is_selected), next: Some(1), last, is_empty: true })
+    }
+
+    /// Returns the next part of the file, which may be empty, or `None` at its end.
+    ///
+    /// # Errors
+    ///
+    /// The store is unavailable.
+    pub async fn chunk(&mut self) -> Result<Option<Vec<u8>>, Error> {
+        let Some(first) = self.next else { return Ok(None) };
+        let last = self.last.min(first + PAGE - 1);
+        let rows = if first > last { Vec::new() } else { range::<Value>(&self.store, first, last).await? };
+        self.next = (last < self.last).then_some(last + 1);
+        let mut chunk = match (first, self.format) {
+            (1, Format::Json) => b"[".to_vec(),
+            (1, Format::Csv) => csv_row(COLUMNS.map(str::to_owned)),
+            _ => Vec::new(),
+        };
+        for Row { value, .. } in rows {
+            // A damaged entry is exported as it is, so that the file shows the damage.
+            let entry = Entry::deserialize(&value).unwrap_or_default();
+            if (self.is_selected)(&entry) {
+                let separator = if std::mem::take(&mut self.is_empty) { "" } else { "," };
+                chunk.extend(match self.format {
+                    Format::Json => format!("{separator}\n{value}").into_bytes(),
+                    Format::Csv => csv_row(cells(&value)),
+                });
+            }
+        }
+        if self.next.is_none() && self.format == Format::Json {
+            chunk.extend(b"\n]\n");
+        }
+        Ok(Some(chunk))
+    }
+}
+
+fn cells(entry: &Value) -> [String; COLUMNS.len()] {
+    let text = |value: &Value| match value {
+        Value::Null => String::new(),
+        Value::String(text) => text.clone(),
+        other => other.to_string(),
+    };
+    COLUMNS.map(|column| match column {
+        "time" => {
+            // The formatter fails beyond the year 9999.
+            let ms = entry["at_ms"].as_u64().unwrap_or(0).min(253_402_300_799_000);
+            humantime::format_rfc3339_millis(std::time::UNIX_EPOCH + std::time::Duration::from_millis(ms))
+                .to_string()
+        }
+        "game" | "env" => text(&entry["scope"][column]),
+        _ => text(&entry[column]),
+    })
+}
+
+/// Quotes every cell, so that a spreadsheet that splits at `;` finds no cell inside one.
+fn csv_row(cells: [String; COLUMNS.len()]) -> Vec<u8> {
+    let mut writer = csv::WriterBuilder::new().quote_style(csv::QuoteStyle::Always).from_writer(Vec::new());
+    writer.write_record(cells.map(without_formula)).expect("writing to memory cannot fail");
+    writer.into_inner().expect("writing to memory cannot fail")
+}
+
+/// Prefixes an apostrophe to text that a spreadsheet would evaluate.
+fn without_formula(cell: String) -> String {
+    let is_formula = cell.starts_with(['\t', '\r', '\n'])
+        || cell
+            .trim_start()
+            .starts_with(['=', '+', '-', '@', '\u{ff1d}', '\u{ff0b}', '\u{ff0d}', '\u{ff20}']);
+    if is_formula { format!("'{cell}") } else { cell }
+}

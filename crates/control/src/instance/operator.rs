@@ -1,0 +1,47 @@
+//! The ops port's view of an instance: its status, and its stop.
+
+use std::sync::Arc;
+
+use net::hello::Role;
+use node::Shutdown;
+use node::admin::Operate;
+use serde_json::{Value, json};
+
+use super::Instance;
+
+/// Handles the operator API of a control instance.
+pub struct Operator {
+    instance: Arc<Instance>,
+    shutdown: Shutdown,
+}
+
+impl Operator {
+    pub fn new(instance: Arc<Instance>, shutdown: Shutdown) -> Self {
+        Self { instance, shutdown }
+    }
+}
+
+impl Operate for Operator {
+    fn status(&self) -> Value {
+        let (instance, cluster) = (&self.instance, self.instance.cluster());
+        json!({
+            "role": Role::Control.as_str(),
+            "node": cluster.instance(),
+            "http": instance.http_addr(),
+            "agents": instance.agent_addr(),
+            "mesh": cluster.mesh_addr(),
+            "warnings": cluster.warnings(),
+            "lifecycle": node::ops::lifecycle_json(self.shutdown.statistics()),
+        })
+    }
+
+    fn stop(&self, now: bool) -> bool {
+        let already = !self.shutdown.statistics().ready;
+        if now {
+            self.shutdown.hurry()
+        } else {
+            self.shutdown.stop()
+        }
+        already
+    }
+}
