@@ -16,13 +16,15 @@ use service_manager::config::StoreKind;
 
 use crate::Failed;
 
-/// Default ops ports of a linkd and a provider.
+/// Default ops ports of a linkd, a provider and a control instance.
 const LINKD_OPS_PORT: u16 = 7702;
 const PROVIDER_OPS_PORT: u16 = 7703;
+const CONTROL_OPS_PORT: u16 = 7704;
 
 /// Every section that a file may have.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
+#[schemars(transform = config::add_keys::<ControlSection>)]
 pub struct Config {
     pub node: NodeConfig,
     pub service_manager: ServiceManagerConfig,
@@ -31,12 +33,20 @@ pub struct Config {
     pub provider: linkstead::Config,
 }
 
+/// The section that [`Config`] has no field for.
+#[derive(Default, Serialize, JsonSchema)]
+#[serde(default)]
+struct ControlSection {
+    control: control::Config,
+}
+
 /// The keys that have no field in [`Config`].
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Extra {
     pub linkd: linkd::config::Extra,
     pub provider: linkstead::program::ProviderExtra,
+    pub control: control::Config,
 }
 
 impl Extra {
@@ -44,6 +54,24 @@ impl Extra {
         loaded.extra().map_err(|problems| {
             Failed::Usage(problems.iter().map(Problem::to_string).collect::<Vec<_>>().join("\n"))
         })
+    }
+
+    /// Like [`of`](Self::of), with the values that `[control]` takes from other sections.
+    pub fn resolved(loaded: &Loaded<Config>) -> Result<Self, Failed> {
+        let mut extra = Self::of(loaded)?;
+        let (registry, records) = (&mut extra.control.registry, &loaded.config.provider.records);
+        if registry.store == control::config::StoreKind::Db && registry.url.is_empty() {
+            registry.url.clone_from(&records.url);
+            for (own, theirs) in [
+                (&mut registry.password_file, &records.password_file),
+                (&mut registry.ca_file, &records.ca_file),
+            ] {
+                if own.as_os_str().is_empty() {
+                    own.clone_from(theirs);
+                }
+            }
+        }
+        Ok(extra)
     }
 }
 
@@ -103,6 +131,7 @@ impl ConfigSources {
         bad.extend(all.global_cache.check().err().unwrap_or_default());
         bad.extend(all.linkd.check_with(&Extra::of(&loaded)?.linkd).err());
         bad.extend(all.provider.check().err());
+        bad.extend(Extra::resolved(&loaded)?.control.check().err());
         bad.extend(startup::check(&all.node));
         problems.extend(bad.iter().map(|bad| loaded.problem(&bad.key, &bad.why)));
         let listens = [
@@ -147,16 +176,22 @@ impl ConfigSources {
     pub(crate) fn prepare(&self, role: Role) -> Result<Start, Failed> {
         let loaded = self.load()?;
         let all = &loaded.config;
-        let id = if all.node.id.is_empty() { default_id(role) } else { &all.node.id };
-        let (ops_port, mut listeners) = listeners(all, role);
+        let (extra, id) = (Extra::resolved(&loaded)?, &node_id(&all.node, role));
+        let (ops_port, mut listeners) = listeners(all, &extra, role);
         let (ops, probes) = (all.node.ops_or(ops_port), loaded.probes());
         listeners.extend([("node.ops", Some(ops)), ("node.probes", probes)]);
-        let prepared = startup::prepare(&all.node, role, id, &listeners);
+        let mut node = all.node.clone();
+        if role == Role::Control {
+            // It dials no service manager.
+            node.directory = NodeConfig::default().directory;
+        }
+        let prepared = startup::prepare(&node, role, id, &listeners);
         let mut bad = prepared.as_ref().err().cloned().unwrap_or_default();
         if let Some((section, raft, port)) = raft(all, role) {
             bad.extend(startup::check_raft(&all.node, section, raft, id, port));
         }
-        let (extra, mut players, mut linkd_warnings) = (Extra::of(&loaded)?, None, Vec::new());
+        let (mut players, mut linkd_warnings) = (None, Vec::new());
+        let mut warnings = startup::warnings(&loaded, &all.node);
         match role {
             Role::Linkd => {
                 linkd_warnings = check_linkd(&loaded, &extra, &mut bad);
@@ -166,9 +201,9 @@ impl ConfigSources {
             }
             Role::Directory => bad.extend(check_store(&all.service_manager)),
             Role::Provider => bad.extend(all.provider.check_start(&all.node)),
-            Role::Arbiter | Role::Control => {}
+            Role::Control => warnings.extend(check_control(&loaded, &extra.control, &mut bad)),
+            Role::Arbiter => {}
         }
-        let warnings = startup::warnings(&loaded, &all.node);
         match prepared {
             Ok(prepared) if bad.is_empty() => Ok(Start {
                 config: loaded.config,
@@ -205,7 +240,7 @@ impl ConfigSources {
 }
 
 /// Returns a role's default ops port, and the key and address of its other ports.
-fn listeners(all: &Config, role: Role) -> (u16, Vec<(&'static str, Option<SocketAddr>)>) {
+fn listeners(all: &Config, extra: &Extra, role: Role) -> (u16, Vec<(&'static str, Option<SocketAddr>)>) {
     let raft = raft(all, role).map(|(_, raft, port)| raft.listen_or(port));
     match role {
         Role::Directory => (
@@ -228,7 +263,46 @@ fn listeners(all: &Config, role: Role) -> (u16, Vec<(&'static str, Option<Socket
             ],
         ),
         Role::Provider => (PROVIDER_OPS_PORT, vec![("provider.mesh.listen", all.provider.mesh.listen)]),
-        Role::Control => (0, Vec::new()),
+        Role::Control => (CONTROL_OPS_PORT, control_listeners(&extra.control).to_vec()),
+    }
+}
+
+fn control_listeners(config: &control::Config) -> [(&'static str, Option<SocketAddr>); 3] {
+    [
+        ("control.http.listen", Some(config.http.listen)),
+        ("control.agents", Some(config.agents)),
+        ("control.cluster.listen", config.cluster.enabled.then_some(config.cluster.listen)),
+    ]
+}
+
+/// Validates the ports and the directory of a control instance, and returns its warnings.
+fn check_control(
+    loaded: &Loaded<Config>,
+    config: &control::Config,
+    bad: &mut Vec<BadSetting>,
+) -> Vec<Problem> {
+    // The HTTP port has its own rule, since operators have no certificates.
+    for (key, addr) in control_listeners(config).into_iter().skip(1) {
+        let why = addr.and_then(|addr| loaded.config.node.refuse_beyond_loopback(addr));
+        bad.extend(why.map(|why| BadSetting { key: key.to_owned(), why }));
+    }
+    if config.registry.store == control::config::StoreKind::Memory && !config.data_dir.as_os_str().is_empty()
+    {
+        bad.extend(
+            startup::refuse_data_dir(&config.data_dir).map(|why| BadSetting::new("control", "data_dir", why)),
+        );
+    }
+    let warnings = config.warnings().into_iter().chain(config.http.warnings());
+    warnings.map(|why| loaded.problem("control", why)).collect()
+}
+
+/// Returns the configured id or the role's default. A control instance without a certificate gets a new UUID, so that
+/// all instances can share one configuration.
+fn node_id(config: &NodeConfig, role: Role) -> String {
+    match config.id.as_str() {
+        "" if role == Role::Control && !config.tls.is_set() => control::fresh_id().to_string(),
+        "" => default_id(role).to_owned(),
+        id => id.to_owned(),
     }
 }
 

@@ -3,6 +3,7 @@
 //! Exit codes: 0 success; 1 runtime failure; 2 invalid command line or configuration, nothing was started; 3
 //! a node was unreachable or refused the request.
 
+mod audit;
 mod bench;
 #[cfg(feature = "examples")]
 mod bot;
@@ -65,6 +66,11 @@ enum Command {
     GlobalCache(ConfigSources),
     /// Run a gateway.
     Linkd(ConfigSources),
+    /// Run a control instance: game-master functions, tasks, audit and the console.
+    Control(role::control::Options),
+    /// Verify or export the control plane's audit log.
+    #[command(subcommand)]
+    Audit(audit::Command),
     /// Validate the configuration and report every error.
     CheckConfig(Check),
     /// Print the effective configuration, with secrets masked.
@@ -133,7 +139,7 @@ enum Command {
 struct Check {
     #[command(flatten)]
     given: ConfigSources,
-    /// Run every check that this role runs at startup: service-manager, global-cache, linkd or provider.
+    /// Run every check that this role runs at startup: service-manager, global-cache, linkd, provider or control.
     #[arg(long, value_parser = cert::role)]
     role: Option<net::hello::Role>,
 }
@@ -210,6 +216,8 @@ async fn run_async(command: Command) -> Result<(), Failed> {
         Command::ServiceManager(given) => role::service_manager(&given).await,
         Command::GlobalCache(given) => role::global_cache(&given).await,
         Command::Linkd(given) => role::linkd(&given).await,
+        Command::Control(options) => Box::pin(role::control::run(&options)).await,
+        Command::Audit(command) => Box::pin(audit::run(command)).await,
         Command::Status(args) => operate::status(&args).await,
         Command::Topology(args) => operate::topology(&args).await,
         Command::Kick(kick) => operate::kick(&kick).await,

@@ -1,6 +1,8 @@
 //! Runs one role as a process: configuration, logging, signals, the ops port, the service and graceful
 //! shutdown.
 
+pub mod control;
+
 use std::net::SocketAddr;
 use std::sync::Arc;
 

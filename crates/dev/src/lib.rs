@@ -1,4 +1,4 @@
-//! Runs service managers, global caches and gateways in one process, each with the code that also runs as a
+//! Runs service managers, global caches, gateways and control instances in one process, each with the code that also runs as a
 //! process of its own. The `linkstead` crate adds the providers; games use it through `dev` and
 //! `linkstead::testing`.
 //!

@@ -64,6 +64,22 @@ impl Ports {
         self.at(2, instance)
     }
 
+    pub fn control_mesh(self, instance: u16) -> SocketAddr {
+        self.at(50, instance)
+    }
+
+    pub fn control_http(self, instance: u16) -> SocketAddr {
+        self.at(51, instance)
+    }
+
+    pub fn control_agents(self, instance: u16) -> SocketAddr {
+        self.at(52, instance)
+    }
+
+    pub fn control_ops(self, instance: u16) -> SocketAddr {
+        self.at(4, instance)
+    }
+
     pub fn web(self) -> SocketAddr {
         self.at(80, 0)
     }

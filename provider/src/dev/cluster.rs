@@ -20,7 +20,10 @@ impl Cluster {
     pub async fn start(services: Services, games: Vec<Builder>, plan: &ProviderPlan) -> Result<Self, Error> {
         let name = games.first().map(|game| game.name.clone()).unwrap_or_default();
         let mut providers = Vec::new();
-        for (instance, game) in (0..).zip(games) {
+        for (instance, mut game) in (0..).zip(games) {
+            if let Some(addr) = services.control_addr(instance) {
+                connect_agent(&mut game, addr, &services.plan().cluster);
+            }
             let (member, config, env) = plan.join(&services, instance)?;
             let started =
                 within(member.node.as_str(), game.start(config, env, member.cancel.clone())).await?;
@@ -28,6 +31,9 @@ impl Cluster {
         }
         for provider in &providers {
             provider.ready().await?;
+            if services.control_addr(0).is_some() {
+                within(provider.member.node.as_str(), provider.running.control_registered()).await?;
+            }
             let addr =
                 |label, addr: Option<_>| addr.map_or(String::new(), |addr| format!("  {label} {addr}"));
             services.plan().progress.line(&format!(
@@ -46,7 +52,7 @@ impl Cluster {
         &self.services
     }
 
-    /// Stops client ports, providers, gateways, global caches and service managers, in that order.
+    /// Stops client ports, providers, control instances, gateways, global caches and service managers, in that order.
     pub async fn stop(&self) {
         let progress = self.services.plan().progress;
         self.services.close_ports();
@@ -58,5 +64,19 @@ impl Cluster {
             progress.line(&format!("{:<17} stopped", member.node.as_str()));
         }
         self.services.stop().await;
+    }
+}
+
+/// Points a provider's agent at a control instance of this cluster.
+fn connect_agent(game: &mut Builder, addr: std::net::SocketAddr, cluster: &str) {
+    let control = &mut game.game.control;
+    control.address = addr.to_string();
+    // A game whose own name is not a valid scope must still start.
+    for (name, default, fallback) in
+        [(&mut control.game, &*game.name, "game"), (&mut control.env, cluster, "dev")]
+    {
+        if name.is_empty() && agent::protocol::check_name("name", default).is_err() {
+            fallback.clone_into(name);
+        }
     }
 }

@@ -1,4 +1,4 @@
-//! The `dev` subcommand: a game, its cluster and its playground in one process.
+//! The `dev` subcommand: a game, its cluster, its playground and its console in one process.
 
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
@@ -26,6 +26,9 @@ pub(crate) struct DevArgs {
     /// Number of providers.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=9))]
     providers: u16,
+    /// Number of control instances, which serve the console. 0 starts none.
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(..=9))]
+    controls: u16,
     /// The directory of the records [default: provider.records.data_dir, or ./data].
     #[arg(long, value_name = "DIR")]
     data_dir: Option<PathBuf>,
@@ -44,8 +47,8 @@ pub(crate) struct DevArgs {
     /// Print only the bots' summary, as one JSON object.
     #[arg(long)]
     json: bool,
-    /// Base port. Ops ports start at +0, the gateway uses +10 to +12, and the game's HTTP routes +60. 0 picks
-    /// free ports.
+    /// Base port. Ops ports start at +0, the gateway uses +10 to +12, the control plane +50 to +52, and the
+    /// game's HTTP routes +60. 0 picks free ports.
     #[arg(long, default_value_t = 7700, value_parser = clap::value_parser!(u16).range(..=64_000))]
     base_port: u16,
     /// Address of the playground, or `off`. Defaults to the base port +80.
@@ -125,10 +128,11 @@ async fn start(
 ) -> Result<(Cluster, Option<Page>), Error> {
     let (ports, progress) = (config.services.ports, config.services.progress);
     let playground = games.first().map(Playground::new);
-    let services = Services::start(config.services.clone()).await?;
+    let mut services = Services::start(config.services.clone()).await?;
     let listener = PageListener::bind(args.web.unwrap_or(Web::At(ports.web())))?;
     // After the ports, so that a port in use creates no directory.
-    let (providers, records) = open_storage(args, config)?;
+    let (providers, records, dir) = open_storage(args, config)?;
+    services.start_controls(args.controls, dir.as_deref()).await?;
     let cluster = Cluster::start(services, games, &providers).await?;
     let (services, mut page) = (cluster.services(), None);
     if let (Some(listener), Some(playground), Some(first)) = (listener, playground, cluster.providers.first())
@@ -142,6 +146,9 @@ async fn start(
     if let Some(page) = &page {
         progress.line(&format!("  playground: http://{}", page.addr));
     }
+    for (label, url) in services.console_links() {
+        progress.line(&format!("  {label:<11} {url}"));
+    }
     progress.line(&format!("  records:    {records}"));
     if let Some(ops) = services.ops_addr() {
         progress.line(&format!("  status:     linkstead status --ops {ops}"));
@@ -150,8 +157,11 @@ async fn start(
     Ok((cluster, page))
 }
 
-/// Opens the storage unless it is a database server. Also returns its location, for the user.
-fn open_storage(args: &DevArgs, config: ClusterConfig) -> Result<(ProviderPlan, String), Error> {
+/// Opens the storage unless it is a database server. Also returns its location for the user, and its directory.
+fn open_storage(
+    args: &DevArgs,
+    config: ClusterConfig,
+) -> Result<(ProviderPlan, String, Option<PathBuf>), Error> {
     let is_chosen = config.loaded.is_set("provider.records.backend");
     let mut plan = config.providers;
     let records = &plan.config.records;
@@ -165,7 +175,7 @@ fn open_storage(args: &DevArgs, config: ClusterConfig) -> Result<(ProviderPlan, 
         }
         BackendKind::Postgres | BackendKind::Mysql => {
             let url = mask_passwords(&records.url);
-            return Ok((plan, url));
+            return Ok((plan, url, None));
         }
         BackendKind::Memory if is_chosen => LocalKind::Memory,
         BackendKind::Memory | BackendKind::Redb => LocalKind::Redb,
@@ -176,9 +186,8 @@ fn open_storage(args: &DevArgs, config: ClusterConfig) -> Result<(ProviderPlan, 
     let failed =
         |error| Error::Usage(format!("failed to open the records: {error}; choose another --data-dir"));
     plan.storage = Some(backend::open(kind, &dir).map_err(failed)?);
-    let location = match kind {
-        LocalKind::Memory => "in memory, until the cluster stops".to_owned(),
-        LocalKind::Sled | LocalKind::Redb => dir.display().to_string(),
-    };
-    Ok((plan, location))
+    Ok(match kind {
+        LocalKind::Memory => (plan, "in memory, until the cluster stops".to_owned(), None),
+        LocalKind::Sled | LocalKind::Redb => (plan, dir.display().to_string(), Some(dir)),
+    })
 }

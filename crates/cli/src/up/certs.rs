@@ -30,6 +30,7 @@ pub fn credentials(options: &Options, cluster: &str) -> Result<Option<Credential
         (Role::Arbiter, "global-cache", options.global_caches),
         (Role::Linkd, "linkd", options.linkds),
         (Role::Provider, "game", options.providers),
+        (Role::Control, "control", options.controls),
     ] {
         for number in 1..=count {
             nodes.push((role, id(&format!("{name}-{number}"))?));

@@ -32,6 +32,9 @@ pub struct Options {
     /// Number of providers.
     #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u16).range(1..=9))]
     pub providers: u16,
+    /// Number of control instances, which serve the console. The providers are spread over them.
+    #[arg(long, default_value_t = 0, value_parser = clap::value_parser!(u16).range(..=9))]
+    pub controls: u16,
     /// The example game to serve, or `none` for a cluster that your own providers join.
     #[arg(long, value_enum, default_value_t = Served::Tavern)]
     pub game: Served,
@@ -55,7 +58,7 @@ pub struct Options {
     #[arg(long)]
     pub json: bool,
     /// Base port. Ops ports start at +0, gateways use +10 to +12, the service manager +20 (Raft +21), the
-    /// global cache +30 (Raft +31) and the provider mesh +40. 0 picks free ports.
+    /// global cache +30 (Raft +31), the provider mesh +40 and the control plane +50 to +52. 0 picks free ports.
     #[arg(long, default_value_t = 7700)]
     pub base_port: u16,
     /// A certificate directory, filled if empty, so that other processes can join. Without it, certificates
@@ -157,7 +160,8 @@ pub async fn run(options: Options) -> Result<(), Failed> {
         game.play(linkstead::program::plan(&addrs, bots, options.seconds, options.seed, issuer.clone())).await
     };
     let log = Log { level: options.log.clone(), format: LogFormat::Text };
-    let summary = run_in_foreground(log, &[], start(&options, plan, &storage, issuer.clone()), play).await?;
+    let starting = Box::pin(start(&options, plan, &storage, issuer.clone()));
+    let summary = run_in_foreground(log, &[], starting, play).await?;
     let audit = storage.audit().await?;
     if let Some(audit) = &audit {
         progress.line(&format!("audit             {audit}"));
@@ -179,7 +183,9 @@ async fn start(
     let files = options.game().map(web::files).unwrap_or_default();
     let games = (0..options.providers).filter_map(|_| Some(options.game()?.provider())).collect();
     let providers = ProviderPlan::new(storage.storage());
-    let cluster = Cluster::start(Services::start(plan).await?, games, &providers).await?;
+    let mut services = Services::start(plan).await?;
+    services.start_controls(options.controls, options.data_dir.as_deref()).await?;
+    let cluster = Cluster::start(services, games, &providers).await?;
     let listener = PageListener::bind(if files.is_empty() { Web::Off } else { web })?;
     let gateways = cluster.services().ws_addrs();
     let page = listener.map(|listener| web::serve(listener, files, &gateways, issuer)).transpose()?;
@@ -209,7 +215,9 @@ fn greet(services: &Services, page: Option<&Page>, options: &Options) {
             None => "--set node.insecure=true".to_owned(),
         };
         let directory = services.service_manager_addrs().join(",");
-        progress.line(&format!("  join:   GAME {security} --set node.directory={directory}"));
+        let control = services.control_addr(0).map(|addr| format!(" --set provider.control.address={addr}"));
+        let control = control.unwrap_or_default();
+        progress.line(&format!("  join:   GAME {security} --set node.directory={directory}{control}"));
         progress.line(
             "          each further provider needs its own provider.server_id and node.ops, and shares",
         );
@@ -217,6 +225,9 @@ fn greet(services: &Services, page: Option<&Page>, options: &Options) {
     }
     if let Some(page) = page {
         progress.line(&format!("  page:   http://{}", page.addr));
+    }
+    for (label, url) in services.console_links() {
+        progress.line(&format!("  {label:<7} {url}"));
     }
     if let Some(ops) = services.ops_addr() {
         progress.line(&format!("  status: linkstead status --ops {ops}"));

@@ -11,6 +11,7 @@ mod cert;
 mod client_ports;
 mod clock;
 mod cluster;
+mod control;
 mod data;
 mod durability;
 mod gateway_settings;

@@ -1,5 +1,6 @@
 //! Starts and stops every node of a cluster except its providers.
 
+mod controls;
 mod global_caches;
 mod linkds;
 mod raft_group;
@@ -24,7 +25,7 @@ use tokio_util::sync::CancellationToken;
 use crate::{Error, Member, Plan};
 use service_managers::ServiceManager;
 
-/// The running service managers, global caches and gateways.
+/// The running service managers, global caches, gateways and control instances.
 pub struct Services {
     plan: Plan,
     config: NodeConfig,
@@ -32,6 +33,7 @@ pub struct Services {
     service_managers: Vec<ServiceManager>,
     global_caches: Vec<(Member, Arc<global_cache::Server>)>,
     linkds: Vec<(Member, Arc<linkd::Linkd>)>,
+    controls: Vec<controls::Control>,
     /// Temporary directory for the Raft members' data.
     raft_dir: Option<TempDir>,
 }
@@ -59,6 +61,7 @@ impl Services {
             service_managers: Vec::new(),
             global_caches: Vec::new(),
             linkds: Vec::new(),
+            controls: Vec::new(),
             raft_dir: None,
         };
         services.start_service_managers()?;
@@ -158,8 +161,9 @@ impl Services {
         }
     }
 
-    /// Stops gateways, global caches and service managers, in that order.
+    /// Stops control instances, gateways, global caches and service managers, in that order.
     pub async fn stop(&self) {
+        self.stop_controls().await;
         let stopped = |node: &NodeId| self.plan.progress.line(&format!("{:<17} stopped", node.as_str()));
         // Concurrently, since each waits for its clients to receive the close code.
         let stopping = |linkd: Arc<linkd::Linkd>| tokio::spawn(async move { linkd.stop().await });

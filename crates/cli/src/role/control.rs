@@ -1,0 +1,121 @@
+//! Runs a control instance as a process. It does not join the service manager.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Context;
+use control::cluster::Env;
+use control::{Instance, Operator, StartError};
+use net::hello::Role;
+use node::ops::{self, Ops, Readiness, RoleSlot};
+use node::startup::{self, Prepared};
+use node::{Clock, Shutdown, descriptors, output, telemetry};
+use tokio_util::sync::CancellationToken;
+
+use super::{begin, handle_signals, listen, open_probes};
+use crate::Failed;
+use crate::config::{ConfigSources, Start};
+
+const HEALTH_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Options of `control`.
+#[derive(Debug, clap::Args)]
+pub struct Options {
+    #[command(flatten)]
+    given: ConfigSources,
+    /// Print a one-time link that creates an administrator or resets one's password, even if operators exist.
+    #[arg(long)]
+    recover: bool,
+}
+
+/// Runs a control instance until it is stopped.
+pub async fn run(Options { given, recover }: &Options) -> Result<(), Failed> {
+    let Start { config, extra, prepared, ops, probes, warnings, .. } = begin(given, Role::Control)?;
+    let Prepared { node, security: proven, .. } = prepared;
+    descriptors::raise();
+    let readiness = Readiness::new(&["store"]);
+    let shutdown = Shutdown::new(config.node.budgets(), Clock::start()).context("node.grace")?;
+    handle_signals(shutdown.clone())?;
+    startup::show_warnings(&warnings, &readiness);
+    let (listener, cancel) = (listen("node.ops", ops)?, CancellationToken::new());
+    let security = proven.security.clone();
+    let _keeping = proven.keep(readiness.clone());
+    let metrics = Some(telemetry::metrics().context("failed to set up metrics")?);
+    let ops = Ops { shutdown: shutdown.clone(), readiness: readiness.clone(), metrics };
+    let late = Arc::new(RoleSlot::new(node.clone(), Role::Control, shutdown.clone()));
+    open_probes(probes, &ops, &cancel)?;
+    let serving =
+        tokio::spawn(ops::serve_secured(listener, ops, late.clone(), security.clone(), cancel.clone()));
+
+    let env = Env { cluster: config.node.cluster.clone(), node: Some(node), security };
+    let instance = tokio::select! {
+        biased;
+        started = Box::pin(Instance::start(&extra.control, env)) => Arc::new(started.map_err(not_started)?),
+        () = shutdown.stopping().cancelled_owned() => return Ok(()),
+    };
+    late.serve(Operator::new(instance.clone(), shutdown.clone()));
+    readiness.met("store");
+    let link = match recover {
+        true => Some(instance.recovery_link().await.map_err(not_started)?),
+        false => instance.setup_link(),
+    };
+    if let Some(link) = link {
+        output::print_line(&format!("set-up link: {link}"));
+    }
+    let (http, agents) = (instance.http_addr(), instance.agent_addr());
+    output::print_line(&format!("control ready, console on http://{http}, agents on {agents}"));
+    let is_superseded = Box::pin(serve(&instance, &shutdown, &readiness)).await;
+    cancel.cancel();
+    // The ops port ends last, so that the stop can be watched.
+    let _ = serving.await;
+    match is_superseded {
+        true => Err(Failed::Running(anyhow::anyhow!("stopped: superseded by a newer instance of this node"))),
+        false => Ok(()),
+    }
+}
+
+/// Waits for the stop and performs it. Returns whether a newer instance with the same id caused it.
+async fn serve(instance: &Arc<Instance>, shutdown: &Shutdown, readiness: &Readiness) -> bool {
+    // All requests together count as one, for which the drain stage waits.
+    let pass = shutdown.enter();
+    let is_superseded = tokio::select! {
+        biased;
+        () = shutdown.stopping().cancelled_owned() => false,
+        () = instance.cluster().superseded() => true,
+        () = report_health(instance, readiness) => false,
+    };
+    shutdown.stop();
+    instance.set_not_ready();
+    let draining = instance.clone();
+    let close = || async {
+        tokio::spawn(async move { (draining.drain().await, drop(pass)) });
+    };
+    let save = || async { instance.close().await.map_err(|error| error.to_string()) };
+    if let Err(error) = shutdown.run(close, save).await {
+        tracing::warn!(%error, "failed to stop gracefully; exiting anyway");
+    }
+    is_superseded
+}
+
+/// Keeps the ops port's readiness and warnings current. Never returns.
+async fn report_health(instance: &Instance, readiness: &Readiness) {
+    loop {
+        match instance.is_store_available().await {
+            true => readiness.met("store"),
+            false => readiness.unmet("store", "the control store does not reply"),
+        }
+        match instance.cluster().warnings().join("\n") {
+            none if none.is_empty() => readiness.calm("control"),
+            warnings => readiness.warn("control", warnings),
+        }
+        tokio::time::sleep(HEALTH_INTERVAL).await;
+    }
+}
+
+/// Maps a start error to its exit code: 2 for a setting, 1 for anything that may be transient.
+pub fn not_started(error: StartError) -> Failed {
+    match error.is_misconfiguration() {
+        true => Failed::Usage(error.to_string()),
+        false => Failed::Running(anyhow::anyhow!("{error}")),
+    }
+}
