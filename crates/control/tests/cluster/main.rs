@@ -3,5 +3,6 @@
 
 mod calls;
 mod harness;
+mod heartbeats;
 mod ports;
 mod tasks;

@@ -129,11 +129,11 @@ async fn task_without_an_agent_fails_and_later_expires() {
     let mut plane = Plane::new();
     let a = plane.start("a").await;
     let (agent, _game) = connect("game-1", port(&a)).await;
-    let flaky = call(&a, "flaky", json!(1)).await;
+    let flaky = Invocation { idempotency_key: Some("k".to_owned()), ..call(&a, "flaky", json!(1)).await };
     agent.stop(Duration::from_secs(10)).await;
     until("the disconnect", async || a.topology().await.unwrap().agents.iter().all(|agent| !agent.live))
         .await;
-    assert_eq!(a.start_task(flaky).await.unwrap_err().http_status(), 503);
+    assert_eq!(a.start_task(flaky.clone()).await.unwrap_err().http_status(), 503);
     let tasks = a.tasks(&scope(), None, 10).await.unwrap();
     assert_eq!(
         tasks.iter().map(|task| (task.state, task.dead_letter)).collect::<Vec<_>>(),
@@ -144,6 +144,9 @@ async fn task_without_an_agent_fails_and_later_expires() {
     let _b = plane.start("b").await;
     until("the sweep", async || a.tasks(&scope(), None, 10).await.unwrap().is_empty()).await;
     assert_eq!(plane.store.scan_all::<serde_json::Value>("event/").await.unwrap(), []);
+
+    let _restarted = connect("game-2", port(&a)).await;
+    assert_eq!(a.start_task(flaky).await.unwrap().state, TaskState::Running, "the key is free again");
 }
 
 #[tokio::test]

@@ -7,7 +7,7 @@ mod storage;
 use std::time::Duration;
 
 use agent::protocol::{Caller, Cause, Event, Failure, Kind, Request, Scope, TaskAck, TaskReport};
-use control_store::{Error, Write};
+use control_store::{Error, Update, Write};
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::Value;
@@ -70,7 +70,12 @@ impl Cluster {
                 || CallError::new(ErrorKind::Busy, "failed to create the task: its key is locked; retry");
             return self.task(scope, &earlier.ok_or_else(busy)?).await;
         }
-        self.start_attempt(&record, true).await
+        let started = self.start_attempt(&record, true).await;
+        if let (Err(_), Some(reservation)) = (&started, &reservation) {
+            // Nothing has run, so a repetition may start a new task.
+            store.update::<Value, _>(&reservation.key, |_| (Update::Delete, ())).await?;
+        }
+        started
     }
 
     /// Requests the cancellation of a task. It ends when its function has returned.
