@@ -156,7 +156,8 @@ benchmarks() {
         test-cluster "timers --count 20000 --seconds 1" "storm --sessions 500 --others 500 --seconds 1" \
         "overload --seconds 1 --workload cpu-20ms-2x" \
         "fanout --workload 100 --seconds 0.2" "presence --count 2000" \
-        "restart --bots 50 --rate 50 --rounds 1 --seconds 1" "match --matches 10 --rounds 1 --seconds 1"; do
+        "restart --bots 50 --rate 50 --rounds 1 --seconds 1" "match --matches 10 --rounds 1 --seconds 1" \
+        "control --store redis --seconds 1 --rounds 1"; do
         "$target/release/linkstead" bench $benchmark --json || status=1
     done
     return $status
@@ -232,6 +233,7 @@ long_lane() {
     for setting in leads reclaims moves; do
         stage "$setting" "$target/debug/sim" --records="$setting" --seeds 0..200
     done
+    stage control env LINKSTEAD_CONTROL_SEEDS=0..500 ./test.sh control calls_run_once
     stage failover cargo run -q --release -- bench failover --rounds 50
     stage fuzz "$target/debug/fuzz" --seconds 20
     stage mutants tests/scripts/mutants.sh

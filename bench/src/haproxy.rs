@@ -29,13 +29,17 @@ pub struct Haproxy {
 /// Starts one and waits until it listens; on one core when `pinned`.
 pub async fn start(backend: &str, pinned: bool) -> Result<Haproxy> {
     let port = process::free_port()?;
-    let mut config = tempfile::NamedTempFile::new().context("haproxy's configuration")?;
     let (global, defaults) = (GLOBAL.join("\n  "), DEFAULTS.join("\n  "));
-    write!(
-        config,
+    let text = format!(
         "global\n  {global}\ndefaults\n  {defaults}\nlisten bench\n  bind 127.0.0.1:{port}\n  server echo {backend}\n"
-    )?;
-    config.flush()?;
+    );
+    start_with(&text, &format!("127.0.0.1:{port}"), pinned).await
+}
+
+/// Starts one with the configuration `text`, and waits until it listens on `addr`.
+pub async fn start_with(text: &str, addr: &str, pinned: bool) -> Result<Haproxy> {
+    let mut config = tempfile::NamedTempFile::new().context("haproxy's configuration")?;
+    config.write_all(text.as_bytes())?;
     let mut command = if pinned {
         let mut command = Command::new("taskset");
         command.args(["-c", "0", "haproxy"]);
@@ -44,6 +48,6 @@ pub async fn start(backend: &str, pinned: bool) -> Result<Haproxy> {
         Command::new("haproxy")
     };
     command.arg("-f").arg(config.path()).arg("-q").arg("-db");
-    let part = process::start_silent(command, &format!("127.0.0.1:{port}")).await?;
+    let part = process::start_silent(command, addr).await?;
     Ok(Haproxy { part, _config: config })
 }

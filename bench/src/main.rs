@@ -8,6 +8,7 @@ mod cluster;
 mod cold;
 mod cold_load;
 mod connections;
+mod control;
 mod directory;
 mod directory_load;
 mod dirty_load;
@@ -96,6 +97,8 @@ enum Bench {
     Restart(restart::Options),
     /// Measure the tick times, state sizes, recoveries and handovers of authoritative matches.
     Match(matches::Options),
+    /// Measure the cost of forwarding between control instances, and their failover behind haproxy.
+    Control(control::Options),
     /// One process of a benchmark; the benchmarks start these themselves.
     #[command(name = "bench-part", subcommand, hide = true)]
     Part(parts::Part),
@@ -131,11 +134,14 @@ fn main() -> ExitCode {
     cli::memory::give_back_soon();
     // Some benchmarks start this program as the nodes of a cluster.
     let ran = match std::env::args_os().nth(1).as_ref().and_then(|first| first.to_str()) {
-        Some("service-manager" | "global-cache" | "linkd") => return cli::main(),
+        Some("service-manager" | "global-cache" | "linkd" | "control") => return cli::main(),
         _ if let Some(game) = std::env::args_os().next().and_then(|name| sessions::game::provider(&name)) => {
             block_on(async { Ok(game.run().await?) })
         }
         Some(test_cluster::PROVIDER) => block_on(async { Ok(test_cluster::provider().run().await?) }),
+        _ if std::env::args_os().next().is_some_and(|name| name == control::PROVIDER) => {
+            block_on(async { Ok(control::provider().run().await?) })
+        }
         _ if restart::is_provider() => block_on(restart::provide()),
         _ if std::env::args_os().next().is_some_and(|name| name == matches::PROVIDER) => {
             block_on(async { Ok(skirmish::provider().run().await?) })
@@ -171,6 +177,7 @@ fn run(bench: Bench) -> anyhow::Result<()> {
         Bench::Presence(options) => block_on(sessions::presence::run(&options)),
         Bench::Restart(options) => block_on(restart::run(&options)),
         Bench::Match(options) => block_on(matches::run(&options)),
+        Bench::Control(options) => block_on(control::run(&options)),
         Bench::Part(part) => parts::run(part),
     }
 }

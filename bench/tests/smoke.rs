@@ -1,18 +1,39 @@
-//! Runs a benchmark at its smallest size, and checks its rows but not its speed.
+//! Runs benchmarks at their smallest size, and checks their rows but not their speed.
 
 use std::process::Command;
 
 use serde_json::Value;
 
-#[test]
-fn match_reports_ticks_deltas_and_an_audit() {
-    let arguments =
-        "match --workload capacity --workload deltas --backend redb --matches 1 --seconds 1 --json";
-    let output =
-        Command::new(env!("CARGO_BIN_EXE_linkstead-bench")).args(arguments.split(' ')).output().unwrap();
+/// Returns the measured rows, without ratios and targets.
+fn run(arguments: &str) -> Vec<Value> {
+    let output = Command::new(env!("CARGO_BIN_EXE_linkstead-bench")).args(arguments.split(' ')).output();
+    let output = output.expect("the benchmark starts");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let rows = serde_json::Deserializer::from_slice(&output.stdout).into_iter::<Value>();
-    let rows: Vec<_> = rows.map(Result::unwrap).filter(|row| row["kind"].is_null()).collect();
+    rows.map(|row| row.expect("each line is JSON")).filter(|row| row["kind"].is_null()).collect()
+}
+
+/// Three processes behind haproxy are killed, frozen, partitioned and restarted one by one.
+///
+/// Holds: H-06, H-25, H-39, H-51.
+#[test]
+fn control_faults_fail_no_read_and_repeat_no_invoke() {
+    let rows = run("control --seconds 0.1 --rounds 1 --json");
+    let workloads: Vec<_> = rows.iter().map(|row| &row["workload"]).collect();
+    assert_eq!(workloads, ["invoke", "invoke", "kill", "freeze", "partition", "rolling"]);
+    for row in &rows[2..] {
+        assert!(row["reads"].as_u64() > Some(0) && row["failed_reads"] == 0, "{row}");
+        assert!(
+            row["invokes"].as_u64() > Some(1) && row["executed_twice"] == 0 && row["audit_ok"] == true,
+            "{row}"
+        );
+    }
+}
+
+#[test]
+fn match_reports_ticks_deltas_and_an_audit() {
+    let rows =
+        run("match --workload capacity --workload deltas --backend redb --matches 1 --seconds 1 --json");
     let subjects: Vec<_> = rows.iter().map(|row| &row["subject"]).collect();
     assert_eq!(subjects, ["every_tick", "results_only", "every_tick"]);
     for row in &rows {

@@ -16,6 +16,7 @@ use crate::process;
 pub const SERVICE_MANAGER: &str = "service-manager";
 pub const GLOBAL_CACHE: &str = "global-cache";
 pub const LINKD: &str = "linkd";
+pub const CONTROL: &str = "control";
 /// Timeout for every wait.
 const WAIT_MAX: Duration = Duration::from_secs(90);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -26,10 +27,12 @@ pub struct Node {
     pub role: &'static str,
     pub name: String,
     pub environment: &'static [(&'static str, &'static str)],
+    /// The lines that its latest start printed, up to the ready line.
+    pub banner: Vec<String>,
     ops: String,
     settings: Vec<String>,
     child: Option<Child>,
-    ready: Option<oneshot::Receiver<()>>,
+    ready: Option<oneshot::Receiver<Vec<String>>>,
 }
 
 impl Node {
@@ -37,13 +40,13 @@ impl Node {
     pub fn new(role: &'static str, name: &str, mut settings: Vec<String>) -> Result<Self> {
         let (name, ops) = (name.to_owned(), process::free_addr()?);
         settings.extend([format!("node.id={name}"), format!("node.ops={ops}"), "node.insecure=true".into()]);
-        Ok(Self { role, name, environment: &[], ops, settings, child: None, ready: None })
+        Ok(Self { role, name, environment: &[], banner: Vec::new(), ops, settings, child: None, ready: None })
     }
 
     pub fn spawn(&mut self) -> Result<()> {
         let mut command = process::ourselves(&[], false)?;
         match self.role {
-            SERVICE_MANAGER | GLOBAL_CACHE | LINKD => command.arg(self.role),
+            SERVICE_MANAGER | GLOBAL_CACHE | LINKD | CONTROL => command.arg(self.role),
             program => command.arg0(program),
         };
         command.args(self.settings.iter().flat_map(|setting| ["--set", setting]));
@@ -54,8 +57,9 @@ impl Node {
         let (sender, ready) = oneshot::channel();
         std::thread::spawn(move || {
             let mut lines = BufReader::new(output).lines().map_while(Result::ok);
-            if lines.any(|line| line.contains(" ready")) {
-                let _ = sender.send(());
+            let mut banner = Vec::new();
+            if lines.by_ref().inspect(|line| banner.push(line.clone())).any(|line| line.contains(" ready")) {
+                let _ = sender.send(banner);
             }
             lines.for_each(drop);
         });
@@ -66,10 +70,11 @@ impl Node {
     /// Waits for the ready line of the latest start. A provider prints it only once it has a linkd.
     pub async fn ready(&mut self) -> Result<()> {
         let Some(ready) = self.ready.take() else { return Ok(()) };
-        match tokio::time::timeout(WAIT_MAX, ready).await {
-            Ok(ready) => ready.with_context(|| format!("{} exited before it was ready", self.name)),
+        self.banner = match tokio::time::timeout(WAIT_MAX, ready).await {
+            Ok(ready) => ready.with_context(|| format!("{} exited before it was ready", self.name))?,
             Err(_) => bail!("timed out waiting until {} is ready", self.name),
-        }
+        };
+        Ok(())
     }
 
     pub async fn start(&mut self) -> Result<()> {
@@ -83,8 +88,12 @@ impl Node {
 
     /// Sends SIGTERM.
     pub fn terminate(&self) -> Result<()> {
+        self.signal(Signal::TERM)
+    }
+
+    pub fn signal(&self, signal: Signal) -> Result<()> {
         let child = self.child.as_ref().context("the node is not running")?;
-        kill_process(Pid::from_child(child), Signal::TERM)
+        kill_process(Pid::from_child(child), signal)
             .with_context(|| format!("failed to signal {}", self.name))
     }
 

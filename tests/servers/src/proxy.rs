@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, AtomicU16, Ordering};
 
 use anyhow::Result;
-use parking_lot::Mutex;
+use parking_lot::{Condvar, Mutex};
 
 /// How the proxy treats traffic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -18,6 +18,8 @@ pub enum Way {
     Cut,
     /// Forwards requests and drops responses.
     Deaf,
+    /// Holds back all bytes and closes until the way changes, like a network that drops packets without a reset.
+    Partitioned,
 }
 
 /// A running proxy, closed on drop.
@@ -33,6 +35,7 @@ struct Shared {
     to: AtomicU16,
     way: AtomicU8,
     open: Mutex<Vec<TcpStream>>,
+    way_changed: Condvar,
 }
 
 impl Proxy {
@@ -44,6 +47,7 @@ impl Proxy {
             to: AtomicU16::new(to),
             way: AtomicU8::new(Way::Open as u8),
             open: Mutex::default(),
+            way_changed: Condvar::new(),
         });
         let there = Arc::downgrade(&shared);
         std::thread::spawn(move || {
@@ -58,6 +62,9 @@ impl Proxy {
 
     pub fn set(&self, way: Way) {
         self.shared.way.store(way as u8, Ordering::SeqCst);
+        // With the lock, no thread is between its check and its wait.
+        drop(self.shared.open.lock());
+        self.shared.way_changed.notify_all();
         if way == Way::Cut {
             self.break_all();
         }
@@ -107,9 +114,15 @@ impl Shared {
         Ok(())
     }
 
+    fn wait_while_partitioned(&self) {
+        if self.is(Way::Partitioned) {
+            self.way_changed.wait_while(&mut self.open.lock(), |_| self.is(Way::Partitioned));
+        }
+    }
+
     fn copy(&self, mut from: TcpStream, mut to: TcpStream, answers: bool) {
         let mut bytes = vec![0; 64 * 1024];
-        while let Ok(read @ 1..) = from.read(&mut bytes) {
+        while let (Ok(read @ 1..), ()) = (from.read(&mut bytes), self.wait_while_partitioned()) {
             // Bytes that are read while the connections are being cut must not get through either.
             if self.is(Way::Cut) || answers && self.is(Way::Deaf) {
                 continue;
