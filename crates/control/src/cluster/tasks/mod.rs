@@ -221,9 +221,9 @@ impl Cluster {
     /// this, and the version of the row lets one of them win.
     pub(super) async fn reconcile_tasks(&self, staleness: &mut Staleness) -> Result<(), Error> {
         for (row, unchanged) in staleness.scan::<Marker>(&self.0.store, ACTIVE).await? {
-            let Marker { scope, id, attempt, waiting, lease_ms } = row.value;
+            let Marker { scope, id, retry, waiting, lease_ms } = row.value;
             let lease = Duration::from_millis(lease_ms);
-            let backoff = (lease / 20 * (1 << attempt.saturating_sub(2).min(10))).min(lease * 3);
+            let backoff = (lease / 20 * (1 << retry.saturating_sub(1).min(10))).min(lease * 3);
             if unchanged < if waiting { backoff } else { lease } {
                 continue;
             }

@@ -17,7 +17,8 @@ const CHANGE_ATTEMPTS_MAX: u32 = 20;
 pub(super) struct Marker {
     pub scope: Scope,
     pub id: String,
-    pub attempt: u32,
+    /// The automatic retries since an operator started it.
+    pub retry: u32,
     pub waiting: bool,
     pub lease_ms: u64,
 }
@@ -41,7 +42,8 @@ pub(super) fn event_key(id: &str, seq: u64) -> String {
 pub(super) fn with_lists(mut write: Write, record: &Record) -> Write {
     let Record { task, waiting, lease_ms, .. } = record;
     let (scope, id) = (task.scope.clone(), task.id.clone());
-    let marker = Marker { scope, id, attempt: task.attempt, waiting: *waiting, lease_ms: *lease_ms };
+    let retry = (task.attempt + task.retries).saturating_sub(record.last_attempt);
+    let marker = Marker { scope, id, retry, waiting: *waiting, lease_ms: *lease_ms };
     for (list, listed) in [(ACTIVE, !task.state.is_terminal()), (DEAD_LETTERS, task.dead_letter)] {
         let key = key(list, &task.scope, &task.id);
         write = if listed { write.and_put(&key, &marker) } else { write.and_delete(&key) };
