@@ -41,6 +41,7 @@ mod sessions;
 mod tally;
 mod test_cluster;
 mod timers;
+mod transfer;
 mod txn;
 mod txn_load;
 
@@ -99,6 +100,8 @@ enum Bench {
     Match(matches::Options),
     /// Measure the cost of forwarding between control instances, and their failover behind haproxy.
     Control(control::Options),
+    /// Measure durable transfers from clients, on one provider and on two, against pgbench.
+    Transfer(transfer::Options),
     /// One process of a benchmark; the benchmarks start these themselves.
     #[command(name = "bench-part", subcommand, hide = true)]
     Part(parts::Part),
@@ -133,19 +136,19 @@ pub enum Baseline {
 fn main() -> ExitCode {
     cli::memory::give_back_soon();
     // Some benchmarks start this program as the nodes of a cluster.
-    let ran = match std::env::args_os().nth(1).as_ref().and_then(|first| first.to_str()) {
-        Some("service-manager" | "global-cache" | "linkd" | "control") => return cli::main(),
-        _ if let Some(game) = std::env::args_os().next().and_then(|name| sessions::game::provider(&name)) => {
-            block_on(async { Ok(game.run().await?) })
+    let mut arguments = std::env::args_os();
+    let (program, first) = (arguments.next().unwrap_or_default(), arguments.next().unwrap_or_default());
+    let provide = |game: linkstead::Builder| block_on(async { Ok(game.run().await?) });
+    let ran = match (program.to_str(), first.to_str()) {
+        (Some(cluster::CONTROL), _) | (_, Some("service-manager" | "global-cache" | "linkd")) => {
+            return cli::main();
         }
-        Some(test_cluster::PROVIDER) => block_on(async { Ok(test_cluster::provider().run().await?) }),
-        _ if std::env::args_os().next().is_some_and(|name| name == control::PROVIDER) => {
-            block_on(async { Ok(control::provider().run().await?) })
-        }
+        _ if let Some(game) = sessions::game::provider(&program) => provide(game),
+        (_, Some(test_cluster::PROVIDER)) => provide(test_cluster::provider()),
+        (Some(control::PROVIDER), _) => provide(control::provider()),
+        (Some(transfer::PROVIDER), _) => provide(transfer::provider()),
+        (Some(matches::PROVIDER), _) => provide(skirmish::provider()),
         _ if restart::is_provider() => block_on(restart::provide()),
-        _ if std::env::args_os().next().is_some_and(|name| name == matches::PROVIDER) => {
-            block_on(async { Ok(skirmish::provider().run().await?) })
-        }
         _ => run(Bench::parse()),
     };
     match ran {
@@ -178,6 +181,7 @@ fn run(bench: Bench) -> anyhow::Result<()> {
         Bench::Restart(options) => block_on(restart::run(&options)),
         Bench::Match(options) => block_on(matches::run(&options)),
         Bench::Control(options) => block_on(control::run(&options)),
+        Bench::Transfer(options) => block_on(transfer::run(&options)),
         Bench::Part(part) => parts::run(part),
     }
 }

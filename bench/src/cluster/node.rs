@@ -46,7 +46,9 @@ impl Node {
     pub fn spawn(&mut self) -> Result<()> {
         let mut command = process::ourselves(&[], false)?;
         match self.role {
-            SERVICE_MANAGER | GLOBAL_CACHE | LINKD | CONTROL => command.arg(self.role),
+            SERVICE_MANAGER | GLOBAL_CACHE | LINKD => command.arg(self.role),
+            // The program name tells the role from the benchmark of the same name.
+            CONTROL => command.arg0(CONTROL).arg(CONTROL),
             program => command.arg0(program),
         };
         command.args(self.settings.iter().flat_map(|setting| ["--set", setting]));
