@@ -41,8 +41,8 @@ impl ApiError {
         Self::new(403, "forbidden", message)
     }
 
-    pub fn not_found(what: &str, name: &str) -> Self {
-        Self::new(404, "not_found", format!("there is no {what} {name:?}"))
+    pub fn not_found(kind: &str, name: &str) -> Self {
+        Self::new(404, "not_found", format!("there is no {kind} {name:?}"))
     }
 
     pub fn conflict(message: impl AsRef<str>) -> Self {

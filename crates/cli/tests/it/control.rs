@@ -145,7 +145,17 @@ fn check_config_names_the_bad_setting() {
 
 #[test]
 fn up_spreads_providers_over_its_consoles() {
-    let mut up = Process::start(&["up", "--base-port", "0", "--game", "bazaar", "--controls", "2"]);
+    let mut up = Process::start(&[
+        "up",
+        "--base-port",
+        "0",
+        "--game",
+        "bazaar",
+        "--controls",
+        "2",
+        "--service-managers",
+        "3",
+    ]);
     let addrs = ["control-1 ", "control-2 "].map(|name| addr_after(&up.wait_for(name), "http "));
     let session = Session::set_up(&addrs[1], &up.wait_for("set-up:"));
     let status =
@@ -153,10 +163,12 @@ fn up_spreads_providers_over_its_consoles() {
     let owners: Vec<_> = status["replies"].as_array().unwrap().iter().map(|reply| &reply["owner"]).collect();
     assert_eq!(owners, ["control-1", "control-2"], "{status}");
     let nodes = session.send(&addrs[1], "GET", "/scopes/bazaar/linkstead/nodes");
-    for role in ["arbiter", "linkd", "provider"] {
+    for role in ["directory", "arbiter", "linkd", "provider"] {
         let is_shown = |node: &Value| node["role"] == role && node["status"]["role"] == role;
         assert!(nodes["nodes"].as_array().unwrap().iter().any(is_shown), "{role}: {nodes}");
     }
+    assert_eq!(nodes["nodes"][2]["node"], "service-manager-3");
+    assert_eq!(nodes["nodes"][2]["raft"]["group"], "directory");
     assert_eq!(session.send(&addrs[1], "GET", "/scopes/bazaar/linkstead/locks")["errors"], json!([]));
     up.signal("INT");
     assert!(up.end().success(), "{:#?}", up.seen);

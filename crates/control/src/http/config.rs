@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use axum::http::{HeaderMap, Uri};
-use node::config::{BadSetting, Time};
+use node::config::{BadSetting, NodeConfig, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -33,6 +33,9 @@ pub struct HttpConfig {
     pub header_timeout: Time,
     /// How long a request's body may take, and how long a client may leave a response unread.
     pub body_timeout: Time,
+    /// The ops addresses of the service managers, as HOST:PORT. They are in no node list, so the console shows their
+    /// Raft state only if they are given here.
+    pub service_manager_ops: Vec<String>,
 }
 
 impl Default for HttpConfig {
@@ -45,6 +48,7 @@ impl Default for HttpConfig {
             connections_max: 1_024,
             header_timeout: Time::secs(75),
             body_timeout: Time::secs(30),
+            service_manager_ops: Vec::new(),
         }
     }
 }
@@ -69,6 +73,11 @@ impl HttpConfig {
         if let Some(text) = self.trusted_proxies.iter().find(|text| parse_network(text).is_none()) {
             let why = format!("{text:?} is not a network; expected one such as 10.0.0.0/8 or 192.0.2.7");
             return bad("trusted_proxies", why);
+        }
+        for address in &self.service_manager_ops {
+            let one = NodeConfig { directory: vec![address.clone()], ..NodeConfig::default() };
+            node::startup::service_managers(&one)
+                .or_else(|unusable| bad("service_manager_ops", unusable.why))?;
         }
         if !(1..=CONNECTIONS_LIMIT).contains(&self.connections_max) {
             return bad("connections_max", format!("must be between 1 and {CONNECTIONS_LIMIT}"));

@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use agent::protocol::Kind;
+use agent::protocol::{Kind, MESSAGE_BYTES_MAX, truncated};
 use control_store::Store;
 use tokio::time::timeout;
 
@@ -201,7 +201,7 @@ fn delivery_entry(delivery: Delivery) -> Entry {
     .with("approved_by", caller.approved_by)
     .with("trace_id", caller.trace_id)
     .with("error", error.as_ref().map(|error| error.name()))
-    .with("message", error.map(|error| error.message))
+    .with("message", error.as_ref().map(|error| truncated(&error.message, MESSAGE_BYTES_MAX)))
 }
 
 async fn sweep(app: Arc<App>) {

@@ -46,6 +46,7 @@ async fn write_does_not_run_without_its_entry() {
         .unwrap();
     world.admin.post(&call_path("mail.send", "invoke"), Value::Null).await.fails(503, "store_unavailable");
     world.admin.post(&call_path("mail.list", "invoke"), Value::Null).await.ok();
+    world.admin.get("/audit").await.ok();
     world.store.update("audit-head", |_| (Update::Put(head.clone()), ())).await.unwrap();
     assert_eq!(column(&world.audit("action=invoke").await, "outcome"), json!(["started", "failed", "ok"]));
     assert!(world.game.calls("mail.send").is_empty());

@@ -9,6 +9,7 @@ mod bad_input;
 mod calls;
 mod chain;
 mod client;
+mod faulty_store;
 mod logins;
 mod matrix;
 mod operators;

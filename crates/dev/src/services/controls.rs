@@ -51,6 +51,8 @@ impl Services {
         (config.http.listen, config.agents) = (ports.control_http(number), ports.control_agents(number));
         (config.cluster.enabled, config.cluster.listen) = (has_peers, ports.control_mesh(number));
         config.cluster.advertise = config.cluster.listen.to_string();
+        config.http.service_manager_ops =
+            self.service_managers.iter().map(|one| one.ops_addr.to_string()).collect();
         let (node, readiness) = (NodeId::new(&name).map_err(Error::usage)?, Readiness::new(&[]));
         let security = self.security(&self.config, Role::Control, &node, &readiness)?;
         let env = Env { cluster: self.plan.cluster.clone(), node: Some(node), security };

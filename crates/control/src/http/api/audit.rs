@@ -1,6 +1,7 @@
 //! Lists, verifies and exports the audit log. An operator sees the entries of the scopes that it may audit.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::body::Body;
 use axum::http::header;
@@ -16,6 +17,8 @@ use crate::api_error::{ApiError, Result};
 use crate::audit::{self, Entry, Export, Filter, Format, Outcome, Verification};
 use crate::http::context::Context;
 use crate::http::route::{Json, Reply, json_response};
+
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -63,14 +66,14 @@ impl Selection {
 
 pub(super) async fn list(context: Arc<Context>, selection: Selection) -> Result<Json<AuditEntries>> {
     let (app, after, count) = (&context.app, selection.after, page_size(selection.count)?);
-    app.audit.flush().await?;
+    catch_up(&context).await;
     let (entries, next) = audit::list(&app.store, after, count, selection.into_predicate(&context)).await?;
     Ok(Json(AuditEntries { entries, next: next.map(|seq| seq.to_string()) }))
 }
 
 pub(super) async fn verify(context: Arc<Context>, Anchor { head }: Anchor) -> Result<Json<Verification>> {
     let _slot = scan_slot(&context)?;
-    context.app.audit.flush().await?;
+    catch_up(&context).await;
     Ok(Json(audit::verify(&context.app.store, head.as_deref()).await?))
 }
 
@@ -80,6 +83,11 @@ pub(super) async fn export(context: Arc<Context>, selection: Selection) -> Resul
     app.audit.record(context.entry().with("query", context.head.uri.query())).await?;
     let export = Export::start(app.store.clone(), format, selection.into_predicate(&context)).await?;
     Ok(Download { export, format, _slot: slot })
+}
+
+/// Writes this instance's queued entries, so that a reader sees its own actions. A blocked writer fails no read.
+async fn catch_up(context: &Context) {
+    let _ = tokio::time::timeout(CATCH_UP_TIMEOUT, context.app.audit.flush()).await;
 }
 
 fn scan_slot(context: &Context) -> Result<OwnedSemaphorePermit> {

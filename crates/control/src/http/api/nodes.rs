@@ -38,10 +38,11 @@ pub(super) struct Nodes {
     error: Option<String>,
 }
 
-/// A node that the game's service manager lists.
+/// A node of the game's cluster.
 #[derive(Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 struct Node {
+    /// The node's id, or the ops address of a service manager that does not reply.
     node: String,
     /// `directory` (service manager), `arbiter` (global cache), `linkd` or `provider`.
     role: String,
@@ -83,7 +84,14 @@ pub(super) async fn topology(context: Arc<Context>, _: Empty) -> Result<Json<Con
 pub(super) async fn list(context: Arc<Context>, _: Empty) -> Result<Json<Nodes>> {
     let scope = context.scope()?;
     let (listed, error) = listed_nodes(&context, &scope).await;
-    let queries: Vec<_> = listed.into_iter().map(|node| with_status(&context, &scope, node)).collect();
+    let service_manager = |ops: &String| Node {
+        node: ops.clone(),
+        role: "directory".into(),
+        ops: ops.clone(),
+        ..Node::default()
+    };
+    let all = context.app.config.service_manager_ops.iter().map(service_manager).chain(listed);
+    let queries: Vec<_> = all.map(|node| with_status(&context, &scope, node)).collect();
     Ok(Json(Nodes { nodes: stream::iter(queries).buffered(QUERIES_AT_ONCE).collect().await, error }))
 }
 
@@ -94,6 +102,7 @@ async fn with_status(context: &Context, scope: &Scope, node: Node) -> Node {
     };
     match status {
         Ok(status) => Node {
+            node: status["node"].as_str().map_or(node.node, str::to_owned),
             version: status["app_version"].as_str().map(str::to_owned),
             reachable: true,
             raft: status["raft"].clone(),
