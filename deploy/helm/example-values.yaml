@@ -1,4 +1,5 @@
-# The bazaar with three providers. The release lane renders these values and starts the result as processes.
+# The bazaar with three providers and a control plane. The release lane renders these values and
+# starts the result as processes.
 image: { repository: registry.example/linkstead, tag: "0.1.0" }
 
 linkd:
@@ -17,6 +18,13 @@ providers:
       [provider.overload]
       threshold = "20ms"
       overload = "40ms"
+
+control:
+  enabled: true
+  replicas: 3
+  publicUrl: https://console.example
+  trustedProxies: ["10.244.0.0/16"]
+  environment: prod
 
 serviceMonitor:
   enabled: true

@@ -154,3 +154,20 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} runs more than twice the mean number of {{ $labels.type }} matches. Check the other hosts in linkstead match list; move matches with linkstead match handover."
+      - alert: LinksteadControlOwnershipDrift
+        expr: linkstead_control_ownership_drift > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} finds agents whose owner in the registry differs from their connection, so calls to them may fail. See the console's topology, and check that every instance reaches the registry."
+      - alert: LinksteadControlStoreErrors
+        expr: rate(linkstead_control_store_errors_total[2m]) > 0
+        for: 3m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} fails to reach the control plane's store, so logins and calls fail. Its log gives the cause; check the server in control.registry.url."
+      - alert: LinksteadControlDeadLetters
+        expr: increase(linkstead_control_dead_letters_total[10m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} gave up on a task after its last attempt. Retry or dismiss it in the console's dead-letter list."

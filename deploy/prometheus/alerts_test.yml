@@ -280,3 +280,33 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, job: linkstead, instance: bad, type: t }
             exp_annotations: { summary: "bad runs more than twice the mean number of t matches. Check the other hosts in linkstead match list; move matches with linkstead match handover." }
+  - interval: 1m
+    input_series:
+      - { series: 'linkstead_control_ownership_drift{job="linkstead",instance="bad"}', values: 1x30 }
+      - { series: 'linkstead_control_ownership_drift{job="linkstead",instance="good"}', values: 0x18 1 0x10 }
+    alert_rule_test:
+      - alertname: LinksteadControlOwnershipDrift
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: linkstead, instance: bad }
+            exp_annotations: { summary: "bad finds agents whose owner in the registry differs from their connection, so calls to them may fail. See the console's topology, and check that every instance reaches the registry." }
+  - interval: 1m
+    input_series:
+      - { series: 'linkstead_control_store_errors_total{job="linkstead",instance="bad"}', values: 0+5x30 }
+      - { series: 'linkstead_control_store_errors_total{job="linkstead",instance="good"}', values: 0x18 1x11 }
+    alert_rule_test:
+      - alertname: LinksteadControlStoreErrors
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: linkstead, instance: bad }
+            exp_annotations: { summary: "bad fails to reach the control plane's store, so logins and calls fail. Its log gives the cause; check the server in control.registry.url." }
+  - interval: 1m
+    input_series:
+      - { series: 'linkstead_control_dead_letters_total{job="linkstead",instance="bad"}', values: 0x15 1x14 }
+      - { series: 'linkstead_control_dead_letters_total{job="linkstead",instance="good"}', values: 0x2 1x27 }
+    alert_rule_test:
+      - alertname: LinksteadControlDeadLetters
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: linkstead, instance: bad }
+            exp_annotations: { summary: "bad gave up on a task after its last attempt. Retry or dismiss it in the console's dead-letter list." }

@@ -31,6 +31,11 @@ refuses linkd.tlsSecret= "clients have no certificate"
 refuses serviceManager.replicas=2 replicas
 refuses linkd.stop.propagation=1 propagation
 refuses providers.next.image.repository=game,providers.next.replicas=1,providers.next.firstServerId=3 "server id 3"
+refuses control.registry.store=memory "need a shared registry"
+refuses control.publicUrl= "set control.publicUrl"
+refuses providers.agents.image.repository=game,providers.agents.replicas=1,providers.agents.firstServerId=9 "rename this set"
+helm lint --strict "${chart[@]}" --set control.enabled=false
+helm lint --strict "${chart[@]}" --set control.replicas=1,control.registry.store=memory
 
 promtool test rules deploy/prometheus/alerts_test.yml
 # pg_virtualenv runs a private PostgreSQL server for as long as its command.

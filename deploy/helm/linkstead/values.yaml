@@ -69,6 +69,29 @@ providers: {}
 #      [provider]
 #      app_version = "1.0"
 
+# The control plane and its console. The providers connect to it if it is enabled.
+control:
+  enabled: false
+  replicas: 2
+  # The console's address in a browser, such as https://console.example. Put an Ingress with TLS in front of the
+  # Service RELEASE-console.
+  publicUrl: ""
+  # The addresses or networks of that Ingress, whose X-Forwarded-For is then used.
+  trustedProxies: []
+  registry:
+    # db (PostgreSQL or MySQL) or redis. With memory, one replica uses `storage`.
+    store: db
+    # The Secret whose key `url` holds the registry's URL.
+    urlSecret: control-registry
+  storage: { size: 1Gi, className: "" }
+  # The game and the environment under which the providers appear. Empty: the game's own name, and `cluster`.
+  game: ""
+  environment: ""
+  # The port is plain HTTP. Use the type LoadBalancer only with annotations that make it end TLS.
+  service:
+    type: ClusterIP
+    annotations: {}
+
 database:
   # postgres or mysql. Empty: the game has no records.
   backend: postgres

@@ -47,11 +47,15 @@ class Release:
         root = self.machine.directory / pod.name
         paths = {mount["mountPath"]: str(root / mount["name"]) for mount in container["volumeMounts"]}
         env = {one["name"]: self.value(pod, one) for one in container["env"]} | (more_env or {})
+        references = {f"$({name})": value for name, value in env.items()}
+        env = {name: replace_all(value, references) for name, value in env.items()}
         program = container["image"].rpartition("/")[2].partition(":")[0]
         command, *args = [replace_all(arg, paths) for arg in container["args"]]
         self.mount(pod, root, paths)
         check_config(program, command, args, env | {"LINKSTEAD_NODE__HOST": "10.0.0.5"})
         hosts = {other.host: self.machine.address(other.name) for other in self.pods}
+        # A load balancer takes the place of the Service.
+        hosts["prod-agents.game.svc"] = self.machine.address("agents")
         self.mount(pod, root, paths | hosts | {"0.0.0.0": address})
         self.machine.start(pod.name, [program, command, *args], env)
 

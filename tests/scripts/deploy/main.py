@@ -9,6 +9,7 @@ from pathlib import Path
 
 from apiserver import ApiServer, Object
 from chart import Pod, Release, pods_of
+from control import check_control
 from machine import Machine, check_config, database_url, get, replace_all, run, wait
 
 DEPLOY = Path("deploy").resolve()
@@ -141,6 +142,7 @@ def check_chart(machine: Machine) -> None:
     tls = {"tls.crt": (certs / "clients.pem").read_text(), "tls.key": (certs / "clients.key").read_text()}
     tickets = {"ticket-1.pub": (certs / "ticket-1.pub").read_text()}
     secrets = {"clients-tls": tls, "ticket-keys": tickets, "database": {"url": database_url("chart")}}
+    secrets["control-registry"] = {"url": database_url("control")}
     release = Release(machine, objects, secrets)
     for pod in release.pods:
         release.start(pod)
@@ -148,7 +150,8 @@ def check_chart(machine: Machine) -> None:
     bots(certs, [machine.address(pod.name) for pod in release.of("linkd")])
     check_monitoring(machine, release)
     check_load_balancers(machine, release, certs)
-    for role in ["provider", "linkd", "global-cache", "service-manager"]:
+    check_control(machine, release, certs)
+    for role in ["control", "provider", "linkd", "global-cache", "service-manager"]:
         release.stop(release.of(role))
     print(f"{len(release.pods)} pods stopped within their grace periods")
 

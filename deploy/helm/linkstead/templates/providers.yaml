@@ -1,11 +1,22 @@
 {{- define "linkstead.providerConfig" }}
 [provider.mesh]
 listen = "0.0.0.0:7740"
-{{- with .backend }}
+{{- with .Values.database.backend }}
 
 [provider.records]
 backend = {{ toJson . }}
 global_cache = "service_manager"
+{{- end }}
+{{- if (.Values.control).enabled }}
+
+[provider.control]
+address = "{{ .Release.Name }}-agents.{{ .Release.Namespace }}.svc:7752"
+{{- with .Values.control.game }}
+game = {{ toJson . }}
+{{- end }}
+{{- with .Values.control.environment }}
+env = {{ toJson . }}
+{{- end }}
 {{- end }}
 {{- end }}
 
@@ -27,5 +38,5 @@ global_cache = "service_manager"
 {{- include "linkstead.workload" (dict
   "root" $ "component" $name "command" "run" "values" $set "env" $env
   "ports" (dict "ops" 7703 "mesh" 7740)
-  "settings" (include "linkstead.providerConfig" $.Values.database)) }}
+  "settings" (include "linkstead.providerConfig" $)) }}
 {{- end }}
