@@ -108,7 +108,7 @@ describe("the console's source", () => {
     const untranslated = Object.entries(zh).filter(([, text]) => !/\p{Script=Han}/u.test(text));
     assert.deepEqual(
       untranslated.map(([, text]) => text),
-      ["English", "{0}（JSON）", "Provider"],
+      ["English", "{0}（JSON）", "Provider", "Provider"],
     );
   });
 

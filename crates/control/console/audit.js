@@ -12,6 +12,7 @@ import { action, badge, card, failure, json, mono, muted, row, table, text, time
 /** @import { Entry, Verdict } from "./types.js" */
 
 const VERIFY_TIMEOUT_MS = 10 * 60_000;
+const TARGET_LENGTH_MAX = 100;
 const FILTERS = /** @type {const} */ (["actor", "action", "function", "text", "outcome", "since", "until"]);
 
 /** Returns the API's filters for the view's parameters. @param {Page} page */
@@ -57,6 +58,15 @@ async function verify(slot) {
   }
 }
 
+/** Returns the player, record or other object that an entry is about, if it names one. @param {Entry} entry */
+function targetOf({ detail }) {
+  const { account, table, key, id, operator, role, name } = { ...detail, ...Object(detail?.arguments) };
+  const parts = [account, table, key, id, operator, role, name].filter(
+    (it) => it !== undefined && typeof it !== "object",
+  );
+  return parts.join(" ").slice(0, TARGET_LENGTH_MAX);
+}
+
 /** @param {Page} page */
 async function entries(page) {
   /** @type {{ entries: Entry[], next: string | null }} */
@@ -78,7 +88,10 @@ async function entries(page) {
               it.forwarded && badge("forwarded"),
             ),
         ],
-        [t("scope"), (it) => mono(it.scope && scopeName(it.scope))],
+        [
+          t("target"),
+          (it) => el("div", {}, text(targetOf(it)), it.scope && el("p", { class: "comment" }, scopeName(it.scope))),
+        ],
         [t("filter.outcome"), (it) => badge(it.outcome)],
         [t("reason"), (it) => text(typeof it.detail?.reason === "string" ? it.detail.reason : "")],
         ["", (it) => action(t("details"), () => show(t("entryTitle", it.seq), json(it)), { kind: "quiet" })],

@@ -206,7 +206,13 @@ export const contention = (page) => [
             [t("key"), (it) => lockedRecord(page, it)],
             [
               t("conflictsPerSecond"),
-              (it) => row(peak > 0 && progress(t("conflictsPerSecond"), it.per_second, peak), number(it.per_second)),
+              (it) =>
+                el(
+                  "div",
+                  { class: "meter even" },
+                  peak > 0 && progress(t("conflictsPerSecond"), it.per_second, peak),
+                  muted(number(it.per_second)),
+                ),
             ],
             [
               t("holders"),

@@ -2,7 +2,7 @@
 
 import { el, fill } from "./dom.js";
 import { t } from "./language.js";
-import { action, failure, row } from "./widgets.js";
+import { action, failure, row, toast } from "./widgets.js";
 
 /** @import { Child } from "./dom.js" */
 
@@ -118,6 +118,8 @@ export function form(children, buttons, submit, kind = "stack") {
     try {
       await submit();
     } catch (error) {
+      // The operator may have closed the dialog or left the view meanwhile.
+      if (!element.isConnected) return toast(failure(error));
       fill(problem, failure(error));
       if (error instanceof FieldError) {
         error.control.ariaInvalid = "true";

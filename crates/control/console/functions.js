@@ -87,7 +87,8 @@ function callForm(page, offered) {
       agent: verb === "broadcast" ? undefined : target.value || undefined,
     };
     if (risk === "read" && !task) once.reset();
-    fill(outcome);
+    // The old result is hidden but keeps its space, or the page would move between the clicks of a double click.
+    outcome.classList.add("outdated");
     /** @type {Reply | Broadcast | Task | { approval: Approval }} */
     const result = await once.post(page.path("functions", id, verb), body);
     if ("state" in result) return page.signal.aborted || page.go("tasks", { id: result.id });
@@ -96,7 +97,8 @@ function callForm(page, offered) {
         ? hint(t("approvalRequested"), " ", link(page.href("approvals"), t("view.approvals")))
         : resultView(page, result);
     fill(outcome, card(t("result"), risk !== "read" && action(t("runAgain"), again), padded(view)));
-    outcome.scrollIntoView({ block: "nearest" });
+    outcome.classList.remove("outdated");
+    outcome.scrollIntoView({ block: "nearest", behavior: "smooth" });
   }
   const verb = risk === "danger" ? t("requestApproval") : task ? t("startTask") : t("run");
   const options = el("div", { class: "pair options" }, field(t("runOn"), target), reason.element);

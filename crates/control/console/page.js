@@ -82,6 +82,7 @@ export class Page {
         ...(result?.failed ?? []).map((/** @type {{ linkd: string }} */ it) => it.linkd),
       ];
       if (missed.length > 0) toast(failure(t("unreached", missed.join(", "))));
+      else if (id === "player.kick" && result?.sessions === 0) toast(t("noSession"));
       else toast(approval ? t("approvalRequested") : done);
     };
   }

@@ -13,6 +13,16 @@ import { action, badge, card, empty, facts, hint, link, mono, muted, padded, row
 /** @import { Player } from "./types.js" */
 
 const [HOUR, DAY] = [3_600, 86_400];
+const SESSION_FIELDS = /** @type {const} */ ([
+  "provider",
+  "linkd",
+  "client_addr",
+  "app_version",
+  "device",
+  "role",
+  "id",
+  "channels",
+]);
 
 /** @param {Page} page @param {string} account @param {() => unknown} after */
 function kick(page, account, after) {
@@ -55,6 +65,16 @@ function unban(page, account, after) {
   confirm({ title: t("unbanTitle", visible(account)), verb: t("unban"), submit, after }, reason.element);
 }
 
+/** @param {Record<string, unknown>} session */
+function sessionView(session) {
+  /** @param {typeof SESSION_FIELDS[number]} name */
+  const shown = (name) => {
+    const value = session[name] ?? "";
+    return value !== "" && mono(typeof value === "string" ? value : stringify(value));
+  };
+  return facts(SESSION_FIELDS.map((name) => [t(`session.${name}`), shown(name)]));
+}
+
 /** @param {Page} page @param {() => unknown} refresh */
 async function profile(page, refresh) {
   const {
@@ -76,18 +96,11 @@ async function profile(page, refresh) {
     "span",
     { class: "row" },
     text(account),
-    badge(session ? "online" : "offline"),
+    badge(!session ? "offline" : session.connected === false ? "disconnected" : "online"),
     banned && badge("banned"),
   );
   const details = padded(
-    session
-      ? facts(
-          Object.entries(session).map(([name, value]) => [
-            name,
-            value !== null && mono(typeof value === "string" ? value : stringify(value)),
-          ]),
-        )
-      : muted(t("noSession")),
+    session ? sessionView(session) : muted(t("noSession")),
     banned &&
       facts([
         [t("banReason"), text(banned.reason)],

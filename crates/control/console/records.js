@@ -1,5 +1,6 @@
 /** The record browser, and the card of one record with its editor and history. */
 
+import { code } from "./code.js";
 import { el } from "./dom.js";
 import { confirm, field, form, input, reasonField, required, select, show, submitButton } from "./forms.js";
 import { keyText, stringify } from "./json.js";
@@ -135,7 +136,15 @@ async function scan(page, { name, durability }) {
       null,
       table(rows, (it) => keyText(it.key), t("noRecords"), [
         [t("key"), (it) => link(page.href("records", { table: name, key: keyText(it.key) }), mono(keyText(it.key)))],
-        [t("value"), (it) => el("div", { class: "preview" }, it.omitted ? muted(t("omitted")) : json(it.value))],
+        [
+          t("value"),
+          (it) =>
+            el(
+              "div",
+              { class: "preview" },
+              it.omitted ? muted(t("omitted")) : code(stringify(it.value), t("truncated")),
+            ),
+        ],
       ]),
     ),
     pager(page, "records", next),

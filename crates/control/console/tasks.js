@@ -163,7 +163,7 @@ function detail(page, id) {
       const summary = facts([
         [t("state"), el("div", { role: "status" }, taskState(task))],
         [t("provider"), mono(task.agent)],
-        [t("attempt"), `${task.attempt} / ${Math.max(task.attempt, task.retries + 1)}`],
+        [t("attempt"), String(task.attempt)],
         [t("startedBy"), text(task.caller.name)],
         [t("approvedBy"), task.caller.approved_by],
         [t("startedAt"), time(task.created_ms)],

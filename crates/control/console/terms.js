@@ -49,6 +49,8 @@ export const TERMS = {
   arbiter: ["Global cache", "全局缓存"],
   linkd: ["Gateway", "网关"],
   provider: ["Provider", "Provider"],
+  modify: ["exclusive", "独占"],
+  share: ["shared", "共享"],
   leader: ["leader", "领导者"],
   follower: ["follower", "跟随者"],
   candidate: ["candidate", "候选者"],

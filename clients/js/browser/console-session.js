@@ -1,0 +1,159 @@
+// @ts-check
+/** A cluster with control instances, the operators' browsers, and the steps that the console's tests share. */
+
+import { once } from "node:events";
+import { mkdirSync, mkdtempSync, readFileSync } from "node:fs";
+import { createServer } from "node:http";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+
+import { LINKSTEAD, PATIENCE, Process, browser, root, after as wordAfter } from "./cluster.js";
+
+/** @typedef {import("playwright-core").Page} Page */
+
+export const HOSTILE = `<img src=x onerror="window.hacked=1"></pre><script>window.hacked=1</script>`;
+export const PASSWORD = "correct horse battery";
+const DESKTOP = { width: 1360, height: 850 };
+export const PHONE = { width: 375, height: 700 };
+export const U64_MAX = String(2n ** 64n - 1n);
+
+export const pictures = process.env.PICTURES ?? mkdtempSync(join(tmpdir(), "linkstead-pictures-"));
+mkdirSync(pictures, { recursive: true });
+
+/** Uncaught errors and violations of the Content-Security-Policy. @type {string[]} */
+export const faults = [];
+/** @type {(() => unknown)[]} */
+const cleanups = [];
+/** The administrator's page. @type {Page} */
+export let page;
+/** @type {Process} */
+export let bots;
+let gateway = "";
+export let setupLink = "";
+/** The address of each instance's console. @type {string[]} */
+export let consoles = [];
+
+/** Starts a cluster with bots, and opens the administrator's browser. @param {string} game */
+export async function start(game) {
+  const flags = `--base-port 0 --linkds 1 --global-caches 3 --controls 2 --game ${game} --web off`;
+  const up = new Process(LINKSTEAD, ["up", ...flags.split(" ")]);
+  cleanups.push(() => up.end("SIGKILL"));
+  gateway = wordAfter(await up.line("linkd-1"), " ws ");
+  consoles = (await up.line("console:")).match(/http:\S+/g) ?? [];
+  setupLink = wordAfter(await up.line("set-up:"), "set-up:");
+  // A process of their own, because `up` stops when its bots have ended.
+  const clients = wordAfter(await up.line("linkd-1"), " clients ");
+  bots = new Process(LINKSTEAD, ["bot", "run", "--game", game, "--addrs", clients, "--bots", "6", "--seconds", "600"]);
+  cleanups.push(() => bots.end("SIGKILL"));
+  page = await newBrowser();
+}
+
+export async function stop() {
+  for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
+}
+
+/** Returns a page with its own cookies. */
+export async function newBrowser() {
+  const chromium = await browser();
+  cleanups.push(chromium.close);
+  const opened = await chromium.context.newPage();
+  opened.setDefaultTimeout(PATIENCE);
+  opened.on("pageerror", (error) => faults.push(String(error)));
+  opened.on("console", (message) => {
+    // The browser also logs the status of a rejected request, which the page shows.
+    if (message.type() === "error" && !/Failed to load resource/.test(message.text())) faults.push(message.text());
+  });
+  await opened.setViewportSize(DESKTOP);
+  return opened;
+}
+
+/**
+ * Logs a player in to the bazaar, and returns a page whose variable `client` is the connection.
+ * @param {string} account
+ */
+export async function play(account) {
+  const script = readFileSync(join(root, "clients/js/linkstead.js"));
+  const server = createServer(({ url }, response) => {
+    response.setHeader("content-type", url === "/" ? "text/html" : "text/javascript");
+    response.end(url === "/" ? "" : script);
+  }).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  cleanups.push(() => server.close());
+  const player = await page.context().newPage();
+  await player.goto(`http://127.0.0.1:${Object(server.address()).port}/`);
+  await player.evaluate(`import("/linkstead.js").then(async ({ connect }) => {
+    window.client = connect(${JSON.stringify({ url: `ws://${gateway}`, account, reconnect: false })});
+    await client.ready();
+    const nothing = { name: "Nothing", fields: [] };
+    for (const [name, protocol] of [["Bank.enter", -1394668583], ["Bank.open", 1318483578]]) {
+      await client.request({ name, module: 11, protocol, request: nothing, reply: nothing }, {});
+    }
+  })`);
+  await page.bringToFront();
+  return player;
+}
+
+/** Returns the open dialog, or else the page. @param {Page} on */
+const top = (on) => on.locator("dialog[open], body:not(:has(dialog[open]))");
+/** @param {string} name */
+export const button = (name, on = page) => top(on).getByRole("button", { name, exact: true });
+/** @param {string} name */
+export const press = (name, on = page) => button(name, on).first().click();
+/** @param {string} name */
+export const follow = (name, on = page) => on.getByRole("link", { name }).first().click();
+/** @param {string | RegExp} text */
+export const see = (text, on = page) => on.getByText(text).filter({ visible: true }).first().waitFor();
+/** @param {string} label */
+export const control = (label, on = page) => top(on).getByLabel(label, { exact: true });
+/** @param {string} route */
+export const open = (route, on = page) => on.goto(`${new URL(on.url()).origin}/#/${route}`);
+/** @param {string} name */
+export const picture = (name, on = page) => on.screenshot({ path: join(pictures, `console-${name}.png`) });
+/** @param {string} table */
+export const record = (table) =>
+  page.locator(".card", { has: page.getByRole("heading", { name: new RegExp(`^${table} `) }) });
+
+/** @param {Record<string, string>} values by label */
+export async function type(values, on = page) {
+  for (const [label, value] of Object.entries(values)) await control(label, on).fill(value);
+}
+
+/**
+ * Submits the open dialog, and waits until it has closed.
+ * @param {string} verb
+ * @param {Record<string, string>} [values]
+ */
+export async function submit(verb, values = {}, on = page) {
+  await on.locator("dialog[open]").waitFor();
+  await type(values, on);
+  await press(verb, on);
+  await on.locator("dialog[open]").waitFor({ state: "detached" });
+}
+
+export async function setUp() {
+  await page.goto(setupLink);
+  await type({ Name: "ann", "New password": PASSWORD, "Repeat the password": PASSWORD });
+  await press("Create administrator");
+  await page.getByRole("heading", { name: "Overview" }).waitFor();
+}
+
+/** Invites an operator, who opens the link at the second instance. @param {string} name @param {string} role */
+export async function invite(name, role, on = page) {
+  await open("operators");
+  await press("Invite an operator");
+  await page.locator("dialog[open]").waitFor();
+  await type({ Name: name });
+  await control("Role").selectOption(role);
+  await press("Invite");
+  await on.goto(new URL(new URL(await control("Copy this").inputValue()).hash, consoles[1]).href);
+  await press("Close");
+  await type({ "New password": PASSWORD, "Repeat the password": PASSWORD }, on);
+  await press("Set password", on);
+  await button(`Account: ${name}`, on).waitFor();
+}
+
+/** Returns an account's coins, as the lookup shows them. @param {string} account */
+export async function coins(account) {
+  await open(`players?${new URLSearchParams({ account })}`);
+  return BigInt(JSON.parse(await record("account").locator("pre").innerText()).coins);
+}
