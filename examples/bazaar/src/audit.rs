@@ -83,13 +83,15 @@ async fn read<V: Record>(storage: &dyn Backend) -> Result<BTreeMap<V::Key, V>, B
 impl Snapshot {
     fn count(&self) -> Audit {
         let accounts = self.accounts.len() as u64;
-        let own: u64 = self.accounts.values().map(|account| account.coins).sum();
-        let granted: u64 = self.grants.values().map(|grants| grants.granted).sum();
-        let confiscated: u64 = self.grants.values().map(|grants| grants.confiscated).sum();
+        // An operator can write any number into a record.
+        let own = self.accounts.values().map(|account| account.coins).fold(0, u64::saturating_add);
+        let granted =
+            self.grants.values().map(|it| it.granted).fold(accounts * START_COINS, u64::saturating_add);
+        let confiscated = self.grants.values().map(|it| it.confiscated).fold(0, u64::saturating_add);
         let mut audit = Audit {
             accounts,
-            coins: own + self.parcels.values().map(Parcel::coins).sum::<u64>(),
-            coins_granted: (accounts * START_COINS + granted).saturating_sub(confiscated),
+            coins: self.parcels.values().map(Parcel::coins).fold(own, u64::saturating_add),
+            coins_granted: granted.saturating_sub(confiscated),
             items_granted: accounts * START_ITEMS,
             offers: self.offers.len() as u64,
             parcels: self.parcels.values().filter(|parcel| parcel.items() > 0).count() as u64,
@@ -230,7 +232,8 @@ mod tests {
     #[test]
     fn every_inconsistency_is_detected() {
         type Break = fn(&mut Snapshot);
-        let breaks: [(Break, &str); 14] = [
+        let breaks: [(Break, &str); 15] = [
+            (|snapshot| snapshot.accounts.get_mut("bob").unwrap().coins = u64::MAX, "551615 coins"),
             (|snapshot| snapshot.accounts.get_mut("bob").unwrap().coins -= 1, "199 coins"),
             (|snapshot| snapshot.accounts.get_mut("bob").unwrap().coins += 1, "201 coins"),
             (|snapshot| snapshot.bags.get_mut("bob").unwrap().add("rug", 1), "21 of rug"),

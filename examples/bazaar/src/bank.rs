@@ -3,8 +3,8 @@
 use linkstead::{Cx, GmCall, Result, Role, Tx, module};
 
 use crate::codes::Refusal;
-use crate::messages::{Balance, Enter, Entered, Look, Open, Opened, Received, Transfer};
-use crate::records::{Account, Bag};
+use crate::messages::{Balance, Enter, Entered, Granted, Look, Open, Opened, Received, Transfer};
+use crate::records::{Account, Bag, Grants};
 use crate::rules;
 use crate::store::{Store, who};
 use crate::treasury::{self, Change, Confiscation, Grant, PaidOut, Payout};
@@ -43,6 +43,14 @@ impl Bank {
     async fn balance(&self, tx: &mut Tx, _request: Look) -> Result<Balance> {
         let name = who(tx);
         self.0.balance(tx, &name)
+    }
+
+    /// Explains a balance that operators have changed.
+    #[handler]
+    async fn grants(&self, tx: &mut Tx, _request: Look) -> Result<Granted> {
+        let name = who(tx);
+        let Grants { granted, confiscated, .. } = *self.0.grants.get(tx, &name)?.unwrap_or_default();
+        Ok(Granted { granted, confiscated, coins: self.0.balance(tx, &name)?.coins })
     }
 
     #[handler(once = "request")]

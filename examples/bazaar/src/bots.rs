@@ -48,6 +48,8 @@ struct Expected {
     /// The next request number.
     next: u64,
     coins: u64,
+    /// The coins that operators had granted and confiscated when the bot last requested them.
+    grants: (u64, u64),
 }
 
 impl Expected {
@@ -85,7 +87,7 @@ impl Scenario for Trader {
         }
         let before = self.before(&me, &expected);
         let balance = accepted(call_with_retry(bot, Bank::BALANCE, Look {}).await?, "balance")?;
-        self.check_balance(bot, &me, &mut expected, &before, Some(balance))?;
+        self.check_balance(bot, &me, &mut expected, &before, Some(balance)).await?;
         self.check_pushes(bot, &me, &expected).await?;
         self.expected.lock().insert(me, expected);
         Ok(())
@@ -104,7 +106,7 @@ impl Trader {
         let mut own = Own::new(balance.coins, before, after);
         own.items = balance.items;
         own.offers = self.offers_before(bot, me, &balance.offers).await?;
-        Ok(Expected { own, next: opened.first_request, coins: balance.coins })
+        Ok(Expected { own, next: opened.first_request, coins: balance.coins, grants: (0, 0) })
     }
 
     /// Reads the offers of an earlier run from the shelves. An offer that is sold in the meantime is not
@@ -142,30 +144,34 @@ impl Trader {
     }
 
     /// Checks that the balance in a response matches the expected state.
-    fn check_balance(
+    async fn check_balance(
         &self,
-        bot: &Bot,
+        bot: &mut Bot,
         me: &str,
         expected: &mut Expected,
         before: &Before,
         balance: Option<Balance>,
     ) -> Result<(), Failure> {
-        let Balance { coins, items, offers } = balance.unwrap_or_default();
-        let ledger = self.ledger.lock();
-        let after = ledger.earned(me);
-        let was = expected.own.clone();
-        bot.check(
-            items == expected.own.items,
-            format!("the bag holds {items:?}, expected {:?}", expected.own.items),
-        )?;
-        bot.check(
-            expected.own.see(coins, before.earned, after),
-            format!("the account holds {coins} coins, expected {was:?}"),
-        )?;
-        let fine = expected.own.see_offers(me, &offers, &before.sold, &ledger);
+        let (Balance { coins, items, offers }, was) = (balance.unwrap_or_default(), expected.own.clone());
+        bot.check(items == was.items, format!("the bag holds {items:?}, expected {:?}", was.items))?;
+        let fine = expected.own.see_offers(me, &offers, &before.sold, &self.ledger.lock());
         bot.check(fine, format!("the open offers are {offers:?}, expected {:?}", was.offers))?;
+        let after = self.ledger.lock().earned(me);
         expected.coins = coins;
-        Ok(())
+        let fine =
+            expected.own.see(coins, before.earned, after) || self.follow_grants(bot, me, expected).await?;
+        bot.check(fine, format!("the account holds {coins} coins, expected {was:?}"))
+    }
+
+    /// Returns whether an operator has changed the account's coins, and then takes them as the new baseline.
+    async fn follow_grants(&self, bot: &mut Bot, me: &str, expected: &mut Expected) -> Result<bool, Failure> {
+        let before = self.ledger.lock().earned(me);
+        let now = accepted(call_with_retry(bot, Bank::GRANTS, Look {}).await?, "grants")?;
+        let own = Own::new(now.coins, before, self.ledger.lock().earned(me));
+        let was = std::mem::replace(&mut expected.own, own);
+        (expected.own.items, expected.own.offers, expected.coins) = (was.items, was.offers, now.coins);
+        let grants = (now.granted, now.confiscated);
+        Ok(std::mem::replace(&mut expected.grants, grants) != grants)
     }
 
     /// Buys another account's offer, if the bot can afford one.
@@ -204,7 +210,12 @@ impl Trader {
                     taken.offer.as_ref() == Some(&wanted),
                     format!("bought {taken:?}, expected {wanted:?}"),
                 )?;
-                self.check_balance(bot, me, expected, &before, taken.balance)
+                self.check_balance(bot, me, expected, &before, taken.balance).await
+            }
+            Err(refused)
+                if refused.is(Refusal::TooFewCoins) && self.follow_grants(bot, me, expected).await? =>
+            {
+                Ok(())
             }
             Err(refused) => expect_code(bot, &refused, Refusal::NoSuchOffer),
         }
@@ -231,7 +242,7 @@ impl Trader {
             Ok(offered) => {
                 expected.own.give(kind, count);
                 expected.own.offers.insert(number, (kind.to_owned(), count));
-                self.check_balance(bot, me, expected, &before, offered.balance)
+                self.check_balance(bot, me, expected, &before, offered.balance).await
             }
             Err(refused) => expect_code(bot, &refused, Refusal::ShelfFull),
         }
@@ -251,7 +262,12 @@ impl Trader {
         match gave {
             Ok(balance) => {
                 expected.own.spend(1);
-                self.check_balance(bot, me, expected, &before, Some(balance))
+                self.check_balance(bot, me, expected, &before, Some(balance)).await
+            }
+            Err(refused)
+                if refused.is(Refusal::TooFewCoins) && self.follow_grants(bot, me, expected).await? =>
+            {
+                Ok(())
             }
             Err(refused) => expect_code(bot, &refused, Refusal::NoAccount),
         }
@@ -271,7 +287,7 @@ impl Trader {
                 bot.check(!sold, format!("withdrew offer {number}, which was sold"))?;
                 expected.own.offers.remove(&number);
                 expected.own.get(&kind, count);
-                self.check_balance(bot, me, expected, &before, withdrawn.balance)
+                self.check_balance(bot, me, expected, &before, withdrawn.balance).await
             }
             Err(refused) => {
                 let sold = self.ledger.lock().may_be_sold(&(me.to_owned(), number));
@@ -302,7 +318,7 @@ impl Trader {
         let parcel = SendParcel { request: number, to, kind: kind.to_owned(), count, price: AMOUNT_MAX };
         let sent = accepted(call_with_retry(bot, Post::SEND, parcel).await?, "send")?;
         expected.own.give(kind, count);
-        self.check_balance(bot, me, expected, &before, sent.balance)?;
+        self.check_balance(bot, me, expected, &before, sent.balance).await?;
         for _ in 0..PARCEL_POLLS_MAX {
             let course =
                 accepted(call_with_retry(bot, Post::PARCEL, AskParcel { number }).await?, "parcel")?.course();

@@ -53,7 +53,7 @@ impl Account {
     }
 
     pub fn earn(&mut self, coins: u64) {
-        self.coins += coins;
+        self.coins = self.coins.saturating_add(coins);
     }
 
     pub fn open_offer(&mut self, number: u64) -> Allowed {

@@ -9,6 +9,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::records::Grants;
+use crate::rules;
 use crate::store::Store;
 
 /// Accounts per scan.
@@ -72,14 +73,16 @@ pub(crate) struct PaidOut {
 pub(crate) fn grant(store: &Store, tx: &mut DbTx, name: &String, coins: u64) -> Result<Change> {
     let account = store.account(tx, name)?;
     let before = account.coins;
-    account.earn(coins);
+    // An edited record may be near the end of its range.
+    account.coins = rules::check_amount(before.saturating_add(coins))?;
     store.grants.get_or_default(tx, name)?.granted += coins;
     Ok(Change { before, after: before + coins })
 }
 
 pub(crate) fn confiscate(store: &Store, tx: &mut DbTx, name: &String) -> Result<Change> {
     let before = std::mem::take(&mut store.account(tx, name)?.coins);
-    store.grants.get_or_default(tx, name)?.confiscated += before;
+    let confiscated = &mut store.grants.get_or_default(tx, name)?.confiscated;
+    *confiscated = confiscated.saturating_add(before);
     Ok(Change { before, after: 0 })
 }
 

@@ -24,6 +24,8 @@ async fn grant_and_confiscation_are_booked() -> Result {
     assert_eq!(coins(&cluster, "ann").await?, 105);
     cluster.call_function("coins.confiscate", json!({ "account": "ann" }))?.await?;
     assert_eq!(coins(&cluster, "ann").await?, 0);
+    cluster.put_record("ann", Account { coins: u64::MAX, ..Account::fresh() }).await?;
+    assert!(grant()?.await.is_err_and(|failure| failure.message.starts_with("BAD_AMOUNT")));
     Ok(())
 }
 
@@ -47,5 +49,24 @@ async fn interrupted_payout_pays_each_account_once() -> Result {
     for name in &names {
         assert_eq!(coins(&cluster, name).await?, 107);
     }
+    Ok(())
+}
+
+/// The bots check every balance. An operator pays all of them and then empties their accounts, again and again.
+#[tokio::test]
+async fn bots_accept_the_changes_of_operators() -> Result {
+    let cluster = Cluster::start(linkstead_bazaar::provider).await?;
+    let operate = async || loop {
+        cluster.call_function("coins.payout", json!({ "coins": 500, "pause_ms": 100 }))?.await?;
+        for (name, _) in cluster.table::<Account>()?.scan(.., 10).await? {
+            cluster.call_function("coins.confiscate", json!({ "account": name }))?.await?;
+        }
+    };
+    let summary = tokio::select! {
+        biased;
+        summary = cluster.run_bots(4, 3) => summary?,
+        failed = operate() => return failed,
+    };
+    assert!(json!(summary)["steps"]["Bank.grants"]["count"].as_u64() > Some(0));
     Ok(())
 }
