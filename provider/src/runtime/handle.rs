@@ -259,6 +259,7 @@ impl Status {
             "role": "provider",
             "node": parts.common.identity.node.as_str(),
             "epoch": parts.common.identity.epoch.to_string(),
+            "started_at": parts.started_at.to_string(),
             "server_id": parts.common.identity.server_id.0,
             "app_version": parts.common.config.version().to_string(),
             "region": parts.common.config.region,

@@ -21,6 +21,8 @@ pub(crate) struct Parts {
     pub redirects: Arc<Redirects>,
     /// Set when a module first requests a table.
     pub records: OnceLock<Arc<Records>>,
+    /// Unix time in microseconds.
+    pub started_at: u64,
     pub timers: Timers,
     pub matches: Matches,
     /// The connection to the control plane, while it runs.
@@ -42,6 +44,7 @@ impl Parts {
             redirects: Redirects::new(gateways.clone()),
             gateways,
             records: OnceLock::new(),
+            started_at: node::clock::unix_micros(),
             timers: Timers::default(),
             matches: Matches::default(),
             agent: watch::Sender::new(None),

@@ -22,7 +22,8 @@ async fn status_follows_drain_and_undrain() -> testing::Result {
     let cluster = Cluster::start(provider).await?;
     for (id, disabled) in [("provider.drain", true), ("provider.undrain", false)] {
         assert_eq!(call(&cluster, id, json!({})).await?, json!({ "acknowledged": 1, "failed": [] }));
-        assert_eq!(call(&cluster, "provider.status", json!({})).await?["disabled"], disabled);
+        let status = call(&cluster, "provider.status", json!({})).await?;
+        assert!(status["disabled"] == disabled && status["started_at"].is_string(), "{status}");
     }
     let nodes = call(&cluster, "cluster.nodes", json!({})).await?;
     assert!(nodes.as_array().unwrap().iter().any(|node| node["node"] == "game-1"), "{nodes}");
