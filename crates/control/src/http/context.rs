@@ -13,7 +13,7 @@ use crate::api_error::{ApiError, Result};
 use crate::audit::{Entry, NotStored, Outcome};
 use crate::secret::random_hex;
 
-pub(super) const COOKIE: &str = "linkstead_session";
+pub(super) const COOKIE: &str = "linkstead-session";
 const IDEMPOTENCY_KEY_BYTES_MAX: usize = 128;
 
 pub(super) struct Context {
