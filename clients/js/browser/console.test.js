@@ -60,6 +60,7 @@ describe("the console of the bazaar", { timeout: 600_000 }, () => {
       /control-2.*127/,
       /game-2 live/,
       /linkd-1 Gateway ready/,
+      /Service manager ready/,
       /global-cache.*leader term/,
     ]) {
       await page.getByRole("row", { name: row }).first().waitFor();

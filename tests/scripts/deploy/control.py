@@ -44,6 +44,9 @@ class Api:
             cookie = response.headers["Set-Cookie"].partition(";")[0]
             self.headers |= {"Cookie": cookie, "X-CSRF-Token": json.load(response)["csrf"]}
 
+    def reachable_nodes(self) -> int:
+        return sum(node["reachable"] for node in self.call(f"{SCOPE}/nodes")["nodes"])
+
     def reaches(self, providers: int) -> bool:
         return len(self.call(f"{SCOPE}/functions/provider.status/broadcast", {})["replies"]) == providers
 
@@ -108,6 +111,7 @@ def check_control(machine: Machine, release: Release, certs: Path) -> None:
             logs = "".join((machine.directory / f"{name}.log").read_text() for name in names)
             api.set_up(re.findall(r"https://console\.example/#setup=([\w-]+)", logs)[0])
         wait("the agents to connect", partial(api.reaches, providers))
+        wait("every node to be shown", lambda: api.reachable_nodes() == len(release.pods) - len(names))
         check_stream(api)
         check_frozen_owner(machine, api, providers)
         print(f"{program}: events stream, and no read failed while a control instance was frozen")

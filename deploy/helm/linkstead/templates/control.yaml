@@ -15,6 +15,7 @@ listen = "0.0.0.0:7750"
 [control.http]
 listen = "0.0.0.0:7751"
 behind_proxy = true
+service_manager_ops = {{ .serviceManagerOps }}
 public_url = {{ required "the console has no address; set control.publicUrl" .publicUrl | toJson }}
 trusted_proxies = {{ toJson .trustedProxies }}
 {{- end }}
@@ -24,6 +25,8 @@ trusted_proxies = {{ toJson .trustedProxies }}
 {{- range $name := list "control" "console" "agents" }}
 {{- if hasKey $.Values.providers $name }}{{ fail (printf "the control plane uses the name %s; rename this set of providers" $name) }}{{ end }}
 {{- end }}
+{{- $managers := dict "root" . "component" "service-manager" "replicas" .Values.serviceManager.replicas "port" 7700 }}
+{{- $_ := set $control "serviceManagerOps" (include "linkstead.addresses" $managers) }}
 {{- $env := list }}
 {{- if eq $control.registry.store "memory" }}
 {{- if gt (int $control.replicas) 1 }}
