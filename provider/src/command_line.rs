@@ -13,6 +13,7 @@ use crate::dispatch::table::Table;
 use crate::runtime::program::bots::{self, BotArgs};
 use crate::runtime::program::load::{DEV_FILE, SourceArgs};
 use crate::runtime::program::serve::needs_a_fix;
+use crate::runtime::program::traces::start_tracing;
 use crate::runtime::start::Builder;
 use crate::shared::error::{Error, Result};
 
@@ -174,6 +175,7 @@ impl Builder {
             ),
             Command::Run => {
                 let start = usable(self.prepare(&cli.sources));
+                usable(start_tracing(&start.tracing, &self.name, start.prepared.node.as_str()));
                 let served = self.serve(start).await;
                 let flushed = telemetry::flush();
                 match served {

@@ -218,6 +218,7 @@ pub mod settings {
 #[doc(hidden)]
 pub mod program {
     pub use crate::runtime::program::bots::{BotArgs, plan, report};
+    pub use crate::runtime::program::traces::{check_tracing, start_tracing};
     pub use crate::shared::http_config::ProviderExtra;
 }
 

@@ -3,6 +3,7 @@
 
 use std::fmt;
 
+use node::trace::Context;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -145,11 +146,27 @@ pub struct Caller {
     pub reason: String,
     /// The id of the sampled trace, as 32 hexadecimal digits.
     pub trace_id: Option<String>,
+    /// The span of that trace that passes the call on.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(skip)]
+    span_id: Option<String>,
 }
 
 impl Caller {
     pub fn new(name: &str) -> Self {
         Self { name: name.to_owned(), ..Self::default() }
+    }
+
+    /// Returns the parent of the receiver's span, if the call is sampled.
+    pub fn trace(&self) -> Option<Context> {
+        Context::from_hex(self.trace_id.as_ref()?, self.span_id.as_ref()?)
+    }
+
+    /// Makes `span` the parent of the receiver's span. `None` changes nothing.
+    pub fn set_trace(&mut self, span: Option<Context>) {
+        if let Some(span) = span {
+            (self.trace_id, self.span_id) = (Some(span.trace_hex()), Some(span.span_hex()));
+        }
     }
 }
 

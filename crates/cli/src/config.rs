@@ -98,6 +98,7 @@ pub(crate) struct Start {
     pub players: Option<Players>,
     pub ops: SocketAddr,
     pub probes: Option<SocketAddr>,
+    pub tracing: config::Tracing,
     pub warnings: Vec<Problem>,
     /// The warnings that a linkd logs by itself when it starts.
     pub linkd_warnings: Vec<Problem>,
@@ -133,6 +134,7 @@ impl ConfigSources {
         bad.extend(all.provider.check().err());
         bad.extend(Extra::resolved(&loaded)?.control.check().err());
         bad.extend(startup::check(&all.node));
+        bad.extend(linkstead::program::check_tracing(loaded.tracing()).err());
         problems.extend(bad.iter().map(|bad| loaded.problem(&bad.key, &bad.why)));
         let listens = [
             ("service_manager.listen", Some(all.service_manager.listen)),
@@ -206,6 +208,7 @@ impl ConfigSources {
         }
         match prepared {
             Ok(prepared) if bad.is_empty() => Ok(Start {
+                tracing: loaded.tracing().clone(),
                 config: loaded.config,
                 extra,
                 prepared,

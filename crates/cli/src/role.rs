@@ -319,6 +319,9 @@ fn global_cache_not_started(error: global_cache::StartError) -> Failed {
 fn begin(given: &ConfigSources, role: Role) -> Result<Start, Failed> {
     let start = given.prepare(role)?;
     startup::begin(&start.config.node, &start.warnings).map_err(|error| Failed::Usage(error.to_string()))?;
+    let (service, node) = (format!("linkstead-{}", role.service_name()), start.prepared.node.as_str());
+    linkstead::program::start_tracing(&start.tracing, &service, node)
+        .map_err(|bad| Failed::Usage(bad.to_string()))?;
     Ok(start)
 }
 

@@ -28,7 +28,7 @@ impl Clock {
 
 /// Returns the wall-clock time in microseconds since 1970, or 0 before that.
 ///
-/// It seeds the epochs of a service manager without a durable store, stamps log lines, validates certificates
+/// It seeds the epochs of a service manager without a durable store, stamps log lines and spans, validates certificates
 /// and tickets, and breaks ties between leaderboard partitions. It may jump in either direction, so nothing
 /// else may use it.
 #[allow(clippy::disallowed_methods, reason = "the one reader of the wall clock")]

@@ -7,6 +7,7 @@
 //! | [`config`] | files, includes, profiles, environment and flags in one typed value |
 //! | [`startup`] | the checks that a start and `check-config` share |
 //! | [`telemetry`] | logs and metrics |
+//! | [`trace`] | sampled traces, and the ids that log lines carry |
 //! | [`output`] | standard output and standard error that never block |
 //! | [`ops`] | the HTTP port for probes and operators |
 //! | [`listen`] | bounded listeners for axum and tonic |
@@ -39,6 +40,7 @@ pub mod stub;
 pub mod telemetry;
 pub mod tickets;
 pub mod tls;
+pub mod trace;
 
 pub use clock::Clock;
 pub use directory::{Directory, Instance, Join, Service, Services};

@@ -18,7 +18,7 @@ use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
 use crate::config::{Log, LogFormat};
-use crate::output;
+use crate::{output, trace};
 use repeats::RepeatLimit;
 
 /// Bounds of every `_seconds` histogram: 50 us to 10 s.
@@ -82,7 +82,9 @@ static REPEATS: OnceLock<RepeatLimit> = OnceLock::new();
 /// written in the background, so call [`flush`] before the process exits.
 pub fn logs(log: &Log) -> Result<(), TelemetryError> {
     let filter = filter::parse(&log.level)?.filter;
-    let lines = tracing_subscriber::fmt::layer().with_writer(|| LogWriter).log_internal_errors(false);
+    let format = log.format;
+    let lines =
+        tracing_subscriber::fmt::layer().with_writer(move || LogWriter(format)).log_internal_errors(false);
     // By default it uses colours unless NO_COLOR is set, even in a file.
     let lines = if io::stderr().is_terminal() { lines } else { lines.with_ansi(false) };
     let lines = match log.format {
@@ -110,21 +112,22 @@ pub fn level_warnings(log: &Log) -> Vec<String> {
     filter::parse(&log.level).map(|filter| filter.warnings).unwrap_or_default()
 }
 
-/// Reports suppressed lines, and waits up to two seconds for queued output. Returns whether all of it left
+/// Exports the remaining spans, reports suppressed lines, and waits up to two seconds for queued output. Returns whether all of it left
 /// the queue.
 pub fn flush() -> bool {
+    trace::flush();
     if let Some(limit) = REPEATS.get() {
         limit.report();
     }
     output::flush()
 }
 
-/// Queues log events. The formatter writes each event in one call.
-struct LogWriter;
+/// Queues log events, with the ids of the current scope. The formatter writes each event in one call.
+struct LogWriter(LogFormat);
 
 impl io::Write for LogWriter {
     fn write(&mut self, event: &[u8]) -> io::Result<usize> {
-        output::log(event.to_vec());
+        output::log(trace::annotate(event, self.0 == LogFormat::Json));
         Ok(event.len())
     }
 

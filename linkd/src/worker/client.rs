@@ -63,7 +63,8 @@ where
         match actions.first() {
             Some(Action::Accept { sid, .. }) => {
                 let (outbox, ended) = (outbox.clone(), ended.clone());
-                state.add_client(Client { sid: *sid, outbox, ended, admission, transport, touched: false });
+                let (touched, traces) = (false, None);
+                state.add_client(Client { sid: *sid, outbox, ended, admission, transport, touched, traces });
                 Ok(*sid)
             }
             Some(Action::RefuseClient { code, .. }) => Err(*code),
@@ -322,7 +323,11 @@ impl State {
                     // The router dispatches only frames with a valid head.
                     let family = payload::family(frame.payload).unwrap_or(Family::Protocol);
                     let weight = Weight { family, level, bound, bytes: frame.whole.len() };
-                    if let Err(why) = self.dispatch(now, to, dispatch, weight, frame.payload) {
+                    let sent = match self.sampler.sample() {
+                        false => self.dispatch(now, to, dispatch, weight, frame.payload, None),
+                        true => self.dispatch_traced(now, to, dispatch, weight, frame.payload),
+                    };
+                    if let Err(why) = sent {
                         not_sent = Some((to, why));
                     }
                 }

@@ -12,6 +12,7 @@ mod sessions;
 mod state;
 #[cfg(test)]
 mod tests;
+mod trace;
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};

@@ -10,6 +10,7 @@ use wire::session::message::AnnounceResult;
 use wire::{auth, code, handshake, report};
 
 use super::state::{Provider, State};
+use super::trace;
 use crate::auth::AuthStep;
 use crate::router::{Action, Answer, Event, Loss, Proof, ProviderRef, Weight};
 
@@ -32,6 +33,9 @@ impl State {
             }
             Action::Refuse { sid, type_id, session, result } => {
                 self.counters.refused(result);
+                if let Some(client) = self.client(sid) {
+                    trace::replied(&mut client.traces, session, result);
+                }
                 self.queue_for_client(sid, OWN_FRAME_BYTES, |out| {
                     payload::encode_refusal(out, type_id, session, result)
                 });
@@ -140,6 +144,7 @@ impl State {
     }
 
     /// Queues a client's payload for its provider, if the guard lets it. The hot path: one copy, no allocation.
+    #[inline]
     pub fn dispatch(
         &mut self,
         now: Mono,
@@ -147,6 +152,7 @@ impl State {
         dispatch: Dispatch,
         weight: Weight,
         payload: &[u8],
+        trace: Option<[u8; 16]>,
     ) -> Result<(), Loss> {
         let bounds = self.bounds;
         let provider = self.provider(to).ok_or(Loss::NoProvider)?;
@@ -157,7 +163,7 @@ impl State {
             provider.touched = true;
         }
         let admitted = provider.guard.admit(now, bounds, weight).and_then(|()| {
-            let (meta, head) = (Meta::notice(link::DISPATCH), dispatch.encode());
+            let (meta, head) = (Meta { trace, ..Meta::notice(link::DISPATCH) }, dispatch.encode());
             provider.link.push(&meta, &head, payload).map_err(|error| match error {
                 NotQueued::Full { .. } => Loss::ProviderFull,
                 NotQueued::Closed => Loss::NoProvider,
@@ -185,6 +191,9 @@ impl State {
     }
 
     pub fn forward(&mut self, sid: LinkSid, frame: &[u8]) {
+        if let Some(client) = self.client(sid).filter(|client| client.traces.is_some()) {
+            trace::forwarded(&mut client.traces, frame);
+        }
         if self.queue_for_client(sid, frame.len(), |out| out.put_slice(frame)) {
             self.counters.frame_out();
         }

@@ -10,12 +10,14 @@ use bytes::Bytes;
 use net::Outbox;
 use net::inbox::SharedScratch;
 use net::link::Link;
+use node::trace::Sampler;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use wire::code;
 
 use super::bursts::Bursts;
+use super::trace::PendingTraces;
 use super::{Options, Settings, Transport};
 use crate::admission::Admission;
 use crate::auth::{AuthResult, Authenticator};
@@ -58,6 +60,8 @@ pub struct Client {
     pub transport: Transport,
     /// Has bytes that this batch has not flushed yet.
     pub touched: bool,
+    /// `None` unless a sampled request awaits its reply.
+    pub traces: Option<Box<PendingTraces>>,
 }
 
 /// A provider's connection.
@@ -92,6 +96,7 @@ pub struct State {
     /// Notified while a broadcast has batches left.
     pub fan: Rc<Notify>,
     pub bounds: Bounds,
+    pub sampler: Sampler,
     pub counters: Arc<Counters>,
     /// Authenticates logins.
     pub gate: Arc<Authenticator>,
@@ -211,6 +216,7 @@ impl State {
             kept: BTreeMap::new(),
             fan: Rc::default(),
             bounds: settings.bounds,
+            sampler: Sampler::default(),
             counters,
             gate,
             judged: Vec::new(),

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use base::id::ACCOUNT_BYTES_MAX;
 use base::{Account, Epoch, LinkSid, NodeId};
+use node::trace;
 use tokio::time::Instant;
 use wire::redirect::{Chain, ClientSession};
 
@@ -115,6 +116,16 @@ impl CallScope {
     /// Returns the scope of a post-commit call, which is not awaited and so has no enclosing call.
     pub fn after(cx: &Cx) -> Self {
         Self { session: Self::of(cx).session, ..Self::default() }
+    }
+
+    /// Returns the ids that the log lines of a call carry.
+    pub fn for_logs(&self) -> trace::Scope {
+        let session = |it: &ClientSession| trace::Session {
+            linkd: trace::intern(&it.linkd),
+            epoch: it.epoch,
+            sid: it.sid,
+        };
+        trace::Scope { session: self.session.as_ref().map(session), ..trace::Scope::NONE }
     }
 
     /// Returns the timeout for a call made now.

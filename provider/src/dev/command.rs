@@ -76,6 +76,8 @@ async fn run_cluster(mut game: Builder, args: DevArgs, mut sources: SourceArgs) 
     }
     let (ports, progress) = (Ports::new(args.base_port), Progress::unless_json(args.json));
     let config = ClusterConfig::load(&mut game, sources.sources(), ports, progress).map_err(Error::usage)?;
+    crate::runtime::program::traces::start_tracing(config.loaded.tracing(), &game.name, "dev")
+        .map_err(Error::usage)?;
     let scenario = args.bots.map(|_| game.program.bots.find(args.scenario.as_deref()));
     let scenario = scenario.transpose().map_err(Error::Usage)?;
     let (log, warnings) = (log(&game, &args, &config), game.warnings(&config.loaded));

@@ -5,8 +5,9 @@
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
-use base::{Account, AppVersion, LinkSid, Mono, Role, Span, TypeId};
+use base::{Account, AppVersion, LinkSid, Mono, Role, Span};
 use net::link::{Closed, Handler};
+use node::trace;
 use prost::Message;
 use wire::code::{self, Code};
 use wire::link::{self, BadHead, Dispatch, LinkBroken, UserState, message};
@@ -17,7 +18,7 @@ use super::table::Table;
 use crate::api::cx::Cx;
 use crate::gateway::auth;
 use crate::gateway::connection::{Conn, ConnAction, ConnEvent};
-use crate::gateway::job::{self, Job};
+use crate::gateway::job::{self, Job, Work};
 use crate::gateway::reply::Answer;
 use crate::gateway::request_queue::{Action, Dropped, Event, Request, Ticket};
 use crate::gateway::session::{Opened, Session};
@@ -148,7 +149,7 @@ impl RequestReader {
             return Ok(());
         };
         let mut actions = std::mem::take(&mut self.actions);
-        let admitted = self.admit(link_sid, type_id, answer, body, &mut actions);
+        let admitted = self.admit(link_sid, answer, body, &frame.meta.trace, &mut actions);
         self.perform(&mut actions);
         self.actions = actions;
         match admitted {
@@ -170,15 +171,15 @@ impl RequestReader {
     fn admit(
         &self,
         sid: LinkSid,
-        type_id: TypeId,
         answer: Answer,
         body: &[u8],
+        trace: &Option<[u8; 16]>,
         actions: &mut Vec<ConnAction>,
     ) -> Result<Option<Ticket>, Rejection> {
         let mut sessions = self.conn.sessions();
         let session = sessions.state(sid).map_err(Rejection::NoSession)?;
         let unknown = Rejection::Refused(&code::UNKNOWN_PROTOCOL, Some(Drop::UnknownNotify));
-        let &(ref entry, class) = self.table.route(type_id).ok_or(unknown)?;
+        let &(ref entry, class) = self.table.route(answer.type_id).ok_or(unknown)?;
         let answer = Answer { handler: entry.index, level: class.level, ..answer };
         let scheduler = &self.conn.gateways.common.scheduler;
         if scheduler.refuses(class, sessions.unreported()) {
@@ -186,12 +187,25 @@ impl RequestReader {
         }
         let unreadable = |_| Rejection::Refused(&code::DECODE_ERROR, Some(Drop::BadNotify));
         let work = (entry.start)(Cx::new(session.clone()), answer, body).map_err(unreadable)?;
+        let work = match trace {
+            None => work,
+            Some(trace) => self.traced(*trace, sid, entry.protocol.name, work),
+        };
         let job = Job { work: level::scoped(class.level, work), answer };
         let used = self.batch.map_or(Span::ZERO, |began| self.latest.since(began));
         let budget = Span(CHEAP_REQUEST.0 * self.finished).clamp(INLINE_BUDGET, INLINE_BUDGET_MAX);
         let inline = used < budget && scheduler.allows_inline(self.latest, class);
         let request = Request { job, class, parallel: entry.protocol.parallel };
         Ok(sessions.submit(self.latest, sid, request, inline, actions))
+    }
+
+    /// Puts a sampled request into its span, which includes its time in the queue.
+    #[cold]
+    fn traced(&self, trace: [u8; 16], sid: LinkSid, name: &str, work: Work) -> Work {
+        let mut span = trace::Span::under(trace::Context::from_bytes(trace), name, trace::Kind::Server);
+        span.set("linkstead.node", &self.conn.gateways.common.identity.node);
+        span.set("linkstead.session", &self.conn.link_ref(sid));
+        Box::pin(span.around(work))
     }
 
     /// Steps the request queues and performs the actions.
@@ -212,7 +226,9 @@ impl RequestReader {
     }
 
     fn run(&mut self, sid: LinkSid, mut job: Job, parallel: bool, waited: Span) {
+        let scope = self.conn.scope(sid).enter();
         let polled = job::poll(&mut job.work, &mut Context::from_waker(Waker::noop()));
+        drop(scope);
         self.latest = self.conn.gateways.common.clock.now();
         self.unchecked += 1;
         if self.unchecked >= REQUESTS_PER_CHECK || polled.is_pending() {

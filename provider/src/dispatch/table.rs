@@ -194,7 +194,9 @@ impl ModuleHooks for Table {
         }
         common.spawn(async move {
             for (module, hook) in &self.hooks {
-                if let Err(panic) = job::run(hook(Cx::new(session.clone()))).await {
+                if let Err(panic) =
+                    job::run(hook(Cx::new(session.clone())), session.conn.scope(session.sid)).await
+                {
                     session.conn.gateways.common.metrics.panics.add(1);
                     tracing::error!(module, panic, "the hook of an ended session panicked");
                 }

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use base::{LinkSid, TypeId};
 use net::link::Link;
+use node::trace::{self, Scope};
 use parking_lot::{Mutex, MutexGuard};
 use prost::Message;
 use wire::code;
@@ -42,6 +43,8 @@ pub(crate) struct Conn {
     sessions: Mutex<Sessions<Arc<Session>, Job>>,
     /// The index of the linkd worker.
     worker: u8,
+    /// The linkd's name, for log lines.
+    linkd: &'static str,
     /// The linkd has accepted our Announce and accepts other messages.
     announced: AtomicBool,
     /// Announce, Bind and Subscribe are done, so requests arrive.
@@ -65,6 +68,7 @@ impl Conn {
             sessions.step(gateways.common.clock.now(), Event::Drain, &mut Vec::new());
         }
         Arc::new(Self {
+            linkd: trace::intern(&link.peer.node),
             link,
             gateways,
             hooks,
@@ -100,6 +104,14 @@ impl Conn {
     /// Returns the address of a session on this connection.
     pub fn link_ref(&self, sid: LinkSid) -> LinkRef {
         LinkRef { linkd: self.link.peer.node.clone(), epoch: self.link.peer.epoch, sid }
+    }
+
+    /// Returns the scope in which a session's handlers run.
+    pub fn scope(&self, sid: LinkSid) -> Scope {
+        Scope {
+            session: Some(trace::Session { linkd: self.linkd, epoch: self.link.peer.epoch, sid }),
+            ..Scope::NONE
+        }
     }
 
     pub fn is_introduced(&self) -> bool {
@@ -187,6 +199,7 @@ impl Conn {
         self.gateways.common.metrics.panics.add(1);
         self.gateways.common.metrics.handled(answer.handler, true);
         let protocol = self.hooks.protocol_name(answer.type_id);
+        let _scope = self.scope(sid).enter();
         tracing::error!(protocol, "handler panicked: {text}; replying EXCEPTION");
         answer.fail(self, sid, &code::EXCEPTION);
     }

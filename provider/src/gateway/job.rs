@@ -6,6 +6,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use base::fault::panic_text;
+use node::trace::Scope;
 
 use super::reply::Answer;
 
@@ -30,6 +31,6 @@ pub(crate) fn poll<F: Future + ?Sized>(
 }
 
 /// Runs to completion, on the pool.
-pub(crate) async fn run(mut work: Work) -> Result<(), String> {
-    std::future::poll_fn(move |cx| poll(&mut work, cx)).await
+pub(crate) async fn run(mut work: Work, scope: Scope) -> Result<(), String> {
+    scope.around(std::future::poll_fn(move |cx| poll(&mut work, cx))).await
 }

@@ -117,6 +117,7 @@ impl Answer {
 #[cold]
 fn log_failure(protocol: &Protocol, codes: GameCodes, error: &Error) -> Option<&'static str> {
     let name = game_codes::name(codes, error);
+    node::trace::fail_current(error);
     match error {
         // The client is referred to this log.
         Error::Framework { code, text } if code.number == code::EXCEPTION.number => {

@@ -75,7 +75,7 @@ impl Conn {
         let (Job { work, answer }, common) = (job, &self.gateways.common);
         common.metrics.pooled.add(1);
         common.metrics.wait.record(waited.0 as f64 / 1e6);
-        if let Err(text) = job::run(work).await {
+        if let Err(text) = job::run(work, self.scope(sid)).await {
             self.broke(sid, answer, &text);
         }
         let (now, mut actions) = (common.clock.now(), Vec::new());

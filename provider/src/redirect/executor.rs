@@ -11,6 +11,7 @@ use bytes::Bytes;
 use net::calls::{CallError, Calls as Waiting};
 use net::link::Link;
 use net::outbox::NotQueued;
+use node::trace;
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -26,7 +27,7 @@ use super::numbers::Numbers;
 use super::outcome::{Outcome, digest, push, refusal, to_refusal};
 use super::outgoing::Request;
 use super::owners::Owners;
-use super::pooled::{LocalCall, Pooled, poll};
+use super::pooled::{LocalCall, Pooled, poll, traced};
 use super::scheduler::{Action, Arrival, CallScheduler, Caller, Event, Origin, Ticket};
 use crate::api::call_context::{CallContext, CallOrigin, CallScope};
 use crate::api::cx::Cx;
@@ -53,6 +54,7 @@ pub(super) struct Job {
     pub until: Instant,
     pub level: Level,
     pub arrived: Mono,
+    pub trace: Option<trace::Context>,
 }
 
 impl Job {
@@ -205,7 +207,7 @@ impl Executor {
         head: &Head<'_>,
         request: &Request,
         until: Instant,
-        level: Level,
+        (level, trace): (Level, Option<trace::Context>),
         at_once: bool,
     ) -> Result<LocalCall> {
         let redirects = request.redirects.clone();
@@ -227,7 +229,8 @@ impl Executor {
             elsewhere: false,
         };
         let (body, arrived) = (request.body.clone(), redirects.common.clock.now());
-        let job = Box::new(Job { from, method: head.method, scope, body, info, until, level, arrived });
+        let job =
+            Box::new(Job { from, method: head.method, scope, body, info, until, level, arrived, trace });
         let us = self.us.get_or_init(|| self.scheduler.lock().caller(&identity.node, identity.epoch));
         let budget = if at_once { inline(arrived) } else { Budget::NOTHING };
         match *us {
@@ -317,13 +320,13 @@ impl Executor {
         let hold = owned.and_then(|place| self.owners.get()?.try_hold(place));
         let waits = owned.filter(|_| hold.is_none());
         let (until, method) = (job.until, entry.method.name);
-        let mut scope = job.scope;
+        let (log_scope, mut scope) = (job.scope.for_logs(), job.scope);
         if let Some(held) = entry.method.held(job.info.module, job.info.place) {
             scope.chain = scope.chain.with(held);
         }
         let cx = Cx::of_call(Arc::new(CallContext { from: job.from, scope }));
         let mut running = match (entry.start)(cx, &job.body, job.info) {
-            Ok(running) => level::scoped(class.level, running),
+            Ok(running) => level::scoped(class.level, traced(&redirects.common, job.trace, method, running)),
             Err(error) => return Some(Err(to_refusal(&redirects.common, method, &error))),
         };
         let now = budget.now.unwrap_or_else(|| redirects.common.clock.now());
@@ -331,6 +334,7 @@ impl Executor {
             now < budget.until && (class.exempt || redirects.common.scheduler.allows_inline(now, class));
         redirects.common.metrics.calls_served.add(u64::from(starts));
         if starts && waits.is_none() {
+            let _scope = log_scope.enter();
             let polled =
                 poll(&redirects.common, method, &mut running, &mut Context::from_waker(Waker::noop()));
             if let Poll::Ready(result) = polled {
@@ -343,7 +347,7 @@ impl Executor {
             // It was cancelled before its token existed.
             stop.cancel();
         }
-        let pooled = Pooled { ticket, method, running, hold, waits, until, stop };
+        let pooled = Pooled { ticket, method, running, hold, waits, until, stop, log_scope };
         if starts {
             redirects.common.spawn(pooled.run(redirects.clone()));
         } else {

@@ -90,8 +90,9 @@ impl Handler for CallReader {
         let scope =
             CallScope { session: head.on_behalf, depth: head.depth, chain: head.chain, until: Some(until) };
         let (from, level) = (self.from.clone(), frame.meta.level);
+        let (arrived, trace) = (self.now, frame.meta.trace.and_then(node::trace::Context::from_bytes));
         let job =
-            Box::new(Job { from, method: head.method, scope, body, info, until, level, arrived: self.now });
+            Box::new(Job { from, method: head.method, scope, body, info, until, level, arrived, trace });
         let origin = Origin { connection: self.link.generation, call: frame.meta.call };
         let budget = Budget { now: Some(self.now), until: began + INLINE_BUDGET, batch: true };
         let speaks = redirects.executor.methods().and_then(|methods| methods.get(head.method));

@@ -11,6 +11,7 @@ use base::{ServerId, Span};
 use bytes::Bytes;
 use net::calls::CallError;
 use net::link::{Called, Link};
+use node::trace;
 use tokio::time::Instant;
 use wire::code::{self, Code};
 use wire::node::Meta;
@@ -129,6 +130,7 @@ pub(super) struct OutgoingCall {
     level: wire::Level,
     tries: RetryState,
     state: State,
+    span: trace::Span,
 }
 
 /// The stage of a call.
@@ -169,6 +171,8 @@ impl OutgoingCall {
         let until = Instant::now() + scope.left(method.timeout);
         let tries = RetryState::new(method.idempotent || once.is_some());
         let level = crate::shared::overload::level::of_call(at_once);
+        let mut span = trace::Span::child("redirect", trace::Kind::Client);
+        span.set("linkstead.method", &method.name);
         Ok(Box::new(Self {
             request,
             scope,
@@ -179,6 +183,7 @@ impl OutgoingCall {
             level,
             tries,
             state: State::New,
+            span,
         }))
     }
 
@@ -218,8 +223,9 @@ impl OutgoingCall {
                 let stamp = |head: &mut [u8]| {
                     redirect::stamp(head, *number.get_or_insert_with(|| numbers.call()));
                 };
+                let trace = self.span.context().and_then(trace::Context::to_bytes);
                 let called = link.begin_call(
-                    Meta::notice(CALL).at(self.level),
+                    Meta { trace, ..Meta::notice(CALL).at(self.level) },
                     &mut bytes,
                     stamp,
                     &self.request.body,
@@ -240,7 +246,7 @@ impl OutgoingCall {
                     &head,
                     &self.request,
                     self.until,
-                    self.level,
+                    (self.level, self.span.context()),
                     self.at_once,
                 )?)
             }
@@ -250,6 +256,12 @@ impl OutgoingCall {
 
     /// Polls for the encoded result. Must not be called after completion.
     pub fn poll_answer(&mut self, cx: &mut Context<'_>) -> Poll<Result<Bytes>> {
+        let answer = ready!(self.poll_attempts(cx));
+        let mut span = std::mem::take(&mut self.span);
+        Poll::Ready(answer.inspect_err(|error| span.fail(error)))
+    }
+
+    fn poll_attempts(&mut self, cx: &mut Context<'_>) -> Poll<Result<Bytes>> {
         loop {
             let answer = match &mut self.state {
                 State::New => match self.send() {

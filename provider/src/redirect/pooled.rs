@@ -9,6 +9,7 @@ use std::time::Duration;
 use base::Mono;
 use bytes::Bytes;
 use net::calls::{CallError, Pending};
+use node::trace;
 use tables::Hold;
 use tokio::time::{Instant, Sleep};
 use tokio_util::sync::CancellationToken;
@@ -47,6 +48,24 @@ pub(super) fn poll(
     })
 }
 
+/// Puts a call of a sampled trace into its span.
+#[inline]
+pub(super) fn traced(
+    common: &Common,
+    parent: Option<trace::Context>,
+    method: &str,
+    running: Running,
+) -> Running {
+    if parent.is_none() {
+        return running;
+    }
+    let mut span = trace::Span::under(parent, method, trace::Kind::Server);
+    span.set("linkstead.node", &common.identity.node);
+    Box::pin(
+        span.around(Box::pin(async move { running.await.inspect_err(|error| trace::fail_current(error)) })),
+    )
+}
+
 /// A pending call from this provider to itself.
 pub(super) struct LocalCall {
     pub redirects: Arc<Redirects>,
@@ -83,6 +102,7 @@ pub(super) struct Pooled {
     pub waits: Option<GroupId>,
     pub until: Instant,
     pub stop: CancellationToken,
+    pub log_scope: trace::Scope,
 }
 
 impl Pooled {
@@ -93,7 +113,7 @@ impl Pooled {
     }
 
     pub async fn run(self, redirects: Arc<Redirects>) {
-        let Self { ticket, method, running, hold, waits, until, stop } = self;
+        let Self { ticket, method, running, hold, waits, until, stop, log_scope } = self;
         let mut ending = Ending { redirects: redirects.clone(), ticket, result: None };
         let work = async {
             let hold = match (waits, redirects.executor.owners()) {
@@ -103,7 +123,7 @@ impl Pooled {
                 }
                 _ => hold,
             };
-            Guarded { running, hold }.run(&redirects, method).await
+            Guarded { running, hold, log_scope }.run(&redirects, method).await
         };
         let result = tokio::select! {
             biased;
@@ -183,6 +203,7 @@ impl Drop for Ending {
 struct Guarded {
     running: Running,
     hold: Option<Hold>,
+    log_scope: trace::Scope,
 }
 
 impl Guarded {
@@ -196,6 +217,7 @@ impl Guarded {
                     return Poll::Ready(Err(Error::framework(&code::TIMEOUT, text)));
                 }
             }
+            let _scope = self.log_scope.enter();
             poll(&redirects.common, method, &mut self.running, cx)
         })
         .await

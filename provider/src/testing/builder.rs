@@ -82,6 +82,7 @@ impl ClusterBuilder {
         if config.loaded.is_set("node.log.level") {
             telemetry::logs(&config.loaded.config.node.log)?;
         }
+        crate::runtime::program::traces::start_tracing(config.loaded.tracing(), &first.name, "test")?;
         let services = &mut config.services;
         (services.listen, services.ws_listen, config.providers.http_listen) = (None, None, None);
         // The recorder is global, and a test program may have its own.

@@ -108,9 +108,11 @@ impl Cx {
     /// Runs the work as a task of its own, so that it may replace or cancel its timer.
     fn run_timer(&self, name: &'static str, work: job::Work) -> Option<tokio::task::JoinHandle<()>> {
         let common = self.common().clone();
+        let scope =
+            self.session().map_or(node::trace::Scope::NONE, |session| session.conn.scope(session.sid));
         self.end().is_none().then(|| {
             self.common().spawn(async move {
-                if let Err(panic) = job::run(work).await {
+                if let Err(panic) = job::run(work, scope).await {
                     common.metrics.panics.add(1);
                     tracing::error!(timer = name, panic, "a session timer panicked");
                 }

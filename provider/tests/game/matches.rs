@@ -8,8 +8,10 @@ use linkstead::arena::{
 };
 use linkstead::client::arena::{MatchClient, MatchError};
 use linkstead::client::{Options, Reconnect};
+use linkstead::crates::node::trace::Scope;
 use linkstead::testing::{self, Cluster, Player, eventually};
 use linkstead::{Builder, Record, Result, Table, Tx, module};
+use parking_lot::Mutex;
 use prost::Message;
 
 #[derive(Clone, PartialEq, Message, Record)]
@@ -39,6 +41,13 @@ struct Reward {
 }
 
 const UNLUCKY: u64 = 13;
+/// The rules and the reward hook note the match id that their log lines would carry.
+const NOTED: u64 = 4_711;
+static MATCH_IDS: Mutex<Vec<Option<u64>>> = Mutex::new(Vec::new());
+
+fn note_match_id(coins: u64) {
+    MATCH_IDS.lock().extend((coins == NOTED).then(|| Scope::current().match_id));
+}
 
 impl Match for Tally {
     const MODULE: i32 = 2;
@@ -59,6 +68,7 @@ impl Match for Tally {
 
     fn apply(&mut self, cx: &mut Context<Self>, seat: u32, coins: u64) -> Result<u64, Rejection> {
         assert_ne!(coins, UNLUCKY);
+        note_match_id(coins);
         self.sum += coins;
         cx.emit(Reward { account: self.accounts[seat as usize].clone(), coins });
         if coins == 0 {
@@ -111,6 +121,7 @@ fn game() -> Builder {
     linkstead::provider("tally").module(|setup| Ok(Lobby(setup.arena()?))).matches::<Tally>(|setup| {
         let purses: Table<String, Purse> = setup.table()?;
         let pay = move |tx: &mut linkstead::DbTx, Delivery { event, .. }: Delivery<Tally>| {
+            note_match_id(event.coins);
             purses.get_or_default(tx, &event.account).map(|purse| purse.coins += event.coins)
         };
         Ok(Hooks::new().on_event(pay).queue(Queue::new("duel", 2..=2, &())))
@@ -281,4 +292,14 @@ async fn invalid_match_settings_and_queues_fail_the_start() {
     assert!(error(Cluster::builder(empty)).await.contains("queue \"q\": its number of players"));
     let undeclared = || linkstead::provider("x").module(|setup| Ok(Lobby(setup.arena()?)));
     assert!(error(Cluster::builder(undeclared)).await.contains("add it with `.matches`"));
+}
+
+#[tokio::test]
+async fn rules_and_hooks_log_their_match_id() -> testing::Result {
+    let cluster = Cluster::start(game).await?;
+    let (_ann, seat) = solo(&cluster, cluster.options("ann")).await?;
+    add(&seat, NOTED).await?;
+    eventually("the hook has run", async || Ok(MATCH_IDS.lock().len() > 1)).await?;
+    assert!(MATCH_IDS.lock().iter().all(|id| *id == Some(seat.match_id())), "{MATCH_IDS:?}");
+    Ok(())
 }

@@ -15,6 +15,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use base::NodeId;
+use node::trace::Scope;
 use parking_lot::Mutex;
 use tables::{Db, GameClock, Tx};
 use tokio::runtime::Handle;
@@ -213,7 +214,9 @@ impl Shared {
     }
 
     pub fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
-        self.runtime.spawn(self.cancel.clone().run_until_cancelled_owned(task));
+        // The tasks of a match log its id too.
+        let scope = Scope { match_id: Scope::current().match_id, ..Scope::NONE };
+        self.runtime.spawn(self.cancel.clone().run_until_cancelled_owned(scope.around(Box::pin(task))));
     }
 
     pub fn now_ms(&self) -> u64 {

@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use client::arena::Refusal;
 use client::arena::message::Moved;
+use node::trace::Scope;
 use tokio_util::sync::CancellationToken;
 
 use crate::hooks::{Abort, AbortCause};
@@ -61,6 +62,7 @@ pub(crate) fn spawn(shared: &Arc<Shared>, id: u64, beginning: Beginning) {
         std::collections::btree_map::Entry::Occupied(_) => return,
     };
     let (listing, host) = (Listing(shared.clone(), id, inbox), shared.clone());
+    let _scope = Scope { match_id: Some(id), ..Scope::NONE }.enter();
     shared.spawn(Box::pin(async move {
         let exit = own(&host, &listing.2, id, beginning).await;
         if let Exit::Crashed(abort) = &exit {

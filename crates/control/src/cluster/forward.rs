@@ -11,6 +11,7 @@ use agent::protocol::{Caller, Failure, Kind, Request, Scope};
 use base::NodeId;
 use futures_util::future::BoxFuture;
 use mesh::Interconnect;
+use node::trace::{self, Span};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tokio::time::Instant;
@@ -41,6 +42,19 @@ pub(super) enum Outcome {
     NotDelivered(CallError),
     /// The agent may have received the request.
     NoReply(String),
+}
+
+impl Outcome {
+    /// Ends the span of the step that had this outcome.
+    fn ending(self, mut span: Span) -> Self {
+        match &self {
+            Self::Replied(Ok(_)) => {}
+            Self::Replied(Err(failure)) => span.fail(failure),
+            Self::NotDelivered(error) => span.fail(&error.message),
+            Self::NoReply(why) => span.fail(why),
+        }
+        self
+    }
 }
 
 /// A forwarded call that this instance received as the owner.
@@ -87,9 +101,23 @@ impl Peers {
 impl Cluster {
     /// Sends a request to the agent of `owner`.
     pub(super) async fn deliver(&self, owner: &Owner, request: &Request) -> Outcome {
+        let mut request = request.clone();
         if self.is_own(owner) {
-            return self.deliver_here(owner, request.clone()).await;
+            return self.deliver_here(owner, request).await;
         }
+        let span = self.span("control forward", &mut request);
+        self.forward(owner, request).await.ending(span)
+    }
+
+    /// Starts the span of one step of a call, and makes it the parent of the next.
+    fn span(&self, name: &str, request: &mut Request) -> Span {
+        let mut span = Span::under(request.caller.trace(), name, trace::Kind::Client);
+        span.set("linkstead.node", &self.instance());
+        request.caller.set_trace(span.context());
+        span
+    }
+
+    async fn forward(&self, owner: &Owner, request: Request) -> Outcome {
         let unreachable = |why: &dyn std::fmt::Display| {
             let message =
                 format!("failed to reach provider {} through {}: {why}", owner.agent.id, owner.instance);
@@ -98,11 +126,10 @@ impl Cluster {
         let (Some(send), Ok(node)) = (&self.0.peers.send, NodeId::new(&owner.instance)) else {
             return unreachable(&"control.cluster.enabled is false");
         };
-        let frame =
-            Forwarded { from: self.instance().to_owned(), owner: owner.clone(), request: request.clone() };
+        let frame = Forwarded { from: self.instance().to_owned(), owner: owner.clone(), request };
         let json = serde_json::to_string(&frame).unwrap_or_default();
         metrics::counter!("linkstead_control_forwards_total").increment(1);
-        match send(node, json, Duration::from_millis(request.timeout_ms)).await {
+        match send(node, json, Duration::from_millis(frame.request.timeout_ms)).await {
             Ok(reply) => {
                 serde_json::from_str(&reply).unwrap_or_else(|error| Outcome::NoReply(error.to_string()))
             }
@@ -146,6 +173,11 @@ impl Cluster {
     }
 
     async fn deliver_here(&self, owner: &Owner, mut request: Request) -> Outcome {
+        let span = self.span("control delivery", &mut request);
+        self.call_agent(owner, request).await.ending(span)
+    }
+
+    async fn call_agent(&self, owner: &Owner, mut request: Request) -> Outcome {
         let deadline = Instant::now() + Duration::from_millis(request.timeout_ms);
         let rejected = |kind, why: &str| {
             let message = format!("failed to reach provider {}: {} {why}", owner.agent.id, self.instance());

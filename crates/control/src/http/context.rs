@@ -3,9 +3,10 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use agent::Scope;
+use agent::{Caller, Scope};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, header};
+use node::trace::{self, Span};
 
 use super::App;
 use crate::access::roles::Principal;
@@ -14,6 +15,7 @@ use crate::audit::{Entry, NotStored, Outcome};
 use crate::secret::random_hex;
 
 pub(super) const COOKIE: &str = "linkstead-session";
+const SPAN: &str = "control call";
 const IDEMPOTENCY_KEY_BYTES_MAX: usize = 128;
 
 pub(super) struct Context {
@@ -48,12 +50,26 @@ impl Context {
         )))
     }
 
-    /// Returns the trace id of a sampled W3C `traceparent` header.
-    pub fn trace_id(&self) -> Option<String> {
+    /// Starts the span of a call, and passes it on in `caller`. It joins the trace of a sampled W3C `traceparent`
+    /// header; otherwise it may start one.
+    pub fn trace(&self, function: &str, caller: &mut Caller) -> Span {
+        let mut span = match self.trace_parent() {
+            None => Span::sampled_root(SPAN),
+            parent => Span::under(parent, SPAN, trace::Kind::Server),
+        };
+        span.set("linkstead.node", &self.app.cluster.instance());
+        span.set("linkstead.function", &function);
+        span.set("linkstead.operator", &caller.name);
+        caller.set_trace(span.context());
+        span
+    }
+
+    fn trace_parent(&self) -> Option<trace::Context> {
         let mut parts = text(&self.head.headers, "traceparent")?.split('-');
-        let (id, flags) = (parts.nth(1)?, u8::from_str_radix(parts.nth(1)?, 16).ok()?);
-        let number = u128::from_str_radix(id, 16).ok().filter(|number| id.len() == 32 && *number != 0)?;
-        (flags & 1 == 1).then(|| format!("{number:032x}"))
+        let parent = trace::Context::from_hex(parts.nth(1)?, parts.next()?);
+        parent.filter(|_| {
+            parts.next().and_then(|flags| u8::from_str_radix(flags, 16).ok()).is_some_and(|it| it & 1 == 1)
+        })
     }
 
     /// Returns an audit entry with this request's operator, action and scope.

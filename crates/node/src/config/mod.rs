@@ -38,7 +38,7 @@ pub use problem::{BadSetting, Origin, Problem};
 pub use raft::{RaftConfig, member};
 pub use reference::{print_config, reference};
 pub use schema::schema_of;
-pub use section::{Log, LogFormat, NodeConfig, NodeTls, PRESETS, Reconnect, Stop};
+pub use section::{Log, LogFormat, NodeConfig, NodeTls, PRESETS, Reconnect, Stop, Tracing};
 pub use source::{ENV_PREFIX, Preset, Sources, environment};
 pub use units::{BadUnit, Secret, Size, Time};
 
@@ -47,7 +47,7 @@ pub use units::{BadUnit, Secret, Size, Time};
 pub struct Loaded<T> {
     pub config: T,
     tree: tree::Table,
-    probes: Option<SocketAddr>,
+    node: section::NodeExtra,
     warnings: Vec<Problem>,
 }
 
@@ -60,7 +60,12 @@ struct Added {
 impl<T> Loaded<T> {
     /// Returns `node.probes`: the address of the read-only probe port.
     pub fn probes(&self) -> Option<SocketAddr> {
-        self.probes
+        self.node.probes
+    }
+
+    /// Returns `[node.tracing]`.
+    pub fn tracing(&self) -> &Tracing {
+        &self.node.tracing
     }
 
     /// Returns the values that were accepted although they are ambiguous, and the variables that were ignored
@@ -69,7 +74,7 @@ impl<T> Loaded<T> {
         &self.warnings
     }
 
-    /// Like [`print_config`], including `node.probes`.
+    /// Like [`print_config`], including `node.probes` and `[node.tracing]`.
     ///
     /// # Errors
     ///
@@ -78,7 +83,7 @@ impl<T> Loaded<T> {
     where
         T: Serialize,
     {
-        print_extra(&print_config(&self.config)?, &Added { node: section::NodeExtra { probes: self.probes } })
+        print_extra(&print_config(&self.config)?, &Added { node: self.node.clone() })
     }
 
     /// Returns where the value of a dotted key was set, or [`Origin::Default`].
@@ -121,7 +126,7 @@ fn load_by_schema<T: DeserializeOwned>(
     let added: Option<Added> = typed(&mut tree, &mut problems);
     match (config, added) {
         (Some(config), Some(added)) if problems.is_empty() => {
-            Ok(Loaded { config, tree, probes: added.node.probes, warnings })
+            Ok(Loaded { config, tree, node: added.node, warnings })
         }
         _ => Err(problems),
     }

@@ -60,12 +60,34 @@ pub struct NodeConfig {
 }
 
 /// The keys of `[node]` that [`NodeConfig`] has no field for.
-#[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub(super) struct NodeExtra {
     /// Address of a read-only port for other machines, such as `0.0.0.0:7792`. It serves `/livez`, `/readyz`,
     /// `/metrics` and the gRPC health service, in plaintext and without authentication. Not set: no such port.
     pub probes: Option<SocketAddr>,
+    /// Export of sampled traces. It needs a build with the feature `otlp`.
+    pub tracing: Tracing,
+}
+
+/// Export of sampled traces.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Tracing {
+    /// The URL of an OTLP/HTTP collector, such as `http://127.0.0.1:4318`; `/v1/traces` is added if it has no path.
+    /// Empty: this process exports no spans and starts no traces.
+    pub endpoint: String,
+    /// The share of requests for which a gateway or a control instance starts a trace, 0 to 1.
+    pub sample_ratio: f64,
+    /// The CA certificates of an `https` endpoint. Empty: those of the operating system.
+    pub ca: PathBuf,
+}
+
+impl Default for Tracing {
+    fn default() -> Self {
+        Self { endpoint: String::new(), sample_ratio: 0.001, ca: PathBuf::new() }
+    }
 }
 
 /// A node's certificate files, in PEM format. They are reloaded when they change.

@@ -5,6 +5,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 
 use base::{Mono, Span};
+use node::trace;
 use parking_lot::Mutex;
 
 use super::calls::Call;
@@ -57,6 +58,18 @@ impl RecordPins {
         let waiter = Arc::new(Waiter::new(wants.len()));
         cache.want(&mut wants, &waiter);
         Self { cache: cache.clone(), wants, waiter }
+    }
+
+    /// Waits until the records are granted and loaded.
+    async fn acquired(&self) -> Result<(), Error> {
+        let mut span = trace::Span::child("acquire", trace::Kind::Client);
+        if span.context().is_some() {
+            let tables: BTreeSet<_> =
+                self.wants.iter().map(|(cell, _)| cell.lock().shelf.meta().name).collect();
+            span.set("linkstead.tables", &Vec::from_iter(tables).join(","));
+            span.set("linkstead.records", &self.wants.len());
+        }
+        self.waiter.wait().await.inspect_err(|error| span.fail(error))
     }
 }
 
@@ -245,7 +258,7 @@ impl Attempt {
         match again {
             RetryAfter::Records(wants) if self.conflicts < CONFLICTS_BEFORE_QUEUE => {
                 let turn = RecordPins::take(self.cache.cache(), wants);
-                turn.waiter.wait().await?;
+                turn.acquired().await?;
                 self.pins.push(turn);
             }
             // They are acquired in the queue, together with all the others.
@@ -305,7 +318,7 @@ impl Attempt {
     async fn take_all(&mut self) -> Result<(), Error> {
         for want in in_order(self.last.clone()) {
             let turn = RecordPins::take(self.cache.cache(), vec![want]);
-            turn.waiter.wait().await?;
+            turn.acquired().await?;
             self.cache.keep(&turn.wants);
             self.pins.push(turn);
         }

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use node::trace::{Kind, Span};
+
 use super::{Committed, RUN_TIMEOUT};
 use crate::cache::Cache;
 use crate::error::Error;
@@ -59,9 +61,11 @@ impl Cache {
         if !committed.waits {
             return Ok(());
         }
+        let mut span = Span::child("flush", Kind::Client);
         self.flush(true);
         let waited = self.pipeline.wait(committed.cut, committed.losses);
         // A storage outage may be long, so report an unknown outcome after a timeout.
-        tokio::time::timeout(RUN_TIMEOUT.into(), waited).await.unwrap_or(Err(Error::Unknown))
+        let written = tokio::time::timeout(RUN_TIMEOUT.into(), waited).await.unwrap_or(Err(Error::Unknown));
+        written.inspect_err(|error| span.fail(error))
     }
 }

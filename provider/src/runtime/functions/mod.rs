@@ -18,6 +18,7 @@ mod records;
 
 use agent::protocol::{Cause, FUNCTIONS_MAX, Failure, Function, Risk, truncated};
 use base::fault::panic_text;
+use node::trace::{self, Span};
 use serde_json::Value;
 use tokio_util::task::AbortOnDropHandle;
 
@@ -101,6 +102,11 @@ impl Status {
             let text = format_args!("this provider has no function {:?}", truncated(id, 80));
             return Err(Failure::new(Cause::NotFound, text));
         };
+        let mut span = Span::under(call.caller().trace(), id, trace::Kind::Server);
+        span.set("linkstead.node", &self.parts.common.identity.node);
+        let reply = Box::pin(async move { reply.await.inspect_err(|failure| trace::fail_current(failure)) });
+        let _scope = trace::Scope { trace: span.context(), ..trace::Scope::NONE }.enter();
+        let reply: Reply = Box::pin(span.around(reply));
         // The console must show a provider that is overloaded or stopping.
         if function.polled {
             return Ok(reply);

@@ -73,6 +73,7 @@ pub(crate) struct Start {
     pub probes: Option<SocketAddr>,
     pub warnings: Vec<Problem>,
     pub reload: Reload,
+    pub tracing: config::Tracing,
 }
 
 impl Builder {
@@ -92,6 +93,7 @@ impl Builder {
         });
         let mut bad = startup::check(&loaded.config.node);
         bad.extend(loaded.config.provider.check().err());
+        bad.extend(super::traces::check_tracing(loaded.tracing()).err());
         bad.extend(extra.http.check().err());
         bad.extend(extra.sessions.check().err());
         bad.extend(extra.matches.check().err());
@@ -197,7 +199,8 @@ impl Builder {
             Ok(prepared) if bad.is_empty() => {
                 let warnings = self.warnings(&loaded);
                 let reload = Reload { sources: args.sources(), sections: self.game_sections()? };
-                Ok(Start { root: loaded.config, http, prepared, probes, warnings, reload })
+                let tracing = loaded.tracing().clone();
+                Ok(Start { root: loaded.config, http, prepared, probes, warnings, reload, tracing })
             }
             prepared => {
                 // An ignored variable may be the cause.

@@ -6,6 +6,7 @@
 //! | [`reload`] | reloads the overload thresholds |
 //! | [`settings`] | the game's own settings |
 //! | [`serve`] | telemetry, the ops port and signal handling |
+//! | [`traces`] | the export of traces |
 //! | [`http`] | the game's own HTTP routes |
 //! | [`bots`] | the game's bots |
 
@@ -15,6 +16,7 @@ pub(crate) mod load;
 pub(crate) mod reload;
 pub(crate) mod serve;
 pub(crate) mod settings;
+pub(crate) mod traces;
 
 use std::sync::Arc;
 

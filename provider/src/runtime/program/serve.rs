@@ -28,8 +28,8 @@ const LINKDS_OVERDUE: Duration = Duration::from_secs(10);
 impl Builder {
     /// Joins the cluster and serves until a signal or an operator stops the provider.
     pub(crate) async fn serve(self, start: Start) -> Result<()> {
-        let Start { root: Root { node: settings, provider }, http, prepared, probes, warnings, reload } =
-            start;
+        let Start { root, http, prepared, probes, warnings, reload, .. } = start;
+        let Root { node: settings, provider } = root;
         let Prepared { node, security: proven, .. } = prepared;
         startup::begin(&settings, &warnings).map_err(StartError::from)?;
         let metrics = telemetry::metrics().map_err(StartError::from)?;

@@ -184,7 +184,8 @@ pub(super) async fn run(
     mut caller: Caller,
     idempotency_key: Option<&str>,
 ) -> Result<Value> {
-    caller.trace_id = context.trace_id();
+    let mut span =
+        if function.polled { Default::default() } else { context.trace(&function.id, &mut caller) };
     let (action, risk, is_polled) = (order.action, function.risk, function.polled);
     let entry =
         describe(entry, &order).with("approved_by", &caller.approved_by).with("trace_id", &caller.trace_id);
@@ -202,14 +203,16 @@ pub(super) async fn run(
         })
     });
     let outcome = |entry: Entry, result: &Value| describe_result(entry, action, result);
-    if risk > Risk::Read || matches!(action, Action::Start | Action::Retry) {
-        return context.audited_with(entry, running, outcome).await;
-    }
-    let result = running.await;
-    if !is_polled {
-        context.note(entry, &result, outcome);
-    }
-    result
+    let result = if risk > Risk::Read || matches!(action, Action::Start | Action::Retry) {
+        context.audited_with(entry, running, outcome).await
+    } else {
+        let result = running.await;
+        if !is_polled {
+            context.note(entry, &result, outcome);
+        }
+        result
+    };
+    result.inspect_err(|error| span.fail(&error.message))
 }
 
 /// Adds where the call ran. Its result stays out of the log, since it may hold players' data.

@@ -105,7 +105,7 @@ pub(super) async fn events(
 pub(super) async fn cancel(context: Arc<Context>, Reason { reason }: Reason) -> Result<Json<Cancellation>> {
     let (task, entry) = changeable(&context, &reason).await?;
     let mut caller = context.principal.caller(&task.scope, &reason);
-    caller.trace_id = context.trace_id();
+    let _span = context.trace(&task.function, &mut caller);
     let cancelling =
         Box::pin(async { Ok(context.app.cluster.cancel_task(&task.scope, &task.id, caller).await?) });
     let describe = |entry: Entry, cancellation: &Cancellation| entry.with("changed", cancellation.changed);
