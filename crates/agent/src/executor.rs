@@ -21,6 +21,8 @@ use crate::{Call, Host};
 const CALLS_MAX: usize = 256;
 /// Maximum number of concurrent tasks.
 const TASKS_MAX: usize = 64;
+/// A result is sent and stored inside other JSON, which the parser reads only to a depth of 128.
+const RESULT_DEPTH_MAX: usize = 64;
 
 pub(crate) struct Executor {
     pub host: Arc<dyn Host>,
@@ -154,11 +156,40 @@ impl Executor {
 pub(crate) fn outcome_of(joined: Result<Outcome, JoinError>) -> Outcome {
     let panicked = |_| Failure::new(Cause::Failed, "the function panicked; see the provider's log");
     let result = joined.map_err(panicked)??;
+    if is_deeper(&result, RESULT_DEPTH_MAX) {
+        let why =
+            format!("the function ran, but its result is nested more than {RESULT_DEPTH_MAX} levels deep");
+        return Err(Failure::new(Cause::Failed, why));
+    }
     match result.to_string().len() {
         0..=PAYLOAD_BYTES_MAX => Ok(result),
         bytes => Err(Failure::new(
             Cause::Failed,
             format!("the function ran, but its result has {bytes} bytes; the limit is {PAYLOAD_BYTES_MAX}"),
         )),
+    }
+}
+
+fn is_deeper(value: &Value, levels: usize) -> bool {
+    match value {
+        Value::Array(items) => levels == 0 || items.iter().any(|item| is_deeper(item, levels - 1)),
+        Value::Object(fields) => levels == 0 || fields.values().any(|field| is_deeper(field, levels - 1)),
+        _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn result_that_could_not_be_stored_is_a_failure() {
+        let nested = |levels| (0..levels).fold(json!(0), |inner, _| json!({ "a": inner }));
+        assert!(outcome_of(Ok(Ok(nested(RESULT_DEPTH_MAX)))).is_ok());
+        for result in [nested(RESULT_DEPTH_MAX + 1), json!("x".repeat(PAYLOAD_BYTES_MAX))] {
+            assert!(outcome_of(Ok(Ok(result))).unwrap_err().message.starts_with("the function ran, but"));
+        }
     }
 }
