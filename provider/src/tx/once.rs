@@ -150,7 +150,15 @@ pub fn compare_stored(there: RequestKey, here: RequestKey) -> StoredMatch {
 
 impl Once {
     pub(super) fn lookup(&self, tx: &mut tables::Tx) -> Result<PriorRun> {
-        let Some(done) = self.table.get(tx, &self.place)? else { return Ok(PriorRun::New) };
+        let done = match self.table.get(tx, &self.place) {
+            Ok(Some(done)) => done,
+            Ok(None) => return Ok(PriorRun::New),
+            Err(error) => {
+                // A new request writes the slot, so it is acquired in that mode at once instead of being upgraded.
+                self.table.prefetch_mut(tx, std::slice::from_ref(&self.place))?;
+                return Err(error.into());
+            }
+        };
         let there = (done.epoch, done.request, done.digest);
         match compare_stored(there, (self.epoch, self.request, self.digest)) {
             StoredMatch::Earlier => Ok(PriorRun::New),

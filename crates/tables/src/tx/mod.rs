@@ -10,6 +10,7 @@
 //! | [`effects`] | closures that run once a commit may be acknowledged |
 //! | [`first`] | the synchronous first attempt |
 //! | [`run`] | the retry loop |
+//! | [`pins`] | acquiring records in order, and pinning them for the next attempt |
 //! | [`waits`] | waiting for the lease, backpressure and durability |
 //! | [`queue`] | serializes transactions that conflict repeatedly |
 
@@ -18,6 +19,7 @@ mod commit;
 mod effects;
 mod fast_path;
 mod inputs;
+mod pins;
 mod queue;
 mod run;
 mod savepoint;

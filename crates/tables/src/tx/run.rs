@@ -5,18 +5,17 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 
 use base::{Mono, Span};
-use node::trace;
 use parking_lot::Mutex;
 
 use super::calls::Call;
 use super::fast_path::abort;
 use super::inputs::Inputs;
-use super::queue::{Queued, in_order};
+use super::pins::Pins;
+use super::queue::Queued;
 use super::{CacheHandle, Committed, Finish, Level, Prerequisite, Tx};
 use crate::arbiter::Mode;
 use crate::cache::Cache;
 use crate::cache::cell::{CellRef, address};
-use crate::cache::waiter::Waiter;
 use crate::error::Error;
 use crate::record::Durability;
 
@@ -26,6 +25,10 @@ pub const OVERTAKEN_MAX: u32 = 256;
 pub const RUN_TIMEOUT: Span = Span::secs(5);
 /// Number of conflicts after which a transaction queues on its records.
 const CONFLICTS_BEFORE_QUEUE: u32 = 3;
+/// Number of conflicts and lost records after which a transaction pins its records for longer.
+const SETBACKS_BEFORE_LONG_PINS: u32 = 3;
+/// A transaction with more records acquires them in order only once it is contended.
+const ORDERED_RECORDS_MAX: usize = 16;
 /// Minimum retry delay after a denied acquire.
 const RETRY_DELAY: Span = Span::millis(5);
 
@@ -43,39 +46,6 @@ pub struct Options {
 impl Default for Options {
     fn default() -> Self {
         Self { level: Level::default(), durability: Durability::Memory, timeout: RUN_TIMEOUT }
-    }
-}
-
-/// Pins the records that an attempt waited for, until it is dropped.
-struct RecordPins {
-    cache: Arc<Cache>,
-    wants: Vec<(CellRef, Mode)>,
-    waiter: Arc<Waiter>,
-}
-
-impl RecordPins {
-    fn take(cache: &Arc<Cache>, mut wants: Vec<(CellRef, Mode)>) -> Self {
-        let waiter = Arc::new(Waiter::new(wants.len()));
-        cache.want(&mut wants, &waiter);
-        Self { cache: cache.clone(), wants, waiter }
-    }
-
-    /// Waits until the records are granted and loaded.
-    async fn acquired(&self) -> Result<(), Error> {
-        let mut span = trace::Span::child("acquire", trace::Kind::Client);
-        if span.context().is_some() {
-            let tables: BTreeSet<_> =
-                self.wants.iter().map(|(cell, _)| cell.lock().shelf.meta().name).collect();
-            span.set("linkstead.tables", &Vec::from_iter(tables).join(","));
-            span.set("linkstead.records", &self.wants.len());
-        }
-        self.waiter.wait().await.inspect_err(|error| span.fail(error))
-    }
-}
-
-impl Drop for RecordPins {
-    fn drop(&mut self) {
-        self.cache.done(&self.wants, &self.waiter);
     }
 }
 
@@ -102,15 +72,16 @@ pub struct Attempt {
     cache: CacheHandle,
     options: Options,
     runs: u32,
-    /// Attempts that conflicted, or that lost a record they had already waited for.
+    /// Attempts that conflicted with a commit.
     conflicts: u32,
+    /// Attempts that conflicted, or that lost a record they had already waited for.
+    setbacks: u32,
+    is_large: bool,
     /// Ids of the records waited for. Cells would not do, since an evicted record returns in a new cell.
     waited: BTreeSet<u128>,
     until: Option<Mono>,
-    pins: Vec<RecordPins>,
+    pins: Pins,
     aborts: Option<Aborts>,
-    /// The records of the last attempt, for queueing.
-    last: Vec<(CellRef, Mode)>,
     /// In a mutex only because the attempt is shared across an await.
     inputs: Mutex<Option<Box<Inputs>>>,
 }
@@ -126,9 +97,8 @@ pub enum End {
 
 impl Attempt {
     pub fn new(cache: CacheHandle, options: Options) -> Self {
-        let (waited, pins, last) = (BTreeSet::new(), Vec::new(), Vec::new());
-        let inputs = Mutex::new(None);
-        Self { cache, options, runs: 0, conflicts: 0, waited, until: None, pins, aborts: None, last, inputs }
+        let (runs, conflicts, setbacks, is_large, waited, until, pins, aborts, inputs) = Default::default();
+        Self { cache, options, runs, conflicts, setbacks, is_large, waited, until, pins, aborts, inputs }
     }
 
     /// Begins an attempt.
@@ -163,7 +133,7 @@ impl Attempt {
                 Ok(Some(End::Failed(error)))
             }
             Finish::Conflict if self.conflicts + 1 < CONFLICTS_BEFORE_QUEUE => {
-                self.conflicts += 1;
+                (self.conflicts, self.setbacks) = (self.conflicts + 1, self.setbacks + 1);
                 Ok(None)
             }
             other => {
@@ -184,23 +154,16 @@ impl Attempt {
     pub async fn end(&mut self, tx: Tx, succeeded: bool) -> Option<End> {
         let mut tx = tx;
         let ended = self.end_now(&mut tx, succeeded);
-        self.remember(&tx);
-        if !matches!(ended, Ok(Some(_))) {
-            *self.inputs.get_mut() = tx.inputs.take().map(|inputs| Box::new(inputs.for_retry()));
+        if let Ok(Some(over)) = ended {
+            drop(tx);
+            self.pins.release();
+            return Some(over);
         }
+        self.remember(&tx, if let Err(RetryAfter::Records(wants)) = &ended { wants.len() } else { 0 });
+        *self.inputs.get_mut() = tx.inputs.take().map(|inputs| Box::new(inputs.for_retry()));
         drop(tx);
-        match ended {
-            // A local conflict: keep the pins, or each record transfer would serve only one transaction.
-            Ok(None) => None,
-            Ok(over) => {
-                self.pins.clear();
-                over
-            }
-            Err(again) => {
-                self.pins.clear();
-                self.again(again).await
-            }
-        }
+        // After a local conflict the pins stay, or each handover would serve only one transaction.
+        self.again(ended.err()?).await
     }
 
     async fn again(&mut self, again: RetryAfter) -> Option<End> {
@@ -213,8 +176,10 @@ impl Attempt {
             RetryAfter::Queue => true,
             RetryAfter::Lease | RetryAfter::Prerequisites(_) => false,
         };
-        self.conflicts += u32::from(again_late);
-        if self.conflicts >= OVERTAKEN_MAX {
+        self.conflicts += u32::from(matches!(again, RetryAfter::Queue));
+        self.setbacks += u32::from(again_late);
+        if self.setbacks >= OVERTAKEN_MAX {
+            self.pins.release();
             return Some(End::Failed(Error::Conflict { runs: self.runs }));
         }
         let left = until.since(now);
@@ -240,7 +205,8 @@ impl Attempt {
     }
 
     /// Sleeps for a denial's retry delay if the deadline allows it. Otherwise returns the error.
-    async fn retry(&self, until: Mono, error: Error) -> Result<(), Error> {
+    async fn retry(&mut self, until: Mono, error: Error) -> Result<(), Error> {
+        self.pins.release();
         match error {
             Error::Denied { code, retry_after } if retry_after < until.since(self.cache.now()) => {
                 tracing::debug!(
@@ -255,31 +221,35 @@ impl Attempt {
     }
 
     async fn wait(&mut self, again: RetryAfter) -> Result<(), Error> {
+        let (cache, contended) = (self.cache.cache(), self.setbacks >= SETBACKS_BEFORE_LONG_PINS);
         match again {
-            RetryAfter::Records(wants) if self.conflicts < CONFLICTS_BEFORE_QUEUE => {
-                let turn = RecordPins::take(self.cache.cache(), wants);
-                turn.acquired().await?;
-                self.pins.push(turn);
+            RetryAfter::Records(wants) if !contended && self.is_large => {
+                self.pins.acquire_unordered(cache, wants).await?;
             }
-            // They are acquired in the queue, together with all the others.
-            RetryAfter::Records(wants) => self.last.extend(wants),
+            RetryAfter::Records(wants) => {
+                self.pins.add(wants.iter().cloned());
+                self.pins.acquire(cache, wants, contended).await?;
+            }
             RetryAfter::Prerequisites(prerequisites) => {
+                self.pins.release();
                 for prerequisite in prerequisites {
                     prerequisite.await?;
                 }
             }
-            RetryAfter::Lease => self.cache.leased().await,
+            RetryAfter::Lease => {
+                self.pins.release();
+                self.cache.leased().await;
+            }
             RetryAfter::Queue => {}
         }
         Ok(())
     }
 
-    fn remember(&mut self, tx: &Tx) {
-        if self.conflicts + 1 >= CONFLICTS_BEFORE_QUEUE {
-            // Accumulate, since an attempt that ended early has not touched every record.
-            self.last.extend(tx.touched());
-            self.last.sort_by_key(|(cell, mode)| (address(cell), std::cmp::Reverse(*mode)));
-            self.last.dedup_by_key(|(cell, _)| address(cell));
+    /// Notes the records of an attempt that must be retried.
+    fn remember(&mut self, tx: &Tx, missed: usize) {
+        self.is_large |= tx.set.len() + missed > ORDERED_RECORDS_MAX;
+        if !self.is_large && missed > 0 || self.setbacks + 1 >= SETBACKS_BEFORE_LONG_PINS {
+            self.pins.add(tx.touched());
         }
     }
 
@@ -287,7 +257,7 @@ impl Attempt {
     pub async fn turn(&mut self) -> Result<Queued, Error> {
         let now = self.cache.now();
         let until = *self.until.get_or_insert(now + self.options.timeout);
-        let queues = self.conflicts >= CONFLICTS_BEFORE_QUEUE && !self.last.is_empty();
+        let queues = self.conflicts >= CONFLICTS_BEFORE_QUEUE && self.pins.cells().len() > 0;
         if !queues && self.cache.may_begin_now() {
             // Fast path: a timer would cost as much as the whole transaction.
             return Ok(Queued::default());
@@ -298,12 +268,13 @@ impl Attempt {
             if !queues {
                 return Ok(Queued::default());
             }
-            let queued = cache.queue.turn(self.last.iter().map(|(cell, _)| address(cell))).await;
+            // The records come first: behind the queue's locks, each handover would serve one transaction.
             tokio::select! {
                 biased;
-                () = cache.stopped() => Err(Error::Stopping),
-                taken = self.take_all() => taken.map(|()| queued),
+                () = cache.stopped() => return Err(Error::Stopping),
+                acquired = self.pins.acquire(&cache, Vec::new(), true) => acquired?,
             }
+            Ok(cache.queue.turn(self.pins.cells().map(address)).await)
         };
         let waited = tokio::time::timeout(until.since(now).into(), turn).await;
         match waited.unwrap_or_else(|_| Err(self.late())) {
@@ -311,18 +282,6 @@ impl Attempt {
             // The attempt will miss the record and return here.
             Err(error) => self.retry(until, error).await.map(|()| Queued::default()),
         }
-    }
-
-    /// Acquires the last attempt's records one by one in the global order, which avoids deadlock, and pins
-    /// them until the next attempt ends.
-    async fn take_all(&mut self) -> Result<(), Error> {
-        for want in in_order(self.last.clone()) {
-            let turn = RecordPins::take(self.cache.cache(), vec![want]);
-            turn.acquired().await?;
-            self.cache.keep(&turn.wants);
-            self.pins.push(turn);
-        }
-        Ok(())
     }
 
     /// Waits until a commit is durable enough to be acknowledged.

@@ -60,6 +60,34 @@ async fn the_sum_of_all_coins_stays() {
     }
 }
 
+/// Each transfer first misses a record of its own, as a deduplicated request does, and then needs two of three
+/// records that both providers use.
+#[tokio::test]
+async fn one_handover_serves_many_transactions() {
+    const TRADERS: u64 = 64;
+    const TRADES: u64 = 20;
+    let (a, b) = pair(&backend());
+    let tables =
+        [&a, &b].map(|db| (db, db.table::<u64, Purse>().unwrap(), db.table::<String, Account>().unwrap()));
+    let trading = (0..TRADERS).map(async |trader| {
+        let (db, purses, receipts) = &tables[(trader % 2) as usize];
+        for n in 0..TRADES {
+            let (receipt, from) = (format!("{trader}-{n}"), (trader / 2 + n) % 3);
+            let traded = db.run(|tx| {
+                receipts.get(tx, &receipt)?;
+                purses.get_or_default(tx, &from)?.coins -= 1;
+                purses.get_or_default(tx, &((from + 1) % 3))?.coins += 1;
+                receipts.put(tx, &receipt, Account { coins: 1 })
+            });
+            traded.await.unwrap();
+        }
+    });
+    futures_util::future::join_all(trading).await;
+    assert_eq!(sum(&a, &tables[0].1, 3).await, 0);
+    let handovers = a.status().reduced + b.status().reduced;
+    assert!(handovers < TRADERS * TRADES / 2, "{handovers} handovers");
+}
+
 async fn trade(db: &Db, purses: &Table<u64, Purse>, from: u64, to: u64) {
     let traded = db.run(|tx| {
         purses.get_or_default(tx, &from)?.coins -= 1;

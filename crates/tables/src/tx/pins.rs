@@ -1,0 +1,159 @@
+//! Acquires the records of a transaction and pins them until its next attempt has run.
+//!
+//! A transaction waits for a record only while its pins are on records with lower ids, so providers cannot deadlock.
+//! It holds no local lock meanwhile, so one handover of a record serves every transaction that waits for it.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use node::trace;
+
+use crate::arbiter::Mode;
+use crate::cache::Cache;
+use crate::cache::cell::{Cell, CellRef, address};
+use crate::cache::waiter::Waiter;
+use crate::error::Error;
+
+/// The pins of one wait, released on drop.
+struct RecordPins {
+    cache: Arc<Cache>,
+    wants: Vec<(CellRef, Mode)>,
+    waiter: Arc<Waiter>,
+}
+
+impl RecordPins {
+    fn take(cache: &Arc<Cache>, mut wants: Vec<(CellRef, Mode)>) -> Self {
+        let waiter = Arc::new(Waiter::new(wants.len()));
+        cache.want(&mut wants, &waiter);
+        Self { cache: cache.clone(), wants, waiter }
+    }
+
+    /// Waits until the records are granted and loaded, or until a pending reduce has taken them away.
+    async fn acquired(&self) -> Result<(), Error> {
+        let mut span = trace::Span::child("acquire", trace::Kind::Client);
+        if span.context().is_some() {
+            let tables: BTreeSet<_> =
+                self.wants.iter().map(|(cell, _)| cell.lock().shelf.meta().name).collect();
+            span.set("linkstead.tables", &Vec::from_iter(tables).join(","));
+            span.set("linkstead.records", &self.wants.len());
+        }
+        self.waiter.wait().await.inspect_err(|error| span.fail(error))
+    }
+}
+
+impl Drop for RecordPins {
+    fn drop(&mut self) {
+        self.cache.done(&self.wants, &self.waiter);
+    }
+}
+
+/// A record that an attempt has used or missed.
+struct Needed {
+    /// Its id. Provider-local records have none, and differ by their cells' addresses.
+    record: (u128, usize),
+    cell: CellRef,
+    mode: Mode,
+    pin: Option<RecordPins>,
+    /// Whether its pin has been extended.
+    extended: bool,
+}
+
+impl Needed {
+    fn is_usable(&self) -> bool {
+        let cell = self.cell.lock();
+        cell.own || cell.usable() >= self.mode
+    }
+
+    fn request(&mut self, cache: &Arc<Cache>) -> &RecordPins {
+        self.pin = None;
+        let pin = RecordPins::take(cache, vec![(self.cell.clone(), self.mode)]);
+        // The cache replaces an evicted cell.
+        (self.cell, self.extended) = (pin.wants[0].0.clone(), false);
+        self.pin.insert(pin)
+    }
+}
+
+/// The records that the attempts of one transaction have needed, in the order of their ids, and its pins.
+#[derive(Default)]
+pub(super) struct Pins {
+    needed: Vec<Needed>,
+    unordered: Option<RecordPins>,
+}
+
+impl Pins {
+    pub fn cells(&self) -> impl ExactSizeIterator<Item = &CellRef> {
+        self.needed.iter().map(|needed| &needed.cell)
+    }
+
+    /// Adds records to the known ones, since an attempt that ends early has not touched all of them.
+    pub fn add(&mut self, records: impl IntoIterator<Item = (CellRef, Mode)>) {
+        self.needed.extend(records.into_iter().map(|(cell, mode)| {
+            let record = match &*cell.lock() {
+                Cell { own: true, .. } => (0, address(&cell)),
+                shared => (shared.record, 0),
+            };
+            Needed { record, cell, mode, pin: None, extended: false }
+        }));
+        self.needed.sort_by_key(|needed| (needed.record, Reverse(needed.pin.is_some())));
+        self.needed.dedup_by(|later, first| {
+            let is_same = later.record == first.record;
+            if is_same {
+                first.mode = first.mode.max(later.mode);
+                if first.pin.is_none() {
+                    std::mem::swap(&mut first.cell, &mut later.cell);
+                }
+            }
+            is_same
+        });
+    }
+
+    pub fn release(&mut self) {
+        self.unordered = None;
+        self.needed.iter_mut().for_each(|needed| needed.pin = None);
+    }
+
+    /// Acquires many records at once. A deadlock with another provider ends when the pins expire.
+    pub async fn acquire_unordered(
+        &mut self,
+        cache: &Arc<Cache>,
+        wants: Vec<(CellRef, Mode)>,
+    ) -> Result<(), Error> {
+        self.release();
+        self.unordered.insert(RecordPins::take(cache, wants)).acquired().await
+    }
+
+    /// Acquires the known records in order, and returns as soon as all are usable. If `contended`, it pins each one
+    /// for longer, which guarantees progress. `missed` are requested together before the first wait.
+    pub async fn acquire(
+        &mut self,
+        cache: &Arc<Cache>,
+        mut missed: Vec<(CellRef, Mode)>,
+        contended: bool,
+    ) -> Result<(), Error> {
+        self.unordered = None;
+        for at in 0..self.needed.len() {
+            if !contended && self.needed.iter().all(Needed::is_usable) {
+                break;
+            }
+            let Some((needed, later)) = self.needed[at..].split_first_mut() else { break };
+            while needed.pin.is_none() || !needed.is_usable() {
+                let pin = needed.request(cache);
+                if pin.waiter.outcome() == Some(Ok(())) {
+                    continue;
+                }
+                later.iter_mut().for_each(|later| later.pin = None);
+                missed.retain(|(cell, _)| !Arc::ptr_eq(cell, &pin.wants[0].0));
+                if !missed.is_empty() {
+                    drop(RecordPins::take(cache, std::mem::take(&mut missed)));
+                }
+                pin.acquired().await?;
+            }
+            if let Some(pin) = needed.pin.as_ref().filter(|_| contended && !needed.extended) {
+                cache.keep(&pin.wants);
+                needed.extended = true;
+            }
+        }
+        Ok(())
+    }
+}
