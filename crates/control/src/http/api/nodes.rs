@@ -103,7 +103,10 @@ async fn with_status(context: &Context, scope: &Scope, node: Node) -> Node {
     match status {
         Ok(status) => Node {
             node: status["node"].as_str().map_or(node.node, str::to_owned),
-            version: status["app_version"].as_str().map(str::to_owned),
+            version: status["app_version"]
+                .as_str()
+                .or(status["linkstead_version"].as_str())
+                .map(str::to_owned),
             reachable: true,
             raft: status["raft"].clone(),
             drain: status["drain"].clone(),
