@@ -157,7 +157,7 @@ benchmarks() {
         "overload --seconds 1 --workload cpu-20ms-2x" \
         "fanout --workload 100 --seconds 0.2" "presence --count 2000" \
         "restart --bots 50 --rate 50 --rounds 1 --seconds 1" "match --matches 10 --rounds 1 --seconds 1" \
-        "control --store redis --seconds 1 --rounds 1"; do
+        "control --store redis --seconds 1 --rounds 1" "transfer --accounts 10000 --seconds 1"; do
         "$target/release/linkstead" bench $benchmark --json || status=1
     done
     return $status

@@ -4,3 +4,9 @@ mod rules;
 mod simulation;
 mod store;
 mod world;
+
+/// Lets simulated time pass.
+async fn advance(duration: std::time::Duration) {
+    // Sleep: the clock of these tests is paused.
+    tokio::time::sleep(duration).await;
+}

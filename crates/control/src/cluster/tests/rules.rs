@@ -4,15 +4,16 @@ use std::time::Duration;
 
 use agent::protocol::{Kind, Request, Risk};
 use serde_json::json;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
+use super::advance;
 use super::world::{Instance, World, heartbeat, invocation};
 use crate::cluster::forward::{Forwarded, Outcome};
 use crate::cluster::registry::Owner;
 use crate::cluster::{ErrorKind, Invocation};
 
 async fn wait(seconds: u64) {
-    sleep(Duration::from_secs(seconds)).await;
+    advance(Duration::from_secs(seconds)).await;
 }
 
 async fn members(instance: &Instance) -> Vec<String> {

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::task::JoinSet;
-use tokio::time::sleep;
 
+use super::advance;
 use super::world::{Instance, World, heartbeat, invocation};
 use crate::cluster::sessions::Session;
 use crate::cluster::{ErrorKind, Invocation};
@@ -65,9 +65,9 @@ impl Run {
                 if !cluster.heartbeat(&session, heartbeat(cluster.instance())).await {
                     run.count(VIOLATION);
                 }
-                sleep(Duration::from_millis(200)).await;
+                advance(Duration::from_millis(200)).await;
             }
-            sleep(Duration::from_millis(unnoticed)).await;
+            advance(Duration::from_millis(unnoticed)).await;
             match cluster.local(&session.owner.agent) {
                 Some(entry) if entry.owner != session.owner => {
                     run.count("cleanup after a reconnect to the same instance")
@@ -95,7 +95,7 @@ impl Run {
             };
             let (run, instance, delay) = (self.clone(), self.instance(), self.pick(&[0, 0, 5, 2_000]));
             calls.spawn(async move {
-                sleep(Duration::from_millis(delay)).await;
+                advance(Duration::from_millis(delay)).await;
                 let result = instance.crashed.run_until_cancelled(instance.cluster.invoke(call)).await;
                 let error = result
                     .map_or(Some(ErrorKind::OutcomeUnknown), |result| result.err().map(|error| error.kind));
@@ -172,7 +172,7 @@ impl Run {
         let instances = self.world.instances.lock().clone();
         instances.values().for_each(|instance| *instance.store.lock() = Default::default());
         for _ in 0..45 {
-            sleep(Duration::from_secs(1)).await;
+            advance(Duration::from_secs(1)).await;
             self.check_connections();
         }
         for (instance, number) in instances.values().zip(1_000..) {
@@ -197,7 +197,7 @@ async fn simulate(seed: u64) -> Coverage {
     for number in 0..150 {
         run.inject_fault().await;
         run.call(number, &mut calls);
-        sleep(run.world.random.delay(2_000) * run.pick(&[1, 60])).await;
+        advance(run.world.random.delay(2_000) * run.pick(&[1, 60])).await;
         run.check_connections();
     }
     calls.join_all().await;

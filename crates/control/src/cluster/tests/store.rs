@@ -12,6 +12,7 @@ use tables::backend::{
     Answer, Applied, Backend, BackendError, Batch, ConditionalWrite, Csn, Granted, StoreId, Stored, TableId,
 };
 
+use super::advance;
 use crate::cluster::registry::{OWNERS, Owner};
 
 /// A seeded random number generator.
@@ -97,9 +98,9 @@ impl Path {
         let (there, back, database) =
             (self.random.delay(slow_ms), self.random.delay(slow_ms), self.database.clone());
         let running = tokio::spawn(async move {
-            tokio::time::sleep(there).await;
+            advance(there).await;
             let result = if down { Err(BackendError::Busy { waiting: 0 }) } else { Ok(operation(&database)) };
-            tokio::time::sleep(back).await;
+            advance(back).await;
             result
         });
         Box::pin(async { running.await.unwrap() })

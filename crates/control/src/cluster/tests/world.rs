@@ -14,9 +14,10 @@ use futures_util::future::BoxFuture;
 use mesh::Interconnect;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
+use super::advance;
 use super::store::{Database, Faults, Path, Random};
 use crate::cluster::forward::Peers;
 use crate::cluster::membership::{Member, next_epoch};
@@ -153,7 +154,7 @@ impl World {
 
     pub async fn travel(&self) {
         let slow_ms = *self.slow_ms.lock();
-        sleep(self.random.delay(slow_ms)).await;
+        advance(self.random.delay(slow_ms)).await;
     }
 }
 
