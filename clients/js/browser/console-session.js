@@ -149,7 +149,7 @@ export async function invite(name, role, on = page) {
   await press("Close");
   await type({ "New password": PASSWORD, "Repeat the password": PASSWORD }, on);
   await press("Set password", on);
-  await button(`Account: ${name}`, on).waitFor();
+  await on.waitForURL(/scope=/);
 }
 
 /** Returns an account's coins, as the lookup shows them. @param {string} account */

@@ -178,7 +178,8 @@ async function countPending(page, view) {
 async function route(session) {
   viewing.abort();
   const { signal } = (viewing = new AbortController());
-  const [, name, query] = /^#\/(\w*)\??(.*)$/.exec(location.hash) ?? [];
+  const { hash } = location;
+  const [, name, query] = /^#\/(\w*)\??(.*)$/.exec(hash) ?? [];
   const [view, parameters] = [VIEWS.find((it) => it.name === name) ?? VIEWS[0], new URLSearchParams(query)];
   // A search or a selector reloads its own view, and keeps the focus.
   const focused = view === shown && document.activeElement?.getAttribute("name");
@@ -198,7 +199,8 @@ async function route(session) {
       NO_SCOPE;
     /** @type {{ functions: Offered[] }} */
     const { functions } = scope.game && !view.unscoped ? await get(scoped(scope, "functions")) : { functions: [] };
-    if (signal.aborted) return;
+    // The fragment changes before its event arrives. Completing the old address below would undo that navigation.
+    if (signal.aborted || location.hash !== hash) return;
     const page = new Page(session, scope, functions, parameters, signal);
     drawNavigation(page, view);
     drawScopes(page, view, scopes);
