@@ -10,6 +10,7 @@ mod calls;
 mod chain;
 mod client;
 mod faulty_store;
+mod fixture;
 mod logins;
 mod matrix;
 mod operators;
