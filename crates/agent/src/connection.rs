@@ -39,7 +39,7 @@ pub struct Responder {
 
 impl Connection {
     pub fn new(peer: Peer, write: impl AsyncWrite + Send + Unpin + 'static) -> Self {
-        // Sessions are told apart by `protocol::Generation`.
+        // `protocol::Generation` identifies the session instead.
         Self(Link::new(peer, Generation::default(), write))
     }
 

@@ -60,7 +60,8 @@ pub(crate) async fn run(
         if registered {
             tracing::info!(%address, %cause, "disconnected from the control plane; reconnecting");
         } else if log.turn().is_some() {
-            tracing::warn!(%address, %cause, "failed to register with the control plane; retrying");
+            tracing::warn!(%address, %cause, "failed to register with the control plane; retrying (provider.control.address must lead to the port \
+                 of control.agents)");
         }
         // A session that ends at once must not cause a tight loop.
         if registered && since.elapsed() >= RETRY_FIRST * 10 {

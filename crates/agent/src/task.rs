@@ -139,7 +139,8 @@ impl Task {
                 failure: Failure::new(Cause::Failed, "the provider stopped before the task ended"),
             },
             (Some(Interrupt::LeaseExpired), _) => Event::TimedOut {
-                message: "the provider lost its connection to the control plane".to_owned(),
+                message: "the control plane or its store was unavailable for half of the task's lease"
+                    .to_owned(),
             },
             (Some(Interrupt::TimeLimit), _) | (None, None) => {
                 Event::TimedOut { message: format!("the task exceeded its time limit of {limit:?}") }

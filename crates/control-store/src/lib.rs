@@ -14,6 +14,7 @@ mod records;
 mod redis;
 mod write;
 
+use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -90,12 +91,14 @@ impl Store {
         Self::local(LocalKind::Memory, Path::new(""))
     }
 
-    /// Opens or creates a redb store in `dir`, which one process can use at a time.
+    /// Opens or creates a redb store in `dir`, which one process can use at a time. Only its owner can read a new directory.
     ///
     /// # Errors
     ///
     /// The directory is in use, is not writable, or holds another kind of store.
     pub async fn embedded(dir: &Path) -> Result<Self, Error> {
+        // It will hold password hashes. If this fails, opening the store reports the cause.
+        let _ = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(dir);
         Self::local(LocalKind::Redb, dir)?.checked().await
     }
 
@@ -121,6 +124,20 @@ impl Store {
         Err(Error::Setting(format!(
             "this program was built without Redis support ({settings:?}, prefix {prefix:?})"
         )))
+    }
+
+    /// Validates the settings of [`redis`](Self::redis) without connecting.
+    ///
+    /// # Errors
+    ///
+    /// Returns the cause.
+    pub fn check_redis(settings: &DatabaseSettings) -> Result<(), String> {
+        #[cfg(feature = "redis")]
+        return redis::client(settings)
+            .map(drop)
+            .map_err(|error| format!("is not a valid Redis URL: {error}"));
+        #[cfg(not(feature = "redis"))]
+        Err(format!("this program was built without Redis support ({settings:?})"))
     }
 
     /// Returns a store in any record storage.

@@ -61,7 +61,7 @@ impl Redis {
         redis.send::<()>(&redis::cmd("PING")).await.map_err(|error| {
             match error.kind() == redis::ErrorKind::AuthenticationFailed || error.code() == Some("NOAUTH") {
                 true => Error::Setting(format!("Redis rejected the login: {error}")),
-                false => unavailable(error),
+                false => redis.unavailable(&error),
             }
         })?;
         // Some hosted servers do not allow this command.
@@ -107,6 +107,10 @@ impl Redis {
         self.query(&script).await
     }
 
+    fn unavailable(&self, error: &RedisError) -> Error {
+        Error::Unavailable(format!("Redis at {}: {error}", self.client.get_connection_info().addr()))
+    }
+
     fn script(&self, source: &str) -> Cmd {
         let mut command = redis::cmd("EVAL");
         command.arg(source).arg(self.keys.len()).arg(&self.keys);
@@ -121,9 +125,10 @@ impl Redis {
     /// Resends a command once if the connection was closed. That is safe, because a write is conditional.
     async fn query<T: FromRedisValue>(&self, command: &Cmd) -> Result<T, Error> {
         match self.send(command).await {
-            Err(error) if error.is_connection_dropped() => self.send(command).await.map_err(unavailable),
-            result => result.map_err(unavailable),
+            Err(error) if error.is_connection_dropped() => self.send(command).await,
+            result => result,
         }
+        .map_err(|error| self.unavailable(&error))
     }
 
     async fn send<T: FromRedisValue>(&self, command: &Cmd) -> Result<T, RedisError> {
@@ -151,7 +156,7 @@ impl Redis {
     }
 }
 
-fn client(settings: &DatabaseSettings) -> Result<Client, RedisError> {
+pub(crate) fn client(settings: &DatabaseSettings) -> Result<Client, RedisError> {
     let mut info = settings.url.trim().into_connection_info()?;
     if let Some(password) = &settings.password {
         let login = info.redis_settings().clone().set_password(password);
@@ -173,8 +178,4 @@ fn row(fields: Vec<Vec<u8>>) -> Result<Row<Bytes>, Error> {
         (Some(version), Some(value)) => Ok(Row { key, version, value: value.into() }),
         _ => Err(Error::Damaged { key, cause: "Redis has lost its version or its value".to_owned() }),
     }
-}
-
-fn unavailable(error: RedisError) -> Error {
-    Error::Unavailable(format!("Redis: {error}"))
 }

@@ -1,6 +1,8 @@
 //! One suite for every store, on real servers.
 #![allow(clippy::unwrap_used)]
 
+use std::os::unix::fs::PermissionsExt;
+
 use control_store::{
     DatabaseSettings, Error, Row, Store, Update, VALUE_BYTES_MAX, Write, ascending, descending,
 };
@@ -103,13 +105,12 @@ async fn memory_meets_the_contract() {
 
 #[tokio::test]
 async fn embedded_store_meets_the_contract() {
-    let dir = tempfile::tempdir().unwrap();
-    let store = Store::embedded(dir.path()).await.unwrap();
+    let parent = tempfile::tempdir().unwrap();
+    let dir = parent.path().join("control");
+    let store = Store::embedded(&dir).await.unwrap();
+    assert_eq!(dir.metadata().unwrap().permissions().mode() & 0o077, 0);
     contract(&store, &store).await;
-    assert!(
-        matches!(Store::embedded(dir.path()).await, Err(Error::Setting(_))),
-        "a second process is rejected"
-    );
+    assert!(matches!(Store::embedded(&dir).await, Err(Error::Setting(_))), "a second process is rejected");
 }
 
 #[tokio::test]

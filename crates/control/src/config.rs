@@ -166,9 +166,12 @@ impl Config {
         }
         let host =
             advertise.rsplit_once(':').filter(|(_, port)| port.parse::<u16>().is_ok()).map(|(host, _)| host);
-        if *enabled && matches!(host, None | Some("" | "0.0.0.0" | "[::]")) {
-            let why =
-                format!("is {advertise:?}; set it to the host:port at which other instances reach this one");
+        if *enabled
+            && (matches!(host, None | Some("" | "0.0.0.0" | "[::]")) || advertise.contains(['/', ' ']))
+        {
+            let why = format!(
+                "is {advertise:?}; set it to the host:port that other instances dial, without a scheme or a wildcard"
+            );
             return Err(BadSetting::new("control", "cluster.advertise", why));
         }
         Ok(())
@@ -226,7 +229,9 @@ impl RegistryConfig {
             (StoreKind::Redis, Some("redis")) if settings.ca.is_some() => {
                 return Err(bad("must begin with rediss:// because control.registry.ca_file is set"));
             }
-            (StoreKind::Redis, Some("redis" | "rediss" | "redis+unix")) => {}
+            (StoreKind::Redis, Some("redis" | "rediss" | "redis+unix")) => {
+                Store::check_redis(&settings).map_err(|why| bad(&why))?;
+            }
             (StoreKind::Redis, _) => {
                 return Err(bad("store \"redis\" needs a URL such as redis://HOST:6379"));
             }
@@ -284,6 +289,14 @@ mod tests {
                 "control.cluster.advertise: ",
             ),
             (json!({"cluster": {"enabled": true, "advertise": "a:7750"}}), "control.registry.store: "),
+            (
+                json!({"cluster": {"enabled": true, "advertise": "http://a:7750"}}),
+                "control.cluster.advertise: ",
+            ),
+            (
+                json!({"registry": {"store": "redis", "url": "redis://cache/abc"}}),
+                "control.registry.url: is not a valid",
+            ),
             (json!({"cluster": {"lease": "14s"}}), "control.cluster.lease: "),
         ];
         for (settings, beginning) in cases {

@@ -4,12 +4,13 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use agent::connection;
 use agent::protocol::{Caller, Failure, Kind, Request, Scope};
 use base::NodeId;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, join_all};
 use mesh::Interconnect;
 use node::trace::{self, Span};
 use serde::{Deserialize, Serialize};
@@ -23,6 +24,9 @@ use super::{CallError, Cluster, ErrorKind, millis};
 
 pub(super) const SERVICE: &str = "control";
 pub(super) const METHOD: &str = "forward";
+/// The method that returns whether the callee reaches the store.
+pub(super) const HAS_STORE: &str = "has_store";
+const HAS_STORE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The frame of every forwarded call.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -72,8 +76,9 @@ pub struct Delivery {
     pub error: Option<CallError>,
 }
 
-type Forward =
-    dyn Fn(NodeId, String, Duration) -> BoxFuture<'static, Result<String, mesh::Error>> + Send + Sync;
+type Forward = dyn Fn(NodeId, &'static str, String, Duration) -> BoxFuture<'static, Result<String, mesh::Error>>
+    + Send
+    + Sync;
 type Assign = dyn Fn(&BTreeMap<String, Member>) + Send + Sync;
 
 /// The connections to other instances.
@@ -90,9 +95,9 @@ impl Peers {
 
     pub fn over(interconnect: impl Interconnect, assign: Box<Assign>) -> Self {
         let interconnect = Arc::new(interconnect);
-        let send = move |node: NodeId, json: String, timeout: Duration| -> BoxFuture<'static, _> {
+        let send = move |node: NodeId, method, json: String, timeout: Duration| -> BoxFuture<'static, _> {
             let interconnect = interconnect.clone();
-            Box::pin(async move { interconnect.forward(&node, SERVICE, METHOD, &json, timeout).await })
+            Box::pin(async move { interconnect.forward(&node, SERVICE, method, &json, timeout).await })
         };
         Self { send: Some(Box::new(send)), assign }
     }
@@ -129,7 +134,7 @@ impl Cluster {
         let frame = Forwarded { from: self.instance().to_owned(), owner: owner.clone(), request };
         let json = serde_json::to_string(&frame).unwrap_or_default();
         metrics::counter!("linkstead_control_forwards_total").increment(1);
-        match send(node, json, Duration::from_millis(frame.request.timeout_ms)).await {
+        match send(node, METHOD, json, Duration::from_millis(frame.request.timeout_ms)).await {
             Ok(reply) => {
                 serde_json::from_str(&reply).unwrap_or_else(|error| Outcome::NoReply(error.to_string()))
             }
@@ -139,6 +144,20 @@ impl Cluster {
             Err(error) if error.outcome_unknown() => Outcome::NoReply(error.to_string()),
             Err(error) => unreachable(&error),
         }
+    }
+
+    /// Returns whether the store is down for this instance alone: it has peers, and none reports the same.
+    pub(super) async fn is_isolated(&self) -> bool {
+        let Some(send) = &self.0.peers.send else { return false };
+        let members = self.0.members.lock().clone();
+        let peers = members.keys().filter(|id| *id != self.instance()).filter_map(|id| NodeId::new(id).ok());
+        let replies =
+            join_all(peers.map(|peer| send(peer, HAS_STORE, "null".to_owned(), HAS_STORE_TIMEOUT))).await;
+        !replies.is_empty() && !replies.iter().any(|reply| reply.as_deref() == Ok("false"))
+    }
+
+    pub(super) fn has_store(&self) -> bool {
+        !self.0.store_down.load(Ordering::Relaxed)
     }
 
     /// Serves a forwarded call. It never forwards it again.

@@ -21,6 +21,7 @@ pub(super) async fn run(cluster: &Cluster) {
     tokio::join!(
         renew_lease(cluster),
         poll_members(cluster),
+        release_agents_if_isolated(cluster),
         publish_report(cluster),
         detect_drift(cluster),
         reconcile_agents(cluster),
@@ -67,6 +68,25 @@ async fn poll_members(cluster: &Cluster) {
             _ => {}
         }
         sleep(poll_interval(cluster)).await;
+    }
+}
+
+/// An instance that alone has lost the store also loses its lease, and other instances then forward nothing to it. Its
+/// agents must move, although it still answers their heartbeats.
+async fn release_agents_if_isolated(cluster: &Cluster) {
+    let mut strikes = 0;
+    loop {
+        sleep(cluster.0.config.cluster.heartbeat.0).await;
+        let sessions = cluster.sessions();
+        let isolated = !cluster.has_store() && !sessions.is_empty() && cluster.is_isolated().await;
+        // At the beginning and the end of an outage, instances briefly disagree.
+        strikes = if isolated { strikes + 1 } else { 0 };
+        if strikes >= 2 {
+            tracing::warn!(
+                "only this instance cannot reach the control store; sending its providers to the others"
+            );
+            sessions.iter().for_each(|session| cluster.remove(session));
+        }
     }
 }
 

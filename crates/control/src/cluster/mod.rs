@@ -33,7 +33,7 @@ mod topology;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::time::Duration;
 
 use agent::Scope;
@@ -220,7 +220,7 @@ impl Cluster {
         &self,
         query: impl Future<Output = Result<T, control_store::Error>>,
     ) -> Option<T> {
-        if self.0.store_down.load(Ordering::Relaxed) {
+        if !self.has_store() {
             return None;
         }
         timeout(RESOLVE_BUDGET, query).await.ok()?.ok()

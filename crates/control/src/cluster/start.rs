@@ -13,7 +13,7 @@ use net::{Security, Tcp};
 use node::Placement;
 use node::config::BadSetting;
 
-use super::forward::{METHOD, Peers, SERVICE};
+use super::forward::{HAS_STORE, METHOD, Peers, SERVICE};
 use super::membership::{Member, next_epoch};
 use super::{Cluster, Delivery, Ports, StartError, agent_port, maintenance};
 use crate::config::Config;
@@ -93,6 +93,8 @@ impl Cluster {
             let cluster = cluster.clone();
             async move { Ok(cluster.serve_forwarded(frame).await) }
         });
+        let cluster = self.clone();
+        let service = service.operable(HAS_STORE, move |()| std::future::ready(Ok(cluster.has_store())));
         mesh.services()
             .register(SERVICE, service)
             .map(Some)

@@ -97,6 +97,18 @@ async fn forwarding_continues_while_the_store_is_down() {
     assert_eq!(world.database.claims().len(), 1);
 }
 
+/// Its lease ends, so no call would reach its agents again.
+#[tokio::test(start_paused = true)]
+async fn instance_that_alone_loses_the_store_releases_agents() {
+    let world = World::new(0);
+    let (a, _b) = (world.start("a").await, world.start("b").await);
+    let session = world.connect("game-1", &a).await;
+    wait(3).await;
+    a.store.lock().down = true;
+    wait(12).await;
+    assert!(session.close.is_cancelled());
+}
+
 /// Holds: H-03, H-04, H-06, H-32.
 #[tokio::test(start_paused = true)]
 async fn zombie_owner_is_fenced_and_forwards_nothing() {

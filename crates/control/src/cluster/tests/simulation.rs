@@ -127,7 +127,8 @@ impl Run {
     fn check_connections(self: &Arc<Self>) {
         let connections = self.connections.lock().clone();
         for (agent, (instance, session, confirmed)) in connections {
-            if confirmed && !instance.crashed.is_cancelled() {
+            let is_released = session.close.is_cancelled() && instance.store.lock().has_failed;
+            if confirmed && !instance.crashed.is_cancelled() && !is_released {
                 let entry = instance.cluster.local(&session.owner.agent);
                 assert_eq!(
                     entry.map(|entry| entry.owner.clone()).as_ref(),
@@ -170,7 +171,10 @@ impl Run {
     async fn check_convergence(self: &Arc<Self>) {
         *self.world.slow_ms.lock() = 0;
         let instances = self.world.instances.lock().clone();
-        instances.values().for_each(|instance| *instance.store.lock() = Default::default());
+        instances.values().for_each(|instance| {
+            let mut faults = instance.store.lock();
+            (faults.slow_ms, faults.down) = (0, false);
+        });
         for _ in 0..45 {
             advance(Duration::from_secs(1)).await;
             self.check_connections();

@@ -79,6 +79,8 @@ impl Database {
 pub struct Faults {
     pub slow_ms: u64,
     pub down: bool,
+    /// Whether an operation has ever failed.
+    pub has_failed: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -94,7 +96,8 @@ impl Path {
         &self,
         operation: impl FnOnce(&Database) -> T + Send + 'static,
     ) -> Answer<'_, T> {
-        let Faults { slow_ms, down } = *self.faults.lock();
+        let Faults { slow_ms, down, .. } = *self.faults.lock();
+        self.faults.lock().has_failed |= down;
         let (there, back, database) =
             (self.random.delay(slow_ms), self.random.delay(slow_ms), self.database.clone());
         let running = tokio::spawn(async move {

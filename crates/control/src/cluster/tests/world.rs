@@ -19,7 +19,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::advance;
 use super::store::{Database, Faults, Path, Random};
-use crate::cluster::forward::Peers;
+use crate::cluster::forward::{HAS_STORE, Peers};
 use crate::cluster::membership::{Member, next_epoch};
 use crate::cluster::sessions::{AgentLink, Session};
 use crate::cluster::{Cluster, Delivery, Invocation, Ports, maintenance};
@@ -180,13 +180,16 @@ impl Interconnect for Mesh {
         &self,
         node: &NodeId,
         _: &str,
-        _: &str,
+        method: &str,
         json: &str,
         limit: Duration,
     ) -> Result<String, mesh::Error> {
         let target = self.world.instances.lock()[node.as_str()].clone();
         if target.crashed.is_cancelled() {
             return Err(mesh::Unreachable::Offline(node.clone()).into());
+        }
+        if method == HAS_STORE {
+            return Ok(target.cluster.has_store().to_string());
         }
         let (world, frame) = (self.world.clone(), serde_json::from_str(json).unwrap());
         let hop = (self.from.clone(), node.to_string());
