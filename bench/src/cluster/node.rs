@@ -47,7 +47,7 @@ impl Node {
         let mut command = process::ourselves(&[], false)?;
         match self.role {
             SERVICE_MANAGER | GLOBAL_CACHE | LINKD => command.arg(self.role),
-            // The program name tells the role from the benchmark of the same name.
+            // The program name distinguishes the role from the benchmark of the same name.
             CONTROL => command.arg0(CONTROL).arg(CONTROL),
             program => command.arg0(program),
         };

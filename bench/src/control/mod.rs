@@ -1,4 +1,4 @@
-//! `bench control`: the latency of a forwarded invoke, with a local one as the baseline, and what operators notice
+//! `bench control`: the latency of a forwarded invoke, with a local one as the baseline, and the outage
 //! when the instance that owns a provider is killed, frozen, partitioned or restarted.
 
 mod client;

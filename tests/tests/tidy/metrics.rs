@@ -10,6 +10,8 @@ use crate::tree::{Text, parsed, sample, texts};
 
 const PAGE: &str = "docs/reference/metrics.md";
 const PREFIX: &str = "linkstead_";
+/// A field of `/status` that looks like a metric's name.
+const STATUS_FIELD: &str = "linkstead_version";
 /// Columns of a row: name, kind, labels, unit, meaning.
 const COLUMNS: usize = 5;
 
@@ -23,7 +25,7 @@ struct Metric {
 
 fn is_name(text: &str) -> bool {
     let rest = text.strip_prefix(PREFIX).unwrap_or_default();
-    !rest.is_empty() && rest.chars().all(|c| c.is_ascii_lowercase() || c == '_')
+    text != STATUS_FIELD && !rest.is_empty() && rest.chars().all(|c| c.is_ascii_lowercase() || c == '_')
 }
 
 /// The text of a string literal.
