@@ -7,7 +7,7 @@ use tables::{Record, Table, Tx};
 
 /// The ban of one account. An expired one stays until the account is banned again or unbanned.
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(crate = "tables", table = "_bans", id = 0xF000_0060, key = Account, durability = "sync")]
+#[record(crate = "tables", table = "_bans", id = 0xF000_0070, key = Account, durability = "sync")]
 pub(crate) struct Ban {
     #[prost(string, tag = "1")]
     pub reason: String,

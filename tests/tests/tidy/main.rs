@@ -19,6 +19,7 @@ mod rust;
 mod selects;
 mod size;
 mod sockets;
+mod table_ids;
 mod text;
 mod tree;
 mod troubleshooting;
