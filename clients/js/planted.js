@@ -42,6 +42,8 @@ for (const path of needed) {
   mkdirSync(dirname(join(copy, path)), { recursive: true });
   cpSync(join(root, path), join(copy, path), { recursive: true });
 }
+// These tests do not use the client.
+rmSync(join(copy, "clients/js/test/console.test.js"));
 
 /** @param {string} text the client's @returns {boolean} whether its tests pass */
 function passes(text) {
