@@ -295,7 +295,6 @@ pub struct Registration {
     pub scope: Scope,
     pub generation: Generation,
     pub version: String,
-    pub heartbeat_ms: u64,
     pub functions: Vec<Function>,
 }
 

@@ -139,7 +139,6 @@ impl Dialer {
             scope: self.settings.scope.clone(),
             generation,
             version: self.settings.version.clone(),
-            heartbeat_ms: u64::try_from(self.settings.heartbeat.as_millis()).unwrap_or(u64::MAX),
             functions: self.executor.functions.values().cloned().collect(),
         });
         let reply: Result<Registered, String> =

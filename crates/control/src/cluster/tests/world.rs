@@ -114,13 +114,7 @@ impl World {
             *generation
         };
         let functions = vec![invocation(0).function];
-        let registration = Registration {
-            scope: scope(),
-            generation,
-            version: "1".to_owned(),
-            heartbeat_ms: 2_000,
-            functions,
-        };
+        let registration = Registration { scope: scope(), generation, version: "1".to_owned(), functions };
         let link = Link {
             world: self.clone(),
             agent: agent.to_owned(),
