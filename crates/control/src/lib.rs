@@ -20,10 +20,10 @@ pub mod http;
 mod instance;
 mod secret;
 
-pub use cluster::StartError;
+pub use cluster::{StartError, fresh_id};
 pub use config::Config;
 pub use control_store::Store;
-pub use instance::{Instance, Operator, fresh_id};
+pub use instance::{Instance, Operator};
 
 /// Returns the wall-clock time. Instances compare expiry times with it, since they share no monotonic clock.
 fn now_ms() -> u64 {

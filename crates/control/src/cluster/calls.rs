@@ -11,7 +11,8 @@ use serde_json::Value;
 use super::dispatch::Dispatch;
 use super::idempotency::{Reservation, Reserved};
 use super::registry::Snapshot;
-use super::{CallError, Cluster, ErrorKind, millis, random_hex};
+use super::{CallError, Cluster, ErrorKind, millis};
+use crate::secret::random_hex;
 
 /// The mesh allows no longer call.
 const CALL_TIMEOUT_MAX_MS: u64 = 300_000;
@@ -181,7 +182,7 @@ impl Cluster {
             idempotency_key: match &reservation {
                 Some(reservation) => reservation.key.clone(),
                 None if function.risk == Risk::Read => String::new(),
-                None => random_hex(),
+                None => random_hex(16),
             },
             task: None,
             timeout_ms: match function.timeout_ms {

@@ -1,15 +1,13 @@
 //! Idempotency keys that hold across instances. Before a call is sent, a row names the process that receives it, so a
 //! repetition goes to the same process or gets the stored result.
 
-use std::fmt::Write as _;
-
 use control_store::{Error, Store, Update, Write};
-use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::dispatch::Process;
-use super::{CallError, ErrorKind, Invocation, Reply, random_hex, unix_millis};
+use super::{CallError, ErrorKind, Invocation, Reply};
+use crate::secret::{random_hex, sha256_hex};
 
 const PREFIX: &str = "call/";
 /// Maximum length of a key.
@@ -62,9 +60,9 @@ impl Reservation {
             return Err(CallError::new(ErrorKind::Invalid, why));
         }
         Ok(Some(Self {
-            key: format!("{PREFIX}{}", hash(&json!([call.scope, call.caller.name, key, part]))),
-            fingerprint: hash(&json!([call.function.id, call.agent, call.arguments])),
-            holder: random_hex(),
+            key: format!("{PREFIX}{}", hash(json!([call.scope, call.caller.name, key, part]))),
+            fingerprint: hash(json!([call.function.id, call.agent, call.arguments])),
+            holder: random_hex(16),
         }))
     }
 
@@ -129,7 +127,7 @@ impl Reservation {
     }
 
     fn entry(&self, state: State) -> Entry {
-        Entry { fingerprint: self.fingerprint.clone(), created_ms: unix_millis(), state }
+        Entry { fingerprint: self.fingerprint.clone(), created_ms: crate::now_ms(), state }
     }
 
     fn state_of(&self, entry: Entry) -> Result<State, CallError> {
@@ -154,12 +152,7 @@ fn conflict() -> CallError {
     CallError::new(ErrorKind::Conflict, "the idempotency key was used for another call; use a new key")
 }
 
-fn hash(value: &serde_json::Value) -> String {
-    let mut sorted = value.clone();
-    sorted.sort_all_objects();
-    digest(&SHA256, sorted.to_string().as_bytes()).as_ref().iter().fold(String::new(), |mut hex, byte| {
-        // Writing to a string cannot fail.
-        let _ = write!(hex, "{byte:02x}");
-        hex
-    })
+fn hash(mut value: serde_json::Value) -> String {
+    value.sort_all_objects();
+    sha256_hex(value.to_string())
 }

@@ -9,7 +9,8 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use super::registry::{OWNERS, Owner, SNAPSHOTS, Snapshot};
 use super::sessions::TOUCHES_PER_TTL;
 use super::staleness::Staleness;
-use super::{Cluster, idempotency, millis, tasks, unix_millis};
+use super::{Cluster, idempotency, millis, tasks};
+use crate::now_ms;
 
 /// The interval at which expired tasks and idempotency keys are removed.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(3_600);
@@ -134,8 +135,8 @@ async fn reconcile_tasks(cluster: &Cluster) {
 async fn sweep(cluster: &Cluster) {
     let (store, retention) = (&cluster.0.store, cluster.0.config.task_retention.0);
     loop {
-        ignore("sweep", tasks::sweep(store, unix_millis().saturating_sub(millis(retention))).await);
-        ignore("sweep", idempotency::sweep(store, unix_millis()).await);
+        ignore("sweep", tasks::sweep(store, now_ms().saturating_sub(millis(retention))).await);
+        ignore("sweep", idempotency::sweep(store, now_ms()).await);
         sleep(SWEEP_INTERVAL.min(retention.max(poll_interval(cluster)))).await;
     }
 }

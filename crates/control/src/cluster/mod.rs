@@ -55,7 +55,7 @@ use forward::Peers;
 use membership::Member;
 use registry::{AgentKey, Owner, Registry};
 use sessions::Session;
-pub use start::Env;
+pub use start::{Env, fresh_id};
 pub use tasks::{Cancellation, Task, TaskEvent, TaskState};
 pub use topology::{AgentInfo, InstanceInfo, Topology};
 
@@ -229,19 +229,4 @@ impl Cluster {
 
 fn millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
-}
-
-/// The wall clock, for timestamps and retention. It ends no lease.
-fn unix_millis() -> u64 {
-    node::clock::unix_micros() / 1_000
-}
-
-fn random_bytes() -> [u8; 16] {
-    let mut bytes = [0; 16];
-    getrandom::fill(&mut bytes).expect("the operating system provides random numbers");
-    bytes
-}
-
-fn random_hex() -> String {
-    format!("{:032x}", u128::from_le_bytes(random_bytes()))
 }

@@ -31,6 +31,16 @@ pub struct Env {
     pub security: Security,
 }
 
+impl Env {
+    /// Returns the instance's id, and chooses one first if there is none.
+    pub(crate) fn instance_id(&mut self) -> &NodeId {
+        self.node.get_or_insert_with(|| match &self.security {
+            Security::Tls(tls) => tls.identity().node,
+            _ => fresh_id(),
+        })
+    }
+}
+
 impl Cluster {
     /// Opens the ports and registers the instance. `on_delivery` receives each call that another instance has
     /// forwarded, and must not block.
@@ -40,7 +50,7 @@ impl Cluster {
     /// A setting is invalid, a port is in use, or the store is unavailable.
     pub async fn start(
         config: &Config,
-        env: Env,
+        mut env: Env,
         store: Store,
         on_delivery: Arc<dyn Fn(Delivery) + Send + Sync>,
     ) -> Result<Self, StartError> {
@@ -49,7 +59,7 @@ impl Cluster {
         let bad_port = |error: std::io::Error| BadSetting::new("control", "agents", error.to_string());
         let listener = Tcp::listen(config.agents).map_err(bad_port)?;
         let agents = listener.local_addr().map_err(bad_port)?;
-        let (node, epoch) = (instance_id(&env)?, Epoch(next_epoch(&store).await?));
+        let (node, epoch) = (env.instance_id().clone(), Epoch(next_epoch(&store).await?));
         let identity = LocalIdentity { cluster: env.cluster, node, role: Role::Control, epoch, worker: 0 };
         let mesh = match config.cluster.enabled {
             true => Some(start_mesh(config, &identity, &env.security).await?),
@@ -139,15 +149,12 @@ impl Cluster {
     }
 }
 
-fn instance_id(env: &Env) -> Result<NodeId, StartError> {
-    match (&env.node, &env.security) {
-        (Some(node), _) => Ok(node.clone()),
-        (None, Security::Tls(tls)) => Ok(tls.identity().node),
-        (None, _) => {
-            let uuid = uuid::Builder::from_random_bytes(super::random_bytes()).into_uuid();
-            NodeId::new(&uuid.to_string()).map_err(|error| StartError::System(error.to_string()))
-        }
-    }
+/// Returns a random UUID, for an instance that has no configured name.
+pub fn fresh_id() -> NodeId {
+    let mut random = [0; 16];
+    getrandom::fill(&mut random).expect("the operating system provides random numbers");
+    let id = uuid::Builder::from_random_bytes(random).into_uuid();
+    NodeId::new(&id.to_string()).expect("a UUID is a valid node id")
 }
 
 fn check_listen(security: &Security, key: &str, addr: SocketAddr) -> Result<(), BadSetting> {

@@ -46,7 +46,7 @@ pub(crate) async fn accept(app: Arc<App>, listener: TcpListener) {
                 app.tasks.spawn(async move { (serving.await, drop(slot)) });
             }
             Err(error) => {
-                tracing::warn!(%error, "failed to accept an HTTP connection; retrying");
+                node::listen::accept_failed("http", &error);
                 sleep(ACCEPT_RETRY).await;
             }
         }

@@ -53,11 +53,7 @@ impl Instance {
         let listener = net::Tcp::listen(config.http.listen).map_err(unusable)?;
         let http_addr = listener.local_addr().map_err(unusable)?;
         // The audit writer needs the name before the first forwarded call can arrive.
-        let node = env.node.get_or_insert_with(|| match &env.security {
-            net::Security::Tls(tls) => tls.identity().node,
-            _ => fresh_id(),
-        });
-        let audit = AuditLog::start(store.clone(), node.as_str());
+        let audit = AuditLog::start(store.clone(), env.instance_id().as_str());
         let owner_side = audit.clone();
         let on_delivery = Arc::new(move |delivery| owner_side.note(delivery_entry(delivery)));
         let cluster = Box::pin(Cluster::start(config, env, store.clone(), on_delivery)).await?;
@@ -152,7 +148,7 @@ impl Instance {
     /// Drains for at most 15 s, and closes.
     pub async fn stop(&self) {
         if timeout(DRAIN_MAX, self.drain()).await.is_err() {
-            tracing::warn!("timed out waiting for the requests in flight; cutting them off");
+            tracing::warn!("timed out waiting for the control API's requests at the stop; cutting them off");
         }
         if let Err(error) = self.close().await {
             tracing::error!(%error, "failed to save the last audit entries");
@@ -170,14 +166,6 @@ impl Drop for Instance {
     fn drop(&mut self) {
         self.cut();
     }
-}
-
-/// Returns a random UUID, for an instance that has no configured name.
-pub fn fresh_id() -> base::NodeId {
-    let mut random = [0; 16];
-    getrandom::fill(&mut random).expect("the operating system provides random numbers");
-    let id = uuid::Builder::from_random_bytes(random).into_uuid();
-    base::NodeId::new(&id.to_string()).expect("a UUID is a valid node id")
 }
 
 fn delivery_entry(delivery: Delivery) -> Entry {

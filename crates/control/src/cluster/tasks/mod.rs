@@ -17,7 +17,8 @@ use super::dispatch::Dispatch;
 use super::idempotency::Reservation;
 use super::registry::AgentKey;
 use super::staleness::Staleness;
-use super::{CallError, Cluster, ErrorKind, Invocation, millis, random_hex, unix_millis};
+use super::{CallError, Cluster, ErrorKind, Invocation, millis};
+use crate::secret::random_hex;
 use record::Record;
 pub use record::{Task, TaskEvent, TaskState};
 pub(super) use storage::sweep;
@@ -294,9 +295,9 @@ impl Cluster {
 
     fn new_record(&self, call: Invocation) -> Record {
         let Invocation { scope, function, arguments, caller, agent, .. } = call;
-        let (now_ms, retries) = (unix_millis(), function.retries.min(RETRIES_MAX));
+        let (now_ms, retries) = (crate::now_ms(), function.retries.min(RETRIES_MAX));
         let task = Task {
-            id: format!("{:014x}{}", node::clock::unix_micros(), &random_hex()[..6]),
+            id: format!("{:014x}{}", node::clock::unix_micros(), random_hex(3)),
             scope,
             function: function.id,
             risk: function.risk,

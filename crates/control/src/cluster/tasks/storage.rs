@@ -5,7 +5,8 @@ use control_store::{Error, Store, Write, ascending};
 use serde::{Deserialize, Serialize};
 
 use super::record::{Record, TaskEvent};
-use crate::cluster::{CallError, ErrorKind, unix_millis};
+use crate::cluster::{CallError, ErrorKind};
+use crate::now_ms;
 
 pub(super) const TASKS: &str = "task/";
 pub(super) const DEAD_LETTERS: &str = "dead/";
@@ -68,7 +69,7 @@ pub(super) async fn change(
     for attempt in 0..CHANGE_ATTEMPTS_MAX {
         let (version, stored) = load(store, scope, id).await?;
         let mut record = stored.clone();
-        record.task.updated_ms = unix_millis();
+        record.task.updated_ms = now_ms();
         if !edit(&mut record, version) {
             return Ok((stored, false));
         }
