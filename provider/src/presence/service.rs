@@ -23,8 +23,8 @@ use super::watch::Watches;
 use crate::gateway::kick_sender;
 use crate::gateway::link_ref::LinkRef;
 use crate::gateway::state::Gateways;
-use crate::shared::ban::unix_ms;
 use crate::shared::error::{Error, Result};
+use crate::shared::unix_time::unix_millis;
 
 /// Limit on concurrent Attach calls; further ones get BUSY.
 const ATTACHING_MAX: usize = 4_096;
@@ -147,7 +147,7 @@ impl Service {
     }
 
     pub(super) fn machine<'a>(&'a self, tx: &'a mut Tx) -> Machine<TxStore<'a>> {
-        let now = unix_ms(tx.now());
+        let now = unix_millis(tx.now());
         Machine { store: TxStore { service: self, tx, skips_hooks: false }, rules: self.rules, now }
     }
 
@@ -184,7 +184,7 @@ impl Service {
     }
 
     pub(super) fn game_now(&self) -> u64 {
-        unix_ms(self.gateways.common.game.clock.now())
+        unix_millis(self.gateways.common.game.clock.now())
     }
 
     pub(super) fn here(&self, account: Account, link: LinkRef) -> Attachment {

@@ -5,6 +5,8 @@ use std::time::{Duration, SystemTime};
 use base::Account;
 use tables::{Record, Table, Tx};
 
+use super::unix_time::unix_millis;
+
 /// The ban of one account. An expired one stays until the account is banned again or unbanned.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(crate = "tables", table = "_bans", id = 0xF000_0070, key = Account, durability = "sync")]
@@ -25,7 +27,7 @@ impl Ban {
     /// Returns the ban that applies to an account now.
     pub fn find(bans: &Bans, tx: &mut Tx, account: &Account) -> Result<Option<Self>, tables::Error> {
         let Some(ban) = bans.get(tx, account)? else { return Ok(None) };
-        Ok(ban.until_ms.is_none_or(|until| unix_ms(tx.now()) < until).then(|| Self::clone(&ban)))
+        Ok(ban.until_ms.is_none_or(|until| unix_millis(tx.now()) < until).then(|| Self::clone(&ban)))
     }
 
     /// Returns the text for the client. It does not name the operator.
@@ -38,8 +40,4 @@ impl Ban {
             None => format!("banned: {}", self.reason),
         }
     }
-}
-
-pub(crate) fn unix_ms(time: SystemTime) -> u64 {
-    time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_millis() as u64
 }

@@ -20,3 +20,4 @@ pub(crate) mod settings;
 pub(crate) mod start_error;
 pub(crate) mod stored_result;
 pub(crate) mod subscription;
+pub(crate) mod unix_time;

@@ -32,6 +32,7 @@ use crate::gateway::job;
 use crate::shared::common::Common;
 use crate::shared::error::{Error, Result};
 use crate::shared::metrics::HandlerIndex;
+use crate::shared::unix_time::unix_millis;
 use crate::tx::Tx;
 use crate::tx::drive::{Ended, RunOptions, drive};
 use durable::Kind;
@@ -82,11 +83,6 @@ impl Timers {
 
 fn is_stopping(common: &Common) -> bool {
     common.draining.load(Ordering::Acquire)
-}
-
-fn unix_millis(time: SystemTime) -> u64 {
-    let since = time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-    u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
 }
 
 fn time_of(unix_millis: u64) -> SystemTime {

@@ -18,9 +18,10 @@ use crate::functions::entry::{failure, invalid};
 use crate::presence::handle::Presence;
 use crate::presence::hooks::SessionInfo;
 use crate::runtime::handle::Status;
-use crate::shared::ban::{Ban, Bans, unix_ms};
+use crate::shared::ban::{Ban, Bans};
 use crate::shared::error::{Error, Result};
 use crate::shared::records_config::BackendKind;
+use crate::shared::unix_time::unix_millis;
 
 /// The most records of one table that a lookup returns.
 const RECORDS_PER_TABLE_MAX: u32 = 20;
@@ -125,7 +126,7 @@ pub(super) async fn ban(status: Status, new: NewBan, call: GmCall) -> Outcome {
     let presence = presence(&status).map(|(_, presence)| presence);
     // A concurrent login either reads the ban or has its session ended.
     let store = transact(db, |tx| {
-        let until_ms = new.seconds.map(|seconds| unix_ms(tx.now()) + seconds * 1_000);
+        let until_ms = new.seconds.map(|seconds| unix_millis(tx.now()) + seconds * 1_000);
         let ban = Ban { reason: new.reason.clone(), by: call.operator().to_owned(), until_ms };
         bans.put(tx, &account, ban.clone())?;
         let log_out =
