@@ -138,9 +138,10 @@ async fn agent_leaves_a_half_open_connection() {
     let (agent, _game) =
         start_agent(Settings { heartbeat: Duration::from_millis(300), ..settings("game-1", balancer.port) });
     agent.registered().await;
+    // First, because the agent dials again as soon as it gives up.
+    balancer.lead_to(port(&b));
     balancer.set(Way::Deaf);
     until("the missed heartbeats", async || agent.owner().is_none()).await;
-    balancer.lead_to(port(&b));
     balancer.set(Way::Open);
     until("the move", async || agent.owner().as_deref() == Some("b")).await;
     until("agreement", async || {
