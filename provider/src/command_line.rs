@@ -88,6 +88,8 @@ enum Command {
 enum Language {
     /// A module for `clients/js`, with types that editors understand.
     Js,
+    /// A file for `clients/csharp`.
+    Csharp,
 }
 
 /// Runs a game's whole program, like [`Builder::run`]. `game` is called once for each provider in the
@@ -144,6 +146,9 @@ impl Builder {
             }
             Command::Protocols => print_line(&Table::lock(&self.modules).join("\n")),
             Command::Types { language: Language::Js } => print_line(usable(self.types_js()).trim_end()),
+            Command::Types { language: Language::Csharp } => {
+                print_line(usable(self.types_csharp()).trim_end())
+            }
             Command::CheckConfig => {
                 print_warnings(&usable(self.prepare(&cli.sources)).warnings);
                 print_line("the configuration is valid")

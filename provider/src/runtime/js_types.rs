@@ -31,6 +31,16 @@ impl Builder {
         js::module(&self.modules, &self.details, &self.match_messages(), &shapes)
     }
 
+    /// Returns the C# file that `types csharp` prints.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the descriptors are missing, or lack a message that a protocol uses.
+    pub fn types_csharp(&self) -> Result<String, TypesError> {
+        let shapes = Shapes::read(self.descriptors.ok_or(TypesError::NoDescriptors)?)?;
+        crate::types::csharp::module(&self.modules, &self.details, &self.match_messages(), &shapes)
+    }
+
     pub(crate) fn match_messages(&self) -> Vec<MatchMessages> {
         let describe = |it: &DeclaredMatch| MatchMessages {
             module: it.game.module,

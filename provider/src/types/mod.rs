@@ -3,6 +3,7 @@
 //! Modules supply the protocols and message names; the fields come from the compiled descriptors of the
 //! game's `.proto` files.
 
+pub(crate) mod csharp;
 pub(crate) mod js;
 pub(crate) mod matches;
 pub(crate) mod shapes;
