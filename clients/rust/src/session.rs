@@ -68,6 +68,7 @@ pub struct Queued {
 pub(crate) struct Login {
     pub resumable: bool,
     pub device: String,
+    pub keep_alive: Option<Duration>,
     pub on_queued: Option<Arc<dyn Fn(Queued) + Send + Sync>>,
     /// Called after a reconnect or a move, with whether the session was resumed and how long requests could
     /// not be sent.
@@ -95,6 +96,14 @@ impl Options {
     /// [`connect_timeout`](Self::connect_timeout) and adds the estimated wait, up to 60 s, to it.
     pub fn on_queued(mut self, notify: impl Fn(Queued) + Send + Sync + 'static) -> Self {
         self.token.login.on_queued = Some(Arc::new(notify));
+        self
+    }
+
+    /// Sends a keep-alive after this idle time instead of 25 s, and treats the connection as lost after 2.4 times as
+    /// long without receiving. The interval is clamped to between 100 ms and an hour.
+    pub fn keep_alive(mut self, interval: Duration) -> Self {
+        self.token.login.keep_alive =
+            Some(interval.clamp(Duration::from_millis(100), Duration::from_secs(3600)));
         self
     }
 

@@ -123,6 +123,7 @@ pub(crate) struct Connection<S> {
     writer: JoinHandle<std::io::Result<()>>,
     last_received: Instant,
     last_keep_alive: Instant,
+    keep_alive_every: Duration,
     hint: oneshot::Receiver<Duration>,
     /// Set if it has ended during a move.
     end_cause: Option<Cause>,
@@ -156,6 +157,7 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection<S> {
         let (inbox, scratch) = (Inbox::default(), vec![0; READ_BYTES]);
         let (last_received, last_keep_alive) = (now, now);
         Self {
+            keep_alive_every: shared.options.token.login.keep_alive.unwrap_or(KEEP_ALIVE_EVERY),
             link,
             read,
             inbox,
@@ -227,8 +229,8 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection<S> {
                 biased;
                 done = &mut work => return Ok(done),
                 () = &mut timer => {
-                    if self.last_received.elapsed() >= SILENCE_MAX {
-                        return Err(Cause::Silent(SILENCE_MAX));
+                    if self.last_received.elapsed() >= self.silence_max() {
+                        return Err(Cause::Silent(self.silence_max()));
                     }
                     self.keep_alive_if_due();
                     timer.as_mut().reset(self.next_keep_alive());
@@ -303,7 +305,12 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection<S> {
     /// Returns when to next check for a due keep-alive or a server timeout.
     fn next_keep_alive(&self) -> Instant {
         let idle_since = self.link.last_sent().min(self.last_received).max(self.last_keep_alive);
-        (idle_since + KEEP_ALIVE_EVERY).min(self.last_received + SILENCE_MAX)
+        (idle_since + self.keep_alive_every).min(self.last_received + self.silence_max())
+    }
+
+    /// Scales [`SILENCE_MAX`] with the keep-alive interval.
+    fn silence_max(&self) -> Duration {
+        self.keep_alive_every * SILENCE_MAX.as_secs() as u32 / KEEP_ALIVE_EVERY.as_secs() as u32
     }
 
     /// Sends a keep-alive unless recent traffic has postponed it.
