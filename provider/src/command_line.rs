@@ -90,6 +90,8 @@ enum Language {
     Js,
     /// A file for `clients/csharp`.
     Csharp,
+    /// A TypeScript module for the npm package in `clients/js`.
+    Ts,
 }
 
 /// Runs a game's whole program, like [`Builder::run`]. `game` is called once for each provider in the
@@ -149,6 +151,7 @@ impl Builder {
             Command::Types { language: Language::Csharp } => {
                 print_line(usable(self.types_csharp()).trim_end())
             }
+            Command::Types { language: Language::Ts } => print_line(usable(self.types_ts()).trim_end()),
             Command::CheckConfig => {
                 print_warnings(&usable(self.prepare(&cli.sources)).warnings);
                 print_line("the configuration is valid")

@@ -5,6 +5,7 @@ use super::start::Builder;
 use crate::shared::request_field::{self, Purpose};
 use crate::types::matches::MatchMessages;
 use crate::types::shapes::Shapes;
+use crate::types::syntax::Syntax;
 use crate::types::{ModuleDetails, TypesError, js};
 
 impl Builder {
@@ -39,6 +40,17 @@ impl Builder {
     pub fn types_csharp(&self) -> Result<String, TypesError> {
         let shapes = Shapes::read(self.descriptors.ok_or(TypesError::NoDescriptors)?)?;
         crate::types::csharp::module(&self.modules, &self.details, &self.match_messages(), &shapes)
+    }
+
+    /// Generates the TypeScript module of this provider's protocols, for the npm package in `clients/js`. The
+    /// `types ts` subcommand prints it.
+    ///
+    /// # Errors
+    ///
+    /// As [`types_js`](Self::types_js).
+    pub fn types_ts(&self) -> Result<String, TypesError> {
+        let shapes = Shapes::read(self.descriptors.ok_or(TypesError::NoDescriptors)?)?;
+        js::module_in(Syntax::TypeScript, &self.modules, &self.details, &self.match_messages(), &shapes)
     }
 
     pub(crate) fn match_messages(&self) -> Vec<MatchMessages> {

@@ -1,22 +1,13 @@
-//! Generates the JavaScript module: JSDoc types, message shapes, and protocols by module.
+//! Generates the JavaScript or TypeScript module: types, message shapes, and protocols by module.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{Display, Write};
 
 use super::matches::{MatchMessages, ROLES};
 use super::shapes::{Field, Kind, Shapes};
+use super::syntax::{Property, Syntax};
 use super::{ModuleDetails, TypesError, last, named};
 use crate::shared::descriptor::{Descriptor, Protocol};
-
-const HEAD: &str = "\
-// @ts-check
-// Written by the game's own binary, `types js`, from its modules and its .proto files. Change those, not this.
-
-/** @template T @typedef {import(\"./linkstead.js\").MessageType<T>} MessageType */
-/** @template Q, A @typedef {import(\"./linkstead.js\").Rpc<Q, A>} Rpc */
-/** @template Q @typedef {import(\"./linkstead.js\").Notify<Q>} Notify */
-/** @template T @typedef {import(\"./linkstead.js\").Push<T>} Push */
-";
 
 /// The generated module's own exports, and JavaScript's reserved words.
 const TAKEN: &[&str] = &[
@@ -75,8 +66,19 @@ const TAKEN: &[&str] = &[
     "yield",
 ];
 
-/// Generates the module. The output is deterministic.
+/// Generates the JavaScript module.
 pub fn module(
+    modules: &[Descriptor],
+    details: &[ModuleDetails],
+    match_types: &[MatchMessages],
+    shapes: &Shapes,
+) -> Result<String, TypesError> {
+    module_in(Syntax::JsDoc, modules, details, match_types, shapes)
+}
+
+/// Generates the module. The output is deterministic.
+pub fn module_in(
+    syntax: Syntax,
     modules: &[Descriptor],
     details: &[ModuleDetails],
     match_types: &[MatchMessages],
@@ -94,16 +96,16 @@ pub fn module(
     }
     let reachable = shapes.reachable(roots);
     distinct(shapes, &reachable)?;
-    let mut out = HEAD.to_owned();
+    let mut out = syntax.head().to_owned();
     let mut write = |text: &dyn Display| {
         // Writing to a string cannot fail.
         let _ = write!(out, "{text}");
     };
     for name in &reachable {
-        write(&typedef(shapes, name));
+        write(&typedef(syntax, shapes, name));
     }
     write(&enums(shapes, &reachable));
-    write(&messages(shapes, &reachable));
+    write(&messages(syntax, shapes, &reachable));
     write(&"\n/** Which modules there are, and how a gateway picks a provider for them. */\n");
     write(&"export const modules = Object.freeze([\n");
     for module in modules {
@@ -112,10 +114,10 @@ pub fn module(
     }
     write(&"]);\n");
     for module in own() {
-        write(&protocols(module, shapes)?);
+        write(&protocols(syntax, module, shapes)?);
     }
     let exports = [
-        ("matches", matches(match_types, shapes)?),
+        ("matches", matches(syntax, match_types, shapes)?),
         ("errors", errors(modules.iter().zip(details).filter(|(module, _)| is_own(module)))),
     ];
     for (name, text) in exports {
@@ -128,7 +130,7 @@ pub fn module(
 }
 
 /// Returns the match types, or nothing if there are none.
-fn matches(match_types: &[MatchMessages], shapes: &Shapes) -> Result<String, TypesError> {
+fn matches(syntax: Syntax, match_types: &[MatchMessages], shapes: &Shapes) -> Result<String, TypesError> {
     if match_types.is_empty() {
         return Ok(String::new());
     }
@@ -138,13 +140,13 @@ fn matches(match_types: &[MatchMessages], shapes: &Shapes) -> Result<String, Typ
         let names = match_type.resolve(shapes)?.map(|full| (!full.is_empty()).then(|| local(shapes, full)));
         let types = names.each_ref().map(|name| name.as_deref().unwrap_or("object")).join(", ");
         let [key, name] = [&match_type.name.replace('.', "_"), match_type.name].map(serde_json::Value::from);
-        let _ = writeln!(out, "  /** @type {{import(\"./match.js\").MatchType<{types}>}} */");
-        let _ = writeln!(out, "  {key}: {{\n    name: {name},\n    module: {},", match_type.module);
+        let mut value = format!("{{\n    name: {name},\n    module: {},\n", match_type.module);
         for (role, name) in ROLES.iter().zip(names) {
             let shape = name.map_or("null".to_owned(), |name| format!("messages.{name}"));
-            let _ = writeln!(out, "    {role}: {shape},");
+            let _ = writeln!(value, "    {role}: {shape},");
         }
-        out.push_str("  },\n");
+        out +=
+            &syntax.member(&key.to_string(), &format!("{}<{types}>", syntax.match_type()), &(value + "  }"));
     }
     out.push_str("});\n");
     Ok(out)
@@ -186,24 +188,18 @@ fn distinct(shapes: &Shapes, reachable: &BTreeSet<&str>) -> Result<(), TypesErro
     Ok(())
 }
 
-/// Returns the JSDoc type of a message.
-fn typedef(shapes: &Shapes, full: &str) -> String {
+/// Returns the type of a message.
+fn typedef(syntax: Syntax, shapes: &Shapes, full: &str) -> String {
     let Some(shape) = shapes.messages.get(full).filter(|_| shapes.entry(full).is_none()) else {
         return String::new();
     };
-    let mut out = String::from("\n/**\n");
-    if !shape.comment.is_empty() {
-        let _ = writeln!(out, " * {}", comment(&shape.comment));
-    }
-    let _ = writeln!(out, " * @typedef {{object}} {}", shape.name);
-    for field in &shape.fields {
-        let (ty, name, about) = (type_of(shapes, field), &field.name, comment(&field.comment));
-        let absent = field.optional || (matches!(field.kind, Kind::Message(_)) && !field.repeated);
-        let name = if absent { format!("[{name}]") } else { name.clone() };
-        let _ = writeln!(out, "{}", format!(" * @property {{{ty}}} {name} {about}").trim_end());
-    }
-    out.push_str(" */\n");
-    out
+    let properties = shape.fields.iter().map(|field| Property {
+        name: &field.name,
+        ty: type_of(syntax, shapes, field),
+        is_optional: field.optional || (matches!(field.kind, Kind::Message(_)) && !field.repeated),
+        comment: comment(&field.comment),
+    });
+    syntax.typedef(&shape.name, &comment(&shape.comment), properties)
 }
 
 /// Escapes text for use inside a block comment.
@@ -211,11 +207,16 @@ fn comment(text: &str) -> String {
     text.replace("*/", "*\\/")
 }
 
-fn type_of(shapes: &Shapes, field: &Field) -> String {
+fn type_of(syntax: Syntax, shapes: &Shapes, field: &Field) -> String {
     if let Kind::Message(name) = &field.kind
         && let Some([key, value]) = shapes.entry(name)
     {
-        return format!("Map<{}, {}>", type_of(shapes, key), type_of(shapes, value));
+        return format!(
+            "{}<{}, {}>",
+            syntax.map(),
+            type_of(syntax, shapes, key),
+            type_of(syntax, shapes, value)
+        );
     }
     let one = match &field.kind {
         Kind::Scalar("string") => "string".into(),
@@ -250,18 +251,13 @@ fn enums(shapes: &Shapes, reachable: &BTreeSet<&str>) -> String {
     out
 }
 
-fn messages(shapes: &Shapes, reachable: &BTreeSet<&str>) -> String {
+fn messages(syntax: Syntax, shapes: &Shapes, reachable: &BTreeSet<&str>) -> String {
     let shown: Vec<_> = reachable
         .iter()
         .filter_map(|full| Some((*full, shapes.messages.get(*full)?)))
         .filter(|(full, _)| shapes.entry(full).is_none())
         .collect();
-    // The type is explicit, because shapes may be mutually recursive.
-    let mut out = String::from("\n/**\n * The shapes of the messages.\n * @type {Readonly<{\n");
-    for (_, shape) in &shown {
-        let _ = writeln!(out, " *   {0}: MessageType<{0}>,", shape.name);
-    }
-    out.push_str(" * }>}\n */\nexport const messages = Object.freeze({\n");
+    let mut out = syntax.messages(shown.iter().map(|(_, shape)| shape.name.as_str()));
     for (full, shape) in shown {
         let _ = write!(out, "  {}: {{ name: \"{full}\", fields: [", shape.name);
         for field in &shape.fields {
@@ -301,7 +297,7 @@ fn shape_of(shapes: &Shapes, field: &Field) -> String {
     out
 }
 
-fn protocols(module: &Descriptor, shapes: &Shapes) -> Result<String, TypesError> {
+fn protocols(syntax: Syntax, module: &Descriptor, shapes: &Shapes) -> Result<String, TypesError> {
     let name = module.name.replace('.', "_");
     let fine = name.is_ascii() && !name.starts_with(|c: char| c.is_ascii_digit());
     if !fine || TAKEN.contains(&name.as_str()) {
@@ -325,12 +321,12 @@ fn protocols(module: &Descriptor, shapes: &Shapes) -> Result<String, TypesError>
                 format!("request: messages.{request}, reply: messages.{reply}"),
             )
         };
-        line(&mut out, module.id, name, id, &ty, &rest);
+        out += &line(syntax, module.id, name, id, &ty, &rest);
     }
     for &(name, id) in module.pushes {
         let message = local(last(name), name)?;
-        line(
-            &mut out,
+        out += &line(
+            syntax,
             module.id,
             name,
             id,
@@ -342,8 +338,7 @@ fn protocols(module: &Descriptor, shapes: &Shapes) -> Result<String, TypesError>
     Ok(out)
 }
 
-fn line(out: &mut String, module: i32, name: &str, id: i32, ty: &str, rest: &str) {
-    let key = last(name);
-    let _ = writeln!(out, "  /** @type {{{ty}}} */");
-    let _ = writeln!(out, "  {key}: {{ name: \"{name}\", module: {module}, protocol: {id}, {rest} }},");
+fn line(syntax: Syntax, module: i32, name: &str, id: i32, ty: &str, rest: &str) -> String {
+    let value = format!("{{ name: \"{name}\", module: {module}, protocol: {id}, {rest} }}");
+    syntax.member(last(name), &format!("{}{ty}", syntax.client()), &value)
 }

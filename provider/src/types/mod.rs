@@ -7,6 +7,7 @@ pub(crate) mod csharp;
 pub(crate) mod js;
 pub(crate) mod matches;
 pub(crate) mod shapes;
+pub(crate) mod syntax;
 
 use crate::shared::descriptor::Descriptor;
 use crate::shared::game_codes::GameCodes;
