@@ -4,9 +4,10 @@ use crate::complaint::{Complaint, lines};
 use crate::rust::Rust;
 use crate::tree::{judge, sample};
 
-/// `tests/` plays hostile clients; the benches dial baselines.
+/// `tests/` plays hostile clients, and the conformance suite a faulty server; the benches dial baselines.
 /// The socket pair to a child process is no network connection.
-const EXEMPT: &[&str] = &["crates/net/", "tests/", "bench/", "crates/arena/src/simulation/process.rs"];
+const EXEMPT: &[&str] =
+    &["crates/net/", "tests/", "clients/conformance/", "bench/", "crates/arena/src/simulation/process.rs"];
 
 const SOCKETS: &[&str] =
     &["TcpListener", "TcpStream", "UdpSocket", "TcpSocket", "UnixListener", "UnixStream"];

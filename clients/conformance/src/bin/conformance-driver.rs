@@ -1,0 +1,173 @@
+//! The driver of the Rust client.
+
+use std::time::Duration;
+
+use anyhow::{Context, Result, bail};
+use client::arena::MatchClient;
+use client::{Cause, Client, Error, Event, Options, Reconnect, Rpc};
+use conformance::game::{Probe, Refusal};
+use conformance::hex;
+use conformance::messages::{Amount, Everything, Note, Piece};
+use conformance::tally::Tally;
+use linkstead::arena::Match;
+use prost::Message;
+
+#[derive(Default)]
+struct Driver {
+    client: Option<Client>,
+    seat: Option<MatchClient>,
+}
+
+fn main() -> Result<()> {
+    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
+    let mut driver = Driver::default();
+    for line in std::io::stdin().lines() {
+        runtime.block_on(Box::pin(driver.run(&line?.split(' ').collect::<Vec<_>>())))?;
+    }
+    Ok(())
+}
+
+impl Driver {
+    async fn run(&mut self, words: &[&str]) -> Result<()> {
+        match *words {
+            ["connect", ref args @ ..] => match Client::connect(options(args)?).await {
+                Ok(client) => {
+                    println!("connected");
+                    tokio::spawn(print_events(client.events()));
+                    self.client = Some(client);
+                }
+                Err(error) => match error.code() {
+                    Some(code) => println!("closed code {}", code.name),
+                    None => println!("closed lost -"),
+                },
+            },
+            ["request", id, name, timeout, body] => {
+                self.request(id, name, Duration::from_millis(timeout.parse()?), body)?;
+            }
+            ["recode", id, body] => match hex::decode_message::<Everything>(body) {
+                Ok(message) => println!("reply {id} {}", hex::encode_message(&message)),
+                Err(_) => println!("error {id} decode - 0"),
+            },
+            ["fields", id, body] => {
+                println!("reply {id} {}", hex::decode_message::<Everything>(body)?.fields())
+            }
+            ["join", id] => {
+                let seat = MatchClient::join_current(self.client()?, Tally::MODULE).await?;
+                println!("reply {id} -");
+                tokio::spawn(print_states(seat.clone()));
+                self.seat = Some(seat);
+            }
+            ["input", id, body] => {
+                let seat = self.seat.as_ref().context("no match is joined")?;
+                match seat.input::<Amount>(&hex::decode_message::<Amount>(body)?).await.map(|it| it.outcome) {
+                    Ok(Ok(reply)) => println!("reply {id} {}", hex::encode_message(&reply)),
+                    _ => println!("error {id} other - 0"),
+                }
+            }
+            ["close"] => self.client()?.close().await,
+            _ => bail!("unknown command {words:?}"),
+        }
+        Ok(())
+    }
+
+    fn client(&self) -> Result<&Client> {
+        self.client.as_ref().context("the client is not connected")
+    }
+
+    fn request(&self, id: &str, name: &str, within: Duration, body: &str) -> Result<()> {
+        let rpc = match name {
+            "echo" => return self.spawn(id, Probe::ECHO, body, Some(within)),
+            "add" => return self.spawn(id, Probe::ADD, body, None),
+            "who" => Probe::WHO,
+            "sleep" => Probe::SLEEP,
+            "fail" => Probe::FAIL,
+            "notify" => Probe::NOTIFY,
+            "mail" => Probe::MAIL,
+            "start" => Probe::START,
+            _ => bail!("unknown protocol {name}"),
+        };
+        self.spawn(id, rpc, body, Some(within))
+    }
+
+    /// Without a deadline, the request is a `once` request.
+    fn spawn<Q, A>(&self, id: &str, rpc: Rpc<Q, A>, body: &str, within: Option<Duration>) -> Result<()>
+    where
+        Q: Message + Default + 'static,
+        A: Message + Default + 'static,
+    {
+        let (client, id, request) = (self.client()?.clone(), id.to_owned(), hex::decode_message(body)?);
+        tokio::spawn(async move {
+            let outcome = match within {
+                Some(within) => client.request_within(rpc, request, within).await,
+                None => client.request_once(rpc, request).await,
+            };
+            match outcome {
+                Ok(reply) => println!("reply {id} {}", hex::encode_message(&reply)),
+                Err(error) => println!("error {id} {}", describe(&client, &error)),
+            }
+        });
+        Ok(())
+    }
+}
+
+fn options(args: &[&str]) -> Result<Options> {
+    let [url, account, token, resume, reconnect, keep_alive, ca] = *args else {
+        bail!("connect has 7 arguments")
+    };
+    let text = |word| anyhow::Ok(String::from_utf8(hex::decode(word)?)?);
+    let (scheme, addr) = url.split_once("://").context("the URL has no scheme")?;
+    let mut options = Options::new(addr, text(account)?)
+        .token(text(token)?)
+        .keep_alive(Duration::from_millis(keep_alive.parse()?))
+        .on_queued(|queued| println!("queued {}", queued.position));
+    if resume == "1" {
+        options = options.resumable();
+    }
+    options.reconnect = (reconnect == "1").then(Reconnect::default);
+    match scheme {
+        "tcp" => Ok(options),
+        "tls" => Ok(options.tls(&std::fs::read_to_string(ca)?, "localhost")?),
+        _ => bail!("the Rust client does not support {scheme}"),
+    }
+}
+
+fn describe(client: &Client, error: &Error) -> String {
+    match (error, error.code()) {
+        _ if error.is(Refusal::NotAllowed) => "game NOT_ALLOWED 0".into(),
+        (Error::Refused { .. }, Some(code)) => {
+            format!("code {} {}", code.name, client.retry_after(error).unwrap_or_default().as_millis())
+        }
+        (Error::Timeout(_), _) => "timeout - 0".into(),
+        (Error::Lost(_) | Error::Closed(_), _) => "lost - 0".into(),
+        (Error::BadReply { .. }, _) => "decode - 0".into(),
+        _ => "other - 0".into(),
+    }
+}
+
+async fn print_events(events: client::Events) {
+    while let Some(event) = events.next().await {
+        match event {
+            Event::Push(push) => {
+                if let Some(Ok(note)) = push.decode::<Note>() {
+                    println!("push {}", hex::encode_message(&note));
+                }
+            }
+            Event::Reconnected { .. } | Event::Resumed { .. } => println!("connected"),
+            Event::Closed(Cause::BadFrame(_)) => println!("closed protocol -"),
+            Event::Closed(cause) => match cause.code() {
+                Some(code) => println!("closed code {}", code.name),
+                None => println!("closed lost -"),
+            },
+            _ => {}
+        }
+    }
+}
+
+async fn print_states(seat: MatchClient) -> Result<()> {
+    while let Some(state) = seat.next_state().await {
+        let word = |(id, piece): &(u32, Piece)| format!("{id}:{}", hex::encode_message(piece));
+        println!("state {}", state.decode()?.iter().map(word).collect::<Vec<_>>().join(" "));
+    }
+    println!("ended {}", hex::encode(seat.ended().await?.summary));
+    Ok(())
+}

@@ -1,0 +1,107 @@
+//! The game that the scenarios play.
+
+use std::time::Duration;
+
+use linkstead::arena::{Arena, Hooks, MatchRequest};
+use linkstead::{
+    Account, AuthRequest, Authenticator, Builder, Cx, Error, Record, Result, Table, Tx, code, module,
+};
+
+use crate::messages::{Add, DESCRIPTORS, Everything, Note};
+use crate::tally::Tally;
+
+/// The token that the game's authenticator accepts.
+pub(crate) const PASSWORD: &str = "sésame 芝麻";
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, linkstead::ErrorCode)]
+pub enum Refusal {
+    /// the request is not allowed
+    NotAllowed = 7,
+}
+
+#[derive(Clone, PartialEq, prost::Message, Record)]
+#[record(table = "purse", id = 1, key = String)]
+struct Purse {
+    #[prost(uint64, tag = "1")]
+    coins: u64,
+}
+
+pub struct Probe {
+    purses: Table<String, Purse>,
+    arena: Arena<Tally>,
+}
+
+#[module(id = 1, movable, pushes(Note), errors(Refusal))]
+impl Probe {
+    #[handler]
+    async fn echo(&self, _cx: &Cx, request: Everything) -> Result<Everything> {
+        Ok(request)
+    }
+
+    #[handler]
+    async fn who(&self, cx: &Cx, request: Note) -> Result<Note> {
+        Ok(Note::new(cx.account().as_str(), request.number))
+    }
+
+    /// Replies after `number` milliseconds.
+    #[handler]
+    async fn sleep(&self, _cx: &Cx, request: Note) -> Result<Note> {
+        tokio::time::sleep(Duration::from_millis(request.number)).await;
+        Ok(request)
+    }
+
+    #[handler]
+    async fn fail(&self, _cx: &Cx, request: Note) -> Result<Note> {
+        match request.text.as_str() {
+            "busy" => Err(Error::framework(&code::BUSY, "as requested")),
+            _ => Err(Refusal::NotAllowed.into()),
+        }
+    }
+
+    #[handler]
+    async fn notify(&self, cx: &Cx, request: Note) -> Result<Note> {
+        cx.push_to_account(cx.account(), &request).await?;
+        Ok(request)
+    }
+
+    #[handler]
+    async fn mail(&self, tx: &mut Tx, request: Note) -> Result<Note> {
+        let account = tx.account().clone();
+        tx.push_reliable(account, &request)?;
+        Ok(request)
+    }
+
+    /// Returns the account's new total.
+    #[handler(once = "request_id")]
+    async fn add(&self, tx: &mut Tx, request: Add) -> Result<Note> {
+        let account = tx.account().to_string();
+        let purse = self.purses.get_or_default(tx, &account)?;
+        purse.coins = purse.coins.saturating_add(request.amount);
+        Ok(Note::new("", purse.coins))
+    }
+
+    /// Starts a match with one seat.
+    #[handler]
+    async fn start(&self, tx: &mut Tx, request: Note) -> Result<Note> {
+        let request = MatchRequest::new(request.text, &()).player(tx.account());
+        Ok(Note::new("", self.arena.allocate(tx, &request)?.id))
+    }
+}
+
+struct Password;
+
+impl Authenticator for Password {
+    async fn authenticate(&self, request: AuthRequest) -> Result<Account> {
+        let is_valid = request.token.expose() == PASSWORD.as_bytes();
+        request.account.filter(|_| is_valid).ok_or_else(|| Error::code(1, "wrong password"))
+    }
+}
+
+pub fn provider() -> Builder {
+    linkstead::provider("conformance")
+        .descriptors(DESCRIPTORS)
+        .authenticator(Password)
+        .module(|setup| Ok(Probe { purses: setup.table()?, arena: setup.arena()? }))
+        .sessions(|_| Ok(()))
+        .matches::<Tally>(|_| Ok(Hooks::new()))
+}

@@ -1,0 +1,88 @@
+//! Joining a match, inputs, state deltas and the result.
+
+use anyhow::{Context, Result, ensure};
+use client::arena::message;
+use linkstead::arena::Match;
+use linkstead::{ModuleId, ProtocolId, TypeId};
+use prost::Message;
+
+use crate::driver::Driver;
+use crate::messages::{Amount, Note, Piece};
+use crate::proxy::{Frame, State};
+use crate::setup::{Login, Setup};
+use crate::tally::{Tally, pieces};
+use crate::{PATIENCE, Sdk, hex};
+
+const STATE: TypeId = TypeId::new(ModuleId(Tally::MODULE), ProtocolId(101));
+const INPUT: TypeId = TypeId::new(ModuleId(Tally::MODULE), ProtocolId(3));
+
+async fn joined(sdk: &Sdk) -> Result<Setup> {
+    let mut setup = Setup::logged_in(sdk, Login::RESUMABLE).await?;
+    let id = setup.driver.request("start", &Note::new("match", 0))?;
+    setup.driver.reply(&id).await?;
+    let id = setup.driver.begin("join", "")?;
+    setup.driver.reply(&id).await?;
+    Ok(setup)
+}
+
+fn input(driver: &mut Driver, value: u64) -> Result<String> {
+    driver.begin("input", &hex::encode_message(&Amount { value }))
+}
+
+/// Checks every state up to the first with this sum.
+async fn expect_sum(driver: &mut Driver, expected: u64) -> Result<()> {
+    let began = std::time::Instant::now();
+    loop {
+        let line = driver.event("state").await?;
+        let entity = |word: &str| {
+            let (id, piece) = word.split_once(':').context("an entity is written as ID:HEX")?;
+            Ok((id.parse()?, hex::decode_message(piece)?))
+        };
+        let entities = line.split(' ').map(entity).collect::<Result<Vec<(u32, Piece)>>>()?;
+        let sum = entities[0].1.value;
+        ensure!(entities == pieces(sum), "the match never had the state {entities:?}");
+        if sum == expected {
+            return Ok(());
+        }
+        ensure!(began.elapsed() < PATIENCE, "the sum stays at {sum} instead of {expected}");
+    }
+}
+
+async fn end(mut setup: Setup, sum: u64) -> Result<()> {
+    let id = input(&mut setup.driver, 0)?;
+    setup.driver.expect_event("ended", &hex::encode_message(&Amount { value: sum })).await?;
+    // The end of the match may overtake the reply.
+    setup.driver.outcome(&id).await?;
+    setup.finish().await
+}
+
+/// The owner sends deltas only after the client has acknowledged a state.
+pub async fn state_deltas(sdk: &Sdk) -> Result<()> {
+    let mut setup = joined(sdk).await?;
+    let is_delta =
+        |it: &Frame| it.type_id == STATE && message::State::decode(&it.body[..]).is_ok_and(|it| it.age > 0);
+    setup.proxy.wait_for("a delta", |it: &State| it.from_server.iter().any(is_delta).then_some(())).await?;
+    let mut sum = 0;
+    for value in [1, 2, 30, 1 << 60, 7] {
+        sum += value;
+        let id = input(&mut setup.driver, value)?;
+        setup.driver.expect_reply(&id, &Amount { value: sum }).await?;
+        expect_sum(&mut setup.driver, sum).await?;
+    }
+    end(setup, sum).await
+}
+
+/// An input whose reply is lost with the connection is resent, and applied once.
+pub async fn rejoin(sdk: &Sdk) -> Result<()> {
+    let mut setup = joined(sdk).await?;
+    setup.proxy.state().withheld = Some(INPUT);
+    let id = input(&mut setup.driver, 5)?;
+    setup.proxy.withheld_reply(INPUT).await?;
+    setup.proxy.state().withheld = None;
+    setup.proxy.cut();
+    setup.driver.expect_reply(&id, &Amount { value: 5 }).await?;
+    let id = input(&mut setup.driver, 2)?;
+    setup.driver.expect_reply(&id, &Amount { value: 7 }).await?;
+    expect_sum(&mut setup.driver, 7).await?;
+    end(setup, 7).await
+}

@@ -1,0 +1,36 @@
+//! The list of scenarios.
+
+mod codec;
+mod frames;
+mod login;
+mod matches;
+mod requests;
+mod sessions;
+
+use futures_util::future::LocalBoxFuture;
+
+use crate::Sdk;
+
+pub struct Scenario {
+    pub name: &'static str,
+    pub run: for<'a> fn(&'a Sdk) -> LocalBoxFuture<'a, anyhow::Result<()>>,
+}
+
+macro_rules! scenarios {
+    ($($module:ident: $($name:ident),+;)+) => {
+        &[$($(Scenario {
+            name: concat!(stringify!($module), "::", stringify!($name)),
+            run: |sdk| Box::pin($module::$name(sdk)),
+        },)+)+]
+    };
+}
+
+pub const ALL: &[Scenario] = scenarios! {
+    login: open, ticket, jwt, module, wrong_ticket, wrong_password, queue;
+    requests: concurrent, out_of_order, deadline, typed_errors, busy_retry_time, pushes, close_fails_pending;
+    sessions: keep_alive, silent_server, replaced, reconnect, resume, once, drain_hint;
+    matches: state_deltas, rejoin;
+    frames: fragmented, coalesced, largest, oversized, empty, unknown_family, truncated_head, cut_in_frame,
+        undecodable_bodies;
+    codec: random_messages, unknown_fields, merged_messages, malformed_messages, numbers_and_unicode;
+};

@@ -1,0 +1,61 @@
+//! The game's match type: inputs add to a sum, and the input 0 ends the match.
+
+use linkstead::arena::{Context, Match, Rejection, Seat, View};
+
+use crate::messages::{Amount, Piece};
+
+pub struct Tally(u64);
+
+/// Returns the entities for a sum. A change of the sum needs each of the four delta operations.
+pub(crate) fn pieces(sum: u64) -> Vec<(u32, Piece)> {
+    let piece = |label: String, value| Piece { label, value };
+    let growing = "é".repeat((sum % 50) as usize);
+    vec![
+        (1, piece("the same length, with one byte changed".into(), sum)),
+        (2, piece(format!("a long unchanged prefix {growing} and a long unchanged suffix"), 0)),
+        (3, piece("never changes".into(), u64::MAX)),
+        (u32::MAX - (sum % 1000) as u32, piece("removed and added".into(), sum)),
+    ]
+}
+
+impl Match for Tally {
+    const MODULE: i32 = 2;
+    const NAME: &'static str = "Tally";
+    const BUILD: &'static str = "1";
+
+    type Setup = ();
+    type Input = Amount;
+    type Reply = Amount;
+    type Entity = Piece;
+    type External = ();
+    type Event = ();
+    type Summary = Amount;
+
+    fn init(_: &mut Context<Self>, (): (), _: &[Seat]) -> Result<Self, String> {
+        Ok(Self(0))
+    }
+
+    fn apply(&mut self, cx: &mut Context<Self>, _: u32, input: Amount) -> Result<Amount, Rejection> {
+        self.0 = self.0.saturating_add(input.value);
+        if input.value == 0 {
+            cx.finish(Amount { value: self.0 });
+        }
+        Ok(Amount { value: self.0 })
+    }
+
+    fn tick(&mut self, _: &mut Context<Self>) {}
+
+    fn view(&self, view: &mut View<Piece>) {
+        for (id, piece) in pieces(self.0) {
+            view.add(id, &piece);
+        }
+    }
+
+    fn snapshot(&self) -> Vec<u8> {
+        self.0.to_le_bytes().into()
+    }
+
+    fn restore(snapshot: &[u8]) -> Result<Self, String> {
+        Ok(Self(u64::from_le_bytes(snapshot.try_into().map_err(|_| "a snapshot has 8 bytes")?)))
+    }
+}

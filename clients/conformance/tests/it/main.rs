@@ -1,0 +1,60 @@
+//! The Rust client's conformance, its quick start, and the suite's ability to fail.
+#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
+
+mod quick_start;
+
+use std::process::Command;
+
+use linkstead::testing::{self, Cluster};
+
+const DRIVER: &str = env!("CARGO_BIN_EXE_conformance-driver");
+
+/// Returns whether the suite passed, and its output.
+fn suite(args: &[&str]) -> (bool, String) {
+    let output = Command::new(env!("CARGO_BIN_EXE_conformance")).args(args).output().unwrap();
+    (output.status.success(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
+}
+
+#[test]
+fn rust_client_conforms_over_tcp() {
+    let (passed, output) = suite(&["--", DRIVER]);
+    assert!(passed, "{output}");
+}
+
+/// Only the framing depends on the transport.
+#[test]
+fn rust_client_reads_frames_over_tls() {
+    let (passed, output) = suite(&["--transport", "tls", "--only", "frames::", "--", DRIVER]);
+    assert!(passed, "{output}");
+}
+
+/// `sed` edits the events of a correct driver into those of a faulty SDK.
+#[test]
+fn faulty_sdks_fail_the_suite() {
+    for (scenario, edit, complaint) in [
+        ("requests::deadline", "/^error/p", "completed twice"),
+        ("requests::busy_retry_time", "s/4321/200/", "expected the error"),
+        ("sessions::resume", "/^push/p", "expected `push"),
+        ("frames::oversized", "s/protocol/lost/", "expected `closed protocol"),
+        ("requests::pushes", "/^connected/q", "the driver"),
+        ("matches::state_deltas", "/^state/s/ 3:[^ ]*//", "never had the state"),
+        ("codec::numbers", "s/9007199254740993/9007199254740992/", "expected the fields"),
+        ("codec::random", "/^reply/s/$/0801/", "seed 0"),
+    ] {
+        // Process substitution makes the driver the suite's own child, which it kills after a failure.
+        let script = r#"exec "$0" > >(exec sed -u "$1")"#;
+        let (passed, output) = suite(&["--only", scenario, "--", "bash", "-c", script, DRIVER, edit]);
+        assert!(!passed && output.contains(complaint), "{scenario} with {edit}: {output}");
+    }
+}
+
+#[tokio::test]
+async fn quick_start_hears_its_own_line() -> testing::Result {
+    let (_, code) = include_str!("quick_start.rs").split_once("\n\n").unwrap();
+    let page = include_str!("../../../../docs/guides/rust-client.md");
+    assert!(page.contains(code), "docs/guides/rust-client.md differs from quick_start.rs");
+    let cluster = Cluster::start(tavern::provider).await?;
+    let heard = quick_start::chat(&cluster.options("ann").addrs.join(",")).await.unwrap();
+    assert_eq!(heard, "ann: hello");
+    cluster.stop().await
+}
