@@ -1,0 +1,102 @@
+/** The conformance driver of the TypeScript SDK. docs/guides/clients.md describes its commands and events. */
+
+import { createInterface } from "node:readline";
+
+import { LinksteadError, connect, decodeMessage, encodeMessage } from "linkstead";
+import type { Cause, Client, Input, MessageType, Rpc } from "linkstead";
+import { joinMatch } from "linkstead/match.js";
+import type { Match } from "linkstead/match.js";
+
+import { Probe, errors, matches, messages } from "./conformance.js";
+import type { Amount, Piece } from "./conformance.js";
+
+let client: Client;
+let match: Match<Amount, Amount, Piece, Amount>;
+
+const print = (...words: unknown[]) => console.log(words.join(" "));
+const hex = (data: Uint8Array | string) => Buffer.from(data).toString("hex") || "-";
+const bytes = (word: string) => Buffer.from(word === "-" ? "" : word, "hex");
+const encode = <T>(type: MessageType<T>, message: T) => hex(encodeMessage(type, message as Input<T>));
+
+function describe(error: unknown): string {
+  if (!(error instanceof LinksteadError)) return "other - 0";
+  if (error.is(errors.Probe.NOT_ALLOWED)) return "game NOT_ALLOWED 0";
+  if (error.kind === "refused") return `code ${error.codeName} ${error.retryAfterMs}`;
+  if (error.kind === "timeout") return "timeout - 0";
+  if (error.kind === "lost" || error.kind === "closed") return "lost - 0";
+  return error.kind === "bad_reply" || error.kind === "bad_message" ? "decode - 0" : "other - 0";
+}
+
+function describeEnd({ kind, name }: Cause): string {
+  if (kind === "bad_bytes") return "protocol -";
+  return name ? `code ${name}` : "lost -";
+}
+
+function open([url, account, token, resume, reconnect, keepAliveMs]: string[]) {
+  client = connect({
+    url,
+    account: bytes(account).toString(),
+    token: bytes(token).toString(),
+    resume: resume === "1",
+    reconnect: reconnect === "1",
+    keepAliveMs: Number(keepAliveMs),
+    queueNotices: true,
+  });
+  client.on("state", ({ state }) => state === "open" && print("connected"));
+  client.on("queued", ({ position }) => print("queued", position));
+  client.on("closed", (cause) => print("closed", describeEnd(cause)));
+  client.on("error", (error) => {
+    if (error.kind !== "bad_push") process.exitCode = 1;
+  });
+  client.on(Probe.Note, (note) => print("push", encode(messages.Note, note)));
+}
+
+async function request([name, timeout, body]: string[]): Promise<string> {
+  const options = { timeoutMs: Number(timeout) };
+  const call = async <Q, A>(rpc: Rpc<Q, A>, method: "request" | "requestOnce") => {
+    const reply = await client[method](rpc, decodeMessage(rpc.request, bytes(body)) as Input<Q>, options);
+    return encode(rpc.reply as MessageType<A>, reply);
+  };
+  if (name === "echo") return call(Probe.echo, "request");
+  if (name === "add") return call(Probe.add, "requestOnce");
+  return call(Probe[name as "who" | "sleep" | "fail" | "notify" | "mail" | "start"], "request");
+}
+
+async function join(): Promise<string> {
+  match = await joinMatch(client, matches.Tally);
+  match.on("state", ({ entities }) => {
+    const sorted = [...entities].sort(([a], [b]) => a - b);
+    print("state", ...sorted.map(([id, piece]) => `${id}:${encode(messages.Piece, piece)}`));
+  });
+  match.ended().then(({ summary }) => summary && print("ended", encode(messages.Amount, summary)));
+  return "-";
+}
+
+const withOutcome: Record<string, (args: string[]) => Promise<string>> = {
+  request,
+  join,
+  recode: async ([body]) => encode(messages.Everything, decodeMessage(messages.Everything, bytes(body))),
+  async fields([body]) {
+    const it = decodeMessage(messages.Everything, bytes(body));
+    const numbers = [it.anInt32, it.anInt64, it.aUint32, it.aUint64, it.aSint32, it.aSint64, it.aFixed64, it.anSfixed64];
+    return [...numbers, hex(it.text)].join(" ");
+  },
+  async input([body]) {
+    const { reply } = await match.input(decodeMessage(messages.Amount, bytes(body)));
+    if (!reply) throw new Error("the match rejected the input");
+    return encode(messages.Amount, reply);
+  },
+};
+
+for await (const line of createInterface({ input: process.stdin })) {
+  const [command, ...args] = line.split(" ");
+  if (command === "connect") open(args);
+  else if (command === "close") client!.close();
+  else {
+    withOutcome[command](args.slice(1)).then(
+      (words) => print("reply", args[0], words),
+      (error) => print("error", args[0], describe(error)),
+    );
+  }
+}
+process.stdout.write("", () => process.exit());

@@ -1,0 +1,17 @@
+/** Each marked line must fail to compile, which shows that the declarations are not `any`. */
+
+import type { Client } from "linkstead";
+
+import { Probe } from "./conformance.js";
+
+export async function misuse(client: Client) {
+  // @ts-expect-error The message has no such field.
+  await client.request(Probe.who, { txet: "" });
+  // @ts-expect-error A push is not a request.
+  await client.request(Probe.Note, {});
+  // @ts-expect-error A 64-bit number is a bigint.
+  const number: number = (await client.request(Probe.who, {})).number;
+  // @ts-expect-error The push has no such field.
+  client.on(Probe.Note, (note) => note.txet);
+  return number;
+}
