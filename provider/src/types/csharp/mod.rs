@@ -141,3 +141,6 @@ fn matches(
     out.push_str("    }\n");
     Ok(())
 }
+
+#[cfg(test)]
+mod tests;

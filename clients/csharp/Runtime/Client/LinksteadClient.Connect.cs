@@ -1,0 +1,144 @@
+#nullable enable
+
+using System;
+
+namespace Linkstead
+{
+    // Login, resume, and reconnecting with backoff.
+    public sealed partial class LinksteadClient
+    {
+        /// <summary>Only a connection that lasts this long resets the backoff, so that a crash loop is not a busy loop.</summary>
+        private const double StableMs = 10_000;
+
+        private Connection? _connection;
+        private TokenRequest? _token;
+        private GatewayMove? _move;
+        private int _gateway;
+        private int _attempts;
+        private double _connectAt;
+        private double _backoffMs;
+        private double _openedAt;
+
+        /// <summary>The session that could not be resumed, until a login succeeds.</summary>
+        private ulong _follows;
+
+        internal Session? Session { get; private set; }
+
+        internal Connection? OpenConnection => State == ClientState.Open ? _connection : null;
+
+        internal byte[] EncodeAuth(string token)
+        {
+            var login = Fields.Write(Options.Resume ? 1UL : 0, 1);
+            login.Write(3, Codecs.String, Options.Device);
+            if (Session != null) login.Write(4, Codecs.Bytes, Session.NextResume());
+            login.Write(5, Codecs.Bool, Options.Resume && Options.Reconnect);
+            login.Write(6, Codecs.Fixed64, _follows);
+            var account = Session?.Account is { Length: > 0 } known ? known : Options.Account;
+            return Tagged.Write(Codecs.Utf8(account), Codecs.Utf8(token), Codecs.Utf8(Options.Version), Array.Empty<byte>(), login.ToArray());
+        }
+
+        /// <summary>Returns false if an old gateway has ignored the resume, and accepted a login without a credential.</summary>
+        internal bool AcceptLogin(Fields login)
+        {
+            if (Session != null && !login.Flag(3)) return false;
+            if (Session == null && Options.Resume && login.Bytes(2).Count == Session.SecretBytes) Session = new Session(this, login);
+            Session?.OnLoggedIn(login);
+            _follows = 0;
+            return true;
+        }
+
+        private void PollConnection()
+        {
+            if (_connection == null) Connect();
+            if (_connection is not { } connection) return;
+            connection.Poll();
+            if (State != ClientState.Open && connection.Login != null)
+            {
+                if (AcceptLogin(connection.Login)) Open(connection, Session != null && connection.Login.Flag(3));
+                else connection.End(new(ErrorKind.Refused, "the gateway cannot resume sessions"));
+            }
+            if (connection.EndCause != null && _move?.IsResuming != true)
+            {
+                _move?.Cancel();
+                (_connection, _move) = (null, null);
+                OnEnded(connection.EndCause);
+                return;
+            }
+            if (State != ClientState.Open) return;
+            if (_move?.IsResuming != true) Session?.Poll(connection);
+            if (connection.MoveAt <= Clock.Now && Options.Resume && Options.Reconnect) _move ??= new GatewayMove(this, connection);
+            if (_move?.Poll() is { } next) Open(next, Session != null && next.Login!.Flag(3));
+        }
+
+        private void Connect()
+        {
+            if (Clock.Now < _connectAt) return;
+            var token = _token ??= new TokenRequest(Options, Session != null);
+            if (!token.IsDone || State == ClientState.Closed) return;
+            (_token, _attempts) = (null, _attempts + 1);
+            try
+            {
+                var auth = EncodeAuth(token.Take());
+                _connection = new Connection(this, _gateway);
+                _connection.LogIn(auth);
+            }
+            catch (Exception error)
+            {
+                OnEnded(error as LinksteadException ?? new(ErrorKind.Unreachable, $"failed to connect to {Gateway}: {error.Message}", Retry.Now, error));
+            }
+        }
+
+        private void Open(Connection connection, bool resumed)
+        {
+            var reconnected = State != ClientState.Connecting;
+            (_connection, _move, _gateway, _openedAt) = (connection, null, connection.Gateway, Clock.Now);
+            _requestIds.Clear();
+            Change(ClientState.Open, null, reconnected, resumed);
+            Dispatcher.Complete(_firstLogin, true);
+        }
+
+        private void OnEnded(LinksteadException cause)
+        {
+            var needsLogin = cause.Code == ErrorCode.SessionEnded
+                || (cause.Retry == Retry.Never && cause.Kind != ErrorKind.BadFrame && cause.Code is not (ErrorCode.SessionReplaced or ErrorCode.Kicked));
+            if (State != ClientState.Open && Session != null && needsLogin)
+            {
+                if (!Session.OnRefused()) (_follows, Session) = (Session.Id, null);
+                return;
+            }
+            if (State == ClientState.Open && Clock.Now - _openedAt >= StableMs) (_attempts, _backoffMs) = (0, Options.FirstBackoff.TotalMilliseconds);
+            else if (State == ClientState.Open) _attempts = 0;
+            var isFirst = State == ClientState.Connecting;
+            var limit = isFirst ? Options.Gateways.Count : Options.MaxAttempts;
+            if (cause.Retry == Retry.Never || (!isFirst && !Options.Reconnect) || (limit > 0 && _attempts >= limit))
+            {
+                Close(cause);
+                return;
+            }
+            _gateway = (_gateway + 1) % Options.Gateways.Count;
+            if (isFirst) return;
+            _connectAt = Clock.After(cause.RetryAfter) + Entropy.Between(_backoffMs / 2, _backoffMs);
+            _backoffMs = Math.Min(_backoffMs * 2, Options.MaxBackoff.TotalMilliseconds);
+            Change(ClientState.Reconnecting, cause);
+        }
+
+        private void Close(LinksteadException cause)
+        {
+            CloseCause = cause;
+            _connection?.End(cause);
+            _move?.Cancel();
+            (_connection, _move) = (null, null);
+            Change(ClientState.Closed, cause);
+            if (_isStarted) Dispatcher.Fail(_firstLogin, cause);
+            else _firstLogin.TrySetCanceled();
+            Dispatcher.Expire(Clock.Never);
+        }
+
+        private void Change(ClientState state, LinksteadException? cause, bool reconnected = false, bool resumed = false)
+        {
+            State = state;
+            Dispatcher.Post(NotifyMatches);
+            Dispatcher.Raise(StateChanged, new StateChange(state, Gateway, cause, reconnected, resumed));
+        }
+    }
+}

@@ -1,0 +1,80 @@
+#nullable enable
+
+using System;
+using System.Collections.Generic;
+using System.Threading;
+using System.Threading.Tasks;
+
+namespace Linkstead
+{
+    // Tickets and results of matches, and the matches that this client has joined.
+    public sealed partial class LinksteadClient
+    {
+        private readonly List<(int Module, IMatch Match)> _matches = new();
+
+        /// <summary>
+        /// Joins a match; with <paramref name="matchId"/> 0, the account's current one. Waits while the account is
+        /// queued or the match is starting. The join ends this client's earlier match of the same type.
+        /// </summary>
+        public Task<Match<TInput, TReply, TEntity, TSummary>> JoinMatchAsync<TInput, TReply, TEntity, TSummary>(
+            MatchType<TInput, TReply, TEntity, TSummary> type, ulong matchId = 0, CancellationToken cancellationToken = default)
+            where TInput : class, IMessage where TReply : class, IMessage where TEntity : class, IMessage where TSummary : class, IMessage =>
+            Start<Match<TInput, TReply, TEntity, TSummary>>(
+                task => RequestUntilReady(TypeIds.Of(type.ModuleId, (int)MatchProtocol.Ticket), matchId, Clock.Now, task, ticket =>
+                    _matches.Add((type.ModuleId, new Match<TInput, TReply, TEntity, TSummary>(this, type, ticket, task)))),
+                cancellationToken);
+
+        /// <summary>Requests the result of a match. The refusal is <see cref="MatchRefusal.NoResult"/> while it runs.</summary>
+        public Task<MatchResult<TSummary>> GetMatchResultAsync<TInput, TReply, TEntity, TSummary>(
+            MatchType<TInput, TReply, TEntity, TSummary> type, ulong matchId, CancellationToken cancellationToken = default)
+            where TInput : class, IMessage where TReply : class, IMessage where TEntity : class, IMessage where TSummary : class, IMessage =>
+            Start<MatchResult<TSummary>>(
+                task => RequestUntilReady(TypeIds.Of(type.ModuleId, (int)MatchProtocol.Result), matchId, Clock.Now, task, result =>
+                    task.TrySetResult(new MatchResult<TSummary>(result, type.Summary))),
+                cancellationToken);
+
+        internal bool TrySend(long type, byte[] body) => Submit(type, body, Clock.Never, null) == null;
+
+        internal void RemoveMatch(IMatch match) => _matches.RemoveAll(it => it.Match == match);
+
+        /// <summary>The gateway binds a module to one owner, so two matches of a type would take the connection from each other.</summary>
+        internal void ReplaceOlderMatches(int module, IMatch match) =>
+            _matches.FindAll(it => it.Module == module && it.Match != match).ForEach(it => it.Match.Dispose());
+
+        private void PollMatches()
+        {
+            // A match may remove itself.
+            for (var i = _matches.Count - 1; i >= 0; i--) _matches[i].Match.Poll();
+        }
+
+        private void NotifyMatches()
+        {
+            for (var i = _matches.Count - 1; i >= 0; i--) _matches[i].Match.OnConnectionChanged();
+        }
+
+        /// <summary>Repeats a request while the match is not ready, and after other temporary failures for one request timeout.</summary>
+        private void RequestUntilReady<T>(long type, ulong matchId, double healthyAt, TaskCompletionSource<T> task, Action<Fields> succeeded) =>
+            Request(type, Fields.Write(matchId).ToArray(), Options.RequestTimeout, (body, failure) =>
+            {
+                if (task.Task.IsCompleted) return;
+                try
+                {
+                    if (State == ClientState.Closed) throw ClosedError();
+                    succeeded(failure == null ? Fields.Read(body) : throw failure);
+                }
+                catch (LinksteadException error)
+                {
+                    var isWaiting = error.Is(MatchRefusal.Queued) || error.Is(MatchRefusal.Starting);
+                    var isTemporary = error.Is(MatchRefusal.Recovering) || (error.Retry != Retry.Never && error.Kind != ErrorKind.BadReply);
+                    if (isWaiting || (isTemporary && Clock.Now - healthyAt < Options.RequestTimeout.TotalMilliseconds))
+                    {
+                        Dispatcher.PostAfter(Entropy.Between(100, 250), () => RequestUntilReady(type, matchId, isWaiting ? Clock.Now : healthyAt, task, succeeded));
+                    }
+                    else
+                    {
+                        task.TrySetException(error);
+                    }
+                }
+            });
+    }
+}

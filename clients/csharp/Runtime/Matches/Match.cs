@@ -1,0 +1,268 @@
+#nullable enable
+
+using System;
+using System.Linq;
+using System.Threading.Tasks;
+
+namespace Linkstead
+{
+    /// <summary>The calls that a client makes on its matches.</summary>
+    internal interface IMatch : IDisposable
+    {
+        void Poll();
+
+        void OnConnectionChanged();
+    }
+
+    /// <summary>
+    /// A player or spectator in one match. After a lost owner or connection it joins again and resends the
+    /// unanswered inputs, so each is applied once.
+    /// </summary>
+    public sealed partial class Match<TInput, TReply, TEntity, TSummary> : IMatch
+        where TInput : class, IMessage where TReply : class, IMessage where TEntity : class, IMessage where TSummary : class, IMessage
+    {
+        private const double AttemptTimeoutMs = 1000;
+        private const double StateTimeoutMs = 1000;
+        private const double ReplyTimeoutMs = 10_000;
+        private const double JoinTimeoutMs = 120_000;
+
+        /// <summary>How long a state waits for an input to carry its acknowledgement.</summary>
+        private const double AckDelayMs = 250;
+
+        private readonly LinksteadClient _client;
+        private readonly MatchType<TInput, TReply, TEntity, TSummary> _type;
+        private readonly ProtoWriter _join;
+        private readonly StateDecoder<TEntity> _states;
+        private readonly IDisposable[] _subscriptions;
+        private readonly TaskCompletionSource<Match<TInput, TReply, TEntity, TSummary>> _firstJoin;
+        private readonly TaskCompletionSource<MatchResult<TSummary>> _ended = new();
+        private Recovery? _recovery;
+        private bool _hasJoined;
+        private bool _isFinished;
+        private ulong _session;
+
+        /// <summary>The newest epoch of any message, and the newest for which a join was sent.</summary>
+        private (ulong Seen, ulong Requested) _epoch;
+
+        /// <summary>Until then, a failure does not cause an immediate join.</summary>
+        private double _cooldownUntil;
+        private double _activeAt;
+        private double _unacknowledgedSince = Clock.Never;
+        private bool _acknowledgesFullState;
+
+        internal Match(LinksteadClient client, MatchType<TInput, TReply, TEntity, TSummary> type, Fields ticket, TaskCompletionSource<Match<TInput, TReply, TEntity, TSummary>> joined)
+        {
+            (_client, _type, _firstJoin, MatchId) = (client, type, joined, ticket.Number(1));
+            _states = new StateDecoder<TEntity>(type.Entity);
+            _join = Fields.Write(MatchId);
+            _join.Write(2, Codecs.Bytes, ticket.Bytes(2).Copy());
+            _join.Write(3, Codecs.Fixed64, BitConverter.ToUInt64(Entropy.Bytes(8), 0) | 1);
+            _subscriptions = new[]
+            {
+                On(MatchProtocol.State, OnState),
+                On(MatchProtocol.Moved, moved => OnMoved(moved.Number(2))),
+                On(MatchProtocol.Ended, OnResult),
+            };
+            Recover(0);
+        }
+
+        /// <summary>Raised for each newer state. <see cref="State"/> may have one before the join completes.</summary>
+        public event Action<MatchState<TEntity>>? StateReceived;
+
+        /// <summary>The match's id.</summary>
+        public ulong MatchId { get; }
+
+        /// <summary>The seat, or null for a spectator.</summary>
+        public uint? Seat { get; private set; }
+
+        /// <summary>Ticks per second.</summary>
+        public uint TickRate { get; private set; }
+
+        /// <summary>The newest state, or null before the first.</summary>
+        public MatchState<TEntity>? State { get; private set; }
+
+        /// <summary>Whether the client is joining again. Inputs are held meanwhile.</summary>
+        public bool IsRecovering => _recovery != null;
+
+        /// <summary>Completes with the result, or fails with the error that ended this client's part first.</summary>
+        public Task<MatchResult<TSummary>> Ended => _ended.Task;
+
+        /// <summary>Disconnects from the match, but keeps the seat. Pending tasks fail at the next poll.</summary>
+        public void Dispose() => Finish(Left(), null);
+
+        void IMatch.OnConnectionChanged()
+        {
+            if (_client.CloseCause is { } cause) Finish(cause.Causing(ErrorKind.Closed, "the client is closed", Retry.Never), null);
+            else Recover(0);
+        }
+
+        void IMatch.Poll()
+        {
+            var now = Clock.Now;
+            if (_firstJoin.Task.IsCanceled) Dispose();
+            if (_isFinished) return;
+            var oldestRequest = (_inputs.Count > 0 ? _inputs[0].Sent : _leave)?.SentAt ?? Clock.Never;
+            var stateTimeoutMs = Math.Max(StateTimeoutMs, 5000.0 / Math.Max(TickRate, 1));
+            if (_recovery == null && Math.Min(_activeAt + stateTimeoutMs, oldestRequest + ReplyTimeoutMs) <= now) Recover(0);
+            if (_resendAt <= now) SendInputs(0);
+            if (_recovery is not { } recovery) return;
+            if (now - recovery.Since >= JoinTimeoutMs)
+            {
+                Finish(new(ErrorKind.Unreachable, "timed out trying to reach the match; join again", cause: recovery.LastError), null);
+            }
+            else if (recovery.NextAt <= now)
+            {
+                Attempt(recovery);
+            }
+        }
+
+        private static LinksteadException Left() => new(ErrorKind.MatchLeft, "this client has left the match, or joined another of its type");
+
+        private static double RetryDelayMs() => Entropy.Between(70, 130);
+
+        private long TypeOf(MatchProtocol protocol) => TypeIds.Of(_type.ModuleId, (int)protocol);
+
+        private IDisposable On(MatchProtocol protocol, Action<Fields> handler) => _client.Subscribe(TypeOf(protocol), body =>
+        {
+            try
+            {
+                var push = Fields.Read(body);
+                if (push.Number(1) == MatchId) handler(push);
+            }
+            catch (LinksteadException error)
+            {
+                Finish(error, null);
+            }
+        });
+
+        /// <summary>Schedules an attempt to join or to fetch the result, and holds inputs until one succeeds.</summary>
+        private void Recover(double delayMs, LinksteadException? error = null, bool wantsResult = false)
+        {
+            if (_isFinished) return;
+            _recovery ??= new Recovery { Answered = _inputs.Count > 0 ? _inputs[0].Sequence - 1 : _sequence };
+            if (wantsResult) _recovery.Sent.Abandon();
+            _recovery.WantsResult |= wantsResult;
+            (_recovery.NextAt, _recovery.LastError, _resendAt) = (Clock.Now + delayMs, error ?? _recovery.LastError, Clock.Never);
+            _leave?.Abandon();
+        }
+
+        private void Attempt(Recovery recovery)
+        {
+            (recovery.NextAt, _acknowledgesFullState) = (Clock.Now + AttemptTimeoutMs, true);
+            var error = recovery.WantsResult
+                ? recovery.Sent.Send(_client, TypeOf(MatchProtocol.Result), Fields.Write(MatchId), (result, _) => OnResult(result), OnFailed)
+                : recovery.Sent.Send(_client, TypeOf(MatchProtocol.Join), _join, (joined, isLatest) => OnJoined(joined, recovery, isLatest), OnFailed);
+            recovery.LastError = error ?? recovery.LastError;
+        }
+
+        private void OnJoined(Fields joined, Recovery recovery, bool isLatest)
+        {
+            var epoch = joined.Number(1);
+            if (epoch < _epoch.Seen)
+            {
+                if (isLatest) Recover(RetryDelayMs());
+                return;
+            }
+            if (joined.Number(5) < recovery.Answered)
+            {
+                Finish(new(ErrorKind.InputsLost, "failed to resume the match: its new owner lacks answered inputs; join again"), null);
+                return;
+            }
+            recovery.Sent.Abandon();
+            (Seat, _session, TickRate) = (joined.Flag(3) ? null : (uint?)joined.Number(2), joined.Number(4), (uint)joined.Number(7));
+            // A full state that preceded this reply may also have preceded the join.
+            (_recovery, _epoch, _activeAt, _acknowledgesFullState) = (null, (epoch, epoch), Clock.Now, true);
+            SendInputs(0);
+            SendLeave();
+            if (_hasJoined) return;
+            _hasJoined = true;
+            _client.ReplaceOlderMatches(_type.ModuleId, this);
+            // Not deferred, so that the game can subscribe before the next state.
+            _firstJoin.TrySetResult(this);
+        }
+
+        private void OnFailed(LinksteadException error, bool isLatest)
+        {
+            if (!isLatest) return;
+            // A restarted gateway may not know the module yet, and a move fences the old connection.
+            var isTemporary = error.Game == null
+                ? error.Kind != ErrorKind.BadReply && (_hasJoined || error.Retry != Retry.Never || error.Code == ErrorCode.SessionReplaced)
+                : (MatchRefusal)error.Game.Number is MatchRefusal.Recovering or MatchRefusal.NotJoined or MatchRefusal.Starting
+                    or MatchRefusal.InputQueueFull or MatchRefusal.NoResult;
+            if (error.Is(MatchRefusal.SessionClosed) && _leave != null && _inputs.Count == 0) Dispose();
+            else if (error.Is(MatchRefusal.Ended) && _hasJoined && _recovery?.WantsResult != true) Recover(0, error, wantsResult: true);
+            else if (!isTemporary) Finish(error, null);
+            else
+            {
+                var delayMs = RetryDelayMs();
+                Recover(_recovery == null && _cooldownUntil <= Clock.Now ? 0 : delayMs, error);
+                _cooldownUntil = Clock.Now + delayMs;
+            }
+        }
+
+        private void OnMoved(ulong epoch)
+        {
+            if (epoch <= _epoch.Requested || epoch < _epoch.Seen) return;
+            _epoch = (epoch, epoch);
+            Recover(0);
+        }
+
+        private void OnState(Fields state)
+        {
+            var (epoch, tick, age) = (state.Number(2), state.Number(3), state.Number(4));
+            if (epoch < _epoch.Seen || (epoch == State?.Epoch && tick <= State.Tick)) return;
+            // A state may overtake Moved. During a recovery, it usually precedes the reply to the pending join.
+            if (_recovery == null) OnMoved(epoch);
+            _epoch.Seen = epoch;
+            if (_states.Decode(epoch, tick, age, state.Bytes(6)) is not { } entities)
+            {
+                if (_recovery == null) Recover(0);
+                return;
+            }
+            (State, _activeAt) = (new MatchState<TEntity>(epoch, tick, state.Flag(5), entities), Clock.Now);
+            _unacknowledgedSince = Math.Min(_unacknowledgedSince, _activeAt);
+            var isDue = (age == 0 && _acknowledgesFullState) || _activeAt - _unacknowledgedSince >= AckDelayMs;
+            // After a failure, the next state is acknowledged instead.
+            if (isDue && _client.TrySend(TypeOf(MatchProtocol.Ack), Fields.Write(MatchId, epoch, tick).ToArray()))
+            {
+                _unacknowledgedSince = Clock.Never;
+                _acknowledgesFullState &= age != 0;
+            }
+            _client.Dispatcher.Raise(StateReceived, State);
+        }
+
+        private void OnResult(Fields result) => Finish(null, new MatchResult<TSummary>(result, _type.Summary));
+
+        /// <summary>Ends with an error or a result, and fails the unanswered inputs. The first end stays.</summary>
+        private void Finish(LinksteadException? error, MatchResult<TSummary>? result)
+        {
+            if (_isFinished) return;
+            _recovery?.Sent.Abandon();
+            _leave?.Abandon();
+            (_isFinished, _recovery, _resendAt) = (true, null, Clock.Never);
+            _endCause = error ?? new(ErrorKind.MatchEnded, "the match has ended");
+            Array.ForEach(_subscriptions, subscription => subscription.Dispose());
+            _client.RemoveMatch(this);
+            // An aborted match has no session for a seat if none of its inputs was stored.
+            FailInputs(error, result?.Players.FirstOrDefault(it => it.Seat == Seat && (it.Session == _session || it.Session == 0)));
+            _client.Dispatcher.Fail(_firstJoin, _endCause);
+            if (result != null) _client.Dispatcher.Complete(_ended, result);
+            else _client.Dispatcher.Fail(_ended, _endCause);
+            if (_endCause.Kind is ErrorKind.MatchLeft or ErrorKind.MatchEnded) _client.Dispatcher.Complete(_left, true);
+            else _client.Dispatcher.Fail(_left, _endCause);
+        }
+
+        /// <summary>Repeated attempts to join, or to fetch the result.</summary>
+        private sealed class Recovery
+        {
+            public double Since { get; } = Clock.Now;
+            public Transmissions Sent { get; } = new();
+            public double NextAt { get; set; }
+            public bool WantsResult { get; set; }
+            public LinksteadException? LastError { get; set; }
+
+            /// <summary>The inputs that were answered before the first attempt.</summary>
+            public ulong Answered { get; set; }
+        }
+    }
+}

@@ -1,0 +1,107 @@
+#nullable enable
+
+using System;
+using System.Diagnostics.CodeAnalysis;
+using System.IO;
+using System.Linq;
+using System.Net;
+using System.Net.Security;
+using System.Net.Sockets;
+using System.Security.Authentication;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using System.Threading.Tasks;
+
+namespace Linkstead
+{
+    /// <summary>TCP, with TLS for a <c>tls://</c> address.</summary>
+    [SuppressMessage("Design", "CA1001", Justification = "Abort disposes the socket.")]
+    internal sealed class TcpTransport : BackgroundTransport
+    {
+        private const string ServerAuthentication = "1.3.6.1.5.5.7.3.1";
+
+        private readonly Uri _address;
+        private readonly X509Certificate2? _trustedRoot;
+        private readonly object _gate = new();
+        private Socket? _socket;
+        private bool _isAborted;
+        private Stream _stream = Stream.Null;
+
+        public TcpTransport(Uri address, X509Certificate2? trustedRoot) => (_address, _trustedRoot) = (address, trustedRoot);
+
+        protected override async Task ConnectAsync()
+        {
+            var addresses = await Dns.GetHostAddressesAsync(_address.DnsSafeHost).ConfigureAwait(false);
+            for (var i = 0; _stream == Stream.Null; i++)
+            {
+                try
+                {
+                    var socket = NewSocket(addresses[i].AddressFamily);
+                    await socket.ConnectAsync(addresses[i], _address.Port).ConfigureAwait(false);
+                    _stream = new NetworkStream(socket);
+                }
+                catch (SocketException) when (i + 1 < addresses.Length)
+                {
+                    // The host has another address, such as IPv4 after IPv6.
+                }
+            }
+            if (_address.Scheme != "tls") return;
+            var tls = _trustedRoot == null ? new SslStream(_stream) : new SslStream(_stream, false, IsTrusted);
+            _stream = tls;
+            await tls.AuthenticateAsClientAsync(_address.DnsSafeHost).ConfigureAwait(false);
+        }
+
+        protected override Task<int> ReadAsync(byte[] buffer) => _stream.ReadAsync(buffer, 0, buffer.Length);
+
+        protected override Task WriteAsync(byte[] bytes) => _stream.WriteAsync(bytes, 0, bytes.Length);
+
+        protected override void Abort()
+        {
+            lock (_gate)
+            {
+                _isAborted = true;
+                _socket?.Dispose();
+            }
+            _stream.Dispose();
+        }
+
+        private static bool Build(X509Chain chain, X509Certificate2 leaf)
+        {
+            try
+            {
+                return chain.Build(leaf);
+            }
+            catch (Exception error) when (error is NotSupportedException or CryptographicException)
+            {
+                throw new AuthenticationException($"failed to verify the certificate: {error.Message}; on Mono, TrustedRoot needs RSA certificates");
+            }
+        }
+
+        private Socket NewSocket(AddressFamily family)
+        {
+            lock (_gate)
+            {
+                if (_isAborted) throw new OperationCanceledException();
+                _socket?.Dispose();
+                return _socket = new Socket(family, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
+            }
+        }
+
+        /// <summary>Accepts a certificate for the host's name whose only flaw is that the system lacks its root.</summary>
+        private bool IsTrusted(object sender, X509Certificate? certificate, X509Chain? presented, SslPolicyErrors errors)
+        {
+            if (certificate == null || (errors & ~SslPolicyErrors.RemoteCertificateChainErrors) != 0) return false;
+            using var leaf = new X509Certificate2(certificate);
+            using var chain = new X509Chain();
+            chain.ChainPolicy.RevocationMode = X509RevocationMode.NoCheck;
+            chain.ChainPolicy.VerificationFlags = X509VerificationFlags.AllowUnknownCertificateAuthority;
+            chain.ChainPolicy.ApplicationPolicy.Add(new Oid(ServerAuthentication));
+            chain.ChainPolicy.ExtraStore.Add(_trustedRoot);
+            if (presented != null) chain.ChainPolicy.ExtraStore.AddRange(presented.ChainPolicy.ExtraStore);
+            return HostName.IsIn(leaf, _address.IdnHost.Trim('[', ']'))
+                && Build(chain, leaf)
+                && chain.ChainStatus.All(it => it.Status is X509ChainStatusFlags.NoError or X509ChainStatusFlags.UntrustedRoot)
+                && chain.ChainElements[chain.ChainElements.Count - 1].Certificate.RawData.SequenceEqual(_trustedRoot!.RawData);
+        }
+    }
+}
