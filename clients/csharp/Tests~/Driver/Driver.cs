@@ -1,0 +1,161 @@
+using System;
+using System.Collections.Concurrent;
+using System.Diagnostics;
+using System.Globalization;
+using System.IO;
+using System.Linq;
+using System.Security.Cryptography.X509Certificates;
+using System.Text;
+using System.Threading;
+using System.Threading.Tasks;
+using Linkstead;
+using Linkstead.Generated;
+
+namespace Tests
+{
+    /// <summary>Executes the commands of the conformance suite in clients/conformance.</summary>
+    internal static class Driver
+    {
+        private static int _mainThread;
+        private static LinksteadClient? _client;
+        private static Match<Amount, Amount, Piece, Amount>? _match;
+
+        private static void Main()
+        {
+            _mainThread = Environment.CurrentManagedThreadId;
+            var lines = new BlockingCollection<string>();
+            new Thread(() =>
+            {
+                while (Console.ReadLine() is { } line) lines.Add(line);
+                lines.CompleteAdding();
+            }).Start();
+            while (!lines.IsCompleted)
+            {
+                if (lines.TryTake(out var line, 2)) Execute(line.Split(' '));
+                _client?.Poll();
+            }
+            _client?.CloseAsync().Wait();
+        }
+
+        private static void Execute(string[] words)
+        {
+            switch (words[0])
+            {
+                case "connect": Connect(words); break;
+                case "close": _client!.Dispose(); break;
+                case "request": Complete(words[1], () => Request(words[2], Milliseconds(words[3]), Bytes(words[4]))); break;
+                case "recode": Complete(words[1], () => Task.FromResult(Hex(Everything.Codec.Decode(Bytes(words[2]))))); break;
+                case "fields": Complete(words[1], () => Task.FromResult(Fields(Everything.Codec.Decode(Bytes(words[2]))))); break;
+                case "join": Complete(words[1], Join); break;
+                case "input": Complete(words[1], async () => Hex((await _match!.SendInputAsync(Amount.Codec.Decode(Bytes(words[2])))).Reply!)); break;
+                default: throw new ArgumentException($"unknown command {words[0]}");
+            }
+        }
+
+        private static void Connect(string[] words)
+        {
+            _client?.Dispose();
+            _client = new LinksteadClient(new ClientOptions
+            {
+                Gateways = { words[1] },
+                Account = Encoding.UTF8.GetString(Bytes(words[2])),
+                Token = Encoding.UTF8.GetString(Bytes(words[3])),
+                Resume = words[4] == "1",
+                Reconnect = words[5] == "1",
+                KeepAliveInterval = Milliseconds(words[6]),
+                TrustedRoot = words[7] == "-" ? null : Trust(words[7]),
+            });
+            _client.Faulted += error =>
+            {
+                // A push that cannot be decoded is only reported.
+                if (error.Kind != ErrorKind.BadReply) Environment.FailFast(error.ToString());
+            };
+            _client.Queued += notice => Print($"queued {notice.Position}");
+            _client.On(Probe.Note, note => Print($"push {Hex(note)}"));
+            _client.StateChanged += change =>
+            {
+                if (change.State == ClientState.Open) Print("connected");
+                if (change.State != ClientState.Closed || change.Cause!.Kind == ErrorKind.Closed) return;
+                Console.Error.WriteLine(change.Cause.Message);
+                Print(change.Cause.Kind == ErrorKind.BadFrame ? "closed protocol -"
+                    : change.Cause.Code == ErrorCode.None ? "closed lost -" : $"closed code {change.Cause.CodeName}");
+            };
+            _client.ConnectAsync();
+        }
+
+        /// <summary>Mono verifies ECDSA certificates only with its own store, so their CA goes into a store for this process.</summary>
+        private static X509Certificate2? Trust(string path)
+        {
+            var root = new X509Certificate2(path);
+            if (Type.GetType("Mono.Runtime") == null || root.GetKeyAlgorithm() != "1.2.840.10045.2.1") return root;
+            var store = Directory.CreateDirectory(Path.Combine(Path.GetTempPath(), Path.GetRandomFileName()));
+            AppDomain.CurrentDomain.ProcessExit += (_, _) => store.Delete(true);
+            Environment.SetEnvironmentVariable("XDG_CONFIG_HOME", store.FullName);
+            using var import = Process.Start(new ProcessStartInfo("cert-sync", $"--user --quiet \"{path}\"") { UseShellExecute = false });
+            import.WaitForExit();
+            return null;
+        }
+
+        private static async Task<string> Request(string name, TimeSpan timeout, byte[] body)
+        {
+            if (name == "echo") return Hex(await _client!.RequestAsync(Probe.Echo, Everything.Codec.Decode(body), timeout));
+            if (name == "add") return Hex(await _client!.RequestOnceAsync(Probe.Add, Add.Codec.Decode(body), timeout));
+            var protocols = new[] { Probe.Who, Probe.Sleep, Probe.Fail, Probe.Notify, Probe.Mail, Probe.Start };
+            return Hex(await _client!.RequestAsync(protocols.Single(it => it.Name == $"Probe.{name}"), Note.Codec.Decode(body), timeout));
+        }
+
+        private static async Task<string> Join()
+        {
+            _match = await _client!.JoinMatchAsync(Matches.Tally);
+            _match.StateReceived += PrintState;
+            if (_match.State != null) PrintState(_match.State);
+            _ = _match.Ended.ContinueWith(
+                ended => Print($"ended {Hex(ended.Result.Summary ?? new Amount())}"),
+                CancellationToken.None,
+                TaskContinuationOptions.ExecuteSynchronously | TaskContinuationOptions.OnlyOnRanToCompletion,
+                TaskScheduler.Default);
+            return "-";
+        }
+
+        private static void PrintState(MatchState<Piece> state) =>
+            Print("state" + string.Concat(state.Entities.OrderBy(it => it.Key).Select(it => $" {it.Key}:{Hex(it.Value)}")));
+
+        /// <summary>It is <c>async void</c> so that any other exception crashes the driver.</summary>
+        private static async void Complete(string id, Func<Task<string>> work)
+        {
+            try
+            {
+                Print($"reply {id} {await work()}");
+            }
+            catch (LinksteadException error)
+            {
+                Print($"error {id} " + error.Kind switch
+                {
+                    ErrorKind.Refused when error.Is(Probe.Errors.NotAllowed) => $"game {Probe.Errors.NotAllowed.Name} 0",
+                    ErrorKind.Refused when error.Code != ErrorCode.None => $"code {error.CodeName} {(long)error.RetryAfter.TotalMilliseconds}",
+                    ErrorKind.Timeout => "timeout - 0",
+                    ErrorKind.Lost or ErrorKind.Closed or ErrorKind.NotConnected => "lost - 0",
+                    ErrorKind.BadReply => "decode - 0",
+                    _ => "other - 0",
+                });
+            }
+        }
+
+        private static void Print(string line)
+        {
+            if (Environment.CurrentManagedThreadId != _mainThread) Environment.FailFast($"a callback ran on another thread: {line}");
+            Console.WriteLine(line);
+        }
+
+        private static string Fields(Everything it) => FormattableString.Invariant(
+            $"{it.AnInt32} {it.AnInt64} {it.AUint32} {it.AUint64} {it.ASint32} {it.ASint64} {it.AFixed64} {it.AnSfixed64} {Hex(Encoding.UTF8.GetBytes(it.Text))}");
+
+        private static TimeSpan Milliseconds(string word) => TimeSpan.FromMilliseconds(int.Parse(word, CultureInfo.InvariantCulture));
+
+        private static string Hex(IMessage message) => Hex(message.Encode());
+
+        private static string Hex(byte[] bytes) => bytes.Length == 0 ? "-" : BitConverter.ToString(bytes).Replace("-", "").ToLowerInvariant();
+
+        private static byte[] Bytes(string hex) => Enumerable.Range(0, hex.Length / 2).Select(i => Convert.ToByte(hex.Substring(2 * i, 2), 16)).ToArray();
+    }
+}

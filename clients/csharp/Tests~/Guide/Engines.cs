@@ -1,0 +1,65 @@
+// Runs the code of docs/guides/csharp.md. The engines' base classes are stand-ins, since neither engine is installed.
+using System;
+using System.Reflection;
+using System.Threading;
+
+namespace UnityEngine
+{
+    internal class MonoBehaviour { }
+
+    internal static class Debug
+    {
+        public static void Log(object text) => Tests.Engines.Print(text);
+
+        public static void LogException(Exception error) => Environment.FailFast(error.ToString());
+    }
+}
+
+namespace Godot
+{
+    internal class Node
+    {
+        public virtual void _Ready() { }
+
+        public virtual void _Process(double delta) { }
+
+        public virtual void _ExitTree() { }
+    }
+
+    internal static class GD
+    {
+        public static void Print(string text) => Tests.Engines.Print(text);
+    }
+}
+
+namespace Tests
+{
+    internal static class Engines
+    {
+        private static bool _isDone;
+
+        public static void Print(object text)
+        {
+            Console.WriteLine(text);
+            _isDone = $"{text}".StartsWith("refused", StringComparison.Ordinal);
+        }
+
+        private static void Main(string[] args)
+        {
+            TavernChat.Gateway = args[1];
+            if (args[0] == "unity") Play(new ChatBehaviour(), null, "Start", "Update", "OnDestroy");
+            else if (args[0] == "godot") Play(new ChatNode(), new object[] { 0.016 }, "_Ready", "_Process", "_ExitTree");
+            else Program.Main();
+        }
+
+        private static void Play(object script, object[]? frame, string start, string update, string end)
+        {
+            void Call(string name, object[]? args) =>
+                script.GetType().GetMethod(name, BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic).Invoke(script, args);
+            for (Call(start, null); !_isDone; Thread.Sleep(16)) Call(update, frame);
+            Call(end, null);
+            // An engine keeps running, but this process exits.
+            ((Linkstead.LinksteadClient)script.GetType().GetField("client", BindingFlags.Instance | BindingFlags.NonPublic).GetValue(script)).CloseAsync().Wait();
+        }
+    }
+}

@@ -1,0 +1,96 @@
+#!/usr/bin/env bash
+# test.sh BIN_DIR: builds and lints the SDK, and runs all its tests on .NET and Mono.
+# BIN_DIR has `conformance`, `conformance-game` and `tavern`. The programs stay in target/csharp.
+set -euo pipefail
+bin=$(cd "${1:?usage: test.sh BIN_DIR}" && pwd)
+cd "$(dirname "$0")"
+root=$(cd ../.. && pwd)
+target=${CARGO_TARGET_DIR:-$root/target}
+out=$target/csharp
+mkdir -p "$out"
+export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_SYSTEM_GLOBALIZATION_INVARIANT=1
+
+install_tools() {
+    if ! command -v dotnet > /dev/null; then
+        [[ -d $target/dotnet ]] || micromamba create -q -y -p "$target/dotnet" -c conda-forge 'dotnet-sdk=10'
+        export DOTNET_ROOT=$target/dotnet/lib/dotnet
+        PATH=$DOTNET_ROOT:$PATH
+    fi
+    # mono-devel has the .NET Standard facade.
+    if [[ ! -f /usr/lib/mono/4.5/Facades/netstandard.dll ]]; then
+        apt-get update -qq
+        apt-get install -qq -y --no-install-recommends mono-devel
+    fi
+}
+
+# Unity ignores an asset of an installed package that has no .meta file.
+check_meta_files() {
+    local asset
+    while read -r asset; do
+        [[ -f $asset.meta ]] || { echo "$asset has no .meta file; copy one, and give it a new guid" >&2 && return 1; }
+    done < <(find . -mindepth 1 \( -name '*~' -o -name '.*' \) -prune -o ! -name '*.meta' -print)
+    [[ -z $(grep -rh '^guid:' --include='*.meta' . | sort | uniq -d) ]] || { echo "two .meta files have one guid" >&2 && return 1; }
+}
+
+build() {
+    "$bin/conformance-game" types csharp > "$out/Conformance.cs"
+    "$bin/tavern" types csharp > "$out/Tavern.cs"
+    rm -f "$out"/Guide*.cs
+    awk -v out="$out" '/^```/ { file = $0 == "```csharp" ? out "/Guide" NR ".cs" : ""; next } file { print > file }' "$root/docs/guides/csharp.md"
+    LINT=1 ./build.sh "$out"
+    LINT=1 ./build.sh "$out" Unit Tests~/Unit/*.cs
+    LINT=1 ./build.sh "$out" Driver Tests~/Driver/*.cs "$out/Conformance.cs"
+    LINT=1 ./build.sh "$out" Chat Samples~/Chat/*.cs "$out/Tavern.cs"
+    LINT=1 ./build.sh "$out" Guide -main:Tests.Engines Tests~/Guide/*.cs "$out"/Guide*.cs "$out/Tavern.cs"
+}
+
+# Starts the tavern, and sets `data` and `port`. The calling subshell stops it when it exits.
+start_tavern() {
+    data=$(mktemp -d)
+    touch "$data/log"
+    "$bin/tavern" dev --base-port 0 --controls 0 --web off --data-dir "$data/records" > "$data/log" 2>&1 &
+    tavern=$!
+    trap 'kill $tavern; wait $tavern; rm -rf "$data"' EXIT
+    local deadline=$((SECONDS + 60))
+    until port=$(grep -oP 'clients connect to .*:\K\d+' "$data/log"); do
+        kill -0 $tavern && ((SECONDS < deadline)) || { cat "$data/log" >&2 && exit 1; }
+        sleep 0.1
+    done
+}
+
+run_guide_and_sample() (
+    start_tavern
+    for runtime in dotnet mono; do
+        for host in console unity godot; do
+            timeout 60 $runtime "$out/Guide.exe" $host "tcp://127.0.0.1:$port" | diff - <(printf 'ann: hello\nrefused: not in the cellar\n')
+        done
+        echo hello | timeout 60 $runtime "$out/Chat.exe" "tcp://127.0.0.1:$port" bob attic | grep -x 'sent hello'
+    done
+)
+
+new_certificate() {
+    openssl req -x509 -newkey rsa:2048 -nodes -days 2 -keyout "$out/$1.key" -out "$out/$1.pem" "${@:2}" 2> /dev/null
+}
+
+# The second CA has the name of the first, but another key. Mono reads only the older ciphers of PKCS #12.
+make_certificates() {
+    new_certificate ca -subj /CN=ca
+    new_certificate other -subj /CN=ca
+    new_certificate gateway -subj /CN=localhost -CA "$out/ca.pem" -CAkey "$out/ca.key" \
+        -addext subjectAltName=DNS:localhost -addext basicConstraints=CA:false
+    openssl pkcs12 -export -in "$out/gateway.pem" -inkey "$out/gateway.key" -out "$out/gateway.pfx" -passout pass:test \
+        -keypbe PBE-SHA1-3DES -certpbe PBE-SHA1-3DES -macalg sha1
+}
+
+install_tools
+check_meta_files
+build
+run_guide_and_sample
+make_certificates
+for runtime in dotnet mono; do
+    $runtime "$out/Unit.exe" "$root/crates/wire/src/vectors.txt"
+    for transport in tcp tls ws; do
+        echo "conformance on $runtime over $transport"
+        "$bin/conformance" --transport $transport -- "$(command -v $runtime)" "$out/Driver.exe"
+    done
+done
