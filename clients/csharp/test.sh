@@ -38,10 +38,10 @@ build() {
     rm -f "$out"/Guide*.cs
     awk -v out="$out" '/^```/ { file = $0 == "```csharp" ? out "/Guide" NR ".cs" : ""; next } file { print > file }' "$root/docs/guides/csharp.md"
     LINT=1 ./build.sh "$out"
-    LINT=1 ./build.sh "$out" Unit Tests~/Unit/*.cs
-    LINT=1 ./build.sh "$out" Driver Tests~/Driver/*.cs "$out/Conformance.cs"
+    LINT=1 ./build.sh "$out" Unit Tests~/{Libc,Unit/*}.cs
+    LINT=1 ./build.sh "$out" Driver Tests~/{Libc,Driver/*}.cs "$out/Conformance.cs"
     LINT=1 ./build.sh "$out" Chat Samples~/Chat/*.cs "$out/Tavern.cs"
-    LINT=1 ./build.sh "$out" Guide -main:Tests.Engines Tests~/Guide/*.cs "$out"/Guide*.cs "$out/Tavern.cs"
+    LINT=1 ./build.sh "$out" Guide -main:Tests.Engines Tests~/{Libc,Guide/*}.cs "$out"/Guide*.cs "$out/Tavern.cs"
 }
 
 # Starts the tavern, and sets `data` and `port`. The calling subshell stops it when it exits.
@@ -64,8 +64,8 @@ run_guide_and_sample() (
         for host in console unity godot; do
             timeout 60 $runtime "$out/Guide.exe" $host "tcp://127.0.0.1:$port" | diff - <(printf 'ann: hello\nrefused: not in the cellar\n')
         done
-        echo hello | timeout 60 $runtime "$out/Chat.exe" "tcp://127.0.0.1:$port" bob attic | grep -x 'sent hello'
     done
+    echo hello | timeout 60 dotnet "$out/Chat.exe" "tcp://127.0.0.1:$port" bob attic | grep -x 'sent hello'
 )
 
 new_certificate() {

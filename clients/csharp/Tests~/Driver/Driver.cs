@@ -17,6 +17,7 @@ namespace Tests
     internal static class Driver
     {
         private static int _mainThread;
+        private static DirectoryInfo? _store;
         private static LinksteadClient? _client;
         private static Match<Amount, Amount, Piece, Amount>? _match;
 
@@ -35,6 +36,8 @@ namespace Tests
                 _client?.Poll();
             }
             _client?.CloseAsync().Wait();
+            _store?.Delete(true);
+            Libc.Exit(0);
         }
 
         private static void Execute(string[] words)
@@ -88,9 +91,8 @@ namespace Tests
         {
             var root = new X509Certificate2(path);
             if (Type.GetType("Mono.Runtime") == null || root.GetKeyAlgorithm() != "1.2.840.10045.2.1") return root;
-            var store = Directory.CreateDirectory(Path.Combine(Path.GetTempPath(), Path.GetRandomFileName()));
-            AppDomain.CurrentDomain.ProcessExit += (_, _) => store.Delete(true);
-            Environment.SetEnvironmentVariable("XDG_CONFIG_HOME", store.FullName);
+            _store ??= Directory.CreateDirectory(Path.Combine(Path.GetTempPath(), Path.GetRandomFileName()));
+            Environment.SetEnvironmentVariable("XDG_CONFIG_HOME", _store.FullName);
             using var import = Process.Start(new ProcessStartInfo("cert-sync", $"--user --quiet \"{path}\"") { UseShellExecute = false });
             import.WaitForExit();
             return null;

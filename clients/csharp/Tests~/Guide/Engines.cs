@@ -50,6 +50,7 @@ namespace Tests
             if (args[0] == "unity") Play(new ChatBehaviour(), null, "Start", "Update", "OnDestroy");
             else if (args[0] == "godot") Play(new ChatNode(), new object[] { 0.016 }, "_Ready", "_Process", "_ExitTree");
             else Program.Main();
+            Libc.Exit(0);
         }
 
         private static void Play(object script, object[]? frame, string start, string update, string end)
@@ -58,8 +59,6 @@ namespace Tests
                 script.GetType().GetMethod(name, BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic).Invoke(script, args);
             for (Call(start, null); !_isDone; Thread.Sleep(16)) Call(update, frame);
             Call(end, null);
-            // An engine keeps running, but this process exits.
-            ((Linkstead.LinksteadClient)script.GetType().GetField("client", BindingFlags.Instance | BindingFlags.NonPublic).GetValue(script)).CloseAsync().Wait();
         }
     }
 }

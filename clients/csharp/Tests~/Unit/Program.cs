@@ -27,13 +27,13 @@ namespace Tests
         public static LinksteadException ErrorOf(Task task) =>
             task.Exception?.InnerException as LinksteadException ?? throw new InvalidOperationException($"the task is {task.Status}");
 
-        private static int Main(string[] args)
+        private static void Main(string[] args)
         {
             _vectors = File.ReadAllLines(args[0]);
             var tests = new[] { typeof(ClientTests), typeof(MatchTests), typeof(TlsTests) }.SelectMany(it => it.GetMethods(BindingFlags.Public | BindingFlags.Static)).ToList();
             var passed = tests.Count(Run);
             Console.WriteLine($"{passed} of {tests.Count} tests passed");
-            return passed == tests.Count ? 0 : 1;
+            Libc.Exit(passed == tests.Count ? 0 : 1);
         }
 
         private static bool Run(MethodInfo test)
