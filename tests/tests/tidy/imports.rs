@@ -71,6 +71,7 @@ const TABLE: &[(&str, Option<&[&str]>)] = &[
     ("leaderboard", None),
     ("skirmish", None),
     ("tavern", None),
+    ("conformance", None),
     ("fuzz", None),
     ("tests", None),
     // Starts external programs for tests and benchmarks.
@@ -94,7 +95,7 @@ const RESTRICTED: &[(&str, &[&str])] = &[
     ("mysql_async", &["tables", "tests", "bench"]),
     ("redis", &["control-store"]),
     ("socket2", &["net", "tests", "bench"]),
-    ("tokio-tungstenite", &["net", "linkd", "client", "tests", "cli", "workspace-hack"]),
+    ("tokio-tungstenite", &["net", "linkd", "client", "tests", "conformance", "cli", "workspace-hack"]),
 ];
 
 /// One member of the workspace, as far as this rule cares.
