@@ -10,7 +10,7 @@ usage="usage: ./test.sh [quick | release | long | PACKAGE [FILTER...]]
   quick      the same without the script lints, the docs and the browser
   PACKAGE    the tests of one package, such as linkd or provider, whose names contain a FILTER
   release    the release build, every benchmark, MySQL 8 and PgBouncer, other feature sets, a new project,
-             the files in deploy/, the install checks
+             the files in deploy/, the C# client, the install checks
   long       many rounds of kills, power cuts, full disks and seeds; fuzzing; mutation testing"
 
 # rustup and Debian put programs where a bare PATH does not look.
@@ -21,8 +21,9 @@ source tests/scripts/stages.sh
 # A linker, the tools of the docs' commands, the servers that tests start, and the tools that confine and kill them.
 common_packages=(build-essential:cc git:git curl:curl python3:python3 postgresql:postgres mariadb-server:mariadbd
     mariadb-client:mariadb redis-server:redis-server haproxy:haproxy util-linux:setpriv procps:pkill)
+browser_packages=(nodejs:node npm:npm chromium:chromium)
 # The browser test, wrong clocks, network namespaces with packet loss, and power cuts on a loop device.
-test_packages=(nodejs:node npm:npm chromium:chromium faketime:faketime iproute2:ip nftables:nft
+test_packages=("${browser_packages[@]}" faketime:faketime iproute2:ip nftables:nft
     e2fsprogs:mkfs.ext4 xfsprogs:xfs_io)
 # The baselines of the benchmarks, and the instruction counter.
 bench_packages=(nats-server:nats-server etcd-server:etcd valgrind:valgrind)
@@ -92,7 +93,7 @@ run_tests() {
     return $status
 }
 
-# The JavaScript client in Node, and the tavern's page and the playground in Chromium against real processes.
+# The JavaScript client in Node and as a package, and the pages in Chromium against real processes.
 browser() {
     if ! node -e 'process.exit(process.versions.node.split(".")[0] >= 20 ? 0 : 1)'; then
         echo "node $(node --version) is too old: install node 20 or later" >&2
@@ -201,6 +202,11 @@ deploy_files() {
     cargo_linted build --workspace --bins --examples && tests/scripts/deploy.sh "$target/debug"
 }
 
+# Runs the lints, tests and conformance suite of one SDK. Its script installs the language's tools.
+sdk() {
+    cargo_linted build --workspace --bins --examples && "clients/$1/test.sh" "$target/debug"
+}
+
 release_lane() {
     stage packages install_packages "${common_packages[@]}" "${bench_packages[@]}" "${pooler_packages[@]}" \
         "${deploy_packages[@]}"
@@ -212,6 +218,7 @@ release_lane() {
     stage pgbouncer through_pgbouncer
     stage features feature_sets
     stage deploy deploy_files
+    stage csharp sdk csharp
     stage new tests/scripts/new_game.sh "$target/release/linkstead" cold
     stage install tests/scripts/install.sh
 }
