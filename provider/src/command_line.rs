@@ -90,6 +90,8 @@ enum Language {
     Js,
     /// A file for `clients/csharp`.
     Csharp,
+    /// A module for `clients/lua`, with LuaLS annotations.
+    Lua,
     /// A TypeScript module for the npm package in `clients/js`.
     Ts,
 }
@@ -147,6 +149,7 @@ impl Builder {
                 arena::host::serve_process(&declared.game, instance).map_err(|error| exit(1, &error))
             }
             Command::Protocols => print_line(&Table::lock(&self.modules).join("\n")),
+            Command::Types { language: Language::Lua } => print_line(usable(self.types_lua()).trim_end()),
             Command::Types { language: Language::Js } => print_line(usable(self.types_js()).trim_end()),
             Command::Types { language: Language::Csharp } => {
                 print_line(usable(self.types_csharp()).trim_end())

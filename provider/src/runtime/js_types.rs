@@ -62,6 +62,16 @@ impl Builder {
         self.match_types.iter().map(describe).collect()
     }
 
+    /// Returns the Lua module that `types lua` prints.
+    ///
+    /// # Errors
+    ///
+    /// Fails unless every protocol message is in the descriptors exactly once, in `proto3`.
+    pub fn types_lua(&self) -> Result<String, TypesError> {
+        let shapes = Shapes::read(self.descriptors.ok_or(TypesError::NoDescriptors)?)?;
+        crate::types::lua::module(&self.modules, &self.details, &self.match_messages(), &shapes)
+    }
+
     /// Returns the module id, number, name and text of each code that the modules list in `errors(…)`.
     pub fn error_codes(&self) -> Vec<(i32, i32, &'static str, &'static str)> {
         let of_module = |module: &ModuleDetails| {

@@ -1,0 +1,3 @@
+-- The settings of luacheck.
+std = "lua53"
+max_line_length = 130

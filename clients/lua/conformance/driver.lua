@@ -1,0 +1,134 @@
+-- Executes the conformance runner's commands with the SDK.
+
+local game = require("conformance_game")
+local lines = require("conformance.lines")
+local linkstead = require("linkstead")
+local matches = require("linkstead.match")
+
+local Probe, messages = game.protocols.Probe, game.messages
+---@type linkstead.Client?, linkstead.Match?
+local client, match
+
+---@type fun(bytes: string): string
+local function hex(bytes)
+  return bytes == "" and "-" or (bytes:gsub(".", function(byte) return ("%02x"):format(byte:byte()) end))
+end
+
+---@type fun(text: string): string
+local function unhex(text)
+  return text == "-" and "" or (text:gsub("..", function(digits) return string.char(tonumber(digits, 16)) end))
+end
+
+---@type fun(message_type: linkstead.MessageType, message: table): string
+local function encoded(message_type, message)
+  return hex(assert(linkstead.encode(message_type, message)))
+end
+
+---@type fun(number: integer): string
+local function unsigned(number)
+  if number >= 0 then return tostring(number) end
+  local tens = (number >> 1) // 5
+  return tens .. number - tens * 10
+end
+
+local KINDS = { timeout = "timeout", lost = "lost", closed = "lost", bad_reply = "decode" }
+
+---@type fun(id: string, err: linkstead.Error)
+local function print_error(id, err)
+  for name, code in pairs(game.errors.Probe) do
+    if err:is(code) then return lines.print("error", id, "game", name, 0) end
+  end
+  if err.kind == "refused" and err.code ~= 0 then return lines.print("error", id, "code", err.name, err.retry_after_ms) end
+  lines.print("error", id, KINDS[err.kind] or "other", "-", 0)
+end
+
+---@type fun(id: string, format: fun(value: any): string): fun(value: any, err: linkstead.Error?)
+local function printer(id, format)
+  return function(value, err)
+    if err then print_error(id, err) else lines.print("reply", id, format(value)) end
+  end
+end
+
+---@type table<string, fun(...: string)>
+local commands = {}
+
+function commands.connect(url, account, token, resume, reconnect, keep_alive_ms)
+  client = assert(linkstead.connect({
+    address = url:match("^tcp://(.*)"), account = unhex(account), token = unhex(token), resume = resume == "1",
+    reconnect = reconnect == "1", keep_alive_ms = tonumber(keep_alive_ms), queue_notices = true,
+  }))
+  client:on("state", function(event) return event.state == "open" and lines.print("connected") end)
+  client:on("queued", function(queued) lines.print("queued", queued.position) end)
+  game.calls.Probe.Note(client, function(note) lines.print("push", encoded(messages.Note, note)) end)
+  client:on("closed", function(cause)
+    if cause.name ~= "" then return lines.print("closed", "code", cause.name) end
+    lines.print("closed", cause.kind == "bad_bytes" and "protocol" or "lost", "-")
+  end)
+  client:on("error", function(err)
+    io.stderr:write(tostring(err), "\n")
+    if err.kind == "handler" then os.exit(1) end
+  end)
+end
+
+function commands.request(id, name, timeout_ms, body)
+  local rpc, options = Probe[name], { timeout_ms = tonumber(timeout_ms) }
+  local message = assert(linkstead.decode(rpc.request, unhex(body)))
+  local future = name == "add" and client:request_once(rpc, message, options)
+    or game.calls.Probe[name](client, message, options)
+  future:on_done(printer(id, function(reply) return encoded(rpc.reply, reply) end))
+end
+
+function commands.recode(id, body)
+  printer(id, function(it) return encoded(messages.Everything, it) end)(linkstead.decode(messages.Everything, unhex(body)))
+end
+
+function commands.fields(id, body)
+  printer(id, function(it)
+    return table.concat({
+      it.anInt32, it.anInt64, it.aUint32, unsigned(it.aUint64), it.aSint32, it.aSint64, unsigned(it.aFixed64),
+      it.anSfixed64, hex(it.text),
+    }, " ")
+  end)(linkstead.decode(messages.Everything, unhex(body)))
+end
+
+---@param state linkstead.MatchState
+local function print_state(state)
+  local words = {}
+  for id in pairs(state.entities) do words[#words + 1] = id end
+  table.sort(words)
+  for index, id in ipairs(words) do words[index] = id .. ":" .. encoded(messages.Piece, state.entities[id]) end
+  lines.print("state", table.unpack(words))
+end
+
+function commands.join(id)
+  matches.join(client, game.matches.Tally):on_done(function(joined, err)
+    if err then return print_error(id, err) end
+    match = joined
+    lines.print("reply", id, "-")
+    if match.state then print_state(match.state) end
+    match:on("state", print_state)
+    match:ended():on_done(function(result)
+      if result then lines.print("ended", encoded(messages.Amount, result.summary)) end
+    end)
+  end)
+end
+
+function commands.input(id, body)
+  local future = match:input(assert(linkstead.decode(messages.Amount, unhex(body))))
+  future:on_done(printer(id, function(applied) return encoded(messages.Amount, applied.reply) end))
+end
+
+function commands.close()
+  client:close()
+  while client:poll() do require("socket").sleep(0.002) end
+end
+
+repeat
+  local line = lines.read()
+  if line then
+    local words = {}
+    for word in line:gmatch("%S+") do words[#words + 1] = word end
+    commands[words[1]](table.unpack(words, 2))
+  end
+  if client then client:poll() end
+until line == false

@@ -1,0 +1,37 @@
+-- Install from this directory with `luarocks make`.
+rockspec_format = "3.0"
+package = "linkstead"
+version = "dev-1"
+source = { url = "file://." }
+description = { summary = "The client of Linkstead game servers", license = "Apache-2.0" }
+dependencies = { "lua >= 5.3, < 5.5", "luasocket >= 3.0" }
+build = {
+  type = "builtin",
+  modules = {
+    linkstead = "linkstead.lua",
+    ["linkstead.client"] = "linkstead/client.lua",
+    ["linkstead.codes"] = "linkstead/codes.lua",
+    ["linkstead.connection"] = "linkstead/connection.lua",
+    ["linkstead.delta"] = "linkstead/delta.lua",
+    ["linkstead.errors"] = "linkstead/errors.lua",
+    ["linkstead.events"] = "linkstead/events.lua",
+    ["linkstead.frame"] = "linkstead/frame.lua",
+    ["linkstead.future"] = "linkstead/future.lua",
+    ["linkstead.joined_match"] = "linkstead/joined_match.lua",
+    ["linkstead.login"] = "linkstead/login.lua",
+    ["linkstead.loop"] = "linkstead/loop.lua",
+    ["linkstead.luasocket"] = "linkstead/luasocket.lua",
+    ["linkstead.match"] = "linkstead/match.lua",
+    ["linkstead.match_protocols"] = "linkstead/match_protocols.lua",
+    ["linkstead.move"] = "linkstead/move.lua",
+    ["linkstead.once"] = "linkstead/once.lua",
+    ["linkstead.options"] = "linkstead/options.lua",
+    ["linkstead.protobuf"] = "linkstead/protobuf.lua",
+    ["linkstead.protocols"] = "linkstead/protocols.lua",
+    ["linkstead.reader"] = "linkstead/reader.lua",
+    ["linkstead.reconnect"] = "linkstead/reconnect.lua",
+    ["linkstead.scalars"] = "linkstead/scalars.lua",
+    ["linkstead.session"] = "linkstead/session.lua",
+    ["linkstead.tagged"] = "linkstead/tagged.lua",
+  },
+}

@@ -1,0 +1,18 @@
+-- The Linkstead client for Lua 5.3 and 5.4; see docs/guides/lua.md.
+
+local Client = require("linkstead.client")
+local protobuf = require("linkstead.protobuf")
+local resolve = require("linkstead.options")
+
+local linkstead = { codes = require("linkstead.codes").by_name, encode = protobuf.encode, decode = protobuf.decode }
+
+---Creates a client, which dials at its first `poll`. Returns nil and a `bad_options` error for invalid options.
+---@param options linkstead.Options
+---@return linkstead.Client?
+---@return linkstead.Error?
+function linkstead.connect(options)
+  local settings, err = resolve(options)
+  return settings and Client.new(settings), err
+end
+
+return linkstead

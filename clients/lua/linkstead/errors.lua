@@ -1,0 +1,92 @@
+-- The one error type, for failed requests and for the causes of closed connections.
+
+local codes = require("linkstead.codes")
+local tagged = require("linkstead.tagged")
+
+---@class linkstead.GameCode
+---@field module integer
+---@field code integer
+---@field name string?
+---@field text string?
+
+---@class linkstead.Error
+---@field kind string See docs/guides/lua.md.
+---@field message string
+---@field retry linkstead.Retry
+---@field retry_after_ms integer
+---@field code integer The framework's number, or a kick's own code; 0 is none.
+---@field name string The name of the framework's, the game's or the match's code; may be empty.
+---@field game linkstead.GameCode? Set if the game refused the request.
+---@field cause linkstead.Error?
+---@field applied boolean? For `ended`, whether the match applied the input.
+local Error = { retry_after_ms = 0, code = 0, name = "" }
+Error.__index = Error
+
+---@return string
+function Error:__tostring()
+  return self.kind .. ": " .. self.message
+end
+
+---Returns whether this is a generated game code, or the framework's or a match's code of this name.
+---@param code linkstead.GameCode|string
+---@return boolean
+function Error:is(code)
+  if type(code) == "string" then return self.name == code and not self.game end
+  return self.game ~= nil and self.game.module == code.module and self.game.code == code.code
+end
+
+local errors = {}
+
+local RETRY_FIELD, NAME_FIELD, RETRY_MAX_MS = 2, 4095, 60000
+
+---@type fun(kind: string, message: string, retry: linkstead.Retry?, fields: table?): linkstead.Error
+function errors.new(kind, message, retry, fields)
+  local err = fields or {}
+  err.kind, err.message, err.retry = kind, message, retry or "never"
+  return setmetatable(err, Error)
+end
+
+---Returns an error for a message that was not sent and may be retried soon.
+---@type fun(kind: string, cause: string): linkstead.Error
+function errors.unsent(kind, cause)
+  return errors.new(kind, "failed to send: " .. cause .. "; retry later", "after", { retry_after_ms = 200 })
+end
+
+---@type fun(kind: string, row: linkstead.Code): linkstead.Error
+function errors.of_code(kind, row)
+  local fields = { code = row.number, name = row.name, retry_after_ms = row.retry_after_ms }
+  return errors.new(kind, ("%s (%d): %s"):format(row.name, row.number, row.text), row.retry, fields)
+end
+
+---Converts an error response.
+---@type fun(result: integer, body: string): linkstead.Error
+function errors.refusal(result, body)
+  local ok, fields = pcall(tagged.decode, body)
+  if not ok then fields = {} end
+  if result >= 1 << 32 then
+    local name = fields[NAME_FIELD]
+    if type(name) ~= "string" or #name > 64 or name:find("[^A-Za-z0-9_]") then name = "" end
+    local game = { module = result >> 32, code = (result & 0xffffffff ~ 0x80000000) - 0x80000000 }
+    local message = ("module %d returned its code %d %s"):format(game.module, game.code, name)
+    return errors.new("refused", (message:gsub(" $", "")), "never", { game = game, name = name })
+  end
+  local row = codes.by_result[result]
+  if not row then return errors.new("refused", "the server returned the unknown code " .. result) end
+  local err, delay_ms = errors.of_code("refused", row), fields[RETRY_FIELD]
+  if row.retry == "after" and math.type(delay_ms) == "integer" and delay_ms > 0 then
+    err.retry_after_ms = math.min(delay_ms, RETRY_MAX_MS)
+  end
+  return err
+end
+
+---Converts the ReportError that preceded the end of a connection.
+---@param report linkstead.Report
+---@return linkstead.Error
+function errors.reported(report)
+  local row = codes.by_name[report.name]
+  if row then return errors.of_code("reported", row) end
+  local message = ("the server closed the connection with code %d: %s"):format(report.code, report.text)
+  return errors.new("reported", message, "never", { code = report.code })
+end
+
+return errors

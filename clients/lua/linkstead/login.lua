@@ -1,0 +1,42 @@
+-- The steps of a login that the first dial, a reconnect and a move share.
+
+local Session = require("linkstead.session")
+local errors = require("linkstead.errors")
+
+local login = {}
+
+---Yields until the game has supplied a token. A resume needs none.
+---@type fun(client: linkstead.Client): string?, linkstead.Error?
+function login.token(client)
+  local source = client.session and "" or client.settings.token
+  if type(source) == "string" then return source end
+  local result = client.loop:future()
+  local function failed(cause)
+    result:settle(nil, errors.new("no_token", "failed to get a token: " .. cause, "after", { retry_after_ms = 1000 }))
+  end
+  local function done(token)
+    if type(token) == "string" then return result:settle(token) end
+    result:settle(nil, errors.new("no_token", "failed to log in: the token function has no token"))
+  end
+  client.loop:defer(function()
+    local ok, token = pcall(source, done)
+    if not ok then failed(tostring(token)) elseif type(token) == "string" then done(token) end
+  end)
+  client.loop:wait(client.settings.connect_timeout_ms, function() return result.done or client.closing end)
+  failed("timed out")
+  return result.value, result.error
+end
+
+---Applies an accepted Auth. Returns false if an old gateway ignored the resume and accepted a login instead.
+---@type fun(client: linkstead.Client, result: table): boolean
+function login.accept(client, result)
+  if client.session and not result.resumed then return false end
+  if not client.session and client.settings.resume and #result.secret == Session.SECRET_BYTES then
+    client.session = Session.new(client, result)
+  end
+  if client.session then client.session:connected(result) end
+  client.follows = nil
+  return true
+end
+
+return login

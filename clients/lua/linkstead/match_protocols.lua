@@ -1,0 +1,76 @@
+-- The protocols and error codes that all match types share.
+
+local errors = require("linkstead.errors")
+local describe = require("linkstead.protobuf").describe
+
+local match_protocols = {}
+
+local REFUSALS = {
+  [9001] = "NO_MATCH", [9002] = "QUEUED", [9003] = "STARTING", [9004] = "RECOVERING", [9005] = "ENDED",
+  [9006] = "NO_RESULT", [9010] = "JOIN_TICKET_INVALID", [9011] = "JOIN_TICKET_EXPIRED",
+  [9012] = "JOIN_TICKET_REPLAYED", [9013] = "MATCH_FULL", [9020] = "NOT_JOINED", [9021] = "SESSION_CLOSED",
+  [9022] = "INPUT_QUEUE_FULL", [9023] = "INPUT_OUT_OF_ORDER", [9024] = "INPUT_CONFLICT", [9025] = "INPUT_TOO_OLD",
+  [9026] = "INPUT_INVALID", [9030] = "NO_CAPACITY", [9031] = "REQUEST_CONFLICT", [9032] = "REQUEST_INVALID",
+  [9033] = "PLAYER_BUSY",
+}
+
+local ID = describe("MatchId", "match_id:uint64")
+local RESULT = describe("MatchResult",
+  "match_id:uint64 generation:uint64 epoch:uint64 tick:uint64 aborted:string summary:bytes players:message[]",
+  describe("Participant", "seat:uint32 account:string session:uint64 processed:uint64"))
+local PROTOCOLS = {
+  ticket = { protocol = 1, request = ID, reply = describe("Ticket", "match_id:uint64 token:bytes") },
+  join = {
+    protocol = 2,
+    request = describe("Join", "match_id:uint64 token:bytes client:fixed64"),
+    reply = describe("Joined",
+      "epoch:uint64 seat:uint32 spectator:bool session:uint64 processed:uint64 tick:uint64 tick_rate:uint32"),
+  },
+  input = {
+    protocol = 3,
+    request = describe("Input",
+      "match_id:uint64 session:uint64 sequence:uint64 body:bytes epoch:uint64 acknowledged:uint64"),
+    reply = describe("Applied", "tick:uint64 code:sint32 reply:bytes predicted:bool"),
+  },
+  ack = { protocol = 4, notify = describe("Ack", "match_id:uint64 epoch:uint64 tick:uint64") },
+  leave = { protocol = 5, request = describe("Leave", "match_id:uint64 session:uint64") },
+  result = { protocol = 6, request = ID, reply = RESULT },
+  State = {
+    protocol = 101,
+    push = describe("State", "match_id:uint64 epoch:uint64 tick:uint64 age:uint64 predicted:bool changes:bytes"),
+  },
+  Moved = { protocol = 102, push = describe("Moved", "match_id:uint64 epoch:uint64") },
+  Ended = { protocol = 103, push = RESULT },
+}
+
+---Returns the protocols of the match type with this module ID.
+---@type fun(module: integer): table<string, table>
+function match_protocols.of(module)
+  local bound = {}
+  for name, protocol in pairs(PROTOCOLS) do
+    bound[name] = setmetatable({ name = "Match." .. name, module = module }, { __index = protocol })
+  end
+  return bound
+end
+
+---@type fun(name: string): linkstead.Error
+function match_protocols.refused(name)
+  return errors.new("refused", "the match refused the request with " .. name, "never", { name = name, match = true })
+end
+
+---Converts a game code of the match framework to its named error.
+---@type fun(err: linkstead.Error): linkstead.Error
+function match_protocols.typed(err)
+  local name = err.game and REFUSALS[err.game.code]
+  return name and match_protocols.refused(name) or err
+end
+
+---@type fun(err: linkstead.Error, ...: string): boolean
+function match_protocols.is_any(err, ...)
+  for _, name in ipairs({ ... }) do
+    if err:is(name) then return true end
+  end
+  return false
+end
+
+return match_protocols

@@ -1,0 +1,103 @@
+-- Validates the options of `connect` and adds their defaults.
+
+local errors = require("linkstead.errors")
+
+---@class linkstead.Options
+---@field address string|string[] The gateways, each `host:port`.
+---@field first integer? The index of the gateway to try first; by default the account selects it.
+---@field account string? May be omitted if the token names the account.
+---@field token string|(fun(done: fun(token: string?)): string?)|nil A function is called before each login.
+---@field version string? `a.b.c.d`.
+---@field device string?
+---@field resume boolean? Resumes the session after a lost connection, and leaves a draining gateway.
+---@field queue_notices boolean?
+---@field reconnect boolean?
+---@field tries_max integer? 0 is unlimited.
+---@field first_wait_ms integer?
+---@field wait_max_ms integer?
+---@field stable_ms integer? A connection that lasts this long resets the backoff.
+---@field connect_timeout_ms integer?
+---@field timeout_ms integer?
+---@field keep_alive_ms integer?
+---@field in_flight_max integer?
+---@field out_bytes_max integer?
+---@field payload_bytes_max integer?
+---@field poll_bytes_max integer? The most that one `poll` reads from a connection.
+---@field transport linkstead.Transport?
+---@field random (fun(count: integer): string)? Returns cryptographically random bytes.
+
+local DEFAULTS = {
+  account = "", token = "", version = "", device = "", resume = false, queue_notices = false, reconnect = true,
+  tries_max = 20, first_wait_ms = 200, wait_max_ms = 10000, stable_ms = 10000, connect_timeout_ms = 10000,
+  timeout_ms = 10000, keep_alive_ms = 25000, in_flight_max = 64, out_bytes_max = 1024 * 1024,
+  payload_bytes_max = 64 * 1024, poll_bytes_max = 256 * 1024,
+}
+local MAY_BE_ZERO = { tries_max = true, stable_ms = true }
+local OTHER_TYPES = {
+  address = "string table", first = "number", token = "string function", transport = "table", random = "function",
+}
+
+---@type fun(count: integer): string
+local function urandom(count)
+  local file = assert(io.open("/dev/urandom", "rb"))
+  file:setvbuf("no")
+  local bytes = file:read(count)
+  file:close()
+  return bytes
+end
+
+---@type fun(ok: any, problem: string, ...: any)
+local function check(ok, problem, ...)
+  if not ok then error(problem:format(...), 0) end
+end
+
+---@type fun(given: linkstead.Options): table
+local function resolve(given)
+  check(type(given) == "table", "the options must be a table")
+  local settings = setmetatable({}, { __index = DEFAULTS })
+  for key, value in pairs(given) do
+    check(OTHER_TYPES[key] or DEFAULTS[key] ~= nil, "there is no option %s", key)
+    check((OTHER_TYPES[key] or type(DEFAULTS[key])):find(type(value)), "%s must not be a %s", key, type(value))
+    local least = MAY_BE_ZERO[key] and 0 or 1
+    check(type(value) ~= "number" or math.tointeger(value) and value >= least,
+      "%s must be an integer from %d", key, least)
+    settings[key] = value
+  end
+  local account, version = settings.account, settings.version
+  check((account ~= "" or settings.token ~= "") and #account <= 128 and utf8.len(account)
+    and not account:find("[\0-\31\127]"), "account must have 1 to 128 bytes of UTF-8 without control characters")
+  check(version == "" or version:find("^%d+%.%d+%.%d+%.%d+$"), "version %s is not of the form a.b.c.d", version)
+  check(#settings.device <= 64 and require("linkstead.scalars").kinds.string.encode(settings.device),
+    "device must have at most 64 bytes of UTF-8")
+  settings.addresses = type(given.address) == "table" and { table.unpack(given.address) } or { given.address }
+  check(#settings.addresses > 0, "address names no gateway")
+  for _, address in ipairs(settings.addresses) do check(type(address) == "string", "an address must be a string") end
+  local hash = 0
+  for _, byte in utf8.codes(account) do hash = (hash * 31 + byte) % 1000003 end
+  settings.first = settings.first or hash % #settings.addresses + 1
+  check(settings.addresses[settings.first], "first is not an index of address")
+  settings.transport = settings.transport or require("linkstead.luasocket")
+  check(type(settings.transport.connect) == "function" and type(settings.transport.clock) == "function",
+    "transport needs the functions connect and clock")
+  settings.random = settings.random or urandom
+  local ok, sample = pcall(settings.random, 32)
+  ok = ok and type(sample) == "string" and #sample == 32
+  check(ok or not (settings.resume or given.random), "there is no source of random bytes; set the option random")
+  -- Lua 5.3's `math.random` is unseeded, so every client would draw the same jitter.
+  local state = ok and string.unpack("i8", sample) or hash + math.floor(settings.transport.clock() * 1e6)
+  settings.next_integer = function()
+    state = state * 6364136223846793005 + 1442695040888963407
+    return state
+  end
+  settings.jitter = function() return (settings.next_integer() >> 11) / 2 ^ 53 end
+  return settings
+end
+
+---@param given linkstead.Options
+---@return table? settings
+---@return linkstead.Error? err
+return function(given)
+  local ok, result = pcall(resolve, given)
+  if ok then return result end
+  return nil, errors.new("bad_options", "failed to create the client: " .. tostring(result))
+end

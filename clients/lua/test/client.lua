@@ -1,0 +1,164 @@
+-- The client against a simulated gateway.
+
+local frame = require("linkstead.frame")
+local harness = require("test.harness")
+local linkstead = require("linkstead")
+local protobuf = require("linkstead.protobuf")
+local protocols = require("linkstead.protocols")
+
+local test, equal, ECHO, PUSH = harness.test, harness.equal, harness.ECHO, harness.PUSH
+
+local function reliable(number, text)
+  return { number = number, type_id = frame.key(PUSH), body = protobuf.encode(harness.NOTE, { text = text }) }
+end
+
+test("invalid options are errors", function()
+  for _, options in ipairs({ {}, { account = "a" }, { account = "a", address = "a:1", timeout_ms = 0 }, { typo = 1 } }) do
+    equal(select(2, linkstead.connect(options)).kind, "bad_options")
+  end
+end)
+
+test("a token function may complete later", function()
+  local complete
+  local _, world = harness.dial({ token = function(done) complete = done end })
+  equal(#world, 0)
+  complete("ticket")
+  world.run()
+  equal(select(2, world[1]:accept())[2], "ticket")
+end)
+
+test("a late reply does not complete a request twice", function()
+  local client, world = harness.open()
+  local outcomes = {}
+  client:request(ECHO, {}, { timeout_ms = 50 }):on_done(function(_, err) table.insert(outcomes, err.kind) end)
+  world.run(100)
+  world[1]:reply(world[1]:take(ECHO), "")
+  client:close()
+  world.run()
+  equal(table.concat(outcomes), "timeout")
+  equal(client:poll(), false)
+end)
+
+test("partial writes and reads keep frames whole", function()
+  local client, world = harness.open()
+  client.settings.poll_bytes_max = 1
+  world[1].send_max = 1
+  local future = client:request(ECHO, { text = "世界" })
+  world.run(400)
+  local request = world[1]:take(ECHO)
+  world[1]:reply(request, request.body)
+  world.run(400)
+  equal(future.value.text, "世界")
+end)
+
+test("limits reject a request without sending it", function()
+  local client = harness.open({ in_flight_max = 1, payload_bytes_max = 20 })
+  equal(client:request(ECHO, { text = ("x"):rep(17) }).error.kind, "too_large")
+  equal(client:request(ECHO, { text = ("x"):rep(16) }).done, false)
+  equal(client:request(ECHO).error.kind, "busy")
+end)
+
+test("random frames never raise, and requests complete", function()
+  math.randomseed(1)
+  local ids = { ECHO, PUSH, protocols.REPORT_ERROR, protocols.RELIABLE, protocols.RESYNC, protocols.QUEUED }
+  local malformed = 0
+  for _ = 1, 500 do
+    local client, world = harness.open({ resume = true, reconnect = false })
+    client:on(PUSH, function() end)
+    local future, id = client:request(ECHO), ids[math.random(#ids)]
+    local noise = ("."):rep(math.random(0, 12)):gsub(".", function() return string.char(math.random(0, 255)) end)
+    world[1].incoming = string.pack("<i4i4s4", id.module, id.protocol, string.char(math.random(0, 3)) .. noise)
+    world[1].ended = true
+    world.run()
+    assert(future.done and client.state == "closed" and client.cause.kind ~= "broken", tostring(client.cause))
+    if client.cause.kind == "bad_bytes" then malformed = malformed + 1 end
+  end
+  assert(malformed > 100)
+end)
+
+test("a failing callback becomes an error event", function()
+  local client, world = harness.open()
+  client:on(PUSH, function() error("in a handler") end)
+  client:spawn(function()
+    client:sleep(10):await()
+    error("in a coroutine")
+  end)
+  world[1]:push(PUSH, {})
+  world.run(50)
+  assert(world.faults[1].message:find("in a handler") and world.faults[2].message:find("in a coroutine"))
+  equal(client.state, "open")
+end)
+
+test("reliable pushes arrive once and in order across a resume", function()
+  local client, world = harness.open({ resume = true })
+  local texts = ""
+  client:on(PUSH, function(note) texts = texts .. note.text end)
+  for _, number in ipairs({ 2, 1, 1, 4 }) do world[1]:push(protocols.RELIABLE, reliable(number, tostring(number))) end
+  world.run(1100)
+  local _, sync = world[1]:take(protocols.SYNC)
+  assert(sync.received == 2 and sync.replay)
+  world[1].ended = true
+  world.run(300)
+  equal(world[2]:accept(true).resume.received, 2)
+  for number = 2, 3 do world[2]:push(protocols.RELIABLE, reliable(number, tostring(number))) end
+  world.run()
+  equal(texts, "1234")
+end)
+
+test("a refused resume logs in and names the old session", function()
+  local _, world = harness.open({ resume = true })
+  world[1].ended = true
+  world.run(300)
+  world[2]:reply(world[2]:take(protocols.AUTH), "\0", linkstead.codes.RESUME_REFUSED.result)
+  world.run()
+  local options = world[3]:accept()
+  assert(options.follows == 9 and not options.resume)
+end)
+
+test("a move waits for replies and holds new requests", function()
+  local client, world = harness.open({ resume = true })
+  local before = client:request(ECHO)
+  world[1]:push(protocols.RECONNECT, { delay_ms = 10 })
+  world.run(50)
+  local held = client:request(ECHO, { text = "held" })
+  assert(world[2].address ~= world[1].address and not world[2]:take(protocols.AUTH))
+  world[1]:reply(world[1]:take(ECHO), "")
+  world.run()
+  world[2]:accept(true)
+  world.run()
+  world[1]:reply(world[1]:take(protocols.KEEP_ALIVE), "\0")
+  world.run()
+  world[2]:reply(world[2]:take(ECHO), "")
+  world.run()
+  assert(before.value and held.value and world[1].closed and client.address == world[2].address)
+end)
+
+test("a failed move releases held requests to the old gateway", function()
+  local client, world = harness.open({ resume = true })
+  world[1]:push(protocols.RECONNECT, {})
+  world.run(20)
+  client:request(ECHO)
+  world[2].ended = true
+  world.run()
+  assert(world[1]:take(ECHO))
+end)
+
+test("a once request is resent unchanged after a resume", function()
+  local client, world = harness.open({ resume = true })
+  local future = client:request_once(ECHO, { text = "x" })
+  world.run()
+  local range = protobuf.encode(protocols.RANGE, { first = 5, count = 2, protocols = { ECHO.protocol } })
+  world[1]:reply(world[1]:take({ module = 1, protocol = protocols.RANGE_PROTOCOL }), range)
+  world.run()
+  local first = world[1]:take(ECHO)
+  equal(protobuf.decode(protocols.NUMBER, first.body).number, 5)
+  world[1].ended = true
+  world.run(300)
+  world[2]:accept(true)
+  world.run(400)
+  local second = world[2]:take(ECHO)
+  equal(second.body, first.body)
+  world[2]:reply(second, "")
+  world.run()
+  assert(future.value)
+end)
