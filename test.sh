@@ -10,7 +10,7 @@ usage="usage: ./test.sh [quick | release | long | PACKAGE [FILTER...]]
   quick      the same without the script lints, the docs and the browser
   PACKAGE    the tests of one package, such as linkd or provider, whose names contain a FILTER
   release    the release build, every benchmark, MySQL 8 and PgBouncer, other feature sets, a new project,
-             the files in deploy/, the C# client, the install checks
+             the files in deploy/, the C# and Lua clients, the install checks
   long       many rounds of kills, power cuts, full disks and seeds; fuzzing; mutation testing"
 
 # rustup and Debian put programs where a bare PATH does not look.
@@ -207,9 +207,16 @@ sdk() {
     cargo_linted build --workspace --bins --examples && "clients/$1/test.sh" "$target/debug"
 }
 
+# A C#, a Lua and a browser client in a rolling restart. It uses the files that the SDKs' scripts leave behind.
+chat() {
+    npm --prefix clients/js ci --no-progress &&
+        CSHARP_CHAT="mono '$target/csharp/Chat.exe'" LUA_CHAT="lua5.4 clients/lua/conformance/chat.lua" \
+            LUA_PATH="clients/lua/?.lua;$target/lua/?.lua;;" node --test clients/js/release/chat.test.js
+}
+
 release_lane() {
     stage packages install_packages "${common_packages[@]}" "${bench_packages[@]}" "${pooler_packages[@]}" \
-        "${deploy_packages[@]}"
+        "${deploy_packages[@]}" "${browser_packages[@]}"
     stage build cargo build --release -p linkstead-cli -p linkstead-bench
     stage up cargo run --release -- up --base-port 0 --bots 200 --seconds 10 --json
     stage bench benchmarks
@@ -219,6 +226,8 @@ release_lane() {
     stage features feature_sets
     stage deploy deploy_files
     stage csharp sdk csharp
+    stage lua sdk lua
+    stage chat chat
     stage new tests/scripts/new_game.sh "$target/release/linkstead" cold
     stage install tests/scripts/install.sh
 }
