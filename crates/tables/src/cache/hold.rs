@@ -56,12 +56,14 @@ impl Cache {
         self.arbiter.send();
     }
 
-    /// Holds the record if this provider currently has it exclusively.
-    fn try_hold(self: &Arc<Self>, cell: &CellRef) -> Option<Hold> {
+    /// Holds the record if this provider currently has it exclusively. A caller that `waited` for this grant may hold it
+    /// despite a pending reduce; otherwise two providers could take it from each other forever.
+    fn try_hold(self: &Arc<Self>, cell: &CellRef, waited: bool) -> Option<Hold> {
         let term = self.lease.term(self.now())?;
         let mut locked = cell.lock();
         let Cell { gone, own, term: since, permit, .. } = &*locked;
-        if *gone || (!own && *since != term) || !permit.may_hold() {
+        let may_hold = permit.may_hold() || waited && permit.usable() == Mode::Modify;
+        if *gone || (!own && *since != term) || !may_hold {
             return None;
         }
         locked.touched = true;
@@ -88,7 +90,7 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
     /// Holds a record without waiting. Returns `None` if this provider does not have it exclusively or the
     /// global cache has requested it back.
     pub fn try_hold(&self, key: &K) -> Option<Hold> {
-        self.cache().try_hold(&self.cell_of(key)?)
+        self.cache().try_hold(&self.cell_of(key)?, false)
     }
 
     /// Acquires and holds a record. Other providers release it unless they hold it themselves.
@@ -127,6 +129,6 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
         cache.want(&mut asked.wants, &asked.waiter);
         asked.waiter.wait().await?;
         // Take the hold while the record is still pinned, so that it cannot be lost in between.
-        Ok(cache.try_hold(&asked.wants[0].0))
+        Ok(cache.try_hold(&asked.wants[0].0, true))
     }
 }

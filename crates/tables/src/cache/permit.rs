@@ -57,7 +57,7 @@ pub enum Event {
     },
     /// A waiter released its pin.
     Unpinned,
-    /// A hold was taken, as allowed by [`Permit::may_hold`]. The grant is not reduced until the hold ends.
+    /// A hold was taken on an exclusive record. The grant is not reduced until the hold ends.
     Held,
     /// A hold was dropped.
     Released,

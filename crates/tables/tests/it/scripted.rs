@@ -95,6 +95,7 @@ async fn late_reduces_are_ignored_or_confirmed_once() {
     };
     let (put, ()) = tokio::join!(db.run(|tx| purses.put(tx, &1, purse(1))), writing);
     put.unwrap();
+    db.registered().await.unwrap();
     let record = base::hash::wide(&[&1_u32.to_be_bytes()[..], &1_u64.to_be_bytes()].concat());
     let reduce = |seq, to| FromArbiter::Reduce { record, seq, to, within: Span::secs(2) };
     say(&listener, reduce(4, Mode::Invalid));
@@ -113,6 +114,24 @@ async fn late_reduces_are_ignored_or_confirmed_once() {
     let unknown = reduce(1, Mode::Invalid);
     say(&listener, unknown);
     while !matches!(arbiter.word().await, ToArbiter::Reduced { to: Mode::Invalid, .. }) {}
+}
+
+/// Another provider wants the record before it is loaded here. Giving it up unused would let both wait forever.
+#[tokio::test]
+async fn grant_serves_its_hold_before_a_reduce() {
+    let (db, arbiter, listener) = provider(&backend());
+    let purses = db.table::<u64, Purse>().unwrap();
+    let record = base::hash::wide(&[&1_u32.to_be_bytes()[..], &1_u64.to_be_bytes()].concat());
+    let granting = async {
+        let (request, _) = arbiter.asked(Mode::Modify).await;
+        say(&listener, grant(request, Mode::Modify, 5, true));
+        say(&listener, FromArbiter::Reduce { record, seq: 5, to: Mode::Invalid, within: Span::secs(2) });
+    };
+    let (hold, ()) = tokio::join!(purses.hold(&1, Duration::from_secs(10)), granting);
+    let hold = hold.unwrap();
+    assert!(arbiter.is_silent() && purses.try_hold(&1).is_none());
+    drop(hold);
+    assert!(matches!(arbiter.word().await, ToArbiter::Reduced { seq: 5, to: Mode::Invalid, .. }));
 }
 
 /// Without a lease nothing is committed, and nothing is answered that was only read; with the next one all goes on.
