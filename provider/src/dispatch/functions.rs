@@ -58,8 +58,14 @@ impl<M: Module> Handlers<M> {
                     Ok(async move { encode(&running.await?).map_err(internal) })
                 };
                 let (protocol, handler) = (spec.id, HandlerIndex::NONE);
-                let options =
-                    RunOptions { protocol, handler, once: None, durability, encode: |_| Ok(Vec::new()) };
+                let options = RunOptions {
+                    protocol,
+                    handler,
+                    once: None,
+                    durability,
+                    encode: |_| Ok(Vec::new()),
+                    order: None,
+                };
                 match drive(&cx, &options, attempt).await {
                     Ended::Ran(result) => result.map_err(|error| failure(&error, M::ERROR_CODES, true)),
                     Ended::Before(_) => unreachable!("a function's transaction is not deduplicated"),

@@ -111,7 +111,14 @@ where
     });
     let durability = if info.elsewhere { Durability::Sync } else { Durability::Memory };
     let encode = |result: &A| codec::write(result).map(Vec::from);
-    let options = RunOptions { protocol: method.name, handler: HandlerIndex::NONE, once, durability, encode };
+    let options = RunOptions {
+        protocol: method.name,
+        handler: HandlerIndex::NONE,
+        once,
+        durability,
+        encode,
+        order: None,
+    };
     match drive(&cx, &options, handler).await {
         Ended::Ran(result) => codec::write(&result?),
         Ended::Before(reply) => Ok(reply.into()),

@@ -16,6 +16,7 @@ use super::interceptor::Interceptors;
 use super::methods::Methods;
 use crate::api::cx::Cx;
 use crate::functions::entry;
+use crate::gateway::commit_queue::ReplyOrder;
 use crate::gateway::job::Work;
 use crate::gateway::moves::OneWay;
 use crate::gateway::reply::Answer;
@@ -177,21 +178,24 @@ impl<M: Module> Handlers<M> {
                         request.map_err(|error| Error::framework(&code::DECODE_ERROR, error.to_string()))?;
                     Ok(handler(module.clone(), tx, request))
                 };
+                let order = ReplyOrder::new(protocol.parallel, interceptors.is_some());
                 let ended = match once::of(protocol.name, field, &cx, &body) {
                     Ok(once) => {
-                        let encode = |reply: &A| Ok(reply.encode_to_vec());
-                        let durability = Durability::Memory;
                         let options = RunOptions {
                             protocol: protocol.name,
                             handler: answer.handler,
                             once,
-                            durability,
-                            encode,
+                            durability: Durability::Memory,
+                            encode: |reply: &A| Ok(reply.encode_to_vec()),
+                            order: Some(&order),
                         };
                         drive(&cx, &options, run).await
                     }
                     Err(error) => Ended::Ran(Err(error)),
                 };
+                if let Some(session) = cx.session() {
+                    order.wait(session).await;
+                }
                 let result = match ended {
                     Ended::Ran(result) => result,
                     Ended::Before(reply) => A::decode(reply.as_slice()).map_err(|error| {

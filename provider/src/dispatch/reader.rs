@@ -18,7 +18,7 @@ use super::table::Table;
 use crate::api::cx::Cx;
 use crate::gateway::auth;
 use crate::gateway::connection::{Conn, ConnAction, ConnEvent};
-use crate::gateway::job::{self, Job, Work};
+use crate::gateway::job::{self, Job, Progress, Work};
 use crate::gateway::reply::Answer;
 use crate::gateway::request_queue::{Action, Dropped, Event, Request, Ticket};
 use crate::gateway::session::{Opened, Session};
@@ -30,6 +30,8 @@ const INLINE_BUDGET: Span = Span::micros(200);
 /// A batch of requests that are this cheap may run longer, up to the second limit. The run queue would cost more.
 const CHEAP_REQUEST: Span = Span::micros(2);
 const INLINE_BUDGET_MAX: Span = Span::millis(2);
+/// The requests that a batch must have finished before it counts as cheap.
+const CHEAP_REQUESTS_MIN: u64 = 8;
 
 /// Requests between two checks of the send buffer.
 const REQUESTS_PER_CHECK: u32 = 8;
@@ -58,6 +60,10 @@ pub(crate) struct RequestReader {
     unchecked: u32,
     /// Requests that this batch has finished inline.
     finished: u64,
+    /// The time of this batch's early flushes, and its longest request. A cheap batch is not charged for them,
+    /// because they include the time for which the kernel ran another thread.
+    flushing: Span,
+    longest: Span,
     /// Counted locally and added to the metrics at the end of the batch.
     requests: u64,
     inline: u64,
@@ -76,6 +82,7 @@ impl Handler for RequestReader {
         if self.batch.is_none() {
             self.now = self.conn.gateways.common.clock.now();
             (self.batch, self.latest, self.finished) = (Some(self.now), self.now, 0);
+            (self.flushing, self.longest) = (Span::ZERO, Span::ZERO);
             self.conn.batch_begin();
         }
         match frame.meta.kind {
@@ -123,6 +130,8 @@ impl RequestReader {
             latest: Mono::ZERO,
             unchecked: 0,
             finished: 0,
+            flushing: Span::ZERO,
+            longest: Span::ZERO,
             requests: 0,
             inline: 0,
             actions: Vec::new(),
@@ -192,11 +201,17 @@ impl RequestReader {
             Some(trace) => self.traced(*trace, sid, entry.protocol.name, work),
         };
         let job = Job { work: level::scoped(class.level, work), answer };
-        let used = self.batch.map_or(Span::ZERO, |began| self.latest.since(began));
-        let budget = Span(CHEAP_REQUEST.0 * self.finished).clamp(INLINE_BUDGET, INLINE_BUDGET_MAX);
-        let inline = used < budget && scheduler.allows_inline(self.latest, class);
+        let inline = self.has_budget() && scheduler.allows_inline(self.latest, class);
         let request = Request { job, class, parallel: entry.protocol.parallel };
         Ok(sessions.submit(self.latest, sid, request, inline, actions))
+    }
+
+    /// Returns whether this batch may run another request inline.
+    fn has_budget(&self) -> bool {
+        let used = self.batch.map_or(Span::ZERO, |began| self.latest.since(began));
+        let charged = Span(used.0.saturating_sub((self.flushing + self.longest).0));
+        let cheap = Span(CHEAP_REQUEST.0 * self.finished).min(INLINE_BUDGET_MAX);
+        used < INLINE_BUDGET || self.finished >= CHEAP_REQUESTS_MIN && charged < cheap
     }
 
     /// Puts a sampled request into its span, which includes its time in the queue.
@@ -226,21 +241,28 @@ impl RequestReader {
     }
 
     fn run(&mut self, sid: LinkSid, mut job: Job, parallel: bool, waited: Span) {
-        let scope = self.conn.scope(sid).enter();
-        let polled = job::poll(&mut job.work, &mut Context::from_waker(Waker::noop()));
-        drop(scope);
-        self.latest = self.conn.gateways.common.clock.now();
+        let polled =
+            job::advance(&mut job.work, self.conn.scope(sid), &mut Context::from_waker(Waker::noop()));
+        let began = std::mem::replace(&mut self.latest, self.conn.gateways.common.clock.now());
+        self.longest = self.longest.max(self.latest.since(began));
         self.unchecked += 1;
         if self.unchecked >= REQUESTS_PER_CHECK || polled.is_pending() {
             (self.unchecked, self.now) = (0, self.latest);
             self.count();
             self.conn.link.outbox.flush_early();
+            self.latest = self.conn.gateways.common.clock.now();
+            self.flushing = self.flushing + self.latest.since(self.now);
         }
         match polled {
             // The pool polls it again, which registers the real waker.
             Poll::Pending => return self.conn.hand_over(sid, job, parallel, waited),
-            Poll::Ready(Ok(())) => {}
-            Poll::Ready(Err(text)) => self.conn.broke(sid, job.answer, &text),
+            Poll::Ready(Progress::Ended(Ok(()))) => {}
+            Poll::Ready(Progress::Ended(Err(text))) => self.conn.broke(sid, job.answer, &text),
+            Poll::Ready(Progress::Parked(parking)) => {
+                (self.inline, self.finished) = (self.inline + 1, self.finished + 1);
+                let next = self.conn.park(self.latest, sid, job, parallel, parking);
+                return self.conn.enqueue(self.latest, next);
+            }
         }
         self.inline += 1;
         self.finished += 1;

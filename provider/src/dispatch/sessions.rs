@@ -9,6 +9,7 @@ use wire::session::{self, message};
 use super::module::{Entry, Start};
 use super::table::type_id;
 use crate::api::cx::Cx;
+use crate::gateway::commit_queue::ReplyOrder;
 use crate::gateway::reply::Answer;
 use crate::presence::service::Service;
 use crate::shared::descriptor::{Descriptor, Protocol};
@@ -86,6 +87,9 @@ pub(super) fn fenced(service: Arc<Service>, entry: Entry) -> Entry {
 }
 
 pub(super) async fn reply(cx: &Cx, answer: Answer, protocol: &'static Protocol, result: Result<()>) {
+    if let Some(session) = cx.session() {
+        ReplyOrder::new(protocol.parallel, false).wait(session).await;
+    }
     if let Err(unsent) = answer.finish(cx.session(), protocol, &[], result) {
         Box::pin(answer.wait(cx.session(), unsent)).await;
     }

@@ -11,6 +11,7 @@ use prost::Message;
 use wire::code;
 use wire::link::{self, message};
 
+use super::commit_queue::CommitQueue;
 use super::dial_plan::Key;
 use super::job::Job;
 use super::link_ref::LinkRef;
@@ -41,6 +42,7 @@ pub(crate) struct Conn {
     pub gateways: Arc<Gateways>,
     hooks: Arc<dyn ModuleHooks>,
     sessions: Mutex<Sessions<Arc<Session>, Job>>,
+    pub(super) commits: CommitQueue,
     /// The index of the linkd worker.
     worker: u8,
     /// The linkd's name, for log lines.
@@ -73,6 +75,7 @@ impl Conn {
             gateways,
             hooks,
             sessions: Mutex::new(sessions),
+            commits: CommitQueue::default(),
             worker,
             announced: AtomicBool::new(false),
             introduced: AtomicBool::new(false),

@@ -8,6 +8,7 @@ use std::task::{Context, Poll};
 use base::fault::panic_text;
 use node::trace::Scope;
 
+use super::commit_queue::{self, Parking};
 use super::reply::Answer;
 
 /// Runs one request and sends its reply. Only this future holds the session; everything else uses the sid.
@@ -27,6 +28,25 @@ pub(crate) fn poll<F: Future + ?Sized>(
     match catch_unwind(AssertUnwindSafe(|| work.as_mut().poll(cx))) {
         Ok(poll) => poll.map(Ok),
         Err(panic) => Poll::Ready(Err(panic_text(&*panic).unwrap_or("no message").to_owned())),
+    }
+}
+
+/// Why a request needs no more polls from its current poller.
+pub(crate) enum Progress {
+    /// It has replied, or panicked with this text.
+    Ended(Result<(), String>),
+    /// It continues in the commit queue.
+    Parked(Parking),
+}
+
+/// Polls a client's request once, in its session's scope.
+pub(crate) fn advance(work: &mut Work, scope: Scope, cx: &mut Context<'_>) -> Poll<Progress> {
+    let _scope = scope.enter();
+    match poll(work, cx) {
+        Poll::Ready(ended) => Poll::Ready(Progress::Ended(ended)),
+        Poll::Pending => {
+            commit_queue::requested().map_or(Poll::Pending, |how| Poll::Ready(Progress::Parked(how)))
+        }
     }
 }
 

@@ -4,6 +4,7 @@ pub(crate) mod auth;
 pub(crate) mod backpressure;
 pub(crate) mod bind;
 pub(crate) mod broadcast;
+pub(crate) mod commit_queue;
 pub(crate) mod connection;
 pub(crate) mod delivery;
 pub mod dial_plan;

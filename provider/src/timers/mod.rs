@@ -102,7 +102,14 @@ fn backoff(failures: u32) -> Duration {
 /// returns the due time if it fired the timer.
 async fn transact(cx: &Cx, name: &'static str, body: impl FnMut(Tx) -> Running<Option<u64>>) -> Result<bool> {
     let (handler, durability, mut body) = (HandlerIndex::NONE, Durability::Sync, body);
-    let options = RunOptions { protocol: name, handler, once: None, durability, encode: |_| Ok(Vec::new()) };
+    let options = RunOptions {
+        protocol: name,
+        handler,
+        once: None,
+        durability,
+        encode: |_| Ok(Vec::new()),
+        order: None,
+    };
     let mut driven = Box::pin(drive(cx, &options, |tx| Ok(body(tx))));
     let result = match poll_fn(|task| job::poll(&mut driven, task)).await {
         Ok(Ended::Ran(result)) => result,

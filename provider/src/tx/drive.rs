@@ -16,13 +16,14 @@ use super::effects::Effects;
 use super::once::{self, Once};
 use super::{Inner, Slot, Tx};
 use crate::api::cx::Cx;
+use crate::gateway::commit_queue::{Parking, ReplyOrder};
 use crate::presence::service::Service;
 use crate::shared::error::{Error, Result};
 use crate::shared::metrics::HandlerIndex;
 use crate::shared::overload::storage_limit::Wait;
 
 /// How a handler is run.
-pub(crate) struct RunOptions<A> {
+pub(crate) struct RunOptions<'a, A> {
     pub protocol: &'static str,
     pub handler: HandlerIndex,
     /// The request's identity, if it is deduplicated.
@@ -31,6 +32,19 @@ pub(crate) struct RunOptions<A> {
     pub durability: Durability,
     /// Encodes the result that is stored for duplicate requests.
     pub encode: fn(&A) -> Result<Vec<u8>>,
+    /// Set for a client's request, whose effects follow the replies to its session's earlier requests.
+    pub order: Option<&'a ReplyOrder>,
+}
+
+impl<A> RunOptions<'_, A> {
+    /// Waits for the session's earlier replies. With `parking`, it waits in the commit queue even if there are none.
+    async fn wait_in_order(&self, cx: &Cx, parking: Option<Parking>) {
+        match (self.order.zip(cx.session()), parking) {
+            (Some((order, _)), Some(parking)) => order.park(parking).await,
+            (Some((order, session)), None) => order.wait(session).await,
+            (None, _) => {}
+        }
+    }
 }
 
 /// The outcome of a transactional handler.
@@ -44,7 +58,7 @@ pub(crate) enum Ended<A> {
 /// Runs `handler` until it commits or fails, each time on the original request.
 pub(crate) async fn drive<A, F>(
     cx: &Cx,
-    options: &RunOptions<A>,
+    options: &RunOptions<'_, A>,
     mut handler: impl FnMut(Tx) -> Result<F>,
 ) -> Ended<A>
 where
@@ -78,7 +92,7 @@ enum Run<A> {
 
 async fn run<A, F>(
     cx: &Cx,
-    options: &RunOptions<A>,
+    options: &RunOptions<'_, A>,
     attempt: &mut Attempt,
     handler: &mut impl FnMut(Tx) -> Result<F>,
 ) -> Run<A>
@@ -125,23 +139,38 @@ where
         (None, _) => Run::Again,
         (Some(End::Failed(error)), _) => given_up(cx, error),
         // The handler's reads were consistent, so the panic is a real bug.
-        (Some(End::Over(_)), Err(panic)) => resume_unwind(panic),
+        (Some(End::Over(_)), Err(panic)) => {
+            options.wait_in_order(cx, None).await;
+            resume_unwind(panic)
+        }
         (Some(End::Over(_)), Ok(Err(error))) => Run::Over(Ended::Ran(Err(error))),
         (Some(End::Over(committed)), Ok(Ok(reply))) => {
-            let pending = PendingEffects { cx, committed, effects: Some(effects) };
-            let written = cx.common().storage_wait(Wait::Commit, pin!(attempt.durable(committed))).await;
-            match written {
-                Ok(()) => {
-                    pending.dispatch();
-                    Run::Over(Ended::Ran(Ok(reply)))
-                }
-                Err(error) => {
-                    pending.forget();
-                    given_up(cx, error)
-                }
+            match acknowledge(cx, options, attempt, committed, effects).await {
+                Ok(()) => Run::Over(Ended::Ran(Ok(reply))),
+                Err(error) => given_up(cx, error),
             }
         }
     }
+}
+
+/// Waits until a commit may be acknowledged, and sends its effects.
+async fn acknowledge<A>(
+    cx: &Cx,
+    options: &RunOptions<'_, A>,
+    attempt: &Attempt,
+    committed: Committed,
+    effects: Effects,
+) -> Result<(), tables::Error> {
+    let parking = if effects.changes_provider() { Parking::Blocking } else { Parking::Pipelined };
+    let pending = PendingEffects { cx, committed, effects: Some(effects) };
+    let in_order = options.wait_in_order(cx, committed.waits.then_some(parking));
+    let written =
+        cx.common().storage_wait(Wait::Commit, pin!(attempt.durable_after(committed, in_order))).await;
+    match written {
+        Ok(()) => pending.dispatch(),
+        Err(_) => pending.forget(),
+    }
+    written
 }
 
 /// Returns the actor of a transaction, for the history.

@@ -94,6 +94,16 @@ impl Effects {
         self.calls.lock().iter().any(redirect::Queued::is_elsewhere)
     }
 
+    /// Returns whether the session's next request could tell that these effects are still to come.
+    pub fn changes_provider(&self) -> bool {
+        let starts_task =
+            |(_, effect): &(usize, Effect)| matches!(effect, Effect::Task(_) | Effect::Kick { .. });
+        self.role.is_some()
+            || !self.shared.is_empty()
+            || !self.calls.lock().is_empty()
+            || self.list.iter().any(starts_task)
+    }
+
     pub fn is_empty(&self) -> bool {
         self.role.is_none() && self.list.is_empty() && self.shared.is_empty() && self.calls.lock().is_empty()
     }

@@ -10,6 +10,7 @@ mod guild;
 mod http;
 mod login_queue;
 mod matches;
+mod pipelining;
 mod records;
 mod restarts;
 mod sessions;

@@ -163,7 +163,8 @@ impl Attempt {
         *self.inputs.get_mut() = tx.inputs.take().map(|inputs| Box::new(inputs.for_retry()));
         drop(tx);
         // After a local conflict the pins stay, or each handover would serve only one transaction.
-        self.again(ended.err()?).await
+        // Boxed, so that the wait does not enlarge the future of every transaction.
+        Box::pin(self.again(ended.err()?)).await
     }
 
     async fn again(&mut self, again: RetryAfter) -> Option<End> {
@@ -262,6 +263,10 @@ impl Attempt {
             // Fast path: a timer would cost as much as the whole transaction.
             return Ok(Queued::default());
         }
+        Box::pin(self.wait_for_turn(queues, now, until)).await
+    }
+
+    async fn wait_for_turn(&mut self, queues: bool, now: Mono, until: Mono) -> Result<Queued, Error> {
         let cache = self.cache.cache().clone();
         let turn = async {
             cache.may_begin().await?;
@@ -291,6 +296,16 @@ impl Attempt {
     /// [`Error::Unknown`].
     pub async fn durable(&self, committed: Committed) -> Result<(), Error> {
         self.cache.durable(committed).await
+    }
+
+    /// As [`durable`](Self::durable), but awaits `first` before. Both count towards the time limit.
+    #[doc(hidden)]
+    pub async fn durable_after(
+        &self,
+        committed: Committed,
+        first: impl Future<Output = ()>,
+    ) -> Result<(), Error> {
+        self.cache.durable_after(committed, first).await
     }
 
     fn abort(&self, tx: &mut Tx) {

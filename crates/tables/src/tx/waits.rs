@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use node::trace::{Kind, Span};
+use tokio::time::Instant;
 
 use super::{Committed, RUN_TIMEOUT};
 use crate::cache::Cache;
@@ -58,14 +59,29 @@ impl Cache {
 
     /// Waits until a commit is durable enough to be acknowledged.
     pub(crate) async fn durable(&self, committed: Committed) -> Result<(), Error> {
+        self.durable_after(committed, std::future::ready(())).await
+    }
+
+    pub(crate) async fn durable_after(
+        &self,
+        committed: Committed,
+        first: impl Future<Output = ()>,
+    ) -> Result<(), Error> {
         if !committed.waits {
+            first.await;
             return Ok(());
         }
-        let mut span = Span::child("flush", Kind::Client);
+        let (mut span, deadline) = (Span::child("flush", Kind::Client), Instant::now() + RUN_TIMEOUT.into());
+        first.await;
+        // In this order: a later batch may belong to a later session.
+        if self.pipeline.durable() >= committed.cut && self.pipeline.losses() == committed.losses {
+            return Ok(());
+        }
         self.flush(true);
         let waited = self.pipeline.wait(committed.cut, committed.losses);
-        // A storage outage may be long, so report an unknown outcome after a timeout.
-        let written = tokio::time::timeout(RUN_TIMEOUT.into(), waited).await.unwrap_or(Err(Error::Unknown));
+        // A storage outage may be long, so report an unknown outcome after a timeout. Boxed to keep callers small.
+        let written =
+            Box::pin(tokio::time::timeout_at(deadline, waited)).await.unwrap_or(Err(Error::Unknown));
         written.inspect_err(|error| span.fail(error))
     }
 }

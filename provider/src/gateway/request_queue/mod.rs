@@ -2,7 +2,7 @@
 //! ends.
 //!
 //! Each session is one queue. Its requests run sequentially, `parallel` ones overlap, and the end of the
-//! session comes after all earlier requests. The request payload is opaque to this module.
+//! session comes after all earlier requests. A transaction may start while earlier ones only wait to reply. The request payload is opaque to this module.
 
 use std::collections::VecDeque;
 
@@ -166,6 +166,8 @@ struct Session<S, J> {
     running: bool,
     /// Number of running or ready parallel requests.
     overlapping: usize,
+    /// Number of non-parallel transactions that have committed and not replied.
+    committing: usize,
     kicked: bool,
     /// The cause code, once the session has ended.
     end: Option<i32>,
@@ -173,7 +175,7 @@ struct Session<S, J> {
 
 impl<S, J> Session<S, J> {
     fn in_flight(&self) -> usize {
-        self.waiting.len() + usize::from(self.running) + self.overlapping
+        self.waiting.len() + usize::from(self.running) + self.overlapping + self.committing
     }
 }
 
@@ -248,8 +250,17 @@ impl<S, J> Sessions<S, J> {
             return actions.push(Action::Ignored { sid });
         }
         let (waiting, schedule, running, overlapping) = (VecDeque::new(), Schedule::new(), false, 0);
-        let session =
-            Session { sid, state, waiting, schedule, running, overlapping, kicked: false, end: None };
+        let session = Session {
+            sid,
+            state,
+            waiting,
+            schedule,
+            running,
+            overlapping,
+            committing: 0,
+            kicked: false,
+            end: None,
+        };
         let slot = self.slots.insert(session);
         self.index.insert(sid, slot);
     }
@@ -357,7 +368,8 @@ impl<S, J> Sessions<S, J> {
             assert_eq!(self.index.get(sid), Some(slot), "{sid} is found");
             // Only `critical_plus` requests raise a session above its limit.
             assert!(session.in_flight() <= self.in_flight_max.saturating_mul(2), "{sid} keeps its bound");
-            assert!(session.running || session.waiting.is_empty(), "{sid} waits only for a running request");
+            let is_busy = session.running || session.committing > 0;
+            assert!(is_busy || session.waiting.is_empty(), "{sid} waits only for a started request");
             assert!(session.end.is_none() || session.in_flight() > 0, "{sid} is over and must be gone");
             assert!(!self.closed || session.end.is_some(), "{sid} outlives its connection");
             assert!(!session.kicked || session.waiting.is_empty(), "{sid} is kicked and runs no more");

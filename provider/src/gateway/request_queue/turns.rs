@@ -96,10 +96,23 @@ impl<S, J> Session<S, J> {
     fn release(&mut self, parallel: bool) {
         if parallel {
             self.overlapping = self.overlapping.saturating_sub(1);
-        } else if let Some(next) = self.waiting.pop_front() {
-            self.schedule.ready.push_back(next);
         } else {
             self.running = false;
+            self.promote();
+        }
+    }
+
+    /// Returns whether a non-parallel request at the head of the queue may start. Only a transaction holds its
+    /// effects back, so any other request waits for all earlier replies.
+    fn admits(&self, class: Class) -> bool {
+        !self.running && (self.committing == 0 || class.transaction)
+    }
+
+    /// Makes the next non-parallel request ready, if it may start.
+    fn promote(&mut self) {
+        if self.waiting.front().is_some_and(|next| self.admits(next.request.class)) {
+            self.schedule.ready.extend(self.waiting.pop_front());
+            self.running = true;
         }
     }
 
@@ -149,7 +162,9 @@ impl<S, J> Sessions<S, J> {
         let session = &mut self.slots[slot];
         session.schedule.urgent += usize::from(class.is_urgent());
         session.overlapping += usize::from(parallel);
-        let waits = !parallel && std::mem::replace(&mut session.running, true);
+        let starts = session.waiting.is_empty() && session.admits(class);
+        let waits = !parallel && !starts;
+        session.running |= !parallel && starts;
         if inline && !waits && (class.exempt || session.schedule.ready.is_empty()) {
             actions.push(Action::Run { sid, job: request.job, parallel, waited: Span::ZERO });
             return None;
@@ -181,6 +196,44 @@ impl<S, J> Sessions<S, J> {
         (parallel, urgent): (bool, bool),
         actions: &mut Vec<Action<S, J>>,
     ) -> Option<Ticket> {
+        self.end_request(now, sid, urgent, actions, |session| session.release(parallel))
+    }
+
+    /// The running non-parallel request has committed, so the session's next transaction may start.
+    pub(crate) fn begin_committing(&mut self, now: Mono, sid: LinkSid) -> Option<Ticket> {
+        let slot = self.index.get(sid)?;
+        self.slots[slot].committing += 1;
+        self.slots[slot].release(false);
+        self.ticket(now, slot)
+    }
+
+    /// Returns whether a committed request of the session has yet to reply.
+    pub(crate) fn is_committing(&self, sid: LinkSid) -> bool {
+        self.index.get(sid).is_some_and(|slot| self.slots[slot].committing > 0)
+    }
+
+    /// As [`finish`](Self::finish), for a request after [`begin_committing`](Self::begin_committing).
+    pub(crate) fn finish_committing(
+        &mut self,
+        now: Mono,
+        sid: LinkSid,
+        urgent: bool,
+        actions: &mut Vec<Action<S, J>>,
+    ) -> Option<Ticket> {
+        self.end_request(now, sid, urgent, actions, |session| {
+            session.committing -= 1;
+            session.promote();
+        })
+    }
+
+    fn end_request(
+        &mut self,
+        now: Mono,
+        sid: LinkSid,
+        urgent: bool,
+        actions: &mut Vec<Action<S, J>>,
+        release: impl FnOnce(&mut Session<S, J>),
+    ) -> Option<Ticket> {
         // A session stays until its last request is done, so an unknown one is a bug in the shell.
         let Some(slot) = self.index.get(sid) else {
             debug_assert!(false, "finished without a session");
@@ -188,7 +241,7 @@ impl<S, J> Sessions<S, J> {
         };
         let session = &mut self.slots[slot];
         session.schedule.urgent = session.schedule.urgent.saturating_sub(usize::from(urgent));
-        session.release(parallel);
+        release(session);
         self.in_flight = self.in_flight.saturating_sub(1);
         let ticket = self.ticket(now, slot);
         self.settle(slot, actions);

@@ -1,0 +1,172 @@
+//! A session's transactions run while earlier ones wait for the storage, and no client can tell.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use linkstead::testing::{self, Cluster, Player, eventually};
+use linkstead::{Builder, Cx, Error, Interceptor, Result, Role, Table, Tx, module};
+
+use crate::guild::Vault;
+
+/// Requests are numbered in the order in which they are sent.
+#[derive(Clone, PartialEq, prost::Message)]
+struct Step {
+    #[prost(uint64, tag = "1")]
+    number: u64,
+}
+
+struct Steps {
+    vaults: Table<String, Vault>,
+    /// The number of the last request whose handler has run.
+    latest: Arc<AtomicU64>,
+}
+
+#[module(id = 1, choice = "hash_account", pushes(Step))]
+impl Steps {
+    #[handler]
+    async fn save(&self, tx: &mut Tx, step: Step) -> Result<Vault> {
+        self.deposit(tx, &step)
+    }
+
+    #[handler]
+    async fn enter(&self, tx: &mut Tx, step: Step) -> Result<Vault> {
+        tx.set_role(Some(Role(7)));
+        self.deposit(tx, &step)
+    }
+
+    /// Needs no write of its own.
+    #[handler]
+    async fn announce(&self, tx: &mut Tx, step: Step) -> Result<()> {
+        self.latest.store(step.number, Ordering::SeqCst);
+        tx.push(&step);
+        Ok(())
+    }
+
+    #[handler]
+    async fn refuse(&self, _tx: &mut Tx, step: Step) -> Result<()> {
+        self.latest.store(step.number, Ordering::SeqCst);
+        Err(Error::code(100, "refused"))
+    }
+
+    #[handler]
+    async fn crash(&self, _tx: &mut Tx, step: Step) -> Result<()> {
+        self.latest.store(step.number, Ordering::SeqCst);
+        panic!("crashed");
+    }
+
+    #[handler]
+    async fn plain(&self, cx: &Cx, step: Step) -> Result<()> {
+        self.latest.store(step.number, Ordering::SeqCst);
+        let _ = cx.push(&step);
+        Ok(())
+    }
+
+    #[handler(parallel)]
+    async fn ping(&self, _cx: &Cx, _request: ()) -> Result<()> {
+        Ok(())
+    }
+}
+
+impl Steps {
+    fn deposit(&self, tx: &mut Tx, step: &Step) -> Result<Vault> {
+        tx.push(step);
+        let vault = self.vaults.get_or_default(tx, &"guild".to_owned())?;
+        vault.gold += 1;
+        self.latest.store(step.number, Ordering::SeqCst);
+        Ok(vault.clone())
+    }
+}
+
+struct Observer;
+
+impl Interceptor for Observer {}
+
+fn step(number: u64) -> Step {
+    Step { number }
+}
+
+struct Game {
+    cluster: Cluster,
+    ann: Player,
+    latest: Arc<AtomicU64>,
+}
+
+impl Game {
+    /// Starts with the vault cached and the storage paused.
+    async fn start(configure: fn(Builder) -> Builder) -> testing::Result<Self> {
+        let latest = Arc::new(AtomicU64::new(0));
+        let shared = latest.clone();
+        let cluster = Cluster::start(move || {
+            let latest = shared.clone();
+            configure(linkstead::provider("steps"))
+                .module(|setup| Ok(Steps { vaults: setup.table()?, latest }))
+        })
+        .await?;
+        let ann = cluster.player("ann").await?;
+        ann.request(Steps::SAVE, step(0)).await?;
+        ann.expect_push::<Step>().await?;
+        cluster.pause_database();
+        Ok(Self { cluster, ann, latest })
+    }
+
+    /// Checks that requests up to `ran` run and that none of the `sent` replies. Then resumes the storage.
+    async fn resume_after(&self, ran: u64, sent: usize) {
+        eventually("the handlers have run", async || Ok(self.latest.load(Ordering::SeqCst) >= ran))
+            .await
+            .unwrap();
+        // Its reply follows every reply that has been sent.
+        self.ann.request(Steps::PING, ()).await.unwrap();
+        assert_eq!((self.latest.load(Ordering::SeqCst), self.ann.in_flight()), (ran, sent));
+        self.cluster.resume_database();
+    }
+
+    async fn expect_steps(&self, numbers: &[u64]) -> testing::Result {
+        for number in numbers {
+            assert_eq!(self.ann.expect_push::<Step>().await?.number, *number);
+        }
+        Ok(())
+    }
+}
+
+#[tokio::test]
+async fn transactions_run_ahead_and_reply_in_order() -> testing::Result {
+    let game = Game::start(|game| game).await?;
+    let ann = &game.ann;
+    let (first, announced, refused, crashed, second, plain, third, ()) = tokio::join!(
+        ann.request(Steps::SAVE, step(1)),
+        ann.request(Steps::ANNOUNCE, step(2)),
+        ann.request(Steps::REFUSE, step(3)),
+        ann.request(Steps::CRASH, step(4)),
+        ann.request(Steps::SAVE, step(5)),
+        ann.request(Steps::PLAIN, step(6)),
+        ann.request(Steps::SAVE, step(7)),
+        game.resume_after(5, 7),
+    );
+    assert_eq!([first?.gold, second?.gold, third?.gold], [2, 3, 4]);
+    assert!(announced.is_ok() && refused.is_err() && crashed.is_err() && plain.is_ok());
+    game.expect_steps(&[1, 2, 5, 6, 7]).await
+}
+
+#[tokio::test]
+async fn next_transaction_waits_for_a_role_change() -> testing::Result {
+    let game = Game::start(|game| game).await?;
+    let (entered, saved, ()) = tokio::join!(
+        game.ann.request(Steps::ENTER, step(1)),
+        game.ann.request(Steps::SAVE, step(2)),
+        game.resume_after(1, 2),
+    );
+    assert_eq!([entered?.gold, saved?.gold], [2, 3]);
+    game.expect_steps(&[1, 2]).await
+}
+
+#[tokio::test]
+async fn interceptors_see_one_request_at_a_time() -> testing::Result {
+    let game = Game::start(|game| game.interceptor(|_| Ok(Observer))).await?;
+    let (first, second, ()) = tokio::join!(
+        game.ann.request(Steps::SAVE, step(1)),
+        game.ann.request(Steps::SAVE, step(2)),
+        game.resume_after(1, 2),
+    );
+    assert_eq!([first?.gold, second?.gold], [2, 3]);
+    Ok(())
+}
