@@ -15,26 +15,26 @@ pub struct Memory(RwLock<Inner>);
 #[derive(Debug, Default)]
 struct Inner {
     now: BTreeMap<Vec<u8>, Bytes>,
-    durable: BTreeMap<Vec<u8>, Bytes>,
-    /// Written since the last durable batch, in order.
-    buffered: Vec<Batch>,
+    /// The values that writes have replaced since the last durable batch, in order.
+    undo: Vec<(Vec<u8>, Option<Bytes>)>,
 }
 
 impl Memory {
     /// Simulates power loss: discards everything after the last durable write.
     pub fn crash(&self) {
         let mut inner = self.0.write();
-        inner.buffered.clear();
-        inner.now = inner.durable.clone();
+        while let Some((key, value)) = inner.undo.pop() {
+            replace(&mut inner.now, &key, value);
+        }
     }
 }
 
-fn apply(map: &mut BTreeMap<Vec<u8>, Bytes>, batch: &Batch) {
-    for change in batch.changes() {
-        match change {
-            Change::Put { key, value } => map.insert(key.clone(), Bytes::copy_from_slice(value)),
-            Change::Remove { key } => map.remove(key),
-        };
+/// Sets or removes a key, and returns its previous value.
+fn replace(map: &mut BTreeMap<Vec<u8>, Bytes>, key: &[u8], value: Option<Bytes>) -> Option<Bytes> {
+    let Some(value) = value else { return map.remove(key) };
+    match map.get_mut(key) {
+        Some(stored) => Some(std::mem::replace(stored, value)),
+        None => map.insert(key.to_vec(), value),
     }
 }
 
@@ -58,11 +58,19 @@ impl Store for Memory {
     fn write(&self, batch: &Batch, durability: Durability) -> Result<(), StoreError> {
         batch.check()?;
         let mut inner = self.0.write();
-        let Inner { now, durable, buffered } = &mut *inner;
-        apply(now, batch);
-        buffered.push(batch.clone());
+        let Inner { now, undo } = &mut *inner;
         if durability == Durability::Durable {
-            buffered.drain(..).for_each(|batch| apply(durable, &batch));
+            undo.clear();
+        }
+        for change in batch.changes() {
+            let value = match change {
+                Change::Put { value, .. } => Some(Bytes::copy_from_slice(value)),
+                Change::Remove { .. } => None,
+            };
+            let before = replace(now, change.key(), value);
+            if durability == Durability::Buffered {
+                undo.push((change.key().to_vec(), before));
+            }
         }
         Ok(())
     }

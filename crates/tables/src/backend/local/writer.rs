@@ -54,8 +54,14 @@ impl Writer {
             let mut all = store::Batch::default();
             // Grants written in this group, which the store does not show yet.
             let mut records = BTreeMap::new();
-            for job in std::iter::once(first).chain(jobs.try_iter().take(GROUP_MAX - 1)) {
-                self.take(job, &mut all, &mut records, &mut done);
+            let mut group =
+                std::iter::once(first).chain(jobs.try_iter().take(GROUP_MAX - 1)).fuse().peekable();
+            while let Some(mut job) = group.next() {
+                if let Job::Apply(batch, _) = &mut job {
+                    // The stores are trees, so neighbouring keys share their pages.
+                    batch.changes.sort_by(|a, b| (a.table, &a.key).cmp(&(b.table, &b.key)));
+                }
+                self.take(job, &mut all, &mut records, group.peek().is_none(), &mut done);
             }
             let written = match all.is_empty() {
                 true => Ok(()),
@@ -77,12 +83,17 @@ impl Writer {
         job: Job,
         all: &mut store::Batch,
         records: &mut BTreeMap<Vec<u8>, Granted>,
+        is_last: bool,
         done: &mut Vec<Done>,
     ) {
         match job {
             Job::Apply(batch, answer) => match self.validate(&batch, records) {
                 Ok(Applied::Now) => {
-                    self.add(batch, all, records);
+                    if !is_last {
+                        let changes = batch.changes.iter();
+                        records.extend(changes.map(|one| (layout::record(one.table, &one.key), one.granted)));
+                    }
+                    self.add(batch, all);
                     // The caller may have stopped waiting.
                     done.push(Box::new(|written| drop(answer.send(written.map(|()| Applied::Now)))));
                 }
@@ -208,12 +219,11 @@ impl Writer {
         Ok(Applied::Now)
     }
 
-    fn add(&mut self, batch: Batch, all: &mut store::Batch, records: &mut BTreeMap<Vec<u8>, Granted>) {
+    fn add(&mut self, batch: Batch, all: &mut store::Batch) {
         all.put(layout::watermark(&batch.node), layout::write_watermark(batch.fence, batch.last));
         self.watermarks.insert(batch.node, Some((batch.fence, batch.last)));
         for change in batch.changes {
             let key = layout::record(change.table, &change.key);
-            records.insert(key.clone(), change.granted);
             match change.value {
                 Some(value) => {
                     all.put(key, layout::write_record(change.granted, change.version, &value));

@@ -140,7 +140,14 @@ impl PostgresSession {
     async fn put(&self, columns: &Columns<'_>) -> Result<bool, Fault> {
         let Columns { tables, keys, epochs, seqs, versions, values, .. } = columns;
         let params: &Params<'_> = &[tables, keys, epochs, seqs, versions, values];
-        Ok(self.run(&self.statements.put, params).await? == keys.len() as u64)
+        let all = keys.len() as u64;
+        // A record at a later version nearly always has a row. If one has none, the upsert repeats the others.
+        if versions.iter().all(|version| *version > 1)
+            && self.run(&self.statements.update, params).await? == all
+        {
+            return Ok(true);
+        }
+        Ok(self.run(&self.statements.put, params).await? == all)
     }
 
     async fn newer(&self, columns: &Columns<'_>) -> Result<Option<BackendError>, Fault> {

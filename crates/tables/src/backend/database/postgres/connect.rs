@@ -28,13 +28,14 @@ use crate::backend::error::FailureKind;
 /// the client dies.
 const MAKING: i64 = 0x6c69_6e6b_7374_6431;
 
-/// `tbl` is a `bigint` because table ids do not fit a signed 32-bit integer.
+/// `tbl` is a `bigint` because table ids do not fit a signed 32-bit integer. The fill factor leaves space for a row's
+/// next version in its page, so that an update need not touch the index.
 const TABLES: &str = "
 create table if not exists linkstead_storage
     (one int primary key check (one = 1), id bytea not null, format int not null);
 create table if not exists linkstead_record
     (tbl bigint not null, key bytea not null, epoch bigint not null, seq bigint not null, version bigint not null,
-     value bytea not null, primary key (tbl, key));
+     value bytea not null, primary key (tbl, key)) with (fillfactor = 80);
 create table if not exists linkstead_writer
     (node text primary key, below_epoch bigint not null default 0, below_session bigint not null default 0,
      epoch bigint not null default 0, session bigint not null default 0, csn bigint not null default 0);

@@ -46,6 +46,12 @@ const PUT: &str = "insert into linkstead_record as r (tbl, key, epoch, seq, vers
     on conflict (tbl, key) do update
     set epoch = excluded.epoch, seq = excluded.seq, version = excluded.version, value = excluded.value
     where (r.epoch, r.seq) <= (excluded.epoch, excluded.seq)";
+/// Changes existing records. `PUT` locks a row before it updates it, which costs a second log record.
+const UPDATE: &str = "update linkstead_record r
+    set epoch = c.epoch, seq = c.seq, version = c.version, value = c.value
+    from unnest($1::bigint[], $2::bytea[], $3::bigint[], $4::bigint[], $5::bigint[], $6::bytea[])
+        as c (tbl, key, epoch, seq, version, value)
+    where r.tbl = c.tbl and r.key = c.key and (r.epoch, r.seq) <= (c.epoch, c.seq)";
 const REMOVE: &str = "delete from linkstead_record r
     using unnest($1::bigint[], $2::bytea[], $3::bigint[], $4::bigint[]) as c (tbl, key, epoch, seq)
     where r.tbl = c.tbl and r.key = c.key and (r.epoch, r.seq) <= (c.epoch, c.seq)";
@@ -77,6 +83,7 @@ pub(super) struct Statements {
     raise: Statement,
     ensure: Statement,
     pub put: Statement,
+    pub update: Statement,
     pub remove: Statement,
     pub newer: Statement,
     pub guard: Statement,
@@ -97,6 +104,7 @@ impl Statements {
             raise,
             ensure,
             put,
+            update,
             remove,
             newer,
             guard,
@@ -112,6 +120,7 @@ impl Statements {
             client.prepare(RAISE),
             client.prepare(ENSURE),
             client.prepare(PUT),
+            client.prepare(UPDATE),
             client.prepare(REMOVE),
             client.prepare(NEWER),
             client.prepare(GUARD),
@@ -128,6 +137,7 @@ impl Statements {
             raise,
             ensure,
             put,
+            update,
             remove,
             newer,
             guard,
