@@ -207,7 +207,7 @@ impl Work {
                 }
                 _ = looks.tick() => {
                     cache.look();
-                    cache.evict();
+                    cache.evict_backlog();
                 }
             }
         }

@@ -19,6 +19,8 @@ pub(crate) struct ClusterConfig {
     pub services: Plan,
     /// It has no storage yet.
     pub providers: ProviderPlan,
+    /// The page cache of a storage on disk, in bytes.
+    pub store_cache_bytes: u64,
 }
 
 impl ClusterConfig {
@@ -60,6 +62,7 @@ impl ClusterConfig {
         services.linkd_extra = loaded.section("linkd").map_err(StartError::Config)?;
         let http_listen = is_set("provider.http.listen").then_some(http.listen);
         let config = loaded.config.provider.clone();
-        Ok(Self { providers: ProviderPlan { config, http, http_listen, storage: None }, services, loaded })
+        let providers = ProviderPlan { config, http, http_listen, storage: None };
+        Ok(Self { providers, services, loaded, store_cache_bytes: game.game.records.store_cache_max.0 })
     }
 }

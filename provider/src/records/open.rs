@@ -7,7 +7,7 @@ use node::config::BadSetting;
 use tables::Backend;
 use tables::backend::{self, BackendError, Database, FailureKind, LocalKind};
 
-use crate::shared::records_config::{BackendKind, RecordsConfig};
+use crate::shared::records_config::{BackendKind, RecordsConfig, RecordsExtra};
 use crate::shared::start_error::StartError;
 
 /// Delay between attempts to connect to a database server.
@@ -18,7 +18,7 @@ fn bad(key: &str, why: impl ToString) -> BadSetting {
 }
 
 /// Opens a storage that is local to this process. An error names the unusable setting.
-pub(super) fn own(config: &RecordsConfig) -> Result<Arc<dyn Backend>, StartError> {
+pub(super) fn own(config: &RecordsConfig, extra: &RecordsExtra) -> Result<Arc<dyn Backend>, StartError> {
     let kind = match config.backend {
         BackendKind::Memory => {
             tracing::warn!("records are stored in memory and will be lost when this process exits");
@@ -30,7 +30,8 @@ pub(super) fn own(config: &RecordsConfig) -> Result<Arc<dyn Backend>, StartError
             return Err(bad("backend", "a database server can only be opened during provider startup").into());
         }
     };
-    Ok(backend::open(kind, &config.data_dir).map_err(|error| bad("data_dir", error))?)
+    let opened = backend::open_with_cache(kind, &config.data_dir, extra.store_cache_max.0);
+    Ok(opened.map_err(|error| bad("data_dir", error))?)
 }
 
 /// Returns the given storage, or connects to the shared database server, retrying until it is reachable.

@@ -23,6 +23,7 @@ use super::descriptor::Descriptor;
 use super::metrics::Metrics;
 use super::overload::Gauge;
 use super::overload::scheduler::Scheduler;
+use super::records_config::RecordsExtra;
 use super::sessions_config::SessionsConfig;
 use super::settings::GameSettings;
 use super::stored_result::Done;
@@ -43,6 +44,7 @@ pub(crate) struct GameInputs {
     pub settings: GameSettings,
     pub sessions: SessionsConfig,
     pub overload: OverloadExtra,
+    pub records: RecordsExtra,
     pub matches: arena::Config,
     pub control: ControlConfig,
 }

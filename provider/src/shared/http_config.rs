@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::common::GameInputs;
 use super::config::OverloadExtra;
 use super::control_config::ControlConfig;
+use super::records_config::RecordsExtra;
 use super::sessions_config::SessionsConfig;
 
 /// Further keys of `[provider]`.
@@ -22,6 +23,8 @@ pub struct ProviderExtra {
     pub(crate) sessions: SessionsConfig,
     /// Thresholds for load shedding.
     pub(crate) overload: OverloadExtra,
+    /// Where records are stored.
+    pub(crate) records: RecordsExtra,
     /// Authoritative matches, for a game that has them.
     pub(crate) matches: arena::Config,
     /// The connection to the control plane.
@@ -30,8 +33,8 @@ pub struct ProviderExtra {
 
 impl ProviderExtra {
     pub(crate) fn new(http: &HttpConfig, game: &GameInputs) -> Self {
-        let GameInputs { sessions, overload, matches, control, .. } = game.clone();
-        Self { http: http.clone(), sessions, overload, matches, control }
+        let GameInputs { sessions, overload, records, matches, control, .. } = game.clone();
+        Self { http: http.clone(), sessions, overload, records, matches, control }
     }
 }
 

@@ -46,6 +46,29 @@ pub struct RecordsConfig {
     pub flush_interval: Time,
 }
 
+/// Further keys of `[provider.records]`.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub(crate) struct RecordsExtra {
+    /// Size of the page cache of `sled` or `redb`, in addition to `cache_max`; at least 1 MiB.
+    pub store_cache_max: Size,
+}
+
+impl Default for RecordsExtra {
+    fn default() -> Self {
+        Self { store_cache_max: Size(64 * 1024 * 1024) }
+    }
+}
+
+impl RecordsExtra {
+    pub fn check(&self) -> Result<(), BadSetting> {
+        if self.store_cache_max.0 < 1024 * 1024 {
+            return Err(BadSetting::new("provider", "records.store_cache_max", "must be at least 1MiB"));
+        }
+        Ok(())
+    }
+}
+
 /// See [`RecordsConfig::backend`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]

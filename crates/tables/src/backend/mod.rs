@@ -36,7 +36,7 @@ pub use database::settings::{DatabaseKind, DatabaseSettings};
 pub use database::transfer::Import;
 pub use error::{BackendError, FailureKind};
 pub use local::Local;
-pub use open::{LocalError, LocalKind, check_local, open};
+pub use open::{LocalError, LocalKind, check_local, open, open_with_cache};
 #[doc(hidden)]
 pub use over::Over;
 // Needed to implement a backend.

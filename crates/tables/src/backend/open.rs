@@ -45,10 +45,23 @@ pub fn check_local(kind: LocalKind, dir: &Path) -> Result<(), LocalError> {
 ///
 /// See [`LocalError`].
 pub fn open(kind: LocalKind, dir: &Path) -> Result<Arc<dyn Backend>, LocalError> {
+    open_with_cache(kind, dir, Options::default().cache_bytes)
+}
+
+/// As [`open`], with a page cache of `cache_bytes` for an on-disk kind.
+///
+/// # Errors
+///
+/// See [`LocalError`].
+pub fn open_with_cache(
+    kind: LocalKind,
+    dir: &Path,
+    cache_bytes: u64,
+) -> Result<Arc<dyn Backend>, LocalError> {
     let kind = match kind {
         LocalKind::Memory => return Ok(Arc::new(Local::memory(StoreId::fresh()?)?)),
         LocalKind::Sled => store::Kind::Sled,
         LocalKind::Redb => store::Kind::Redb,
     };
-    Ok(Arc::new(Local::new(&store::open(dir, kind, &Options::default())?)?))
+    Ok(Arc::new(Local::new(&store::open(dir, kind, &Options { cache_bytes, ..Options::default() })?)?))
 }

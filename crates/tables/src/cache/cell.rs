@@ -78,8 +78,15 @@ impl Written {
 /// A record's full encoding, present only if it has fields from a newer version of the game. Usually `None`.
 pub type Kept = Option<Box<Bytes>>;
 
-/// Approximate memory overhead of a record beyond its key and value.
-const CELL_BYTES: usize = 320;
+/// The memory of a record outside its cell: allocation headers, and its entries in the table's map, the index, the
+/// eviction ring and an embedded global cache, with their spare capacity.
+const ENTRIES_BYTES: usize = 320;
+
+/// Estimates a cached record's memory from the encoded sizes of its key and value. The key is stored in the cell and
+/// in the table's map, and a decoded value is larger than its encoding.
+fn memory_of(key: usize, value: usize) -> usize {
+    size_of::<Mutex<Cell>>() + ENTRIES_BYTES + 2 * key + value + value / 2
+}
 
 /// A cached record.
 pub struct Cell {
@@ -124,7 +131,7 @@ impl Cell {
     pub fn new(shelf: Arc<dyn ErasedTable>, record: u128, key: Box<[u8]>) -> Self {
         let durability = shelf.meta().durability;
         let (own, sync) = (durability == Durability::Memory, durability >= Durability::Sync);
-        let bytes = CELL_BYTES + key.len();
+        let bytes = memory_of(key.len(), 0);
         Self {
             shelf,
             record,
@@ -199,7 +206,7 @@ impl Cell {
     /// Updates the accounted size for a value of `value` bytes and returns the growth.
     pub fn weigh(&mut self, value: usize) -> isize {
         let kept = self.kept.as_ref().map_or(0, |kept| kept.len());
-        let bytes = CELL_BYTES + self.key.len() + value + kept;
+        let bytes = memory_of(self.key.len(), value) + kept;
         let before = std::mem::replace(&mut self.bytes, bytes);
         bytes as isize - before as isize
     }

@@ -8,6 +8,8 @@ use super::{Cache, Index};
 
 /// Maximum number of records examined per call.
 const STEPS: usize = 64;
+/// The same for the periodic call.
+const BACKLOG_STEPS: usize = 4_096;
 
 /// The cache's memory accounting and CLOCK ring.
 pub(super) struct Evictor {
@@ -47,7 +49,17 @@ impl Cache {
 
     /// Evicts a few unused records if the cache is over its limit.
     pub fn evict(&self) {
-        for _ in 0..STEPS {
+        self.evict_up_to(STEPS);
+    }
+
+    /// Catches up after records have grown without any load.
+    pub(crate) fn evict_backlog(&self) {
+        let records = self.evictor.lock().ring.len();
+        self.evict_up_to(records.min(BACKLOG_STEPS));
+    }
+
+    fn evict_up_to(&self, steps: usize) {
+        for _ in 0..steps {
             let cell = {
                 let mut evictor = self.evictor.lock();
                 if evictor.bytes <= evictor.bytes_max {

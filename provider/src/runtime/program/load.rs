@@ -96,6 +96,7 @@ impl Builder {
         bad.extend(super::traces::check_tracing(loaded.tracing()).err());
         bad.extend(extra.http.check().err());
         bad.extend(extra.sessions.check().err());
+        bad.extend(extra.records.check().err());
         bad.extend(extra.matches.check().err());
         bad.extend(extra.control.scope(&self.name, &loaded.config.node.cluster).err());
         // A value from `Builder::control` stays unless the configuration has its own.
@@ -105,6 +106,7 @@ impl Builder {
         self.game.matches = extra.matches;
         self.game.sessions = extra.sessions;
         self.game.overload = extra.overload;
+        self.game.records = extra.records;
         problems.extend(bad.iter().map(|bad| loaded.problem(&bad.key, &bad.why)));
         if !problems.is_empty() {
             return Err(StartError::Config(problems));
