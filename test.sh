@@ -11,7 +11,7 @@ usage="usage: ./test.sh [quick | release | long | PACKAGE [FILTER...]]
   PACKAGE    the tests of one package, such as linkd or provider, whose names contain a FILTER
   release    the release build, every benchmark, MySQL 8 and PgBouncer, other feature sets, a new project,
              the files in deploy/, the C# and Lua clients, the install checks
-  long       many rounds of kills, power cuts, full disks and seeds; fuzzing; mutation testing"
+  long       many rounds of kills, power cuts, full disks and seeds; a memory soak; fuzzing; mutation testing"
 
 # rustup and Debian put programs where a bare PATH does not look.
 export PATH="$PATH:$HOME/.cargo/bin:/usr/sbin:$(echo /usr/lib/postgresql/*/bin | tr " " :)"
@@ -26,7 +26,7 @@ browser_packages=(nodejs:node npm:npm chromium:chromium)
 test_packages=("${browser_packages[@]}" faketime:faketime iproute2:ip nftables:nft
     e2fsprogs:mkfs.ext4 xfsprogs:xfs_io)
 # The baselines of the benchmarks, and the instruction counter.
-bench_packages=(nats-server:nats-server etcd-server:etcd valgrind:valgrind)
+bench_packages=(nats-server:nats-server etcd-server:etcd valgrind:valgrind nodejs:node npm:npm)
 
 # The connection pooler that the backend tests also run through.
 pooler_packages=(pgbouncer:pgbouncer)
@@ -158,7 +158,9 @@ benchmarks() {
         "overload --seconds 1 --workload cpu-20ms-2x" \
         "fanout --workload 100 --seconds 0.2" "presence --count 2000" \
         "restart --bots 50 --rate 50 --rounds 1 --seconds 1" "match --matches 10 --rounds 1 --seconds 1" \
-        "control --store redis --seconds 1 --rounds 1" "transfer --accounts 10000 --seconds 1"; do
+        "control --store redis --seconds 1 --rounds 1" "transfer --accounts 10000 --seconds 1" \
+        "memory --accounts 10000 --seconds 1" "capacity --workload 2x1000 --seconds 1" \
+        "fanout --baseline colyseus --seconds 0.5"; do
         "$target/release/linkstead" bench $benchmark --json || status=1
     done
     return $status
@@ -239,6 +241,12 @@ rounds() {
         grep -q '^test result: ok. [1-9]' "$logs/rounds"
 }
 
+# Half an hour of transfers between two million accounts. Fails if the provider's memory misses a target.
+soak() {
+    cargo run -q --release -- bench memory --workload redb --accounts 2000000 --seconds 1800 --json |
+        tee "$logs/soak" && ! grep -q '"met":false' "$logs/soak"
+}
+
 long_lane() {
     local setting
     stage packages install_packages "${common_packages[@]}" "${test_packages[@]}"
@@ -251,6 +259,7 @@ long_lane() {
     done
     stage control env LINKSTEAD_CONTROL_SEEDS=0..500 ./test.sh control calls_run_once
     stage failover cargo run -q --release -- bench failover --rounds 50
+    stage soak soak
     stage fuzz "$target/debug/fuzz" --seconds 20
     stage mutants tests/scripts/mutants.sh
 }

@@ -102,6 +102,10 @@ enum Bench {
     Control(control::Options),
     /// Measure durable transfers from clients, on one provider and on two, against pgbench.
     Transfer(transfer::Options),
+    /// Measure a provider's memory under more accounts than its caches hold.
+    Memory(transfer::memory::Options),
+    /// Measure each role's CPU time and memory with 1 to 8 providers and linkds, and with ten times the sessions.
+    Capacity(transfer::capacity::Options),
     /// One process of a benchmark; the benchmarks start these themselves.
     #[command(name = "bench-part", subcommand, hide = true)]
     Part(parts::Part),
@@ -182,6 +186,8 @@ fn run(bench: Bench) -> anyhow::Result<()> {
         Bench::Match(options) => block_on(matches::run(&options)),
         Bench::Control(options) => block_on(control::run(&options)),
         Bench::Transfer(options) => block_on(transfer::run(&options)),
+        Bench::Memory(options) => block_on(transfer::memory::run(&options)),
+        Bench::Capacity(options) => block_on(transfer::capacity::run(&options)),
         Bench::Part(part) => parts::run(part),
     }
 }

@@ -101,15 +101,23 @@ pub async fn start_silent(mut command: Command, addr: &str) -> Result<Part> {
 pub fn cpu_time(pids: &[u32]) -> Result<Duration> {
     let mut nanos = 0;
     for pid in pids {
-        for thread in
-            std::fs::read_dir(format!("/proc/{pid}/task")).context("failed to list a process's threads")?
-        {
+        // A database's worker process may have ended.
+        let Ok(threads) = std::fs::read_dir(format!("/proc/{pid}/task")) else { continue };
+        for thread in threads {
             // The thread may have ended.
             let stat = std::fs::read_to_string(thread?.path().join("schedstat")).unwrap_or_default();
             nanos += stat.split(' ').next().and_then(|first| first.parse::<u64>().ok()).unwrap_or(0);
         }
     }
     Ok(Duration::from_nanos(nanos))
+}
+
+/// Returns a process and its children.
+pub fn family(pid: u32) -> Result<Vec<u32>> {
+    let output =
+        Command::new("pgrep").args(["-P", &pid.to_string()]).output().context("failed to run pgrep")?;
+    let children = String::from_utf8_lossy(&output.stdout);
+    Ok(children.lines().filter_map(|child| child.parse().ok()).chain([pid]).collect())
 }
 
 /// Reserves a free port for a child.

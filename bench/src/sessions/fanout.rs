@@ -15,6 +15,7 @@ use tokio::task::JoinSet;
 
 use super::cluster::{self, LINKD};
 use super::game::{self, Letter, Post, Town};
+use super::room;
 use crate::cluster::Node;
 use crate::load::Measured;
 use crate::process;
@@ -37,9 +38,18 @@ pub struct Options {
     /// Only the channel of this size; may be given more than once.
     #[arg(long, value_parser = WORKLOADS.map(|(name, _)| name))]
     workload: Vec<String>,
+    /// Instead measure one room of 100 WebSocket clients, against this server.
+    #[arg(long, conflicts_with = "workload")]
+    baseline: Option<Baseline>,
     /// One JSON object a line.
     #[arg(long)]
     json: bool,
+}
+
+#[derive(Debug, Clone, Copy, clap::ValueEnum)]
+enum Baseline {
+    /// A Colyseus room on Node.js; npm installs it in a temporary directory.
+    Colyseus,
 }
 
 /// The deliveries to all members. A letter's number is the time it was sent, in microseconds since `start`.
@@ -51,6 +61,13 @@ struct Deliveries {
 }
 
 pub async fn run(options: &Options) -> Result<()> {
+    if let Some(Baseline::Colyseus) = options.baseline {
+        for (workload, window) in room::WORKLOADS {
+            room::compare(workload, window, Duration::try_from_secs_f64(options.seconds)?, options.json)
+                .await?;
+        }
+        return Ok(());
+    }
     let is_chosen =
         |name: &str| options.workload.is_empty() || options.workload.iter().any(|one| one == name);
     for (workload, members) in WORKLOADS.into_iter().filter(|(name, _)| is_chosen(name)) {

@@ -1,29 +1,26 @@
 //! `bench transfer`: durable transfers between accounts, from clients over TCP through a linkd. The baseline is
 //! `pgbench` with a stored procedure.
 
+mod bank;
+pub mod capacity;
 mod game;
 mod load;
+pub mod memory;
 mod pgbench;
 
-use anyhow::{Context, Result, ensure};
-use client::Client;
+use anyhow::{Context, Result};
 use serde_json::json;
 
-use super::cluster::{Cluster, Plan};
 use super::records::Storage;
 use super::report::{self, Row, Target};
 use super::tally::Pace;
-use crate::process::{cpu_time, free_addr};
-use game::{Accounts, Ledger, MODULE, START_COINS, Totals};
+use crate::process::cpu_time;
+use bank::{Bank, LINKD_SETTINGS, Layout, pids};
+use game::Ledger;
 pub use game::{PROVIDER, provider};
 use load::Choice;
 
 const BENCH: &str = "transfer";
-/// Accounts per request, when they are opened and when they are added up.
-const PAGE: u32 = 1_000;
-/// The clients exceed a player's rate limits.
-const LINKD_SETTINGS: &str = "linkd.workers=1 linkd.frames_per_second=100000 linkd.frames_burst=200000 \
-                              linkd.bytes_per_second=16MiB linkd.bytes_burst=32MiB";
 
 /// How to measure.
 #[derive(Debug, Clone, clap::Args)]
@@ -148,26 +145,10 @@ async fn measure(
     workload: &Workload,
     options: &Options,
 ) -> Result<(crate::load::Measured, serde_json::Value)> {
-    let mut cluster = Cluster::start(&Plan {
-        program: PROVIDER,
-        module: MODULE,
-        providers: workload.providers,
-        storage: workload.storage,
-        node_settings: "node.log.level=error",
-        provider_settings: &options.set.join(" "),
-        provider_environment: &[],
-    })
-    .await?;
-    let addr = free_addr()?;
-    let linkd = cluster.linkd("linkd-1", &addr, LINKD_SETTINGS).await?;
-    let admin = async || Client::connect(client::Options::new(&addr, "admin")).await;
-    let page = |first: u32| Accounts { first, end: options.accounts.min(first + PAGE) };
-    let pages = || (0..options.accounts).step_by(PAGE as usize).map(page);
-    let client = admin().await?;
-    for accounts in pages() {
-        client.request(Ledger::OPEN, accounts).await.context("failed to open the accounts")?;
-    }
-    drop(client);
+    let (&Workload { storage, providers, .. }, settings) = (workload, &options.set.join(" "));
+    let bank =
+        Bank::start(&Layout { storage, providers, linkds: 1, accounts: options.accounts, settings }).await?;
+    bank.open_accounts().await?;
 
     let protocol = match workload.handler {
         Handler::Ordinary => Ledger::TRANSFER,
@@ -175,33 +156,17 @@ async fn measure(
         Handler::Parallel => Ledger::TRANSFER_PARALLEL,
     };
     let pace = Pace { window: workload.window, warm_ms: 500, measure_ms: (options.seconds * 1e3) as u64 };
-    let providers = cluster.providers.iter().map(|node| node.pid()).collect::<Result<Vec<_>>>()?;
-    let cpu = || anyhow::Ok([cpu_time(&providers)?, cpu_time(&[linkd.pid()?])?]);
+    let (providers, linkds) = (pids(&bank.cluster.providers)?, pids(&bank.linkds)?);
+    let cpu = || anyhow::Ok([cpu_time(&providers)?, cpu_time(&linkds)?]);
     let (before, choice) = (cpu()?, Choice::new(options.accounts, workload.hot));
-    let outcome = load::run(&addr, options.sessions.into(), protocol.type_id, choice, &pace).await?;
+    let outcome = load::run(&bank.addrs[0], options.sessions.into(), protocol.type_id, choice, &pace).await?;
     let after = cpu()?;
     let cpu_us =
         |process: usize| (after[process] - before[process]).as_micros() as f64 / outcome.acknowledged as f64;
 
-    let (client, mut totals) = (admin().await?, Totals::default());
-    for accounts in pages() {
-        let part = client.request(Ledger::TOTALS, accounts).await.context("failed to add up the accounts")?;
-        totals = Totals { coins: totals.coins + part.coins, transfers: totals.transfers + part.transfers };
-    }
-    ensure!(
-        totals.coins == i64::from(options.accounts) * START_COINS,
-        "the accounts have {} coins",
-        totals.coins
-    );
-    // A request that failed may have committed.
-    let possible = outcome.acknowledged..=outcome.acknowledged + outcome.measured.errors;
-    ensure!(
-        possible.contains(&totals.transfers),
-        "{} transfers are stored, not {possible:?}",
-        totals.transfers
-    );
+    let transfers = bank.audit(outcome.acknowledged, outcome.measured.errors).await?;
     let figures = json!({
-        "transfers": totals.transfers,
+        "transfers": transfers,
         "failures": outcome.failures,
         "provider_cpu_us": cpu_us(0).round(),
         "linkd_cpu_us": cpu_us(1).round(),

@@ -360,6 +360,11 @@ impl Server {
         end(child);
     }
 
+    /// Returns the id of the server's main process, if it runs.
+    pub fn pid(&self) -> Option<u32> {
+        self.child.as_ref().map(Child::id)
+    }
+
     /// Pins the server and its future children to the first core, for latency benchmarks.
     pub fn pin(&self) -> Result<()> {
         let pid = self.child.as_ref().context("it does not run")?.id().to_string();
