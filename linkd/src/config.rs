@@ -287,7 +287,7 @@ impl Config {
             );
         }
         self.check_guards()?;
-        extra.login_queue.check()?;
+        extra.check()?;
         self.check_modules()?;
         self.websocket.check(&self.ws_listen, self.frame_max)?;
         let timeouts = [

@@ -38,9 +38,13 @@
 
 #![warn(missing_docs, unnameable_types)]
 
-// A folder imports only from those before it: shared, records, types, gateway, api, presence, redirect, tx, timers,
+// Lets this crate use its own derives.
+extern crate self as linkstead;
+
+// A folder imports only from those before it: bean, shared, records, types, gateway, api, presence, redirect, tx, timers,
 // functions, dispatch, runtime, dev, testing, command_line.
 mod api;
+pub mod bean;
 mod command_line;
 #[cfg(feature = "dev")]
 #[doc(hidden)]
@@ -64,6 +68,7 @@ mod types;
 pub use api::cx::Cx;
 pub use api::links::Links;
 pub use base::{Account, AppVersion, Epoch, LinkSid, NodeId, Role, Secret, ServerId};
+pub use bean::Bean;
 /// The Rust client and bots, so that a game's tests and load tests need no second dependency.
 pub use client;
 pub use client::{ErrorCode, GameCode};
@@ -88,7 +93,7 @@ pub use presence::handle::{ChannelMember, Presence, Recipient};
 pub use presence::hooks::{LogoutReason, SessionHooks, SessionInfo};
 pub use redirect::{Answer, Answers, Argument, Caller, Calls};
 pub use redirect_macros::{
-    ErrorCode, every, gm_function, handler, module, on_broken, on_start, on_stop, redirect_all,
+    Bean, ErrorCode, every, gm_function, handler, module, on_broken, on_start, on_stop, redirect_all,
     redirect_hash, redirect_to_server,
 };
 #[cfg(feature = "cluster")]

@@ -51,6 +51,7 @@ pub fn block(block: &Block, unread: Option<Error>) -> Result<(), Error> {
     crate::gm::check(block, &mut |at, text| errors.add_at(at, text));
     ids(block, &mut errors);
     pushes(block, &mut errors);
+    zeze_names(block, &mut errors);
     hooks(block, &mut errors);
     lifecycle(block, &mut errors);
     errors.0.map_or(Ok(()), Err)
@@ -252,6 +253,19 @@ fn ids(block: &Block, errors: &mut Errors) {
             let text =
                 format!("`{}` and `{}` both get the constant `{constant}`", first.ident(), handler.ident());
             errors.add(handler.ident(), format!("{text}; rename one"));
+        }
+    }
+}
+
+fn zeze_names(block: &Block, errors: &mut Errors) {
+    for args in block.handlers.iter().map(|handler| &handler.args) {
+        let Some(name) = &args.zeze else { continue };
+        if args.id.is_some() {
+            errors.add(name.span(), "`zeze` and `id` both set the protocol id; remove one");
+        }
+        let is_part = |part: &str| !part.is_empty() && part.chars().all(|c| c.is_alphanumeric() || c == '_');
+        if !name.as_ref().0.contains('.') || !name.as_ref().0.split('.').all(is_part) {
+            errors.add(name.span(), "write the protocol's full name, such as `zeze = \"Game.Bag.Move\"`");
         }
     }
 }

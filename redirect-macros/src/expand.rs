@@ -43,8 +43,9 @@ pub fn protocols(block: &Block) -> Vec<Protocol> {
     let handlers = block.handlers.iter().map(|handler| {
         let name = block.protocol(handler.ident());
         let id = handler.args.id.as_ref().map(|id| id.as_ref().0);
+        let full_name = handler.args.zeze.as_ref().map_or(&name, |zeze| &zeze.as_ref().0);
         Protocol {
-            id: id.map_or_else(|| hashed(&name), |id| quote!(#id)),
+            id: id.map_or_else(|| hashed(full_name), |id| quote!(#id)),
             name,
             span: handler.ident().span(),
         }

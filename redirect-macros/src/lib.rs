@@ -23,6 +23,7 @@
 use proc_macro::TokenStream;
 use proc_macro2::TokenStream as Tokens;
 
+mod bean;
 mod calls;
 mod check;
 mod error_code;
@@ -64,6 +65,7 @@ mod shape;
 /// | `parallel` | may overlap with the session's other requests | sequential |
 /// | `notify` | the client expects no reply | replies |
 /// | `id = …` | the protocol id | `hash32("Module.handler")` |
+/// | `zeze = "Game.Bag.Move"` | the full name of a Zeze protocol, whose hash is the protocol id; excludes `id` | none |
 /// | `once = "request"` | the name or tag of the field with the per-account request id; a duplicate gets the stored reply and does not run; `&mut Tx` only | no deduplication |
 ///
 /// With `tx: &mut Tx` instead of `cx: &Cx` a handler is a transaction: see `linkstead::Tx`.
@@ -115,6 +117,21 @@ pub fn record(item: TokenStream) -> TokenStream {
 #[proc_macro_derive(Shape, attributes(record, prost))]
 pub fn shape(item: TokenStream) -> TokenStream {
     shape::derived(item.into()).into()
+}
+
+/// Gives a struct Zeze's Bean encoding. With `Default`, it can then be a request, a reply or a push. Each field has
+/// the id of its `<variable>` in Zeze's schema; `linkstead::bean::Value` lists the field types.
+///
+/// ```ignore
+/// #[derive(Default, Bean)]
+/// struct BMove {
+///     #[bean(id = 1)]
+///     slots: Vec<i32>,
+/// }
+/// ```
+#[proc_macro_derive(Bean, attributes(bean))]
+pub fn bean(item: TokenStream) -> TokenStream {
+    bean::derived(item.into()).into()
 }
 
 /// Makes an enum the error codes of a game. Each variant has an explicit number other than 0, and its doc comment

@@ -56,6 +56,8 @@ pub struct HandlerArgs {
     #[darling(default)]
     pub id: Option<SpannedValue<Number>>,
     #[darling(default)]
+    pub zeze: Option<SpannedValue<Text>>,
+    #[darling(default)]
     pub parallel: Switch,
     #[darling(default)]
     pub notify: Switch,

@@ -286,3 +286,16 @@ fn all_errors_of_a_shape_are_reported_together() {
     ];
     assert_eq!(found, expected);
 }
+
+#[test]
+fn zeze_name_must_be_full_and_excludes_id() {
+    let block = r#"impl Bag {
+        #[handler(zeze = "Move", id = 3)]
+        async fn move_item(&self, cx: &Cx, request: BMove) -> Result<BMove> {}
+    }"#;
+    let found = errors("id = 7", block);
+    assert!(
+        found.len() == 2 && found[0].contains("remove one") && found[1].contains("full name"),
+        "{found:?}"
+    );
+}

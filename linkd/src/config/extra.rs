@@ -4,9 +4,11 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use base::{ModuleId, ProtocolId, TypeId};
 use node::config::{BadSetting, Size, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use wire::auth::AUTH;
 
 use super::{Config, Net};
 
@@ -32,6 +34,10 @@ pub struct Extra {
     pub login_queue: LoginQueueConfig,
     /// How clients leave when this linkd stops or is drained.
     pub drain: DrainConfig,
+    /// The module ID of a Zeze game's own Auth protocol. The default IDs are always accepted too.
+    pub auth_module_id: i32,
+    /// The protocol ID of a Zeze game's own Auth protocol.
+    pub auth_protocol_id: i32,
 }
 
 /// The keys of `[linkd.drain]`.
@@ -161,7 +167,24 @@ impl Default for Extra {
             tls: TlsExtra::default(),
             login_queue: LoginQueueConfig::default(),
             drain: DrainConfig::default(),
+            auth_module_id: AUTH.module().0,
+            auth_protocol_id: AUTH.protocol().0,
         }
+    }
+}
+
+impl Extra {
+    /// Returns the configured IDs of Auth.
+    pub(crate) fn auth_alias(&self) -> TypeId {
+        TypeId::new(ModuleId(self.auth_module_id), ProtocolId(self.auth_protocol_id))
+    }
+
+    pub(crate) fn check(&self) -> Result<(), BadSetting> {
+        if matches!(self.auth_module_id, i32::MIN..=0 | 11_000..=11_999) {
+            let why = "must be positive and outside the framework's range of 11000 to 11999";
+            return Err(BadSetting::new("linkd", "auth_module_id", why));
+        }
+        self.login_queue.check()
     }
 }
 

@@ -50,6 +50,12 @@ pub struct PendingAuth {
 }
 
 impl Router {
+    /// Returns the IDs with which the session sent its Auth. The response must have the same.
+    pub(crate) fn auth_id(&self, sid: LinkSid) -> base::TypeId {
+        let uses_alias = self.sessions.get(sid).is_some_and(|session| session.uses_auth_alias);
+        if uses_alias { self.auth_alias } else { wire::auth::AUTH }
+    }
+
     pub(super) fn auth(&mut self, now: Mono, frame: Inbound<'_>, actions: &mut Vec<Action>) {
         let Some(session) = self.sessions.get(frame.sid) else { return };
         if frame.head.family != Family::Request {
@@ -147,7 +153,7 @@ impl Router {
         session.authing = None;
         self.attachments.options.remove(&sid);
         actions.push(Action::AuthFailed { addr: session.addr, code });
-        let (type_id, session) = (wire::auth::AUTH, authing.session);
+        let (type_id, session) = (self.auth_id(sid), authing.session);
         let result =
             if game == 0 { code.result() } else { (i64::from(MODULE.0) << 32) | i64::from(game as u32) };
         actions.push(Action::Refuse { sid, type_id, session, result });

@@ -100,16 +100,18 @@ impl Router {
         };
         let inbound = Inbound { sid, type_id: frame.type_id, head, body, level: Level::Normal };
         let module = frame.type_id.module();
+        let is_auth = frame.type_id == AUTH || frame.type_id == self.auth_alias;
         // A refusal costs as much as a response, so only authenticated application frames get one.
-        let worth_refusing = authed && module != ModuleId(0) && frame.type_id != AUTH;
+        let worth_refusing = authed && module != ModuleId(0) && !is_auth;
         if taken == Taken::Flood || taken == Taken::Over && !worth_refusing {
             self.close(sid, &code::FLOOD, actions);
         } else if taken == Taken::Over && !PROVIDER_MODULES.contains(&module) {
             self.not_routed(now, inbound, &code::BUSY, Loss::RateLimited, actions);
         } else if module == ModuleId(0) {
             self.framework_frame(inbound, actions);
-        } else if frame.type_id == AUTH {
+        } else if is_auth {
             if !authed && session.authing.is_none() {
+                session.uses_auth_alias = frame.type_id != AUTH;
                 session.wants_hint = decode_options(body).is_some_and(|options| options.reconnect_hints);
             }
             self.auth(now, inbound, actions);

@@ -7,7 +7,6 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use base::{LinkSid, Mono, Span, hash};
-use wire::auth::AUTH;
 use wire::code;
 use wire::payload::Family;
 
@@ -208,7 +207,7 @@ impl Router {
         if let Some(session) = login {
             actions.push(Action::Refuse {
                 sid,
-                type_id: AUTH,
+                type_id: self.auth_id(sid),
                 session,
                 result: code::SHUTTING_DOWN.result(),
             });

@@ -413,6 +413,8 @@ pub struct Router {
     line: EgressLimiter,
     hot: Hot,
     stopping: bool,
+    /// Further IDs at which Auth is accepted.
+    pub(crate) auth_alias: base::TypeId,
 }
 
 impl Router {
@@ -439,6 +441,7 @@ impl Router {
             unauthed: BTreeSet::new(),
             idle_deadlines: BTreeSet::new(),
             draws: 0,
+            auth_alias: wire::auth::AUTH,
             stopping: false,
         }
     }

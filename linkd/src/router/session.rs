@@ -49,6 +49,8 @@ pub struct Session {
     pub has_moved: bool,
     /// The client understands reconnect hints.
     pub wants_hint: bool,
+    /// The client sent its Auth with the configured IDs.
+    pub(crate) uses_auth_alias: bool,
     pub account_hash: u64,
     pub role: Option<Role>,
     pub app_version: AppVersion,
@@ -185,6 +187,7 @@ impl Sessions {
             is_diverted: false,
             has_moved: false,
             wants_hint: false,
+            uses_auth_alias: false,
             account_hash: 0,
             role: None,
             app_version: AppVersion::default(),

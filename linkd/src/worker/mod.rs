@@ -145,6 +145,7 @@ pub(crate) struct Options {
     out_burst_bytes_max: usize,
     /// This worker's share.
     out_burst_total_bytes_max: usize,
+    auth_alias: base::TypeId,
     trusted_proxies: Vec<Net>,
     forwarded_header: forwarded::Header,
     ping_every: Option<Duration>,
@@ -160,6 +161,7 @@ impl Options {
             refusals: (0..config.worker_count()).map(|_| ArcSwap::default()).collect(),
             out_burst_bytes_max: extra.out_burst_max.bytes(),
             out_burst_total_bytes_max: extra.out_burst_total_max.bytes() / config.worker_count(),
+            auth_alias: extra.auth_alias(),
             trusted_proxies: extra.websocket.trusted_proxies.clone(),
             forwarded_header: extra.websocket.forwarded_header.into(),
             ping_every: extra.websocket.ping_every(config),

@@ -7,7 +7,7 @@ use wire::link::{self, Dispatch, LinkBroken, UserState};
 use wire::node::Meta;
 use wire::payload::{self, Head};
 use wire::session::message::AnnounceResult;
-use wire::{auth, code, handshake, report};
+use wire::{code, handshake, report};
 
 use super::state::{Provider, State};
 use super::trace;
@@ -50,9 +50,9 @@ impl State {
                 if let Some(client) = self.client(sid) {
                     client.admission.authed();
                 }
-                let head = Head::response(session, 0);
+                let (type_id, head) = (self.router.auth_id(sid), Head::response(session, 0));
                 self.queue_for_client(sid, OWN_FRAME_BYTES, |out| {
-                    payload::encode_frame(out, auth::AUTH, head, |out| out.put_u8(0));
+                    payload::encode_frame(out, type_id, head, |out| out.put_u8(0));
                 });
             }
             Action::Report { sid, from, code, text } => {

@@ -13,7 +13,7 @@ use wire::link::{OPENED, RELEASE};
 use wire::node::Meta;
 use wire::payload::{self, Head};
 use wire::session::message::{Attach, Attached, OpenedOptions, Queued, Reconnect};
-use wire::{Push, auth, code, session};
+use wire::{Push, code, session};
 
 use super::perform::OWN_FRAME_BYTES;
 use super::state::{State, Worker};
@@ -64,9 +64,10 @@ impl State {
                 if let Some(client) = self.client(sid) {
                     client.admission.authed();
                 }
+                let type_id = self.router.auth_id(sid);
                 self.queue_for_client(sid, OWN_FRAME_BYTES + result.encoded_len(), |out| {
                     let head = Head::response(rpc, 0);
-                    payload::encode_frame(out, auth::AUTH, head, |out| session::encode_result(&result, out));
+                    payload::encode_frame(out, type_id, head, |out| session::encode_result(&result, out));
                 });
             }
             SessionAction::Opened { to, opened, session } => self.introduce(to, &opened, session),

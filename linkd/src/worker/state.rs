@@ -196,6 +196,7 @@ impl State {
         worker: Weak<Worker>,
     ) -> Self {
         let mut router = Router::new(settings.rules.clone());
+        router.auth_alias = options.auth_alias;
         if options.login_queue.is_some() {
             router.enable_login_queue();
         }

@@ -16,3 +16,4 @@ mod restarts;
 mod sessions;
 mod settings;
 mod timers;
+mod zeze;

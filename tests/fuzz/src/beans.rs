@@ -1,6 +1,10 @@
 //! Zeze's tagged bean encoding and its varints.
 
+use std::collections::BTreeMap;
+
 use bytes::BytesMut;
+use linkstead::Bean;
+use linkstead::bean::{Dynamic, EmptyBean};
 use wire::auth::Auth;
 use wire::handshake;
 use wire::report::ReportError;
@@ -61,4 +65,34 @@ pub fn varint(bytes: &[u8]) {
         assert!(again.len() <= bytes.len() - rest.len());
         assert_eq!(varint::read_uint(&mut &again[..]), Ok(value));
     }
+}
+
+/// A recursive bean with a field of each kind.
+#[derive(Debug, Default, Bean)]
+struct Everything {
+    #[bean(id = 1)]
+    number: i32,
+    #[bean(id = 2)]
+    float: f32,
+    #[bean(id = 3)]
+    text: String,
+    #[bean(id = 4)]
+    children: Vec<Everything>,
+    #[bean(id = 5)]
+    map: BTreeMap<i64, Vec<u8>>,
+    #[bean(id = 6)]
+    dynamic: Dynamic,
+    #[bean(id = 7)]
+    position: [f32; 3],
+    #[bean(id = 40)]
+    cell: [i32; 2],
+}
+
+/// A derived bean: input that decodes can also be skipped, and its encoding is stable.
+pub fn derived(bytes: &[u8]) {
+    let Ok(bean) = Everything::from_bytes(bytes) else { return };
+    assert_eq!(EmptyBean::from_bytes(bytes), Ok(EmptyBean));
+    let encoded = bean.to_bytes();
+    drop(bean);
+    assert_eq!(Everything::from_bytes(&encoded).map(|bean| bean.to_bytes()), Ok(encoded));
 }

@@ -4,7 +4,7 @@
 //! | module | parses |
 //! |---|---|
 //! | [`frames`] | client frames, node frames, payload headers, routing keys |
-//! | [`beans`] | Auth, ReportError, handshake, varints |
+//! | [`beans`] | Auth, ReportError, handshake, derived beans, varints |
 //! | [`links`] | messages between linkd and provider |
 //! | [`meshes`] | mesh messages |
 //! | [`redirect`] | headers of calls between providers |
@@ -106,6 +106,8 @@ pub const TARGETS: &[Target] = &[
     target("auth", beans::auth),
     target("report", beans::report),
     target("bean", beans::bean),
+    // An empty bean in a list takes one byte, and over a hundred once it is read.
+    target("derived_bean", beans::derived).heap(512),
     target("varint", beans::varint),
     target("link_heads", links::heads),
     // An empty module in a list takes two bytes, and over a hundred once it is read.

@@ -95,7 +95,10 @@ const RESTRICTED: &[(&str, &[&str])] = &[
     ("mysql_async", &["tables", "tests", "bench"]),
     ("redis", &["control-store"]),
     ("socket2", &["net", "tests", "bench"]),
-    ("tokio-tungstenite", &["net", "linkd", "client", "tests", "conformance", "cli", "bench", "workspace-hack"]),
+    (
+        "tokio-tungstenite",
+        &["net", "linkd", "client", "tests", "conformance", "cli", "bench", "workspace-hack"],
+    ),
 ];
 
 /// One member of the workspace, as far as this rule cares.
