@@ -15,7 +15,7 @@ const RESERVED: &[(&str, &str)] = &[
     ),
     ("is a library of Rust itself", "alloc core proc_macro std test"),
     ("is a directory in cargo's build output", "build deps examples incremental"),
-    ("is a dependency of the project", "linkstead prost prost_build protox schemars serde tokio"),
+    ("is a dependency of the project", "linkstead mimalloc prost prost_build protox schemars serde tokio"),
 ];
 
 /// Returns the last part of `directory`, or why it cannot name a project.
