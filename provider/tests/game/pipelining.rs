@@ -1,4 +1,4 @@
-//! A session's transactions run while earlier ones wait for the storage, and no client can tell.
+//! A session's transactions run while earlier ones wait for the storage, and reply in order.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -51,7 +51,8 @@ impl Steps {
     #[handler]
     async fn crash(&self, _tx: &mut Tx, step: Step) -> Result<()> {
         self.latest.store(step.number, Ordering::SeqCst);
-        panic!("crashed");
+        // Unlike `panic!`, this prints no backtrace, which can take longer than a commit may wait.
+        std::panic::resume_unwind(Box::new("crashed"))
     }
 
     #[handler]
@@ -129,22 +130,35 @@ impl Game {
 }
 
 #[tokio::test]
-async fn transactions_run_ahead_and_reply_in_order() -> testing::Result {
+async fn transactions_run_ahead_and_other_requests_wait() -> testing::Result {
     let game = Game::start(|game| game).await?;
     let ann = &game.ann;
-    let (first, announced, refused, crashed, second, plain, third, ()) = tokio::join!(
+    let (first, second, third, plain, fourth, ()) = tokio::join!(
         ann.request(Steps::SAVE, step(1)),
-        ann.request(Steps::ANNOUNCE, step(2)),
-        ann.request(Steps::REFUSE, step(3)),
-        ann.request(Steps::CRASH, step(4)),
+        ann.request(Steps::SAVE, step(2)),
+        ann.request(Steps::SAVE, step(3)),
+        ann.request(Steps::PLAIN, step(4)),
         ann.request(Steps::SAVE, step(5)),
-        ann.request(Steps::PLAIN, step(6)),
-        ann.request(Steps::SAVE, step(7)),
-        game.resume_after(5, 7),
+        game.resume_after(3, 5),
     );
-    assert_eq!([first?.gold, second?.gold, third?.gold], [2, 3, 4]);
-    assert!(announced.is_ok() && refused.is_err() && crashed.is_err() && plain.is_ok());
-    game.expect_steps(&[1, 2, 5, 6, 7]).await
+    plain?;
+    assert_eq!([first?.gold, second?.gold, third?.gold, fourth?.gold], [2, 3, 4, 5]);
+    game.expect_steps(&[1, 2, 3, 4, 5]).await
+}
+
+#[tokio::test]
+async fn transaction_without_a_write_replies_in_order() -> testing::Result {
+    for (protocol, pushes) in [(Steps::ANNOUNCE, &[1, 2][..]), (Steps::REFUSE, &[1]), (Steps::CRASH, &[1])] {
+        let game = Game::start(|game| game).await?;
+        let (saved, later, ()) = tokio::join!(
+            game.ann.request(Steps::SAVE, step(1)),
+            game.ann.request(protocol, step(2)),
+            game.resume_after(2, 2),
+        );
+        assert_eq!((saved?.gold, later.is_ok()), (2, pushes.len() == 2));
+        game.expect_steps(pushes).await?;
+    }
+    Ok(())
 }
 
 #[tokio::test]

@@ -82,7 +82,9 @@ fn missing(lib: &str, source: &str) -> BTreeSet<Name> {
         // A whole crate or module counts too.
         exports.values().any(|export| export == name || (export.0 == name.0 && export.1 == name.0))
     };
-    let types = paths(&text).filter(|path| last(path).starts_with(char::is_uppercase));
+    // The body of a trait's provided method may use a constant.
+    let is_type = |name: &str| name.starts_with(char::is_uppercase) && name.contains(char::is_lowercase);
+    let types = paths(&text).filter(|path| is_type(last(path)));
     types.filter_map(origin).filter(|name| !EXEMPT.contains(&name.0.as_str()) && !is_exported(name)).collect()
 }
 

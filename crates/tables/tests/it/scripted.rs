@@ -95,7 +95,6 @@ async fn late_reduces_are_ignored_or_confirmed_once() {
     };
     let (put, ()) = tokio::join!(db.run(|tx| purses.put(tx, &1, purse(1))), writing);
     put.unwrap();
-    db.registered().await.unwrap();
     let record = base::hash::wide(&[&1_u32.to_be_bytes()[..], &1_u64.to_be_bytes()].concat());
     let reduce = |seq, to| FromArbiter::Reduce { record, seq, to, within: Span::secs(2) };
     say(&listener, reduce(4, Mode::Invalid));
@@ -121,6 +120,7 @@ async fn late_reduces_are_ignored_or_confirmed_once() {
 async fn grant_serves_its_hold_before_a_reduce() {
     let (db, arbiter, listener) = provider(&backend());
     let purses = db.table::<u64, Purse>().unwrap();
+    db.registered().await.unwrap();
     let record = base::hash::wide(&[&1_u32.to_be_bytes()[..], &1_u64.to_be_bytes()].concat());
     let granting = async {
         let (request, _) = arbiter.asked(Mode::Modify).await;
