@@ -1,5 +1,6 @@
 //! Builds, starts and stops a provider, and wires the other folders together.
 
+pub(crate) mod client_types;
 #[cfg(feature = "cluster")]
 pub(crate) mod cluster;
 pub(crate) mod control;
@@ -8,7 +9,6 @@ pub(crate) mod discovery;
 pub(crate) mod functions;
 pub(crate) mod handle;
 pub(crate) mod health;
-pub(crate) mod js_types;
 pub(crate) mod leaderboard;
 mod leave;
 mod lifecycle;

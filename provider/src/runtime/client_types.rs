@@ -28,8 +28,7 @@ impl Builder {
     ///
     /// Fails unless every protocol message is in the descriptors exactly once, in `proto3`.
     pub fn types_js(&self) -> Result<String, TypesError> {
-        let shapes = Shapes::read(self.descriptors.ok_or(TypesError::NoDescriptors)?)?;
-        js::module(&self.modules, &self.details, &self.match_messages(), &shapes)
+        js::module(&self.modules, &self.details, &self.match_messages(), &self.shapes()?)
     }
 
     /// Returns the C# file that `types csharp` prints.
@@ -38,8 +37,7 @@ impl Builder {
     ///
     /// Fails if the descriptors are missing, or lack a message that a protocol uses.
     pub fn types_csharp(&self) -> Result<String, TypesError> {
-        let shapes = Shapes::read(self.descriptors.ok_or(TypesError::NoDescriptors)?)?;
-        crate::types::csharp::module(&self.modules, &self.details, &self.match_messages(), &shapes)
+        crate::types::csharp::module(&self.modules, &self.details, &self.match_messages(), &self.shapes()?)
     }
 
     /// Generates the TypeScript module of this provider's protocols, for the npm package in `clients/js`. The
@@ -49,8 +47,17 @@ impl Builder {
     ///
     /// As [`types_js`](Self::types_js).
     pub fn types_ts(&self) -> Result<String, TypesError> {
-        let shapes = Shapes::read(self.descriptors.ok_or(TypesError::NoDescriptors)?)?;
-        js::module_in(Syntax::TypeScript, &self.modules, &self.details, &self.match_messages(), &shapes)
+        js::module_in(
+            Syntax::TypeScript,
+            &self.modules,
+            &self.details,
+            &self.match_messages(),
+            &self.shapes()?,
+        )
+    }
+
+    fn shapes(&self) -> Result<Shapes, TypesError> {
+        Shapes::read(self.descriptors.ok_or(TypesError::NoDescriptors)?)
     }
 
     pub(crate) fn match_messages(&self) -> Vec<MatchMessages> {
@@ -68,8 +75,7 @@ impl Builder {
     ///
     /// Fails unless every protocol message is in the descriptors exactly once, in `proto3`.
     pub fn types_lua(&self) -> Result<String, TypesError> {
-        let shapes = Shapes::read(self.descriptors.ok_or(TypesError::NoDescriptors)?)?;
-        crate::types::lua::module(&self.modules, &self.details, &self.match_messages(), &shapes)
+        crate::types::lua::module(&self.modules, &self.details, &self.match_messages(), &self.shapes()?)
     }
 
     /// Returns the module id, number, name and text of each code that the modules list in `errors(…)`.
