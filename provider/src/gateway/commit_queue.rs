@@ -37,18 +37,19 @@ pub(crate) struct ReplyOrder {
     parallel: bool,
     /// Interceptors would see a pipelined request begin before the previous one has ended.
     intercepted: bool,
-    has_parked: AtomicBool,
+    /// Once the earlier requests have replied, the connection need not be locked again.
+    has_waited: AtomicBool,
 }
 
 impl ReplyOrder {
     pub fn new(parallel: bool, intercepted: bool) -> Self {
-        Self { parallel, intercepted, has_parked: AtomicBool::new(false) }
+        Self { parallel, intercepted, has_waited: AtomicBool::new(false) }
     }
 
     /// Waits until the session's earlier requests have replied.
     pub async fn wait(&self, session: &Session) {
         if !self.parallel
-            && !self.has_parked.load(Ordering::Relaxed)
+            && !self.has_waited.swap(true, Ordering::Relaxed)
             && session.conn.sessions().is_committing(session.sid)
         {
             self.park(Parking::Blocking).await;
@@ -57,7 +58,7 @@ impl ReplyOrder {
 
     /// Waits until the requests that were parked earlier on this connection have replied.
     pub async fn park(&self, parking: Parking) {
-        self.has_parked.store(true, Ordering::Relaxed);
+        self.has_waited.store(true, Ordering::Relaxed);
         let mut request = Some(if self.parallel || self.intercepted { Parking::Blocking } else { parking });
         poll_fn(|_| match request.take() {
             None => Poll::Ready(()),
