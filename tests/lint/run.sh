@@ -6,7 +6,7 @@ cd "$(dirname "$0")/../.."
 
 lint=tests/lint
 venv=${CARGO_TARGET_DIR:-target}/lint-venv
-test_file='(^|/)(tests?|browser)/|(^|/)test_[^/]*$|[._]test\.[a-z]+$'
+test_file='(^|/)(tests?|browser|release)/|(^|/)test_[^/]*$|[._]test\.[a-z]+$'
 
 # Prints the files with one of these extensions that git tracks or would track.
 new_files() {
