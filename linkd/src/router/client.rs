@@ -277,10 +277,13 @@ impl Router {
         bound: bool,
         actions: &mut Vec<Action>,
     ) {
-        self.open_at(frame.sid, to, actions);
         if let Some(provider) = self.providers.get_mut(to) {
+            if provider.leaving.as_ref().is_some_and(|leaving| leaving.closed) {
+                return self.not_routed(now, frame, &code::SHUTTING_DOWN, Loss::NoProvider, actions);
+            }
             provider.requests.count(now);
         }
+        self.open_at(frame.sid, to, actions);
         let Inbound { sid, type_id, level, .. } = frame;
         if let Some(session) = self.sessions.get_mut(sid) {
             if frame.head.family == Family::Request {

@@ -33,6 +33,8 @@ pub struct Leaving {
     movable: Vec<ModuleId>,
     /// The binds of other modules move too.
     all: bool,
+    /// The provider is about to send its goodbye, and gets no more frames.
+    pub(super) closed: bool,
     /// Sessions that wait for their turn; the last is next.
     due: Vec<LinkSid>,
     /// Sessions that could not move at the last scan.
@@ -132,6 +134,7 @@ impl Router {
         let leaving = provider.leaving.get_or_insert_default();
         (leaving.movable, leaving.all) =
             (request.movable.iter().copied().map(ModuleId).collect(), request.all);
+        leaving.closed = request.closed;
         if is_first {
             for session in self.sessions.iter_mut().filter(|session| session.opened.contains(&from)) {
                 session.is_diverted = true;

@@ -105,7 +105,11 @@ impl Conn {
         (scope != Scope::None
             && self.gateways.is_disabled()
             && self.moves.is_supported.load(Ordering::SeqCst))
-        .then(|| message::Move { movable: movable.clone(), all: scope == Scope::All })
+        .then(|| message::Move {
+            movable: movable.clone(),
+            all: scope == Scope::All,
+            closed: self.gateways.goodbye.is_cancelled(),
+        })
     }
 
     /// Handles a Release. The linkd itself waits for the replies to requests.

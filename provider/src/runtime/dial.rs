@@ -33,7 +33,7 @@ const STEP: Duration = Duration::from_secs(5);
 /// Backoff after a rejected step.
 const REFUSED_FIRST: Duration = Duration::from_millis(250);
 const REFUSED_MAX: Duration = Duration::from_secs(8);
-/// How long a linkd has to close after our goodbye.
+/// How long a linkd has to stop forwarding and to close.
 const GOODBYE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Backoff while connections keep stalling. One that lasts for `STABLE` ends the series.
@@ -177,8 +177,16 @@ async fn writing(conn: &Arc<Conn>) -> Closed {
 /// Sends a goodbye at shutdown, and returns once the linkd has had time to close.
 async fn until_goodbye(conn: &Arc<Conn>) -> Closed {
     conn.gateways.goodbye.cancelled().await;
+    let deadline = Instant::now() + GOODBYE_TIMEOUT;
+    // After this Move the linkd forwards nothing, so no request crosses the goodbye.
+    if conn.session_count() > 0
+        && conn.move_request().is_some()
+        && let Err(error) = disable::sync_state(conn, GOODBYE_TIMEOUT / 2).await
+    {
+        tracing::debug!(linkd = %conn.link.peer.node, %error, "failed to announce the goodbye; sending it anyway");
+    }
     conn.link.goodbye(&wire::code::SHUTTING_DOWN, "the provider is shutting down");
-    tokio::time::sleep(GOODBYE_TIMEOUT).await;
+    tokio::time::sleep_until(deadline).await;
     Closed::ByPeer
 }
 

@@ -69,7 +69,8 @@ impl Game {
             ["membership-lost"] => self.step(SessionEvent::MembershipLost),
             ["move", node, ref scope @ ..] => {
                 let movable = scope.iter().filter_map(|word| word.parse().ok()).collect();
-                let request = message::Move { movable, all: scope.contains(&"all") };
+                let request =
+                    message::Move { movable, all: scope.contains(&"all"), closed: scope.contains(&"closed") };
                 self.progress = self
                     .world
                     .router

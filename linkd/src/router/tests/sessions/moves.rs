@@ -125,6 +125,14 @@ fn login_in_flight_is_counted_and_then_moved() {
 }
 
 #[test]
+fn no_request_crosses_the_last_goodbye() {
+    let mut game = Game::after("up game-1 7\nlogin a\nsay a 7:2\nmove game-1 7 all");
+    assert_eq!(game.run("req a 7:1"), ["dispatch game-1 a 7:1"]);
+    game.run("move game-1 7 all closed");
+    assert_eq!(game.run("req a 7:1"), ["refuse a call 9 SHUTTING_DOWN"]);
+}
+
+#[test]
 fn dynamic_bind_stays_until_the_close() {
     let mut game =
         Game::after("up game-1 7 11100 8/dynamic\nlogin a\nattached a 8=game-1\nup game-2 7 11100 8/dynamic");
