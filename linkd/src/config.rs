@@ -401,5 +401,9 @@ mod tests {
         extra.login_queue.resumes_burst = 0;
         let bad = Config::default().check_with(&extra).unwrap_err();
         assert!(bad.to_string().starts_with("linkd.login_queue.resumes_burst: "));
+        for auth_module_id in [-1, 0, 11_000, 11_999] {
+            let bad = Config::default().check_with(&Extra { auth_module_id, ..Extra::default() });
+            assert!(bad.unwrap_err().to_string().starts_with("linkd.auth_module_id: "));
+        }
     }
 }

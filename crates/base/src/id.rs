@@ -132,6 +132,11 @@ number! {
     ProtocolId(i32)
 }
 
+impl ModuleId {
+    /// The ids that are reserved for built-in modules.
+    pub const BUILT_IN: std::ops::RangeInclusive<i32> = 11_000..=11_999;
+}
+
 /// Module and protocol in one number: the key of every dispatch table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct TypeId(pub i64);

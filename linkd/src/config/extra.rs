@@ -180,7 +180,7 @@ impl Extra {
     }
 
     pub(crate) fn check(&self) -> Result<(), BadSetting> {
-        if matches!(self.auth_module_id, i32::MIN..=0 | 11_000..=11_999) {
+        if self.auth_module_id <= 0 || ModuleId::BUILT_IN.contains(&self.auth_module_id) {
             let why = "must be positive and outside the framework's range of 11000 to 11999";
             return Err(BadSetting::new("linkd", "auth_module_id", why));
         }

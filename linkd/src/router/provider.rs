@@ -312,7 +312,7 @@ impl Router {
                 let text = format!("module {} is announced as both static and dynamic", spec.name);
                 return Err((&code::CHOICE_CLASH, text));
             }
-            let is_reserved = spec.id <= 0 || spec.id == 10_000 || (11_000..12_000).contains(&spec.id);
+            let is_reserved = spec.id <= 0 || spec.id == 10_000 || ModuleId::BUILT_IN.contains(&spec.id);
             if is_reserved && (spec.id != MODULE.0 || dynamic) {
                 let text =
                     format!("module id {} is the framework's, as are 10000 and 11000 to 11999", spec.id);
