@@ -57,6 +57,11 @@ pub trait Store: Send + Sync + std::fmt::Debug {
     /// Returns the value of `key` after verifying its checksum.
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError>;
 
+    /// Returns the value of each key, as [`get`](Self::get) does. Concurrent writes may or may not be seen.
+    fn get_many(&self, keys: &[Vec<u8>]) -> Result<Vec<Option<Bytes>>, StoreError> {
+        keys.iter().map(|key| self.get(key)).collect()
+    }
+
     /// Calls `each` for every key between the bounds, in order, until it breaks. Concurrent writes may or may
     /// not be seen. `each` must not write to this store.
     fn range(&self, from: Bound<&[u8]>, to: Bound<&[u8]>, each: &mut Each<'_>) -> Result<(), StoreError>;

@@ -59,6 +59,12 @@ impl Redb {
             Err(error) => self.at(Err(error)),
         }
     }
+
+    fn value(&self, table: Option<&Records>, key: &[u8]) -> Result<Option<Bytes>, Failure> {
+        let Some(table) = table else { return Ok(None) };
+        let Some(sealed) = self.at(table.get(key))? else { return Ok(None) };
+        Ok(Some(Bytes::copy_from_slice(self.guard.unsealed(key, sealed.value())?)))
+    }
 }
 
 fn map_error(path: &Path, error: impl Into<::redb::Error>) -> StoreError {
@@ -72,10 +78,14 @@ fn map_error(path: &Path, error: impl Into<::redb::Error>) -> StoreError {
 
 impl Store for Redb {
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
+        self.guard.run(|| self.value(self.records()?.as_ref(), key))
+    }
+
+    /// Uses one read transaction, which costs more than a lookup.
+    fn get_many(&self, keys: &[Vec<u8>]) -> Result<Vec<Option<Bytes>>, StoreError> {
         self.guard.run(|| {
-            let Some(table) = self.records()? else { return Ok(None) };
-            let Some(sealed) = self.at(table.get(key))? else { return Ok(None) };
-            Ok(Some(Bytes::copy_from_slice(self.guard.unsealed(key, sealed.value())?)))
+            let table = self.records()?;
+            keys.iter().map(|key| self.value(table.as_ref(), key)).collect()
         })
     }
 

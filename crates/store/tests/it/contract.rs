@@ -49,6 +49,8 @@ fn writes_are_readable_after_reopen() {
     each(|name, store, again| {
         assert_eq!(store.get(b"a").unwrap(), None, "{name}");
         assert!(everything(&*store).is_empty());
+        let keys = [b"b", b"c", b"a"].map(Vec::from);
+        assert_eq!(store.get_many(&keys).unwrap(), [None, None, None], "{name}");
         let mut batch = Batch::default();
         batch
             .put(*b"a", *b"1")
@@ -64,6 +66,7 @@ fn writes_are_readable_after_reopen() {
         assert_eq!(everything(&*store), expected, "{name}");
         assert_eq!(store.get(b"b").unwrap().as_deref(), Some(&b"2"[..]));
         assert_eq!(store.get(b"c").unwrap(), None);
+        assert_eq!(store.get_many(&keys).unwrap(), [Some("2".into()), None, Some("1".into())], "{name}");
     });
 }
 

@@ -202,13 +202,11 @@ impl Writer {
         if check_writer(batch, below, watermark)? == Applied::Before {
             return Ok(Applied::Before);
         }
-        for change in &batch.changes {
-            let key = layout::record(change.table, &change.key);
-            let stored = match records.get(&key) {
+        let keys: Vec<_> = batch.changes.iter().map(|one| layout::record(one.table, &one.key)).collect();
+        for ((change, key), stored) in batch.changes.iter().zip(&keys).zip(self.store.get_many(&keys)?) {
+            let stored = match records.get(key) {
                 Some(granted) => Some(*granted),
-                None => {
-                    self.store.get(&key)?.as_ref().map(layout::read_record).transpose()?.map(|s| s.granted)
-                }
+                None => stored.as_ref().map(layout::read_record).transpose()?.map(|stored| stored.granted),
             };
             let later = |stored: &Granted| *stored > change.granted;
             if let Some(stored) = stored.filter(later) {
