@@ -20,7 +20,7 @@ pub(crate) struct ClusterConfig {
     /// It has no storage yet.
     pub providers: ProviderPlan,
     /// The page cache of a storage on disk, in bytes.
-    pub store_cache_bytes: u64,
+    pub store_cache_bytes: Option<u64>,
 }
 
 impl ClusterConfig {
@@ -63,6 +63,6 @@ impl ClusterConfig {
         let http_listen = is_set("provider.http.listen").then_some(http.listen);
         let config = loaded.config.provider.clone();
         let providers = ProviderPlan { config, http, http_listen, storage: None };
-        Ok(Self { providers, services, loaded, store_cache_bytes: game.game.records.store_cache_max.0 })
+        Ok(Self { providers, services, loaded, store_cache_bytes: game.game.records.store_cache_bytes() })
     }
 }

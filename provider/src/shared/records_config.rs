@@ -47,22 +47,21 @@ pub struct RecordsConfig {
 }
 
 /// Further keys of `[provider.records]`.
-#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub(crate) struct RecordsExtra {
-    /// Size of the page cache of `sled` or `redb`, in addition to `cache_max`; at least 1 MiB.
-    pub store_cache_max: Size,
-}
-
-impl Default for RecordsExtra {
-    fn default() -> Self {
-        Self { store_cache_max: Size(64 * 1024 * 1024) }
-    }
+    /// Memory of the page cache of `sled` or `redb`, in addition to `cache_max`; at least 1 MiB. If unset, redb uses
+    /// 64 MiB and sled up to 384 MiB.
+    store_cache_max: Option<Size>,
 }
 
 impl RecordsExtra {
+    pub fn store_cache_bytes(&self) -> Option<u64> {
+        self.store_cache_max.map(|size| size.0)
+    }
+
     pub fn check(&self) -> Result<(), BadSetting> {
-        if self.store_cache_max.0 < 1024 * 1024 {
+        if self.store_cache_bytes().is_some_and(|bytes| bytes < 1024 * 1024) {
             return Err(BadSetting::new("provider", "records.store_cache_max", "must be at least 1MiB"));
         }
         Ok(())

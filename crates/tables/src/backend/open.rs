@@ -7,6 +7,9 @@ use store::{Options, StoreError, StoreId};
 
 use super::{Backend, Local};
 
+/// sled counts a page by its size on disk. With small records, the page takes this many times more memory.
+const SLED_OVERHEAD: u64 = 6;
+
 /// The kind of a storage that only this process uses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum LocalKind {
@@ -45,10 +48,10 @@ pub fn check_local(kind: LocalKind, dir: &Path) -> Result<(), LocalError> {
 ///
 /// See [`LocalError`].
 pub fn open(kind: LocalKind, dir: &Path) -> Result<Arc<dyn Backend>, LocalError> {
-    open_with_cache(kind, dir, Options::default().cache_bytes)
+    open_with_cache(kind, dir, None)
 }
 
-/// As [`open`], with a page cache of `cache_bytes` for an on-disk kind.
+/// As [`open`]. `cache_bytes` limits the memory of an on-disk kind's page cache; `None` keeps the store's default.
 ///
 /// # Errors
 ///
@@ -56,12 +59,16 @@ pub fn open(kind: LocalKind, dir: &Path) -> Result<Arc<dyn Backend>, LocalError>
 pub fn open_with_cache(
     kind: LocalKind,
     dir: &Path,
-    cache_bytes: u64,
+    cache_bytes: Option<u64>,
 ) -> Result<Arc<dyn Backend>, LocalError> {
     let kind = match kind {
         LocalKind::Memory => return Ok(Arc::new(Local::memory(StoreId::fresh()?)?)),
         LocalKind::Sled => store::Kind::Sled,
         LocalKind::Redb => store::Kind::Redb,
     };
-    Ok(Arc::new(Local::new(&store::open(dir, kind, &Options { cache_bytes, ..Options::default() })?)?))
+    let mut options = Options::default();
+    if let Some(bytes) = cache_bytes {
+        options.cache_bytes = if kind == store::Kind::Sled { bytes / SLED_OVERHEAD } else { bytes };
+    }
+    Ok(Arc::new(Local::new(&store::open(dir, kind, &options)?)?))
 }
