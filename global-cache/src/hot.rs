@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use base::{Mono, Span};
+use wire::cache::record;
 
 /// The number of records tracked at once.
 pub const COUNTERS: usize = 1_024;
@@ -15,9 +16,9 @@ const SLICES: usize = 6;
 #[derive(Debug)]
 pub struct Hot {
     counters: Vec<Counter>,
-    /// The counter index of each record.
-    places: BTreeMap<Box<[u8]>, usize>,
-    /// Counters ordered by weight, to find the smallest.
+    /// The counter index of each record id.
+    places: BTreeMap<u128, usize>,
+    /// Each counter with a weight that it has had. Counting does not update it; the search for the smallest does.
     order: BTreeSet<(u64, usize)>,
     began: Mono,
     /// The current slice number.
@@ -62,24 +63,34 @@ impl Hot {
     pub fn contended(&mut self, now: Mono, key: &[u8]) {
         self.forget(now);
         let slice = (self.slice % SLICES as u64) as usize;
-        let at = match self.places.get(key) {
+        let at = match self.places.get(&record(key)) {
             Some(at) => *at,
             None => self.enter(key, slice),
         };
         let counter = &mut self.counters[at];
-        self.order.remove(&(counter.weight(), at));
         counter.seen[slice] = counter.seen[slice].saturating_add(1);
-        self.order.insert((counter.weight(), at));
+    }
+
+    /// Removes the smallest counter from the order, and returns its weight and index.
+    fn pop_smallest(&mut self) -> Option<(u64, usize)> {
+        loop {
+            let (listed, at) = self.order.pop_first()?;
+            let weight = self.counters[at].weight();
+            if weight == listed {
+                return Some((weight, at));
+            }
+            self.order.insert((weight, at));
+        }
     }
 
     /// Allocates a counter, replacing the smallest if all are in use.
     fn enter(&mut self, key: &[u8], slice: usize) -> usize {
         let mut new = Counter { key: key.into(), seen: [0; SLICES], others: [0; SLICES] };
         let full = self.counters.len() >= COUNTERS;
-        let least = if full { self.order.pop_first() } else { None };
+        let least = if full { self.pop_smallest() } else { None };
         let at = match least {
             Some((weight, at)) => {
-                self.places.remove(&self.counters[at].key);
+                self.places.remove(&record(&self.counters[at].key));
                 new.others[slice] = u32::try_from(weight).unwrap_or(u32::MAX);
                 self.counters[at] = new;
                 at
@@ -89,7 +100,8 @@ impl Hot {
                 self.counters.len() - 1
             }
         };
-        self.places.insert(key.into(), at);
+        self.places.insert(record(key), at);
+        self.order.insert((self.counters[at].weight(), at));
         at
     }
 
@@ -131,7 +143,7 @@ impl Hot {
         // Drop counters without a wait in the last minute.
         self.counters.retain(|counter| counter.seen() > 0);
         let counters = || self.counters.iter().enumerate();
-        self.places = counters().map(|(at, counter)| (counter.key.clone(), at)).collect();
+        self.places = counters().map(|(at, counter)| (record(&counter.key), at)).collect();
         self.order = counters().map(|(at, counter)| (counter.weight(), at)).collect();
     }
 
@@ -139,9 +151,10 @@ impl Hot {
     pub fn check(&self) {
         assert!(self.counters.len() <= COUNTERS, "counters are bounded");
         assert_eq!((self.places.len(), self.order.len()), (self.counters.len(), self.counters.len()));
-        for (at, counter) in self.counters.iter().enumerate() {
-            assert_eq!(self.places.get(&counter.key), Some(&at), "a counter is found by its key");
-            assert!(self.order.contains(&(counter.weight(), at)), "a counter is found by its weight");
+        for &(listed, at) in &self.order {
+            let counter = &self.counters[at];
+            assert_eq!(self.places.get(&record(&counter.key)), Some(&at), "a counter is found by its key");
+            assert!(listed <= counter.weight(), "a listed weight is a lower bound");
         }
     }
 }
