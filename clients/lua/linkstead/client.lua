@@ -281,12 +281,16 @@ function Client:finish(cause)
   self.events:emit("closed", cause)
 end
 
+---Looks the handlers up late, so that the callback of an earlier reply can still subscribe.
 ---@package
 ---@type fun(self, id: integer, body: string)
 function Client:deliver(id, body)
-  if self.closing or not self.events:has(id) then return end
-  local message, err = protobuf.decode(self.push_types[id], body)
-  if message then self.events:emit(id, message) else self:fault(errors.new("bad_push", err.message)) end
+  if self.closing then return end
+  self.loop:defer(function()
+    if not self.events:has(id) then return end
+    local message, err = protobuf.decode(self.push_types[id], body)
+    if message then self.events:emit_now(id, message) else self:fault(errors.new("bad_push", err.message)) end
+  end)
 end
 
 ---Reports an error that has no caller. Writes it to stderr if no handler is set, or if the handlers keep failing.

@@ -41,4 +41,10 @@ function Events:emit(key, event)
   for _, entry in ipairs(self.handlers[key] or {}) do self.loop:defer(call, entry, event) end
 end
 
+---Calls each handler now. Only for a callback that runs from the queue.
+---@type fun(self: linkstead.Events, key: any, event: any)
+function Events:emit_now(key, event)
+  for _, entry in ipairs({ table.unpack(self.handlers[key] or {}) }) do self.loop:guard(call, entry, event) end
+end
+
 return Events

@@ -39,8 +39,11 @@ end
 ---@return any value
 ---@return linkstead.Error? err
 function Future:await()
-  if not coroutine.isyieldable() then error("failed to await: not in a coroutine; use client:spawn or on_done", 2) end
   local thread, waiting = coroutine.running(), true
+  -- If the game polls from a coroutine, a callback would suspend the poll that must resume it.
+  if not coroutine.isyieldable() or thread == self.loop.draining then
+    error("failed to await: not in a coroutine of its own; use client:spawn or on_done", 2)
+  end
   self:on_done(function()
     waiting = false
     local ok, problem = coroutine.resume(thread)

@@ -2,6 +2,7 @@
 -- queue, so it never interrupts a change of the client's state.
 
 local Future = require("linkstead.future")
+local errors = require("linkstead.errors")
 
 ---@class linkstead.Loop
 ---@field private clock fun(): number
@@ -10,6 +11,7 @@ local Future = require("linkstead.future")
 ---@field private elapsed_ms number
 ---@field private queue table[]
 ---@field private tasks (fun(): boolean?)[]
+---@field draining thread? The thread that runs callbacks now.
 local Loop = {}
 Loop.__index = Loop
 
@@ -58,14 +60,17 @@ function Loop:sleep(ms, interrupted)
   return future
 end
 
----Runs `work` in a coroutine until its first wait. The future gets its two results.
+---Runs `work` in a coroutine until its first wait. The future gets its two results, or the error that it raises.
 ---@param work fun(): any, linkstead.Error?
 ---@return linkstead.Future
 function Loop:spawn(work)
   local future = self:future()
-  local thread = coroutine.create(function() future:settle(work()) end)
-  local ok, problem = coroutine.resume(thread)
-  if not ok then self.fault(debug.traceback(thread, tostring(problem))) end
+  coroutine.wrap(function()
+    local ok, value, err = xpcall(work, debug.traceback)
+    if ok then return future:settle(value, err) end
+    future:settle(nil, errors.new("handler", "a callback failed: " .. tostring(value)))
+    self.fault(value)
+  end)()
   return future
 end
 
@@ -80,16 +85,21 @@ function Loop:wait(ms, condition)
   end
 end
 
+---Runs a callback now, and reports the error that it raises.
+---@type fun(self: linkstead.Loop, callback: function, first: any, second: any)
+function Loop:guard(callback, first, second)
+  local ok, problem = pcall(callback, first, second)
+  if not ok then self.fault(problem) end
+end
+
 ---@private
 function Loop:drain()
   for _ = 1, ROUNDS_MAX do
     local queue = self.queue
     if not queue[1] then return end
-    self.queue = {}
-    for _, call in ipairs(queue) do
-      local ok, problem = pcall(call[1], call[2], call[3])
-      if not ok then self.fault(problem) end
-    end
+    self.queue, self.draining = {}, coroutine.running()
+    for _, call in ipairs(queue) do self:guard(call[1], call[2], call[3]) end
+    self.draining = nil
   end
 end
 

@@ -50,6 +50,9 @@ end
 function match.join(client, match_type, options)
   options = options or {}
   return client.loop:spawn(function()
+    if type(options.join_timeout_ms or 0) ~= "number" then
+      return nil, errors.new("bad_options", "failed to join the match: join_timeout_ms must be a number")
+    end
     local ticket, err = options.ticket, nil
     if not ticket then ticket, err = match.ticket(client, match_type, options):await() end
     if not ticket then return nil, err end

@@ -13,9 +13,11 @@ local BY_US = errors.new("by_us", "the game closed the client")
 ---@type fun(client: linkstead.Client, connection: linkstead.Connection)
 local function log_out(client, connection)
   if connection.login and not connection.cause then
-    local done = client.session == nil
+    -- A push to a closed socket resets the connection, which discards the one-way messages that are still unsent.
+    local last = client.session and protocols.LOGOUT or connection.notified and protocols.KEEP_ALIVE
+    local done = not last
     connection.paused = false
-    if not done then connection:request(protocols.LOGOUT, "", LOGOUT_TIMEOUT_MS, function() done = true end) end
+    if last then connection:request(last, client.session and "" or "\0", LOGOUT_TIMEOUT_MS, function() done = true end) end
     connection:flush()
     client.loop:wait(LOGOUT_TIMEOUT_MS, function() return connection.cause or done and connection.out_bytes == 0 end)
   end
@@ -52,6 +54,7 @@ end
 ---Returns whether a resume has failed permanently, but a login may succeed.
 ---@type fun(cause: linkstead.Error): boolean
 local function needs_login(cause)
+  if cause.kind == "bad_bytes" then return false end
   return cause:is("SESSION_ENDED") or cause.retry == "never" and not cause:is("SESSION_REPLACED") and not cause:is("KICKED")
 end
 
