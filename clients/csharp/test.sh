@@ -72,14 +72,24 @@ new_certificate() {
     openssl req -x509 -newkey rsa:2048 -nodes -days 2 -keyout "$out/$1.key" -out "$out/$1.pem" "${@:2}" 2> /dev/null
 }
 
-# The second CA has the name of the first, but another key. Mono reads only the older ciphers of PKCS #12.
+# Mono reads only the older ciphers of PKCS #12.
+new_gateway_certificate() {
+    new_certificate "$1" -subj /CN=localhost -CA "$out/$2.pem" -CAkey "$out/$2.key" \
+        -addext subjectAltName=DNS:localhost -addext basicConstraints=CA:false -addext "extendedKeyUsage=$3"
+    openssl pkcs12 -export -in "$out/$1.pem" -inkey "$out/$1.key" -out "$out/$1.pfx" -passout pass:test \
+        -keypbe PBE-SHA1-3DES -certpbe PBE-SHA1-3DES -macalg sha1
+}
+
+# The second CA has the name of the first, but another key. The third is a system CA, for the unit tests only.
 make_certificates() {
     new_certificate ca -subj /CN=ca
     new_certificate other -subj /CN=ca
-    new_certificate gateway -subj /CN=localhost -CA "$out/ca.pem" -CAkey "$out/ca.key" \
-        -addext subjectAltName=DNS:localhost -addext basicConstraints=CA:false
-    openssl pkcs12 -export -in "$out/gateway.pem" -inkey "$out/gateway.key" -out "$out/gateway.pfx" -passout pass:test \
-        -keypbe PBE-SHA1-3DES -certpbe PBE-SHA1-3DES -macalg sha1
+    new_certificate system -subj /CN=system
+    new_gateway_certificate gateway ca serverAuth
+    new_gateway_certificate client ca clientAuth
+    new_gateway_certificate public system serverAuth
+    rm -rf "$out/.mono"
+    XDG_CONFIG_HOME=$out cert-sync --quiet --user "$out/system.pem"
 }
 
 install_tools
@@ -88,7 +98,7 @@ build
 run_guide_and_sample
 make_certificates
 for runtime in dotnet mono; do
-    $runtime "$out/Unit.exe" "$root/crates/wire/src/vectors.txt"
+    SSL_CERT_FILE=$out/system.pem XDG_CONFIG_HOME=$out $runtime "$out/Unit.exe" "$root/crates/wire/src/vectors.txt"
     for transport in tcp tls ws; do
         echo "conformance on $runtime over $transport"
         "$bin/conformance" --transport $transport -- "$(command -v $runtime)" "$out/Driver.exe"

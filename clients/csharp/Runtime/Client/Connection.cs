@@ -73,7 +73,7 @@ namespace Linkstead
                 End(error);
                 return;
             }
-            Login = Fields.Read(Tagged.ReadOrEmpty(body).Bytes(1));
+            Login = ReadLogin(body);
             (_loginDeadline, _keepAliveAt) = (Clock.Never, Clock.After(_options.KeepAliveInterval));
         });
 
@@ -154,6 +154,19 @@ namespace Linkstead
             foreach (var id in _requests.Keys.OrderBy(id => id).ToList())
             {
                 Fail(id, EndCause.Causing(ErrorKind.Lost, "the connection ended before the reply, so the outcome is unknown", Retry.Unknown));
+            }
+        }
+
+        /// <summary>A gateway without sessions may reply with any body.</summary>
+        private static Fields ReadLogin(ArraySegment<byte> body)
+        {
+            try
+            {
+                return Fields.Read(Tagged.Read(body).Bytes(1));
+            }
+            catch (LinksteadException)
+            {
+                return new Fields();
             }
         }
 

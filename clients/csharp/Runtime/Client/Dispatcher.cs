@@ -10,12 +10,18 @@ namespace Linkstead
     /// <summary>Defers the game's callbacks and completions, so that they never run in the middle of a state change.</summary>
     internal sealed class Dispatcher
     {
+        /// <summary>Callbacks may post further ones; the limit keeps a retry loop from blocking the frame.</summary>
+        private const int RoundsMax = 16;
+
         private readonly Queue<Action> _ready = new();
         private readonly List<(double At, Action Work)> _timers = new();
 
         public event Action<LinksteadException>? Faulted;
 
         public bool IsRunning { get; private set; }
+
+        /// <summary>Lifts the limit of a run, since the game may no longer poll.</summary>
+        public bool IsClosed { get; set; }
 
         public void Post(Action work) => _ready.Enqueue(work);
 
@@ -28,7 +34,13 @@ namespace Linkstead
         /// <summary>Calls each handler of an event, even if an earlier one throws.</summary>
         public void Raise<T>(Action<T>? handlers, T value)
         {
-            foreach (var handler in handlers?.GetInvocationList() ?? Array.Empty<Delegate>()) Post(() => ((Action<T>)handler)(value));
+            foreach (var handler in Each(handlers)) Post(() => ((Action<T>)handler)(value));
+        }
+
+        /// <summary>Calls each handler now, even if an earlier one throws.</summary>
+        public void GuardEach(Action? handlers)
+        {
+            foreach (var handler in Each(handlers)) Guard((Action)handler);
         }
 
         /// <summary>Posts the timers that are due at <paramref name="time"/>.</summary>
@@ -46,7 +58,10 @@ namespace Linkstead
         {
             if (IsRunning) return;
             IsRunning = true;
-            while (_ready.Count > 0) Guard(_ready.Dequeue());
+            for (var round = 0; _ready.Count > 0 && (round < RoundsMax || IsClosed); round++)
+            {
+                for (var left = _ready.Count; left > 0; left--) Guard(_ready.Dequeue());
+            }
             IsRunning = false;
         }
 
@@ -63,16 +78,20 @@ namespace Linkstead
             }
         }
 
+        private static Delegate[] Each(Delegate? handlers) => handlers?.GetInvocationList() ?? Array.Empty<Delegate>();
+
         private void Report(LinksteadException error)
         {
-            try
+            foreach (var handler in Each(Faulted ?? (fault => Console.Error.WriteLine(fault))))
             {
-                if (Faulted == null) Console.Error.WriteLine(error);
-                else Faulted(error);
-            }
-            catch (Exception nested)
-            {
-                Trace.TraceError("the Faulted handler failed: {0}", nested);
+                try
+                {
+                    ((Action<LinksteadException>)handler)(error);
+                }
+                catch (Exception nested)
+                {
+                    Trace.TraceError("the Faulted handler failed: {0}", nested);
+                }
             }
         }
     }

@@ -95,7 +95,7 @@ namespace Linkstead
         private void Connect()
         {
             if (Clock.Now < _until) return;
-            _token ??= new TokenRequest(_client.Options, _client.Session != null);
+            _token ??= new TokenRequest(_client);
             if (!_token.IsDone) return;
             var count = _client.Options.Gateways.Count;
             _gateway = (_gateway + 1) % count;

@@ -26,7 +26,7 @@ namespace Linkstead
 
         internal Connection? OpenConnection => State == ClientState.Open ? _connection : null;
 
-        internal byte[] EncodeAuth(string token)
+        internal byte[] EncodeAuth(byte[] token)
         {
             var login = Fields.Write(Options.Resume ? 1UL : 0, 1);
             login.Write(3, Codecs.String, Options.Device);
@@ -34,7 +34,7 @@ namespace Linkstead
             login.Write(5, Codecs.Bool, Options.Resume && Options.Reconnect);
             login.Write(6, Codecs.Fixed64, _follows);
             var account = Session?.Account is { Length: > 0 } known ? known : Options.Account;
-            return Tagged.Write(Codecs.Utf8(account), Codecs.Utf8(token), Codecs.Utf8(Options.Version), Array.Empty<byte>(), login.ToArray());
+            return Tagged.Write(Codecs.Utf8(account), token, Codecs.Utf8(Options.Version), Array.Empty<byte>(), login.ToArray());
         }
 
         /// <summary>Returns false if an old gateway has ignored the resume, and accepted a login without a credential.</summary>
@@ -73,8 +73,8 @@ namespace Linkstead
         private void Connect()
         {
             if (Clock.Now < _connectAt) return;
-            var token = _token ??= new TokenRequest(Options, Session != null);
-            if (!token.IsDone || State == ClientState.Closed) return;
+            var token = _token ??= new TokenRequest(this);
+            if (!token.IsDone) return;
             (_token, _attempts) = (null, _attempts + 1);
             try
             {
@@ -124,7 +124,7 @@ namespace Linkstead
 
         private void Close(LinksteadException cause)
         {
-            CloseCause = cause;
+            (CloseCause, Dispatcher.IsClosed) = (cause, true);
             _connection?.End(cause);
             _move?.Cancel();
             (_connection, _move) = (null, null);

@@ -190,7 +190,7 @@ namespace Linkstead
 
         internal void OnQueued(QueuePosition position) => Dispatcher.Raise(Queued, position);
 
-        internal void OnResync() => Dispatcher.Post(() => ResyncRequired?.Invoke());
+        internal void OnResync() => Dispatcher.Post(() => Dispatcher.GuardEach(ResyncRequired));
 
         private static Replied Completing<T>(TaskCompletionSource<T> task, Codec<T> codec) where T : class, IMessage => (body, error) =>
         {

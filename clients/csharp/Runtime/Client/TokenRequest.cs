@@ -8,33 +8,43 @@ namespace Linkstead
     /// <summary>Obtains the credential of one login without blocking.</summary>
     internal sealed class TokenRequest
     {
-        private readonly Task<string?> _task;
         private readonly double _deadline;
+        private Task<string?>? _task;
 
         /// <summary>Calls the token provider, unless the login is a resume, which needs no credential.</summary>
-        public TokenRequest(ClientOptions options, bool isResume)
+        public TokenRequest(LinksteadClient client)
         {
+            var (options, isResume) = (client.Options, client.Session != null);
             _deadline = Clock.After(options.ConnectTimeout);
-            try
+            if (isResume || options.TokenProvider == null)
             {
-                _task = (isResume ? null : options.TokenProvider?.Invoke()) ?? Task.FromResult<string?>(isResume ? "" : options.Token);
+                _task = Task.FromResult<string?>(isResume ? "" : options.Token);
+                return;
             }
-            catch (Exception error)
+            // The provider is the game's code, and may call the client.
+            client.Dispatcher.Post(() =>
             {
-                _task = Task.FromException<string?>(error);
-            }
+                try
+                {
+                    if (client.State != ClientState.Closed) _task = options.TokenProvider() ?? Task.FromResult<string?>(options.Token);
+                }
+                catch (Exception error)
+                {
+                    _task = Task.FromException<string?>(error);
+                }
+            });
         }
 
-        public bool IsDone => _task.IsCompleted || _deadline <= Clock.Now;
+        public bool IsDone => _task?.IsCompleted == true || _deadline <= Clock.Now;
 
-        /// <summary>Returns the token once <see cref="IsDone"/> is set, or throws why there is none.</summary>
-        public string Take()
+        /// <summary>Returns the encoded token once <see cref="IsDone"/> is set, or throws why there is none.</summary>
+        public byte[] Take()
         {
-            if (_task.Status == TaskStatus.RanToCompletion)
+            if (_task?.Status == TaskStatus.RanToCompletion)
             {
-                return _task.Result ?? throw new LinksteadException(ErrorKind.NoToken, "failed to log in: the token provider has no token");
+                return Codecs.Utf8(_task.Result ?? throw new LinksteadException(ErrorKind.NoToken, "failed to log in: the token provider has no token"));
             }
-            var cause = _task.Exception?.GetBaseException();
+            var cause = _task?.Exception?.GetBaseException();
             throw new LinksteadException(ErrorKind.NoToken, $"failed to get a token: {cause?.Message ?? "timed out"}", Retry.After, cause)
             {
                 RetryAfter = TimeSpan.FromSeconds(1),

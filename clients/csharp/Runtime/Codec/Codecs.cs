@@ -98,8 +98,18 @@ namespace Linkstead
         public static T Decode<T>(this Codec<T> codec, byte[] bytes) where T : class, IMessage =>
             codec.Decode(new ArraySegment<byte>(bytes));
 
-        internal static T Decode<T>(this Codec<T> codec, ArraySegment<byte> bytes) where T : class, IMessage =>
-            new ProtoReader(bytes).MergeAll(codec.Create());
+        internal static T Decode<T>(this Codec<T> codec, ArraySegment<byte> bytes) where T : class, IMessage
+        {
+            try
+            {
+                return new ProtoReader(bytes).MergeAll(codec.Create());
+            }
+            catch (Exception error) when (error is not LinksteadException)
+            {
+                // A message class may contain the game's code, whose exception must still fail the request.
+                throw LinksteadException.Malformed(error.Message, error);
+            }
+        }
 
         internal static byte[] Copy(this ArraySegment<byte> bytes)
         {

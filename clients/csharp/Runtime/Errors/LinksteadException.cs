@@ -68,8 +68,8 @@ namespace Linkstead
         internal static LinksteadException Busy(string cause) =>
             new(ErrorKind.Busy, $"failed to send: {cause}; retry after a delay", Retry.After);
 
-        internal static LinksteadException Malformed(string cause) =>
-            new(ErrorKind.BadReply, $"failed to decode a message: {cause}", Retry.Unknown);
+        internal static LinksteadException Malformed(string cause, Exception? inner = null) =>
+            new(ErrorKind.BadReply, $"failed to decode a message: {cause}", Retry.Unknown, inner);
 
         internal static LinksteadException ClosedByGame() => new(ErrorKind.Closed, "the game closed the client");
 

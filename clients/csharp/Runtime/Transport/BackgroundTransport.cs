@@ -70,6 +70,9 @@ namespace Linkstead
 
         protected abstract Task WriteAsync(byte[] bytes);
 
+        /// <summary>Ends the outgoing stream after the bytes written so far.</summary>
+        protected abstract Task ShutDownAsync();
+
         /// <summary>Releases the socket, which fails the operations in progress.</summary>
         protected abstract void Abort();
 
@@ -80,11 +83,26 @@ namespace Linkstead
             var linger = await _closed.Task.ConfigureAwait(false);
             if (_isConnected)
             {
-                await Task.WhenAny(writing, Task.Delay(FlushTimeout)).ConfigureAwait(false);
-                await Task.WhenAny(reading, Task.Delay(linger)).ConfigureAwait(false);
+                await Task.WhenAny(FlushAsync(reading, writing, linger), Task.Delay(FlushTimeout + linger)).ConfigureAwait(false);
             }
             Abort();
             await Task.WhenAny(Task.WhenAll(reading, writing), Task.Delay(FlushTimeout)).ConfigureAwait(false);
+        }
+
+        /// <summary>Waits for the server to close first: aborting during a read resets the connection, which discards unsent bytes.</summary>
+        private async Task FlushAsync(Task reading, Task writing, TimeSpan linger)
+        {
+            try
+            {
+                await writing.ConfigureAwait(false);
+                await Task.WhenAny(reading, Task.Delay(linger)).ConfigureAwait(false);
+                await ShutDownAsync().ConfigureAwait(false);
+                await reading.ConfigureAwait(false);
+            }
+            catch (Exception)
+            {
+                // The connection has already ended.
+            }
         }
 
         private async Task ReadAllAsync(Task connected)

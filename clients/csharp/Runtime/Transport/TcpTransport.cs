@@ -19,6 +19,7 @@ namespace Linkstead
     internal sealed class TcpTransport : BackgroundTransport
     {
         private const string ServerAuthentication = "1.3.6.1.5.5.7.3.1";
+        private const string ExtendedKeyUsage = "2.5.29.37";
 
         private readonly Uri _address;
         private readonly X509Certificate2? _trustedRoot;
@@ -55,6 +56,12 @@ namespace Linkstead
 
         protected override Task WriteAsync(byte[] bytes) => _stream.WriteAsync(bytes, 0, bytes.Length);
 
+        protected override Task ShutDownAsync()
+        {
+            _socket!.Shutdown(SocketShutdown.Send);
+            return Task.CompletedTask;
+        }
+
         protected override void Abort()
         {
             lock (_gate)
@@ -76,6 +83,11 @@ namespace Linkstead
                 throw new AuthenticationException($"failed to verify the certificate: {error.Message}; on Mono, TrustedRoot needs RSA certificates");
             }
         }
+
+        /// <summary>Mono ignores a chain's application policy.</summary>
+        private static bool IsForServers(X509Certificate2 leaf) =>
+            leaf.Extensions[ExtendedKeyUsage] is not { } usage
+            || new X509EnhancedKeyUsageExtension(usage, usage.Critical).EnhancedKeyUsages.Cast<Oid>().Any(it => it.Value == ServerAuthentication);
 
         private Socket NewSocket(AddressFamily family)
         {
@@ -99,6 +111,7 @@ namespace Linkstead
             chain.ChainPolicy.ExtraStore.Add(_trustedRoot);
             if (presented != null) chain.ChainPolicy.ExtraStore.AddRange(presented.ChainPolicy.ExtraStore);
             return HostName.IsIn(leaf, _address.IdnHost.Trim('[', ']'))
+                && IsForServers(leaf)
                 && Build(chain, leaf)
                 && chain.ChainStatus.All(it => it.Status is X509ChainStatusFlags.NoError or X509ChainStatusFlags.UntrustedRoot)
                 && chain.ChainElements[chain.ChainElements.Count - 1].Certificate.RawData.SequenceEqual(_trustedRoot!.RawData);

@@ -34,6 +34,13 @@ namespace Linkstead
         protected override Task WriteAsync(byte[] bytes) =>
             _socket.SendAsync(new ArraySegment<byte>(bytes), WebSocketMessageType.Binary, true, CancellationToken.None);
 
-        protected override void Abort() => _socket.Dispose();
+        protected override Task ShutDownAsync() => _socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, "", CancellationToken.None);
+
+        protected override void Abort()
+        {
+            // Dispose alone leaves a handshake in progress, and its socket open.
+            _socket.Abort();
+            _socket.Dispose();
+        }
     }
 }

@@ -81,6 +81,88 @@ namespace Tests
             Equal(("a", ErrorKind.Handler, ClientState.Open), (seen, server.Faults.Single().Kind, server.Client.State));
         }
 
+        public static void AThrowingEventHandlerSkipsNoOther()
+        {
+            using var server = new FakeServer(new ClientOptions { Account = "ann", Resume = true }, FakeServer.SessionLogin);
+            var seen = "";
+            server.Client.ResyncRequired += () => throw new InvalidOperationException();
+            server.Client.ResyncRequired += () => seen += "resync ";
+            server.Client.Faulted += _ => throw new InvalidOperationException();
+            server.Client.Faulted += _ => seen += "fault ";
+            server.Frame(11100, 4, "020804");
+            Equal("fault resync ", seen);
+        }
+
+        public static void AThrowingMessageClassFailsTheRequest()
+        {
+            using var server = new FakeServer();
+            var throwing = Codecs.Message<Empty>(() => throw new InvalidOperationException());
+            var request = server.Client.RequestAsync(new Rpc<Empty, Empty>("Test.ping", 1, 5, Empty.Codec, throwing), new Empty());
+            server.Reply(1, 5, "");
+            Equal(ErrorKind.BadReply, ErrorOf(request).Kind);
+        }
+
+        public static void ARetryLoopDoesNotBlockThePoll()
+        {
+            var server = new FakeServer(login: null);
+            var tries = 0;
+            void Retry() => server.Client.RequestAsync(FakeServer.Ping, new Empty()).ContinueWith(
+                request =>
+                {
+                    if (ErrorOf(request).Kind == ErrorKind.NotConnected && ++tries < 1000) Retry();
+                },
+                TaskContinuationOptions.ExecuteSynchronously);
+            Retry();
+            server.Client.Poll();
+            Equal(true, tries is > 0 and < 1000);
+            server.Dispose();
+        }
+
+        public static void ATokenProviderMayPoll()
+        {
+            FakeServer? server = null;
+            var calls = 0;
+            Task<string?> Provide()
+            {
+                if (++calls < 10) server!.Client.Poll();
+                return Task.FromResult<string?>("token");
+            }
+            using (server = new FakeServer(new ClientOptions { TokenProvider = Provide }, null))
+            {
+                server.Reply(10000, FakeServer.Auth, "00");
+                Equal((1, ClientState.Open), (calls, server.Client.State));
+            }
+        }
+
+        public static void DisposingFromAMoveDialsNothing()
+        {
+            FakeServer? server = null;
+            Task<string?> Provide()
+            {
+                server?.Dispose();
+                return Task.FromResult<string?>("token");
+            }
+            server = new FakeServer(new ClientOptions { Resume = true, TokenProvider = Provide });
+            server.Frame(11100, 6, "02");
+            server.Client.Poll();
+            Equal((ClientState.Closed, 1), (server.Client.State, server.Dials));
+        }
+
+        public static void AnInvalidTokenFailsOnlyTheMove()
+        {
+            var tokens = new Queue<string?>(new List<string?> { "token", "\ud800" });
+            using var server = new FakeServer(new ClientOptions { Resume = true, TokenProvider = () => Task.FromResult(tokens.Dequeue()) });
+            server.Frame(11100, 6, "02");
+            for (var i = 0; i < 4; i++) server.Client.Poll();
+            Equal((ClientState.Open, 0), (server.Client.State, tokens.Count));
+        }
+
+        public static void ALoginReplyMayHaveAnyBody()
+        {
+            using var server = new FakeServer(login: "1301ff00");
+            Equal(ClientState.Open, server.Client.State);
+        }
+
         public static void DisposeCompletesEveryTask()
         {
             var server = new FakeServer();

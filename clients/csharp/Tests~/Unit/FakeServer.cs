@@ -27,7 +27,7 @@ namespace Tests
             options.Gateways.Add("tcp://127.0.0.1:1");
             options.TransportFactory = _ =>
             {
-                Failure = null;
+                (Failure, Dials) = (null, Dials + 1);
                 return this;
             };
             Client = new LinksteadClient(options);
@@ -38,6 +38,7 @@ namespace Tests
 
         public LinksteadClient Client { get; }
         public List<LinksteadException> Faults { get; } = new();
+        public int Dials { get; private set; }
         public bool IsConnected => true;
         public Exception? Failure { get; private set; }
         public long PendingBytes => 0;

@@ -1,0 +1,165 @@
+using System;
+using System.Diagnostics.CodeAnalysis;
+using System.IO;
+using System.Linq;
+using System.Net;
+using System.Net.Security;
+using System.Net.Sockets;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using System.Text;
+using System.Text.RegularExpressions;
+using System.Threading;
+using System.Threading.Tasks;
+using Linkstead;
+using static Tests.Program;
+
+namespace Tests
+{
+    /// <summary>Real sockets, with the certificates that test.sh puts beside the program. A system CA has issued public.pfx.</summary>
+    internal static class TransportTests
+    {
+        private const string LoginReply = "10270000364285c403000000000100";
+        private static readonly string[] Schemes = { "tcp", "tls", "ws", "wss" };
+        private static readonly string[] TlsSchemes = { "tls", "wss" };
+        private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+
+        public static void TheTrustedRootIsAccepted() => Equal(null, Connect("tls://localhost", "gateway.pfx", "ca.pem"));
+
+        public static void AnotherRootOfTheSameNameIsRejected() => Equal(ErrorKind.Unreachable, Connect("tls://localhost", "gateway.pfx", "other.pem"));
+
+        public static void TheTrustedRootExcludesTheSystemRoots() => Equal(ErrorKind.Unreachable, Connect("tls://localhost", "public.pfx", "ca.pem"));
+
+        public static void AClientCertificateIsRejected() => Equal(ErrorKind.Unreachable, Connect("tls://localhost", "client.pfx", "ca.pem"));
+
+        public static void ASystemRootIsAccepted() =>
+            Array.ForEach(TlsSchemes, scheme => Equal(null, Connect($"{scheme}://localhost", "public.pfx")));
+
+        public static void AnUnknownRootIsRejected() =>
+            Array.ForEach(TlsSchemes, scheme => Equal(ErrorKind.Unreachable, Connect($"{scheme}://localhost", "gateway.pfx")));
+
+        public static void AnotherHostNameIsRejected()
+        {
+            Equal(ErrorKind.Unreachable, Connect("tls://127.0.0.1", "gateway.pfx", "ca.pem"));
+            Array.ForEach(TlsSchemes, scheme => Equal(ErrorKind.Unreachable, Connect($"{scheme}://127.0.0.1", "public.pfx")));
+        }
+
+        /// <summary>The server reads late, so the messages are still in the client's kernel buffer when it closes.</summary>
+        public static void ClosingDeliversTheLastMessages() => Array.ForEach(Schemes, scheme =>
+        {
+            using var listener = new Listener();
+            var server = Task.Run(() =>
+            {
+                using var stream = listener.AcceptLogin(scheme, "public.pfx");
+                Thread.Sleep(300);
+                return ReadToEnd(stream);
+            });
+            var client = LogIn(listener, $"{scheme}://localhost", null, Patience);
+            var note = new Notify<Text>("Test.note", 1, 8, Text.Codec);
+            for (var i = 0; i < 10; i++) client.Send(note, new Text { Value = new string('a', 50_000) });
+            client.CloseAsync().Wait();
+            Equal((scheme, 500_000), (scheme, Math.Min(server.Result, 500_000)));
+        });
+
+        public static void AConnectTimeoutClosesTheSocket() => Array.ForEach(Schemes, scheme =>
+        {
+            // Mono cannot cancel a WebSocket handshake.
+            if (scheme is "ws" or "wss" && Type.GetType("Mono.Runtime") != null) return;
+            using var listener = new Listener();
+            var server = Task.Run(() =>
+            {
+                using var stream = listener.Accept();
+                return ReadToEnd(stream);
+            });
+            var client = LogIn(listener, $"{scheme}://127.0.0.1", null, TimeSpan.FromSeconds(1));
+            client.CloseAsync().Wait();
+            Equal((scheme, ErrorKind.ConnectTimeout, true), (scheme, client.CloseCause!.Kind, server.Wait(Patience)));
+        });
+
+        private static X509Certificate2 Load(string name) => new(Path.Combine(AppContext.BaseDirectory, name), "test");
+
+        private static ErrorKind? Connect(string host, string certificate, string? root = null)
+        {
+            using var listener = new Listener();
+            var server = Task.Run(() =>
+            {
+                using var stream = listener.AcceptLogin(new Uri(host).Scheme, certificate);
+                ReadToEnd(stream);
+            });
+            var client = LogIn(listener, host, root, Patience);
+            var failure = client.CloseCause?.Kind;
+            client.CloseAsync().Wait();
+            Task.WaitAny(server);
+            return failure;
+        }
+
+        private static LinksteadClient LogIn(Listener listener, string host, string? root, TimeSpan timeout)
+        {
+            var client = new LinksteadClient(new ClientOptions
+            {
+                Gateways = { $"{host}:{listener.Port}" },
+                Account = "ann",
+                ConnectTimeout = timeout,
+                TrustedRoot = root == null ? null : Load(root),
+            });
+            for (var login = client.ConnectAsync(); !login.IsCompleted; Thread.Sleep(1)) client.Poll();
+            return client;
+        }
+
+        /// <summary>Returns the number of bytes before the end of the stream or a reset.</summary>
+        private static int ReadToEnd(Stream stream)
+        {
+            using var bytes = new MemoryStream();
+            try
+            {
+                stream.CopyTo(bytes);
+            }
+            catch (IOException)
+            {
+                // The caller checks the count.
+            }
+            return (int)bytes.Length;
+        }
+
+        private sealed class Listener : IDisposable
+        {
+            private readonly TcpListener _listener = new(IPAddress.Loopback, 0);
+
+            public Listener() => _listener.Start();
+
+            public int Port => ((IPEndPoint)_listener.LocalEndpoint).Port;
+
+            public void Dispose() => _listener.Stop();
+
+            public NetworkStream Accept() => new(_listener.AcceptSocket(), true);
+
+            /// <summary>Fails if the client rejects the certificate.</summary>
+            public Stream AcceptLogin(string scheme, string certificate)
+            {
+                Stream stream = Accept();
+                if (scheme is "tls" or "wss")
+                {
+                    var tls = new SslStream(stream);
+                    tls.AuthenticateAsServer(Load(certificate));
+                    stream = tls;
+                }
+                if (scheme is "ws" or "wss") Upgrade(stream);
+                Write(stream, FakeServer.Bytes(scheme is "ws" or "wss" ? "820f" + LoginReply : LoginReply));
+                return stream;
+            }
+
+            private static void Write(Stream stream, byte[] bytes) => stream.Write(bytes, 0, bytes.Length);
+
+            [SuppressMessage("Security", "CA5350", Justification = "The WebSocket handshake specifies SHA-1.")]
+            private static void Upgrade(Stream stream)
+            {
+                using var reader = new StreamReader(stream, Encoding.ASCII, false, 1024, true);
+                var head = string.Join("\n", Enumerable.Range(0, 100).Select(_ => reader.ReadLine()).TakeWhile(line => line.Length > 0));
+                var key = Regex.Match(head, @"Sec-WebSocket-Key: (\S+)").Groups[1].Value;
+                using var sha1 = SHA1.Create();
+                var accept = Convert.ToBase64String(sha1.ComputeHash(Encoding.ASCII.GetBytes(key + "258EAFA5-E914-47DA-95CA-C5AB0DC85B11")));
+                Write(stream, Encoding.ASCII.GetBytes($"HTTP/1.1 101 OK\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Accept: {accept}\r\n\r\n"));
+            }
+        }
+    }
+}
