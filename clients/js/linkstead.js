@@ -1136,8 +1136,8 @@ class Connection {
     this.socket.binaryType = "arraybuffer";
     this.socket.onmessage = ({ data }) => this.#guarded(() => this.#received(data));
     this.socket.onclose = ({ code, reason }) => this.#closed(code, reason);
-    // It says nothing that the close behind it doesn't say, and some implementations throw without it.
-    this.socket.onerror = () => {};
+    // Node 20 reports a failed dial only here, without a close.
+    this.socket.onerror = (/** @type {any} */ event) => this.opened || this.#closed(1006, event?.error?.message ?? "");
     const late = `the login took longer than ${settings.connectTimeoutMs} ms`;
     this.dialTimer = setTimeout(() => this.end(cause("connect_timeout", late, "now")), settings.connectTimeoutMs);
   }
@@ -1421,7 +1421,7 @@ class Connection {
     const words = reason || (code === 1006 ? "" : `WebSocket code ${code}`);
     if (this.lastWords) this.end(reported(this.lastWords));
     else if (!this.opened) {
-      const text = `no gateway lets us in at ${this.socket.url}${words && `: ${words}`}`;
+      const text = `failed to connect to ${this.socket.url}: ${words || "check the address, its TLS and the gateway"}`;
       this.end(cause("unreachable", text, "now"));
     } else if (code === 1006) this.end(cause("broken", "the connection broke", "now"));
     else this.end(cause("by_server", `closed by the server${words && `: ${words}`}`, "now"));
@@ -1596,7 +1596,7 @@ function checkUrl(url) {
   try {
     parsed = new URL(url);
   } catch {
-    throw badOptions(`${url} is no address; it looks like ws://host:port`);
+    throw badOptions(`${url} is not a WebSocket URL; use ws://host:port or wss://host:port`);
   }
   const fine = parsed.protocol === "ws:" || parsed.protocol === "wss:";
   if (!fine) throw badOptions(`${url} begins with neither ws:// nor wss://`);
@@ -2288,8 +2288,9 @@ const REPLACED = Object.freeze(reported({ from: 0, code: 150, name: "SESSION_REP
  * credential.
  * @param {Cause} why
  */
-const needsLogin = ({ name, retry }) =>
-  name === "SESSION_ENDED" || (retry === "never" && name !== "SESSION_REPLACED" && name !== "KICKED");
+const needsLogin = ({ kind, name, retry }) =>
+  name === "SESSION_ENDED" ||
+  (retry === "never" && kind !== "bad_bytes" && name !== "SESSION_REPLACED" && name !== "KICKED");
 
 /**
  * Encodes the options of one Auth; empty if none is set.

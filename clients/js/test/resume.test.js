@@ -98,6 +98,20 @@ describe("a resumable client", { concurrency: true }, () => {
     assert.deepEqual((await attempt(gateways)).options.resume.secrets, [nextSecret]);
   });
 
+  it("closes on a malformed frame during a resume", async () => {
+    const { gateways, client, far } = await open();
+    const closed = next(client, "closed");
+    far.close();
+    (await attempt(gateways)).far.say(new Uint8Array([1, 0, 0, 0, 1, 0, 0, 0, 1, 0, 0, 0, 9]));
+    assert.deepEqual([(await closed).kind, gateways.dials.length], ["bad_bytes", 2]);
+  });
+
+  it("reports a dial that fails without a close", async () => {
+    const { gateways, client } = dial({ url: "ws://one:1/" });
+    (await attempt(gateways)).far.socket.onerror({ error: new Error("refused") });
+    assert.match((await failure(client.ready())).message, /failed to connect to ws:..one:1.: refused/);
+  });
+
   it("offers every unconfirmed secret", async () => {
     const { gateways, far } = await open();
     far.close();
