@@ -44,6 +44,15 @@ build() {
     LINT=1 ./build.sh "$out" Guide -main:Tests.Engines Tests~/{Libc,Guide/*}.cs "$out"/Guide*.cs "$out/Tavern.cs"
 }
 
+# Current .NET annotates its API for nullability, and .NET Standard 2.0 does not.
+build_as_copied_source() {
+    local project=$out/copied
+    rm -rf "$project"
+    dotnet new console --no-restore --no-update-check -o "$project" > /dev/null
+    cp -r Runtime "$out/Tavern.cs" "$project"
+    dotnet build "$project" --disable-build-servers -warnaserror -v quiet
+}
+
 # Starts the tavern, and sets `data` and `port`. The calling subshell stops it when it exits.
 start_tavern() {
     data=$(mktemp -d)
@@ -73,11 +82,15 @@ new_certificate() {
 }
 
 # Mono reads only the older ciphers of PKCS #12.
+export_pfx() {
+    openssl pkcs12 -export -in "$out/$1.pem" -inkey "$out/$2.key" -out "$out/$1.pfx" -passout pass:test \
+        -keypbe PBE-SHA1-3DES -certpbe PBE-SHA1-3DES -macalg sha1
+}
+
 new_gateway_certificate() {
     new_certificate "$1" -subj /CN=localhost -CA "$out/$2.pem" -CAkey "$out/$2.key" \
         -addext subjectAltName=DNS:localhost -addext basicConstraints=CA:false -addext "extendedKeyUsage=$3"
-    openssl pkcs12 -export -in "$out/$1.pem" -inkey "$out/$1.key" -out "$out/$1.pfx" -passout pass:test \
-        -keypbe PBE-SHA1-3DES -certpbe PBE-SHA1-3DES -macalg sha1
+    export_pfx "$1" "$1"
 }
 
 # The second CA has the name of the first, but another key. The third is a system CA, for the unit tests only.
@@ -88,6 +101,9 @@ make_certificates() {
     new_gateway_certificate gateway ca serverAuth
     new_gateway_certificate client ca clientAuth
     new_gateway_certificate public system serverAuth
+    openssl req -new -key "$out/gateway.key" -subj /CN=localhost -addext subjectAltName=DNS:localhost |
+        openssl x509 -req -copy_extensions copy -CA "$out/ca.pem" -CAkey "$out/ca.key" -days -1 -out "$out/expired.pem" 2> /dev/null
+    export_pfx expired gateway
     rm -rf "$out/.mono"
     XDG_CONFIG_HOME=$out cert-sync --quiet --user "$out/system.pem"
 }
@@ -95,6 +111,7 @@ make_certificates() {
 install_tools
 check_meta_files
 build
+build_as_copied_source
 run_guide_and_sample
 make_certificates
 for runtime in dotnet mono; do

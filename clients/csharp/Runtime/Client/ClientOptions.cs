@@ -66,7 +66,7 @@ namespace Linkstead
         /// <summary>The size limit of an outgoing payload. It should equal the gateway's <c>linkd.frame_max</c>.</summary>
         public int MaxPayloadBytes { get; set; } = 64 * 1024;
 
-        /// <summary>The only CA that <c>tls://</c> gateways may use, or null for the system's. <c>wss://</c> uses the system's.</summary>
+        /// <summary>The only CA that <c>tls://</c> gateways may use, or null for the system's. It is an error with <c>wss://</c>.</summary>
         public X509Certificate2? TrustedRoot { get; set; }
 
         /// <summary>Replaces the built-in transports.</summary>
@@ -79,12 +79,17 @@ namespace Linkstead
             {
                 var isValid = Uri.TryCreate(gateway, UriKind.Absolute, out var uri) && uri.Port > 0 && uri.Scheme is "tcp" or "tls" or "ws" or "wss";
                 Require(isValid, $"{gateway} is not a tcp, tls, ws or wss address such as tcp://host:7710");
+                // .NET Standard 2.0's ClientWebSocket has no certificate callback.
+                Require(
+                    TrustedRoot == null || uri!.Scheme != "wss" || TransportFactory != null,
+                    $"TrustedRoot cannot apply to {gateway}, since wss:// trusts only the system's CAs",
+                    "use tls://, or add the CA to the system's and unset TrustedRoot");
             }
             Require(FirstGateway == null || (FirstGateway >= 0 && FirstGateway < Gateways.Count), "FirstGateway is not an index of Gateways");
             Require(Account != null && Token != null && Version != null && Device != null, "a string is null");
             Require(Account!.Length > 0 || Token!.Length > 0 || TokenProvider != null, "there is neither an Account nor a token");
             Require(Encoding.UTF8.GetByteCount(Account) <= 128 && !Account.Any(char.IsControl), "Account has over 128 bytes or a control character");
-            Require(Encoding.UTF8.GetByteCount(Device) <= 64, "Device has over 64 bytes");
+            Require(Encoding.UTF8.GetByteCount(Device!) <= 64, "Device has over 64 bytes");
             var parts = Version!.Split('.');
             Require(Version.Length == 0 || (parts.Length == 4 && parts.All(part => ushort.TryParse(part, out _))), "Version is not a.b.c.d");
             var times = new[] { FirstBackoff, MaxBackoff, ConnectTimeout, RequestTimeout, KeepAliveInterval };
@@ -95,9 +100,9 @@ namespace Linkstead
             return copy;
         }
 
-        private static void Require(bool condition, string cause)
+        private static void Require(bool condition, string cause, string action = "correct the options")
         {
-            if (!condition) throw new ArgumentException($"failed to create the client: {cause}; correct the options");
+            if (!condition) throw new ArgumentException($"failed to create the client: {cause}; {action}");
         }
     }
 }

@@ -28,6 +28,7 @@ namespace Linkstead
         private double _loginDeadline;
         private double _keepAliveAt = Clock.Never;
         private bool _hasSent;
+        private bool _hasReceivedFrame;
         private bool _awaitsKeepAlive;
         private bool _isLoggingOut;
         private LinksteadException? _lastReport;
@@ -173,11 +174,15 @@ namespace Linkstead
         private static LinksteadException BadFrame(Exception error) =>
             new(ErrorKind.BadFrame, $"the server violated the protocol: {error.Message}; check the gateway's address", cause: error);
 
+        /// <summary>A listener of another transport closes the connection without a frame.</summary>
+        private string PortHint() =>
+            IsConnected && !_hasReceivedFrame ? "; no frame arrived, so check the port and whether the gateway uses TLS" : "";
+
         private LinksteadException CauseOf(Exception failure) =>
             failure is InvalidDataException ? BadFrame(failure)
             : _lastReport ?? new(
                 Login == null ? ErrorKind.Unreachable : ErrorKind.Broken,
-                $"the connection to {_options.Gateways[Gateway]} failed: {failure.GetBaseException().Message}",
+                $"the connection to {_options.Gateways[Gateway]} failed: {failure.GetBaseException().Message}{PortHint()}",
                 Retry.Now,
                 failure);
 
@@ -196,7 +201,7 @@ namespace Linkstead
 
         private void Handle(in Frame frame)
         {
-            _lastReport = null;
+            (_lastReport, _hasReceivedFrame) = (null, true);
             if (frame.Family == Family.Response) HandleResponse(frame);
             else if (frame.Family == Family.Request) HandleRequest(frame);
             else if (frame.Type == TypeIds.ReportError) HandleReport(LinksteadException.Report(frame.Body, HasSession));

@@ -114,7 +114,7 @@ namespace Linkstead
         internal static byte[] Copy(this ArraySegment<byte> bytes)
         {
             var copy = new byte[bytes.Count];
-            Buffer.BlockCopy(bytes.Array, bytes.Offset, copy, 0, copy.Length);
+            Buffer.BlockCopy(bytes.Array!, bytes.Offset, copy, 0, copy.Length);
             return copy;
         }
 
@@ -138,7 +138,7 @@ namespace Linkstead
         {
             try
             {
-                return StrictUtf8.GetString(bytes.Array, bytes.Offset, bytes.Count);
+                return StrictUtf8.GetString(bytes.Array!, bytes.Offset, bytes.Count);
             }
             catch (DecoderFallbackException)
             {

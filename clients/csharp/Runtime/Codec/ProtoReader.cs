@@ -13,7 +13,7 @@ namespace Linkstead
         private int _end;
         private int _depth;
 
-        internal ProtoReader(ArraySegment<byte> bytes) => (_bytes, _position, _end) = (bytes.Array, bytes.Offset, bytes.Offset + bytes.Count);
+        internal ProtoReader(ArraySegment<byte> bytes) => (_bytes, _position, _end) = (bytes.Array!, bytes.Offset, bytes.Offset + bytes.Count);
 
         /// <summary>The number of the current field.</summary>
         public int Field { get; private set; }

@@ -49,8 +49,8 @@ namespace Linkstead
                     {
                         0 => null,
                         1 => delta.Delimited().Copy(),
-                        2 => Masked(old.Bytes, delta),
-                        _ => Spliced(old.Bytes, delta),
+                        2 => Masked(old!.Bytes, delta),
+                        _ => Spliced(old!.Bytes, delta),
                     };
                     if (bytes == null) entities.Remove((uint)id);
                     else entities[(uint)id] = new Entity(bytes);
@@ -70,7 +70,7 @@ namespace Linkstead
             var (mask, bytes) = (delta.Take((ulong)(old.Length + 7) / 8), (byte[])old.Clone());
             for (var i = 0; i < bytes.Length; i++)
             {
-                if (((mask.Array[mask.Offset + (i >> 3)] >> (i & 7)) & 1) != 0) bytes[i] = delta.Byte();
+                if (((mask.Array![mask.Offset + (i >> 3)] >> (i & 7)) & 1) != 0) bytes[i] = delta.Byte();
             }
             return bytes;
         }
@@ -81,7 +81,7 @@ namespace Linkstead
             if (prefix > (ulong)old.Length || suffix > (ulong)old.Length - prefix) throw LinksteadException.Malformed("a splice overlaps");
             var bytes = new byte[(int)prefix + middle.Count + (int)suffix];
             Buffer.BlockCopy(old, 0, bytes, 0, (int)prefix);
-            Buffer.BlockCopy(middle.Array, middle.Offset, bytes, (int)prefix, middle.Count);
+            Buffer.BlockCopy(middle.Array!, middle.Offset, bytes, (int)prefix, middle.Count);
             Buffer.BlockCopy(old, old.Length - (int)suffix, bytes, (int)prefix + middle.Count, (int)suffix);
             return bytes;
         }

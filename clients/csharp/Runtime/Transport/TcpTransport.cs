@@ -27,6 +27,7 @@ namespace Linkstead
         private Socket? _socket;
         private bool _isAborted;
         private Stream _stream = Stream.Null;
+        private string? _rejection;
 
         public TcpTransport(Uri address, X509Certificate2? trustedRoot) => (_address, _trustedRoot) = (address, trustedRoot);
 
@@ -49,7 +50,15 @@ namespace Linkstead
             if (_address.Scheme != "tls") return;
             var tls = _trustedRoot == null ? new SslStream(_stream) : new SslStream(_stream, false, IsTrusted);
             _stream = tls;
-            await tls.AuthenticateAsClientAsync(_address.DnsSafeHost).ConfigureAwait(false);
+            try
+            {
+                await tls.AuthenticateAsClientAsync(_address.DnsSafeHost).ConfigureAwait(false);
+            }
+            catch (Exception) when (_rejection != null)
+            {
+                // The runtime's error only reports that the callback returned false.
+                throw new AuthenticationException(_rejection);
+            }
         }
 
         protected override Task<int> ReadAsync(byte[] buffer) => _stream.ReadAsync(buffer, 0, buffer.Length);
@@ -99,22 +108,36 @@ namespace Linkstead
             }
         }
 
-        /// <summary>Accepts a certificate for the host's name whose only flaw is that the system lacks its root.</summary>
-        private bool IsTrusted(object sender, X509Certificate? certificate, X509Chain? presented, SslPolicyErrors errors)
+        private bool IsTrusted(object sender, X509Certificate? certificate, X509Chain? presented, SslPolicyErrors errors) =>
+            (_rejection = RejectionOf(certificate, presented, errors)) == null;
+
+        /// <summary>Returns the cause and the action, or null if the certificate's only flaw is that the system lacks its root.</summary>
+        private string? RejectionOf(X509Certificate? certificate, X509Chain? presented, SslPolicyErrors errors)
         {
-            if (certificate == null || (errors & ~SslPolicyErrors.RemoteCertificateChainErrors) != 0) return false;
+            if (certificate == null || errors.HasFlag(SslPolicyErrors.RemoteCertificateNotAvailable))
+            {
+                return "the server sent no certificate; check the gateway's address";
+            }
             using var leaf = new X509Certificate2(certificate);
+            var host = _address.IdnHost.Trim('[', ']');
+            if (errors.HasFlag(SslPolicyErrors.RemoteCertificateNameMismatch) || !HostName.IsIn(leaf, host))
+            {
+                return $"the certificate is not valid for {host}; connect to one of its subject alternative names, or reissue it with this one";
+            }
+            if (!IsForServers(leaf)) return "the certificate is not for servers; reissue it with the extended key usage serverAuth";
             using var chain = new X509Chain();
             chain.ChainPolicy.RevocationMode = X509RevocationMode.NoCheck;
             chain.ChainPolicy.VerificationFlags = X509VerificationFlags.AllowUnknownCertificateAuthority;
             chain.ChainPolicy.ApplicationPolicy.Add(new Oid(ServerAuthentication));
-            chain.ChainPolicy.ExtraStore.Add(_trustedRoot);
+            chain.ChainPolicy.ExtraStore.Add(_trustedRoot!);
             if (presented != null) chain.ChainPolicy.ExtraStore.AddRange(presented.ChainPolicy.ExtraStore);
-            return HostName.IsIn(leaf, _address.IdnHost.Trim('[', ']'))
-                && IsForServers(leaf)
-                && Build(chain, leaf)
+            var isTrusted = Build(chain, leaf)
                 && chain.ChainStatus.All(it => it.Status is X509ChainStatusFlags.NoError or X509ChainStatusFlags.UntrustedRoot)
                 && chain.ChainElements[chain.ChainElements.Count - 1].Certificate.RawData.SequenceEqual(_trustedRoot!.RawData);
+            if (isTrusted) return null;
+            return chain.ChainStatus.Any(it => it.Status.HasFlag(X509ChainStatusFlags.NotTimeValid))
+                ? "the certificate or its CA has expired or is not valid yet; renew it, or correct this device's clock"
+                : "the certificate has no valid chain to TrustedRoot; set TrustedRoot to the root CA that issued it";
         }
     }
 }

@@ -14,6 +14,18 @@ namespace Tests
     {
         private static readonly Push<Text> Note = new("Test.Note", 1, 6, Text.Codec);
 
+        public static void OnlyACloseBeforeAnyFrameHintsAtThePort()
+        {
+            using FakeServer early = new(login: null), late = new();
+            early.Expect(10000, FakeServer.Auth);
+            // A TLS alert, which is shorter than a frame's header.
+            early.Feed("15030300020232");
+            early.Disconnect();
+            late.Disconnect();
+            Equal(true, early.Client.CloseCause!.Message.Contains("check the port"));
+            Equal(false, late.Client.CloseCause!.Message.Contains("check the port"));
+        }
+
         public static void SignedVarintsMatchTheVectors()
         {
             using var server = new FakeServer();

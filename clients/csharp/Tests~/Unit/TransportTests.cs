@@ -26,22 +26,31 @@ namespace Tests
 
         public static void TheTrustedRootIsAccepted() => Equal(null, Connect("tls://localhost", "gateway.pfx", "ca.pem"));
 
-        public static void AnotherRootOfTheSameNameIsRejected() => Equal(ErrorKind.Unreachable, Connect("tls://localhost", "gateway.pfx", "other.pem"));
+        public static void AnotherRootOfTheSameNameIsRejected() => Rejected("no valid chain to TrustedRoot", "localhost", "gateway.pfx", "other.pem");
 
-        public static void TheTrustedRootExcludesTheSystemRoots() => Equal(ErrorKind.Unreachable, Connect("tls://localhost", "public.pfx", "ca.pem"));
+        public static void TheTrustedRootExcludesTheSystemRoots() => Rejected("no valid chain to TrustedRoot", "localhost", "public.pfx", "ca.pem");
 
-        public static void AClientCertificateIsRejected() => Equal(ErrorKind.Unreachable, Connect("tls://localhost", "client.pfx", "ca.pem"));
+        public static void AClientCertificateIsRejected() => Rejected("not for servers", "localhost", "client.pfx", "ca.pem");
+
+        public static void AnExpiredCertificateIsRejected() => Rejected("has expired", "localhost", "expired.pfx", "ca.pem");
+
+        public static void TheTrustedRootIsAnErrorWithWss()
+        {
+            var options = new ClientOptions { Gateways = { "tls://127.0.0.1:1", "wss://127.0.0.1:1" }, Account = "ann", TrustedRoot = Load("ca.pem") };
+            var error = Task.Run(() => new LinksteadClient(options)).ContinueWith(it => it.Exception?.InnerException, TaskScheduler.Default).Result;
+            Equal(true, error is ArgumentException && error.Message.Contains("TrustedRoot cannot apply to wss://"));
+        }
 
         public static void ASystemRootIsAccepted() =>
             Array.ForEach(TlsSchemes, scheme => Equal(null, Connect($"{scheme}://localhost", "public.pfx")));
 
         public static void AnUnknownRootIsRejected() =>
-            Array.ForEach(TlsSchemes, scheme => Equal(ErrorKind.Unreachable, Connect($"{scheme}://localhost", "gateway.pfx")));
+            Array.ForEach(TlsSchemes, scheme => Equal(ErrorKind.Unreachable, Connect($"{scheme}://localhost", "gateway.pfx")?.Kind));
 
         public static void AnotherHostNameIsRejected()
         {
-            Equal(ErrorKind.Unreachable, Connect("tls://127.0.0.1", "gateway.pfx", "ca.pem"));
-            Array.ForEach(TlsSchemes, scheme => Equal(ErrorKind.Unreachable, Connect($"{scheme}://127.0.0.1", "public.pfx")));
+            Rejected("not valid for 127.0.0.1", "127.0.0.1", "gateway.pfx", "ca.pem");
+            Array.ForEach(TlsSchemes, scheme => Equal(ErrorKind.Unreachable, Connect($"{scheme}://127.0.0.1", "public.pfx")?.Kind));
         }
 
         /// <summary>The server reads late, so the messages are still in the client's kernel buffer when it closes.</summary>
@@ -78,7 +87,14 @@ namespace Tests
 
         private static X509Certificate2 Load(string name) => new(Path.Combine(AppContext.BaseDirectory, name), "test");
 
-        private static ErrorKind? Connect(string host, string certificate, string? root = null)
+        private static void Rejected(string cause, string host, string certificate, string root)
+        {
+            var error = Connect($"tls://{host}", certificate, root);
+            Equal(ErrorKind.Unreachable, error?.Kind);
+            Equal(cause, error!.Message.Contains(cause) ? cause : error.Message);
+        }
+
+        private static LinksteadException? Connect(string host, string certificate, string? root = null)
         {
             using var listener = new Listener();
             var server = Task.Run(() =>
@@ -87,7 +103,7 @@ namespace Tests
                 ReadToEnd(stream);
             });
             var client = LogIn(listener, host, root, Patience);
-            var failure = client.CloseCause?.Kind;
+            var failure = client.CloseCause;
             client.CloseAsync().Wait();
             Task.WaitAny(server);
             return failure;
