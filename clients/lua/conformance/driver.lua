@@ -54,7 +54,7 @@ local commands = {}
 
 function commands.connect(url, account, token, resume, reconnect, keep_alive_ms)
   client = assert(linkstead.connect({
-    address = url:match("^tcp://(.*)"), account = unhex(account), token = unhex(token), resume = resume == "1",
+    address = url, account = unhex(account), token = unhex(token), resume = resume == "1",
     reconnect = reconnect == "1", keep_alive_ms = tonumber(keep_alive_ms), queue_notices = true,
   }))
   client:on("state", function(event) return event.state == "open" and lines.print("connected") end)

@@ -64,7 +64,9 @@ function Connection:broke(problem)
     return self:close(errors.new("unreachable", ("failed to connect to %s: %s"):format(self.address, problem), "now"))
   end
   local kind = problem == "closed" and "by_server" or "broken"
-  self:close(errors.new(kind, ("lost the connection to %s: %s"):format(self.address, problem), "now"))
+  -- A listener of another transport closes the connection without a frame.
+  local hint = self.has_received_frame and "" or "; no frame arrived, so check the port and whether the gateway uses TLS"
+  self:close(errors.new(kind, ("lost the connection to %s: %s%s"):format(self.address, problem, hint), "now"))
 end
 
 ---@param cause linkstead.Error
@@ -191,7 +193,7 @@ function Connection:dispatch()
     local received = self.inbox:next()
     if not received then return end
     local id = key(received)
-    self.last_report = nil
+    self.last_report, self.has_received_frame = nil, true
     if received.family == frame.RESPONSE then
       self:on_response(received)
     elseif received.family == frame.REQUEST then

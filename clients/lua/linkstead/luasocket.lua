@@ -66,7 +66,7 @@ end
 return {
   clock = socket.gettime,
   connect = function(address)
-    local host, port = address:match("^%[?(.-)%]?:(%d+)$")
+    local host, port = address:gsub("^tcp://", ""):match("^%[?(.-)%]?:(%d+)$")
     if not host or tonumber(port) > 65535 then return nil, "the address is not of the form host:port" end
     local candidates, problem = socket.dns.getaddrinfo(host)
     local stream = setmetatable({ candidates = candidates or {}, port = port }, Tcp)

@@ -3,7 +3,7 @@
 local errors = require("linkstead.errors")
 
 ---@class linkstead.Options
----@field address string|string[] The gateways, each `host:port`.
+---@field address string|string[] The gateways, each `host:port` or `tcp://host:port`.
 ---@field first integer? The index of the gateway to try first; by default the account selects it.
 ---@field account string? May be omitted if the token names the account.
 ---@field token string|(fun(done: fun(token: string?)): string?)|nil A function is called before each login.
@@ -71,7 +71,12 @@ local function resolve(given)
     "device must have at most 64 bytes of UTF-8")
   settings.addresses = type(given.address) == "table" and { table.unpack(given.address) } or { given.address }
   check(#settings.addresses > 0, "address names no gateway")
-  for _, address in ipairs(settings.addresses) do check(type(address) == "string", "an address must be a string") end
+  for _, address in ipairs(settings.addresses) do
+    check(type(address) == "string", "an address must be a string")
+    -- A game's own transport defines its own addresses.
+    check(given.transport or (address:match("^(.-)://") or "tcp") == "tcp",
+      "%s is not supported: the Lua SDK has plaintext TCP only; use tcp://host:port, or set the option transport", address)
+  end
   local hash = 0
   for _, byte in utf8.codes(account) do hash = (hash * 31 + byte) % 1000003 end
   settings.first = settings.first or hash % #settings.addresses + 1

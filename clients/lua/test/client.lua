@@ -18,6 +18,39 @@ test("invalid options are errors", function()
   end
 end)
 
+test("the default transport dials a tcp:// address", function()
+  local listener = assert(require("socket").bind("127.0.0.1", 0))
+  listener:settimeout(10)
+  local client = assert(linkstead.connect({ account = "a", address = "tcp://127.0.0.1:" .. select(2, listener:getsockname()) }))
+  for _ = 1, 4 do client:poll() end
+  assert(listener:accept(), client.cause):close()
+  client:close()
+  listener:close()
+end)
+
+test("other schemes need the game's own transport", function()
+  for _, address in ipairs({ "tls://a:1", "ws://a:1", "wss://a:1" }) do
+    local _, err = linkstead.connect({ account = "a", address = { "a:1", address } })
+    equal(err.kind, "bad_options")
+    assert(err.message:find("plaintext TCP only"), err.message)
+    assert(linkstead.connect({ account = "a", address = address, transport = { clock = os.clock, connect = error } }))
+  end
+end)
+
+test("only a close before any frame hints at the port", function()
+  local client, world = harness.dial()
+  for index = 1, 2 do
+    -- A TLS alert, which is shorter than a frame's header.
+    world[index].incoming, world[index].ended = harness.unhex("15030300020232"), true
+    world.run(1000)
+  end
+  assert(client.cause.message:find("check the port"), client.cause.message)
+  client, world = harness.open({ reconnect = false })
+  world[1].ended = true
+  world.run()
+  equal(client.cause.message:find("check the port"), nil)
+end)
+
 test("a token function may complete later", function()
   local complete
   local _, world = harness.dial({ token = function(done) complete = done end })
