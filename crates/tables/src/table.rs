@@ -2,9 +2,10 @@
 
 use std::marker::PhantomData;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
 use arc_swap::ArcSwap;
+use papaya::Guard;
 
 use crate::arbiter::Mode;
 use crate::backend::KEY_BYTES_MAX;
@@ -57,11 +58,15 @@ pub struct Changed<K, V> {
     pub after: Option<Arc<V>>,
 }
 
+/// Insertions into a table's map between two flushes of the inserting thread's garbage.
+const INSERTS_PER_FLUSH: u32 = 256;
+
 type Listener<K> = Arc<dyn Fn(&K, &Held, &Held) + Send + Sync>;
 
 struct Inner<K> {
     meta: Meta,
     map: papaya::HashMap<K, CellRef, foldhash::fast::RandomState>,
+    inserts: AtomicU32,
     shape: Graph,
     registration: Arc<Registration>,
     decode: fn(&[u8]) -> Result<Held, prost::DecodeError>,
@@ -121,6 +126,7 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
         let inner = Arc::new(Inner {
             meta,
             map,
+            inserts: AtomicU32::new(0),
             shape: shape::graph::<V>(),
             registration,
             decode: decode::<V>,
@@ -166,8 +172,8 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
     }
 
     fn look_up(&self, key: &K) -> Result<CellRef, Error> {
-        let map = self.inner.map.pin();
-        if let Some(cell) = map.get(key) {
+        let (map, guard) = (&self.inner.map, self.inner.map.guard());
+        if let Some(cell) = map.get(key, &guard) {
             return Ok(cell.clone());
         }
         let mut bytes = Vec::with_capacity(16);
@@ -176,7 +182,12 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
             return Err(Error::Key { table: self.inner.meta.name, bytes: bytes.len() });
         }
         let cell = self.cache.cell(&self.erased, &bytes);
-        Ok(map.get_or_insert(key.clone(), cell).clone())
+        // Evictions make the map replace its hash table regularly. A thread frees its garbage only in batches of 32
+        // objects, and one that only inserts would keep that many old hash tables.
+        if self.inner.inserts.fetch_add(1, Ordering::Relaxed).is_multiple_of(INSERTS_PER_FLUSH) {
+            guard.flush();
+        }
+        Ok(map.get_or_insert(key.clone(), cell, &guard).clone())
     }
 
     /// Returns the record as this transaction sees it, or `None` if it does not exist.

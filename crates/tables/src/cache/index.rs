@@ -14,6 +14,8 @@ pub(super) struct Index {
     parts: Box<[Mutex<HashTable<Entry>>]>,
 }
 
+/// Packed, since the alignment of `u128` would add a third to its size.
+#[repr(Rust, packed(8))]
 struct Entry {
     record: u128,
     cell: CellRef,
@@ -37,13 +39,13 @@ impl Index {
 
     pub fn get(&self, record: u128) -> Option<CellRef> {
         let part = self.part(record).lock();
-        part.find(hash(record), |entry| entry.record == record).map(|entry| entry.cell.clone())
+        part.find(hash(record), |entry| { entry.record } == record).map(|entry| entry.cell.clone())
     }
 
     /// The cell of a record, and whether it is new.
     pub fn get_or_insert(&self, record: u128, new: impl FnOnce() -> CellRef) -> (CellRef, bool) {
         let mut part = self.part(record).lock();
-        if let Some(entry) = part.find(hash(record), |entry| entry.record == record) {
+        if let Some(entry) = part.find(hash(record), |entry| { entry.record } == record) {
             return (entry.cell.clone(), false);
         }
         let cell = new();
@@ -55,7 +57,7 @@ impl Index {
     /// Removes this cell, but not one that has replaced it.
     pub fn remove(&self, record: u128, cell: &CellRef) {
         let mut part = self.part(record).lock();
-        let same = |entry: &Entry| entry.record == record && std::sync::Arc::ptr_eq(&entry.cell, cell);
+        let same = |entry: &Entry| { entry.record } == record && std::sync::Arc::ptr_eq(&entry.cell, cell);
         if let Ok(entry) = part.find_entry(hash(record), same) {
             entry.remove();
         }
