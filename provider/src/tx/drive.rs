@@ -4,10 +4,8 @@
 use std::future::Future;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::pin::{Pin, pin};
-use std::sync::Arc;
 use std::task::Poll;
 
-use parking_lot::Mutex;
 use tables::Durability;
 use tables::history::By;
 use tables::tx::{Attempt, Committed, End, Options};
@@ -90,6 +88,7 @@ enum Run<A> {
     Over(Ended<A>),
 }
 
+/// Runs one attempt. Every request in flight holds this future, so only plain functions handle the large `Tx`.
 async fn run<A, F>(
     cx: &Cx,
     options: &RunOptions<'_, A>,
@@ -99,41 +98,24 @@ async fn run<A, F>(
 where
     F: Future<Output = Result<A>>,
 {
-    let once = options.once.as_ref();
     let turn = cx.common().storage_wait(Wait::Records, pin!(attempt.turn())).await;
     let turn = match turn {
         Ok(turn) => turn,
         Err(error) => return given_up(cx, error),
     };
-    let mut tx = attempt.begin();
-    if let Some(before) = prior_result(cx, once, &mut tx).transpose() {
-        return end_before(cx, attempt, tx, before).await;
-    }
     let slot = Slot::default();
-    let mut ran = match handler(Tx::new(tx, cx.clone(), slot.clone())) {
-        Ok(running) => caught(running).await,
+    let mut ran = match begin(cx, options, attempt, &slot, handler) {
+        Begun::Running(running) => caught(running).await,
         // Unexpected: the same bytes were decoded before.
-        Err(error) => Ok(Err(error)),
+        Begun::Undecodable(error) => Ok(Err(error)),
+        Begun::Before(prior) => return end_before(cx, attempt, prior).await,
     };
-    let Some(Inner { tx: Some(mut tx), effects, refusal }) = take(&slot) else {
+    let Some((tx, effects)) = prepare_commit(cx, options, &slot, &mut ran) else {
         let error = tables::Error::Panicked("the handler retained its Tx".into());
         return Run::Over(Ended::Ran(Err(error.into())));
     };
-    if let (Some(error), Ok(Ok(_))) = (refusal, &ran) {
-        ran = Ok(Err(error));
-    }
-    if let (Some(once), Ok(Ok(reply))) = (once, &ran)
-        && let Err(error) = (options.encode)(reply).and_then(|reply| once.record(&mut tx, reply))
-    {
-        // A result that cannot be stored is not committed.
-        ran = Ok(Err(error));
-    }
-    if effects.is_elsewhere() {
-        tx.require(Durability::Sync);
-    }
-    tx.on_behalf_of(|| actor(cx, options.protocol));
     let succeeded = matches!(ran, Ok(Ok(_)));
-    let ended = cx.common().storage_wait(Wait::Records, pin!(attempt.end(tx, succeeded))).await;
+    let ended = cx.common().storage_wait(Wait::Records, pin!(attempt.end_eagerly(tx, succeeded))).await;
     drop(turn);
     match (ended, ran) {
         (None, _) => Run::Again,
@@ -151,6 +133,58 @@ where
             }
         }
     }
+}
+
+/// A transaction that has only read, with the stored reply or the reason why the handler must not run.
+type Prior = Box<(tables::Tx, Result<Vec<u8>>)>;
+
+/// The start of an attempt.
+enum Begun<F> {
+    Running(Pin<Box<F>>),
+    Undecodable(Error),
+    Before(Prior),
+}
+
+fn begin<A, F>(
+    cx: &Cx,
+    options: &RunOptions<'_, A>,
+    attempt: &mut Attempt,
+    slot: &Slot,
+    handler: &mut impl FnMut(Tx) -> Result<F>,
+) -> Begun<F> {
+    let mut tx = attempt.begin();
+    if let Some(before) = prior_result(cx, options.once.as_ref(), &mut tx).transpose() {
+        return Begun::Before(Box::new((tx, before)));
+    }
+    match handler(Tx::new(tx, cx.clone(), slot.clone())) {
+        Ok(running) => Begun::Running(Box::pin(running)),
+        Err(error) => Begun::Undecodable(error),
+    }
+}
+
+/// Takes the transaction back from the handler and completes it. `None` if the handler has retained it.
+fn prepare_commit<A>(
+    cx: &Cx,
+    options: &RunOptions<'_, A>,
+    slot: &Slot,
+    ran: &mut Result<Result<A>, Panic>,
+) -> Option<(tables::Tx, Effects)> {
+    let Inner { tx, effects, refusal } = slot.lock().take()?;
+    let mut tx = tx?;
+    if let (Some(error), Ok(Ok(_))) = (refusal, &*ran) {
+        *ran = Ok(Err(error));
+    }
+    if let (Some(once), Ok(Ok(reply))) = (&options.once, &*ran)
+        && let Err(error) = (options.encode)(reply).and_then(|reply| once.record(&mut tx, reply))
+    {
+        // A result that cannot be stored is not committed.
+        *ran = Ok(Err(error));
+    }
+    if effects.is_elsewhere() {
+        tx.require(Durability::Sync);
+    }
+    tx.on_behalf_of(|| actor(cx, options.protocol));
+    Some((tx, effects))
 }
 
 /// Waits until a commit may be acknowledged, and sends its effects.
@@ -193,8 +227,9 @@ fn prior_result(cx: &Cx, once: Option<&Once>, tx: &mut tables::Tx) -> Result<Opt
 }
 
 /// Ends a duplicate, fenced or unverifiable request. It only read, and ending the attempt validates that read.
-async fn end_before<A>(cx: &Cx, attempt: &mut Attempt, tx: tables::Tx, before: Result<Vec<u8>>) -> Run<A> {
-    let ended = cx.common().storage_wait(Wait::Records, pin!(attempt.end(tx, before.is_ok()))).await;
+async fn end_before<A>(cx: &Cx, attempt: &mut Attempt, prior: Prior) -> Run<A> {
+    let (tx, before) = *prior;
+    let ended = cx.common().storage_wait(Wait::Records, pin!(attempt.end_eagerly(tx, before.is_ok()))).await;
     match (ended, before) {
         (None, _) => Run::Again,
         (Some(End::Failed(error)), _) => given_up(cx, error),
@@ -254,15 +289,11 @@ fn given_up<A>(cx: &Cx, error: tables::Error) -> Run<A> {
     Run::Over(Ended::Ran(Err(error.into())))
 }
 
-fn take(slot: &Arc<Mutex<Option<Inner>>>) -> Option<Inner> {
-    slot.lock().take()
-}
-
 type Panic = Box<dyn std::any::Any + Send>;
 
 /// Catches a panic. The attempt's future is dropped before this returns.
-async fn caught<F: Future>(future: F) -> Result<F::Output, Panic> {
-    let mut future = Some(Box::pin(future));
+fn caught<F: Future>(future: Pin<Box<F>>) -> impl Future<Output = Result<F::Output, Panic>> {
+    let mut future = Some(future);
     std::future::poll_fn(move |cx| {
         let Some(running) = future.as_mut() else { return Poll::Pending };
         let running: Pin<&mut F> = running.as_mut();
@@ -279,5 +310,4 @@ async fn caught<F: Future>(future: F) -> Result<F::Output, Panic> {
             }
         }
     })
-    .await
 }

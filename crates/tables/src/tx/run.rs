@@ -152,19 +152,28 @@ impl Attempt {
 
     /// Ends an attempt. Returns `None`, after any necessary wait, if it must be retried.
     pub async fn end(&mut self, tx: Tx, succeeded: bool) -> Option<End> {
-        let mut tx = tx;
+        self.end_eagerly(tx, succeeded).await
+    }
+
+    /// As [`end`](Self::end), but commits before it returns, so that the future does not contain the transaction.
+    #[doc(hidden)]
+    pub fn end_eagerly(&mut self, mut tx: Tx, succeeded: bool) -> impl Future<Output = Option<End>> {
         let ended = self.end_now(&mut tx, succeeded);
-        if let Ok(Some(over)) = ended {
+        if let Ok(Some(_)) = ended {
             drop(tx);
             self.pins.release();
-            return Some(over);
+        } else {
+            // After a local conflict the pins stay, or each handover would serve only one transaction.
+            self.remember(&tx, if let Err(RetryAfter::Records(wants)) = &ended { wants.len() } else { 0 });
+            *self.inputs.get_mut() = tx.inputs.take().map(|inputs| Box::new(inputs.for_retry()));
         }
-        self.remember(&tx, if let Err(RetryAfter::Records(wants)) = &ended { wants.len() } else { 0 });
-        *self.inputs.get_mut() = tx.inputs.take().map(|inputs| Box::new(inputs.for_retry()));
-        drop(tx);
-        // After a local conflict the pins stay, or each handover would serve only one transaction.
-        // Boxed, so that the wait does not enlarge the future of every transaction.
-        Box::pin(self.again(ended.err()?)).await
+        async move {
+            match ended {
+                Ok(ended) => ended,
+                // Boxed, so that the wait does not enlarge the future of every transaction.
+                Err(again) => Box::pin(self.again(again)).await,
+            }
+        }
     }
 
     async fn again(&mut self, again: RetryAfter) -> Option<End> {
@@ -300,12 +309,12 @@ impl Attempt {
 
     /// As [`durable`](Self::durable), but awaits `first` before. Both count towards the time limit.
     #[doc(hidden)]
-    pub async fn durable_after(
+    pub fn durable_after(
         &self,
         committed: Committed,
         first: impl Future<Output = ()>,
-    ) -> Result<(), Error> {
-        self.cache.durable_after(committed, first).await
+    ) -> impl Future<Output = Result<(), Error>> {
+        self.cache.durable_after(committed, first)
     }
 
     fn abort(&self, tx: &mut Tx) {
@@ -345,7 +354,7 @@ impl Attempt {
             let mut tx = self.begin();
             let ran = catch_unwind(AssertUnwindSafe(|| code(&mut tx)));
             let succeeded = matches!(ran, Ok(Ok(_)));
-            let ended = self.end(tx, succeeded).await;
+            let ended = self.end_eagerly(tx, succeeded).await;
             drop(queued);
             let Some(ended) = ended else { continue };
             return match (ended, ran) {
