@@ -55,3 +55,21 @@ async fn writes_are_visible_to_other_processes() {
         }
     }
 }
+
+/// A plan is made once per connection, so one that suits a new game's few records would outlast them.
+#[tokio::test]
+async fn postgres_uses_the_index_of_a_small_table() {
+    let server = Server::start(Kind::Postgres).unwrap();
+    let world = World::Server("postgres", server.create("game").unwrap());
+    let backend = world.open().await;
+    backend.apply(batch(1, 1, 1, vec![put(ROLES, "a", 1, "1")])).await.unwrap();
+    let record_scans = "analyze linkstead_record;
+        create table scans (count bigint);
+        create function note() returns trigger language plpgsql as
+            'begin insert into scans select pg_stat_get_xact_numscans(tg_relid); return null; end';
+        create trigger note after update on linkstead_record execute function note()";
+    server.sql("game", record_scans).unwrap();
+    let backend = world.again(backend).await;
+    backend.apply(batch(1, 2, 2, vec![put(ROLES, "a", 2, "2")])).await.unwrap();
+    assert_eq!(server.sql("game", "select max(count) from scans").unwrap().trim(), "0");
+}

@@ -13,7 +13,7 @@ use super::super::{IDLE_MAX, LOCK_WAIT_MAX};
 
 /// Forces key lookups regardless of table statistics, and plans each statement once.
 const PLANS: &str = "set plan_cache_mode = force_generic_plan; set jit = off; \
-    set enable_hashjoin = off; set enable_mergejoin = off";
+    set enable_hashjoin = off; set enable_mergejoin = off; set enable_seqscan = off; set enable_bitmapscan = off";
 
 /// An acknowledged commit must survive a server crash, and a commit that no standby has confirmed is reported
 /// only as a warning. These come last, so that the URL cannot override them.
