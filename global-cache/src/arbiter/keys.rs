@@ -76,6 +76,15 @@ impl Keys {
         self.parts[Self::part(key)].find(spread(hash), same).map(|place| place.at)
     }
 
+    /// Reads the memory that entering `key` will touch. A search for an absent key does not reach the buckets.
+    pub fn prefetch(&self, key: Key) -> u32 {
+        let part = &self.parts[Self::part(key)];
+        // hashbrown probes from the low bits of the hash. If that changes, this only loses its effect.
+        let first = spread(hash_of(key)) as usize & (part.num_buckets() - 1);
+        let near = part.get_bucket(first).or_else(|| part.get_bucket(first ^ 1));
+        near.map_or(0, |place| if place.hash == hash_of(key) { self.at(place.at).op } else { 0 })
+    }
+
     /// Finds or creates the entry of `key`.
     pub fn enter(&mut self, key: Key) -> u32 {
         if let Some(at) = self.find(key) {

@@ -189,7 +189,7 @@ impl Arbiter {
 
     /// Prefetches the entries of `keys`, so that their CPU cache misses overlap. Changes nothing.
     pub fn expect(&self, keys: &[Key]) {
-        std::hint::black_box(keys.iter().filter(|key| self.keys.find(**key).is_some()).count());
+        std::hint::black_box(keys.iter().fold(0, |read, key| read ^ self.keys.prefetch(*key)));
     }
 
     pub fn status(&self) -> Status {
