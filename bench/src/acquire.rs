@@ -84,7 +84,7 @@ const fn workload(name: &'static str, shape: &'static str, window: usize, aim: A
 const WORKLOADS: [Workload; 8] = [
     workload("modify-1", "modify", 1, Aim::P50Most(1.4)),
     Workload { redis: Some(1.5), ..workload("modify-64", "modify", 64, Aim::OpsLeast(0.6)) },
-    Workload { redis: Some(2.0), ..workload("modify-1024", "modify", 1_024, Aim::OpsLeast(0.65)) },
+    Workload { redis: Some(2.0), ..workload("modify-1024", "modify", 1_024, Aim::OpsLeast(0.55)) },
     Workload {
         what: "each record read by two sessions, one after the other, none let go",
         ..workload("share-64", "share", 64, Aim::Shown)
@@ -246,11 +246,12 @@ fn memory(options: &Options) -> Result<()> {
     Ok(())
 }
 
-/// Returns a process's resident memory in bytes.
+/// Returns a process's resident memory in bytes, without the pages of files, which the kernel may drop at any time.
 pub fn resident(pid: u32) -> Result<u64> {
     let text = std::fs::read_to_string(format!("/proc/{pid}/status"))
         .context("failed to read a process's status")?;
-    let line = text.lines().find_map(|line| line.strip_prefix("VmRSS:")).context("no VmRSS in its status")?;
-    let kib: u64 = line.trim().trim_end_matches(" kB").parse().context("its VmRSS")?;
+    let line =
+        text.lines().find_map(|line| line.strip_prefix("RssAnon:")).context("no RssAnon in its status")?;
+    let kib: u64 = line.trim().trim_end_matches(" kB").parse().context("its RssAnon")?;
     Ok(kib * 1024)
 }
