@@ -42,7 +42,16 @@ pub struct EmbeddedSession {
     arbiter: Arc<Embedded>,
     node: NodeId,
     epoch: Epoch,
-    session: Mutex<Option<SessionId>>,
+    login: Mutex<Login>,
+}
+
+#[derive(Debug, Default)]
+enum Login {
+    #[default]
+    Closed,
+    /// Messages wait until the listener knows the session's epoch, which it stores with each grant.
+    Opening(Vec<ToArbiter>),
+    Open(SessionId),
 }
 
 impl Embedded {
@@ -59,7 +68,7 @@ impl Embedded {
 
     /// Registers a provider.
     pub fn register(self: &Arc<Self>, node: NodeId, epoch: Epoch) -> Arc<EmbeddedSession> {
-        Arc::new(EmbeddedSession { arbiter: self.clone(), node, epoch, session: Mutex::new(None) })
+        Arc::new(EmbeddedSession { arbiter: self.clone(), node, epoch, login: Mutex::default() })
     }
 
     #[deprecated(note = "renamed to `register`")]
@@ -150,14 +159,19 @@ impl EmbeddedSession {
         let Some((session, fence)) = welcomed else {
             return tracing::error!(node = %self.node, "failed to log in to the embedded global cache: too many providers");
         };
-        *self.session.lock() = Some(session);
+        *self.login.lock() = Login::Opening(Vec::new());
         listener.opened(fence.epoch, fence, Mono(u64::MAX));
+        let mut login = self.login.lock();
+        if let Login::Opening(early) = std::mem::replace(&mut *login, Login::Open(session)) {
+            arbiter.inner.lock().queued.extend(early.into_iter().map(|message| (session, message)));
+        }
+        drop(login);
         arbiter.dispatch();
     }
 
     /// Logs out and releases all records.
     pub fn leave(&self) {
-        let Some(session) = self.session.lock().take() else { return };
+        let Login::Open(session) = std::mem::take(&mut *self.login.lock()) else { return };
         let mut inner = self.arbiter.inner.lock();
         inner.listeners.remove(&session);
         inner.step((self.arbiter.clock)(), Event::Bye { session });
@@ -168,8 +182,11 @@ impl EmbeddedSession {
 
 impl Arbiter for EmbeddedSession {
     fn say(&self, messages: &mut Vec<ToArbiter>) {
-        let session = *self.session.lock();
-        let Some(session) = session else { return messages.clear() };
+        let session = match &mut *self.login.lock() {
+            Login::Closed => return messages.clear(),
+            Login::Opening(early) => return early.append(messages),
+            Login::Open(session) => *session,
+        };
         let mut inner = self.arbiter.inner.lock();
         inner.queued.extend(messages.drain(..).map(|message| (session, message)));
     }
@@ -182,3 +199,53 @@ impl Arbiter for EmbeddedSession {
 #[deprecated(note = "renamed to `EmbeddedSession`")]
 #[doc(hidden)]
 pub type Seat = EmbeddedSession;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::arbiter::Mode;
+
+    /// Acquires a record while it is still learning of its session, as another thread may.
+    struct Early {
+        session: Arc<EmbeddedSession>,
+        events: Mutex<Vec<&'static str>>,
+    }
+
+    impl ArbiterListener for Early {
+        fn opened(&self, _: Epoch, _: Fence, _: Mono) {
+            self.session.say(&mut vec![ToArbiter::Ask {
+                request: 1,
+                want: Mode::Modify,
+                have: 0,
+                key: "a".into(),
+            }]);
+            self.session.send();
+            self.events.lock().push("opened");
+        }
+
+        fn heard(&self, _: &mut Vec<FromArbiter>) {
+            self.events.lock().push("granted");
+        }
+
+        fn reopened(&self, _: Epoch, _: Fence) -> Vec<ToArbiter> {
+            Vec::new()
+        }
+
+        fn resumed(&self) {}
+
+        fn extended(&self, _: Mono) {}
+
+        fn released(&self) {}
+
+        fn lost(&self) {}
+    }
+
+    #[test]
+    fn no_grant_precedes_the_start_of_its_session() {
+        let arbiter = Embedded::new(Epoch(1), Box::new(|| Mono::ZERO));
+        let session = arbiter.register(NodeId::new("game-1").unwrap(), Epoch(1));
+        let early = Arc::new(Early { session: session.clone(), events: Mutex::default() });
+        session.open(&(early.clone() as Arc<dyn ArbiterListener>));
+        assert_eq!(*early.events.lock(), ["opened", "granted"]);
+    }
+}
