@@ -6,6 +6,7 @@
 
 pub mod cache;
 pub mod generate;
+pub mod live;
 pub mod manager;
 pub mod records;
 

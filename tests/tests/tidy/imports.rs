@@ -80,6 +80,7 @@ const TABLE: &[(&str, Option<&[&str]>)] = &[
     ("bench", None),
     ("compat-tests", None),
     ("old-api-game", None),
+    ("race-game", None),
     ("workspace-hack", None),
 ];
 

@@ -2,7 +2,9 @@
 //!
 //! The expected values are literals, so that a change to the generator cannot change them.
 
+mod control;
 mod global_cache;
+mod live;
 mod records;
 mod service_manager;
 
@@ -25,5 +27,14 @@ impl Fixture {
         let scratch = tempfile::tempdir()?;
         servers::program::run(Command::new("tar").arg("-xmzf").arg(archive).arg("-C").arg(scratch.path()))?;
         Ok(Self { path: scratch.path().join(name), scratch })
+    }
+
+    /// Loads an SQL dump into a new server, and returns that with the database's URL.
+    fn restore(&self, kind: servers::Kind) -> Result<(servers::Server, String)> {
+        let server = servers::Server::start(kind)?;
+        let url = server.create("game")?;
+        let include = if kind == servers::Kind::Postgres { "\\i" } else { "source" };
+        server.sql("game", &format!("{include} {}", self.path.display()))?;
+        Ok((server, url))
     }
 }

@@ -25,12 +25,12 @@ async fn v1_redb_records_are_readable_and_writable() -> Result<()> {
 
 #[tokio::test]
 async fn v1_postgres_records_are_readable_and_writable() -> Result<()> {
-    check_sql(servers::Kind::Postgres, "records-postgres.sql", "\\i").await
+    check_sql(servers::Kind::Postgres, "records-postgres.sql").await
 }
 
 #[tokio::test]
 async fn v1_mariadb_records_are_readable_and_writable() -> Result<()> {
-    check_sql(servers::Kind::Mariadb, "records-mariadb.sql", "source").await
+    check_sql(servers::Kind::Mariadb, "records-mariadb.sql").await
 }
 
 #[tokio::test]
@@ -44,12 +44,8 @@ async fn v1_export_imports_into_sled_and_redb() -> Result<()> {
     Ok(())
 }
 
-/// `include` is the command with which the server's client runs a file.
-async fn check_sql(kind: servers::Kind, name: &str, include: &str) -> Result<()> {
-    let fixture = Fixture::unpack("v1", name)?;
-    let server = servers::Server::start(kind)?;
-    let url = server.create("game")?;
-    server.sql("game", &format!("{include} {}", fixture.path.display()))?;
+async fn check_sql(kind: servers::Kind, name: &str) -> Result<()> {
+    let (_server, url) = Fixture::unpack("v1", name)?.restore(kind)?;
     let settings = DatabaseSettings { timeout: TIMEOUT, ..DatabaseSettings::new(&url) };
     check(Arc::new(Database::open(&settings).await?)).await
 }

@@ -1,5 +1,7 @@
 //! Writes the fixtures in the format of the code that this package is built with.
 
+mod live;
+
 use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
@@ -41,6 +43,7 @@ pub async fn all(linkstead: &Path, output: &Path) -> Result<()> {
     let backup = path("service-manager.snapshot");
     service_manager(StoreKind::Raft, &path("service-manager-raft"), Some(&backup)).await?;
     global_cache(&path("global-cache-raft")).await?;
+    live::all(scratch.path()).await?;
 
     for entry in std::fs::read_dir(scratch.path())? {
         let name = entry?.file_name();
@@ -94,13 +97,17 @@ async fn sql_dump(kind: servers::Kind, file: &Path) -> Result<()> {
     let server = servers::Server::start(kind)?;
     let url = server.create("game")?;
     records(Arc::new(Database::open(&DatabaseSettings::new(&url)).await?)).await?;
+    dump(kind, &url, file)
+}
+
+fn dump(kind: servers::Kind, url: &str, file: &Path) -> Result<()> {
     let dump = match kind {
-        servers::Kind::Postgres => run(Command::new(find("pg_dump")?).args(["--no-owner", &url]))?,
+        servers::Kind::Postgres => run(Command::new(find("pg_dump")?).args(["--no-owner", url]))?,
         servers::Kind::Mariadb => {
             let port = url.rsplit([':', '/']).nth(1).context("the database URL has no port")?;
             let mut dump = Command::new(find("mariadb-dump")?);
             dump.args(["--no-defaults", "--hex-blob", "--skip-comments", "-h", "127.0.0.1", "-P", port]);
-            run(dump.args(["-u", "root", "game"]))?
+            run(dump.args(["-u", "root"]).args(url.rsplit('/').next()))?
         }
     };
     // Older clients and servers reject these lines, and they carry no data.
