@@ -1,9 +1,11 @@
 //! Serves a linkd's Attach, follows the connections that open and end here, and serves the session module's requests.
 
+use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use base::{Account, LinkSid};
+use node::trace::{Context, Kind, Span, fail_current};
 use prost::Message;
 use ring::rand::{SecureRandom, SystemRandom};
 use wire::code::{self, Code};
@@ -18,10 +20,13 @@ use super::records::Bind;
 use super::service::{Service, TxStore, count, kick};
 use super::watch::Cause;
 use crate::gateway::connection::Conn;
-use crate::gateway::kick_sender;
 use crate::gateway::link_ref::LinkRef;
+use crate::gateway::{delivery, kick_sender};
 use crate::shared::ban::Ban;
 use crate::shared::error::{Error, Result};
+
+/// A login that is overtaken by this many others of its account gets BUSY.
+const CONFIRMATIONS_MAX: usize = 64;
 
 /// The operation that an Attach requests.
 enum Request {
@@ -49,22 +54,14 @@ impl Service {
             return refuse(&code::BUSY, "too many concurrent logins");
         };
         let (service, link) = (self.clone(), conn.link.clone());
+        let trace = frame.meta.trace.and_then(Context::from_bytes);
         self.gateways.common.spawn(async move {
             let _permit = permit;
-            let mut ban = None;
-            let transition = service.transition(|machine| {
-                ban = service.ban(machine, &to, &request)?;
-                match &ban {
-                    Some(ban) => Err(Error::framework(&code::KICKED, ban.notice())),
-                    None => service.apply(machine, &to, &request),
-                }
-            });
-            let result = transition.await;
-            if let Some(ban) = ban {
-                // A refusal has no text for the client. The kick continues after an error.
-                let _ =
-                    kick_sender::kick(&service.gateways, &to.link, code::KICKED.number, &ban.notice()).await;
-            }
+            let mut span = Span::under(trace, "attach", Kind::Server);
+            span.set("linkstead.session", &to.link);
+            let serving =
+                async { service.serve(&to, &request).await.inspect_err(|error| fail_current(error)) };
+            let result = span.around(std::pin::pin!(serving)).await;
             let (cause, replay) = match request {
                 Request::Login { .. } => (Cause::Unopened, None),
                 Request::Resume { received, .. } => (Cause::Unopened, Some(received)),
@@ -77,6 +74,38 @@ impl Service {
                 Err(error) => link.refuse_with(call, &refusal(&to, &request, &error)),
             };
         });
+    }
+
+    async fn serve(&self, to: &Attachment, request: &Request) -> Result<Attached> {
+        let mut older = Vec::new();
+        for _ in 0..CONFIRMATIONS_MAX {
+            let mut ban = None;
+            let transition = self.transition(|machine| {
+                ban = self.ban(machine, to, request)?;
+                match &ban {
+                    Some(ban) => Err(Error::framework(&code::KICKED, ban.notice())),
+                    None => self.apply(machine, to, request, &older),
+                }
+            });
+            let result = transition.await;
+            if let Some(ban) = ban {
+                // A refusal has no text for the client. The kick continues after an error.
+                let _ = kick_sender::kick(&self.gateways, &to.link, code::KICKED.number, &ban.notice()).await;
+            }
+            older = match result? {
+                ControlFlow::Break(attached) => return Ok(attached),
+                ControlFlow::Continue(others) => others,
+            };
+            let checked = delivery::check(&self.gateways, std::slice::from_ref(&to.link)).await;
+            if !checked.gone.is_empty() || !checked.unknown.is_empty() {
+                count("login_abandoned");
+                return Err(Error::framework(
+                    &code::BUSY,
+                    "the linkd did not confirm the login's connection",
+                ));
+            }
+        }
+        Err(Error::framework(&code::BUSY, "too many concurrent logins of one account"))
     }
 
     fn read(&self, conn: &Conn, body: &[u8]) -> Result<(Attachment, Request), &'static Code> {
@@ -116,12 +145,14 @@ impl Service {
         Ok(Ban::find(bans, tx, &to.account)?)
     }
 
+    /// Applies the request, or returns the result of [`Machine::possibly_newer`] for a login.
     fn apply(
         &self,
         machine: &mut Machine<TxStore<'_>>,
         to: &Attachment,
         request: &Request,
-    ) -> Result<Attached> {
+        older: &[LinkRef],
+    ) -> Result<ControlFlow<Attached, Vec<LinkRef>>> {
         let mut result = LoginResult {
             protection_ms: self.rules.protection_ms as u32,
             secret_life_ms: self.rules.secret_life_ms as u32,
@@ -134,6 +165,9 @@ impl Service {
         }
         match request {
             Request::Login { device, follows, secret } => {
+                if let Some(others) = machine.possibly_newer(to, older)? {
+                    return Ok(ControlFlow::Continue(others));
+                }
                 let id = self.ids.next(machine.store.tx)?;
                 machine.login(to, id, *follows, device, secret.map(|secret| digest(&secret)).as_ref())?;
                 result.account = to.account.to_string();
@@ -150,7 +184,7 @@ impl Service {
         let binds =
             session.binds.into_iter().map(|Bind { module, node }| DynamicBind { module, node }).collect();
         let result = Some(LoginResult { session: session.id, ..result });
-        Ok(Attached { result, role: session.role, channels: session.channels, binds })
+        Ok(ControlFlow::Break(Attached { result, role: session.role, channels: session.channels, binds }))
     }
 
     /// Handles a connection that has opened at this provider, or whose Attach the linkd confirms.

@@ -96,6 +96,16 @@ pub(crate) struct Machine<S> {
 }
 
 impl<S: Store> Machine<S> {
+    /// Returns the connections of the account's other sessions, unless all are in `older`. A login may have been
+    /// delayed until after its client gave up and logged in elsewhere. The caller must therefore confirm that the
+    /// login's connection is still open, which makes the returned ones `older`, and try again.
+    pub fn possibly_newer(&mut self, login: &Attachment, older: &[LinkRef]) -> Result<Option<Vec<LinkRef>>> {
+        let sessions = self.store.sessions(&login.account)?;
+        let others: Vec<_> =
+            sessions.iter().filter_map(Session::link).filter(|link| *link != login.link).collect();
+        Ok(others.iter().any(|link| !older.contains(link)).then_some(others))
+    }
+
     /// Begins session `id`. It replaces that of the same device and, at the limit, the oldest; a disconnected one
     /// goes first.
     ///

@@ -34,6 +34,7 @@ fn sessions_stay_consistent_under_faults() {
         "expired",
         "replaced",
         "orphan",
+        "abandoned",
     ];
     for path in paths.into_iter().filter(|_| seeds.end - seeds.start == SEEDS) {
         assert!(seen.get(path).is_some_and(|count| *count >= SEEDS / 2), "{path} is too rare: {seen:?}");

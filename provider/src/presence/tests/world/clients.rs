@@ -2,7 +2,7 @@
 
 use base::{Epoch, LinkSid};
 
-use super::{Attach, Client, LIMITS, Message, World, account, node};
+use super::{Attach, Client, LIMITS, Login, Message, World, account, node};
 use crate::gateway::link_ref::LinkRef;
 use crate::presence::machine::{Attachment, Loss};
 use crate::presence::records::StoredPush;
@@ -20,6 +20,11 @@ impl World {
         };
         match (client.waits_until, client.session) {
             (Some(until), _) if until <= self.now => self.close(at, Loss::Closed),
+            // An impatient player gives up, and logs in again at once.
+            (Some(_), None) if self.has_faults && dice < 10 => {
+                self.close(at, Loss::Closed);
+                self.connect(at);
+            }
             (None, Some(id)) if client.home.is_none() && self.is_reachable(&link) => {
                 self.call(at, link, Attach::Again { id })
             }
@@ -59,7 +64,11 @@ impl World {
             },
             None => {
                 *client = Client::default();
-                Attach::Login { device: (at % 2).to_string(), secret: resumes.then_some(secret) }
+                Attach::Login(Login {
+                    device: (at % 2).to_string(),
+                    secret: resumes.then_some(secret),
+                    older: Vec::new(),
+                })
             }
         };
         client.secrets.insert(0, secret);

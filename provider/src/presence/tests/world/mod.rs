@@ -1,11 +1,13 @@
 //! The simulated cluster. A client and its connection at the linkd are one [`Client`].
 
 mod clients;
+mod logins;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use base::{Account, Epoch, NodeId};
 
+use self::logins::Login;
 use super::store::Records;
 use crate::gateway::link_ref::LinkRef;
 use crate::presence::hooks::LogoutReason;
@@ -20,7 +22,7 @@ const LIMITS: Limits = Limits { count: 4, bytes: 1_000 };
 
 #[derive(Clone)]
 enum Attach {
-    Login { device: String, secret: Option<u64> },
+    Login(Login),
     Resume { id: u64, offered: Vec<u64>, next: u64, received: u64 },
     Again { id: u64 },
 }
@@ -30,6 +32,8 @@ enum Message {
     Attach(Attachment, Attach),
     /// The session's id, or `None` for a refusal.
     Attached(Attachment, Option<u64>),
+    /// A provider asks whether the connection of a login is open. The linkd confirms with the next Attach.
+    Check(Attachment, Login),
     Close(LinkRef),
     Push(LinkRef, Outgoing),
 }
@@ -67,6 +71,8 @@ pub struct World {
     sent: BTreeMap<u64, Vec<u64>>,
     /// The secrets that a resume has replaced.
     spent: BTreeSet<Vec<u8>>,
+    /// For each closed connection, the last serial number before it closed.
+    closed: BTreeMap<LinkRef, u64>,
     counts: BTreeMap<&'static str, u64>,
 }
 
@@ -118,6 +124,7 @@ impl World {
             serial: 0,
             sent: BTreeMap::new(),
             spent: BTreeSet::new(),
+            closed: BTreeMap::new(),
             counts: BTreeMap::new(),
         }
     }
@@ -248,6 +255,7 @@ impl World {
         let client = &mut self.clients[client];
         (client.home, client.waits_until) = (None, None);
         let Some(link) = client.link.take() else { return };
+        self.closed.insert(link.clone(), self.serial);
         self.providers.iter_mut().for_each(|provider| provider.end(self.now, &link, Cause::Ended(loss)));
     }
 
@@ -255,6 +263,7 @@ impl World {
         match message {
             Message::Attach(to, attach) => self.attach(&to, attach),
             Message::Attached(to, id) => self.attached(to, id),
+            Message::Check(to, login) => self.confirm(to, login),
             Message::Close(link) => {
                 self.client(&link).into_iter().for_each(|it| self.close(it, Loss::Kicked))
             }
@@ -283,17 +292,9 @@ impl World {
     fn attach(&mut self, to: &Attachment, attach: Attach) {
         let Some(provider) = self.provider(&to.home) else { return };
         let (id, cause, replay) = match attach {
-            Attach::Login { device, secret } => {
-                // A linkd sends a login once, whereas a client or an eavesdropper can repeat a resume.
-                let (id, secret) = (to.link.sid.0, secret.map(digest));
-                if !self.spent.insert(id.to_le_bytes().into()) {
-                    return;
-                }
-                (
-                    self.transact(|it| it.login(to, id, 0, &device, secret.as_ref())).map(|()| id),
-                    Cause::Unopened,
-                    None,
-                )
+            Attach::Login(login) => {
+                let Some(id) = self.log_in(to, login) else { return };
+                (Some(id), Cause::Unopened, None)
             }
             Attach::Resume { id, offered, next, received } => {
                 let offered: Vec<_> = offered.into_iter().map(digest).collect();
