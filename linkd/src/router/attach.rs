@@ -18,6 +18,8 @@ use super::channels::ChannelOp;
 use super::choice::ChoicePurpose;
 use super::held::Held;
 use super::login::Login;
+use super::login_rate::Delayed;
+use super::moves::Extent;
 use super::queue::Applicant;
 use super::{Action, ProviderRef, Router};
 
@@ -93,6 +95,8 @@ pub(super) struct Call {
     /// `None` if the connection is already logged in.
     pub login: Option<Login>,
     pub held: Held,
+    /// False while it waits for the provider's login rate.
+    pub is_sent: bool,
 }
 
 /// One worker's logins and attachments in progress.
@@ -132,8 +136,7 @@ impl Router {
                 self.start_moves(now);
             }
             SessionEvent::Channel(op) => self.queue_channel_op(op, actions),
-            // An Attach restores the channels from the session's record.
-            SessionEvent::MembershipLost => drop(self.leave_homes(|_| true)),
+            SessionEvent::MembershipLost => self.restore_memberships(now),
             SessionEvent::Released { conn, sid } => {
                 let later = self.attachments.actions.len();
                 self.released(now, conn, sid, actions);
@@ -211,8 +214,19 @@ impl Router {
         let busy = |code| if code == &code::PROVIDER_BUSY { &code::BUSY } else { code };
         let to = self.choose(now, player, MODULE, None, purpose).map_err(busy)?;
         self.attachments.moves += usize::from(login.is_none());
-        self.attachments.calls.insert(sid, Call { to, login: login.cloned(), held: Held::default() });
-        self.emit(SessionAction::Attach { to, attach, addr });
+        // Otherwise a burst of logins would follow request counts that it does not change.
+        if let Some(home) = self.providers.get_mut(to) {
+            home.requests.count(now);
+        }
+        let is_sent = purpose == ChoicePurpose::Request || !self.is_at_login_limit(to);
+        self.attachments
+            .calls
+            .insert(sid, Call { to, login: login.cloned(), held: Held::default(), is_sent });
+        if is_sent {
+            self.emit(SessionAction::Attach { to, attach, addr });
+        } else {
+            self.delayed.push(Delayed { sid, to, since: now, attach: Some(attach) });
+        }
         Ok(())
     }
 
@@ -232,7 +246,7 @@ impl Router {
         Some(call)
     }
 
-    fn attach_ended(
+    pub(super) fn attach_ended(
         &mut self,
         now: Mono,
         to: ProviderRef,
@@ -353,29 +367,40 @@ impl Router {
         }
     }
 
-    /// Schedules a new Attach for each connection whose home matches, and returns those connections.
-    pub(super) fn leave_homes(&mut self, matches: impl Fn(ProviderRef) -> bool) -> Vec<LinkSid> {
-        let mut left = Vec::new();
+    /// Attaches every connection again, which restores its channels from the session's record. Its home may change,
+    /// so a connection with requests in flight waits for them.
+    fn restore_memberships(&mut self, now: Mono) {
+        let waiting = self.sessions.iter().filter(|it| it.owed.len() > 0 && self.can_begin_move(it.sid));
+        let waiting: BTreeMap<_, _> = waiting.filter_map(|it| Some((it.sid, it.bound(MODULE)?))).collect();
+        self.leave_homes(|sid, _| !waiting.contains_key(&sid));
+        for (sid, home) in waiting {
+            let modules = self.providers.get(home).map(|home| home.static_modules.clone());
+            self.begin_move(now, sid, home, Extent::Modules(modules.unwrap_or_default()));
+        }
+    }
+
+    /// Schedules a new Attach for each connection that matches with its home.
+    pub(super) fn leave_homes(&mut self, matches: impl Fn(LinkSid, ProviderRef) -> bool) {
         if !self.attachments.enabled {
-            return left;
+            return;
         }
         for session in self.sessions.iter_mut().filter(|session| session.has_home) {
-            let Some(home) = session.bound(MODULE).filter(|&home| matches(home)) else { continue };
+            let Some(home) = session.bound(MODULE).filter(|&home| matches(session.sid, home)) else {
+                continue;
+            };
             let is_dynamic =
                 |module| self.providers.get(home).is_some_and(|p| p.dynamic_modules.contains(&module));
             session.binds.retain(|&(module, at)| at != home || is_dynamic(module));
             session.has_home = false;
-            left.push(session.sid);
+            self.attachments.due.insert(session.sid);
         }
-        self.attachments.due.extend(&left);
-        left
     }
 
-    pub(super) fn tick_attachments(&mut self, now: Mono, actions: &mut Vec<Action>) {
+    pub(super) fn tick_attachments(&mut self, now: Mono) {
         if !self.attachments.enabled {
             return;
         }
-        self.leave_unhealthy_homes(now, actions);
+        self.leave_unhealthy_homes(now);
         let Attachments { due, failed, retry_at, .. } = &mut self.attachments;
         if now >= *retry_at {
             due.append(failed);

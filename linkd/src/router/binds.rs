@@ -79,7 +79,7 @@ impl Router {
         let ids: Vec<_> = unbind.modules.iter().copied().map(ModuleId).collect();
         if unbind.link_sids.is_empty() {
             if ids.contains(&MODULE) {
-                self.leave_homes(|home| home == reference);
+                self.leave_homes(|_, home| home == reference);
             }
             for &id in &ids {
                 self.leave_module(id, reference);

@@ -19,7 +19,7 @@ pub enum ChoicePurpose {
 
 impl Router {
     /// Chooses a provider of `module` for the player, or returns the refusal code. `key` is the routing value
-    /// of a `route_by` protocol.
+    /// of a `route_by` protocol. The owner of a hash may be at its login rate, and a bind must then wait.
     pub(super) fn choose(
         &mut self,
         now: Mono,
@@ -34,34 +34,53 @@ impl Router {
             let never = self.registered.as_ref().is_some_and(|registered| !registered.contains(&module));
             return Err(if never { &code::UNKNOWN_MODULE } else { &code::NO_PROVIDER });
         };
+        let key = key.or_else(|| player.hash_for(module.choice));
+        if key.is_none() && module.choice == Choice::HashRole {
+            return Err(&code::NO_ROLE);
+        }
+        // A hash keeps its owner under load, or the players who are bound there would be unreachable.
+        let limits_logins = purpose == ChoicePurpose::Bind && key.is_none();
+        let tiers =
+            if key.is_some() { &[Tier::Any][..] } else { &[Tier::HasRoom, Tier::NotOverloaded, Tier::Any] };
         let mut view =
-            View { router: self, player, module, purpose, needs_records: false, takes_overloaded: false };
+            View { router: self, player, module, limits_logins, needs_records: false, tier: Tier::Any };
         view.needs_records = view.has_healthy_provider();
-        let key = match (key, module.choice) {
-            (None, Choice::HashAccount) => Some(player.account_hash),
-            (None, Choice::HashRole) => {
-                Some(hash::bytes(&player.role.ok_or(&code::NO_ROLE)?.0.to_le_bytes()))
-            }
-            (None, Choice::HashSource) => Some(player.source_hash),
-            (key, _) => key,
-        };
-        let chosen = view.pick(now, key, draw).or_else(|| {
-            view.takes_overloaded = true;
-            view.pick(now, key, draw)
-        });
+        let chosen = tiers.iter().find_map(|&tier| View { tier, ..view }.pick(now, key, draw));
         chosen.ok_or_else(|| view.why_none())
     }
+}
+
+impl Player {
+    /// Returns the player's position on the ring, if this choice has one.
+    pub(super) fn hash_for(&self, choice: Choice) -> Option<u64> {
+        match choice {
+            Choice::HashAccount => Some(self.account_hash),
+            Choice::HashRole => Some(hash::bytes(&self.role?.0.to_le_bytes())),
+            Choice::HashSource => Some(self.source_hash),
+            Choice::FeedFull | Choice::Load | Choice::Request => None,
+        }
+    }
+}
+
+/// The providers that one attempt considers. Each tier includes the one before.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Tier {
+    /// Below `propose_max_online`.
+    HasRoom,
+    NotOverloaded,
+    /// Also overloaded providers that shed requests themselves.
+    Any,
 }
 
 struct View<'a> {
     router: &'a Router,
     player: Player,
     module: &'a Module,
-    purpose: ChoicePurpose,
+    /// Excludes providers at their login rate.
+    limits_logins: bool,
     /// Excludes providers that cannot use their records. Off if none can, so that handlers without records work.
     needs_records: bool,
-    /// Includes overloaded providers that shed requests themselves. On if no other provider is eligible.
-    takes_overloaded: bool,
+    tier: Tier,
 }
 
 impl<'a> View<'a> {
@@ -69,12 +88,16 @@ impl<'a> View<'a> {
     fn pick(&self, now: Mono, key: Option<u64>, draw: u64) -> Option<ProviderRef> {
         match (key, self.module.choice) {
             (Some(key), _) => self.by_hash(key),
-            (None, Choice::FeedFull) => self.feed_full(),
+            (None, Choice::FeedFull | Choice::Load) if self.tier != Tier::HasRoom => {
+                self.by_weight(draw, |_| 1)
+            }
+            (None, Choice::FeedFull) => self.eligible().min_by_key(|p| p.server).map(Provider::reference),
             (None, Choice::Load) => self.by_weight(draw, Provider::room),
             (None, _) => {
                 let busiest = self.eligible().map(|p| p.requests.last_5_s(now)).max().unwrap_or(0);
-                // The smoothing keeps a provider that just came from getting everything.
-                self.by_weight(draw, |p| u64::from(busiest - p.requests.last_5_s(now).min(busiest)) + 10_000)
+                // An idle provider gets at most nine times the share of the busiest, and a few requests are noise.
+                let smoothing = u64::from(busiest / 8) + 10;
+                self.by_weight(draw, |p| (1 << 40) / (u64::from(p.requests.last_5_s(now)) + smoothing))
             }
         }
     }
@@ -92,8 +115,9 @@ impl<'a> View<'a> {
     fn admits(&self, provider: &Provider) -> bool {
         self.offers(provider)
             && !(self.needs_records && provider.health.unavailable)
-            && (provider.load.overload < OVERLOAD || self.takes_overloaded && !provider.needs_shedding())
-            && (self.purpose == ChoicePurpose::Request || provider.takes_logins())
+            && (provider.load.overload < OVERLOAD || self.tier == Tier::Any && !provider.needs_shedding())
+            && (self.tier != Tier::HasRoom || provider.room() > 0)
+            && (!self.limits_logins || provider.takes_logins(0))
     }
 
     /// The eligible providers in this linkd's region, or all eligible ones if it has none.
@@ -116,11 +140,6 @@ impl<'a> View<'a> {
     fn by_hash(&self, key: u64) -> Option<ProviderRef> {
         let admits = |&p: &ProviderRef| self.router.providers.get(p).is_some_and(|p| self.admits(p));
         self.module.ring.owner(key, admits).copied()
-    }
-
-    /// The first provider in ServerId order with free capacity.
-    fn feed_full(&self) -> Option<ProviderRef> {
-        self.eligible().filter(|p| p.room() > 0).min_by_key(|p| p.server).map(Provider::reference)
     }
 
     /// One drawn in proportion to its weight; weight 0 is never drawn.

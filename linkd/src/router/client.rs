@@ -14,6 +14,7 @@ use wire::{Frame, Level};
 
 use super::choice::ChoicePurpose;
 use super::in_flight::Request;
+use super::moves::Extent;
 use super::provider::{Provider, ProviderRef};
 use super::rate::Taken;
 use super::{Action, Loss, Router};
@@ -38,7 +39,14 @@ pub(super) struct Inbound<'a> {
     pub type_id: TypeId,
     pub head: Head,
     pub body: &'a [u8],
+    pub whole: &'a [u8],
     pub level: Level,
+}
+
+impl<'a> Inbound<'a> {
+    pub fn new(sid: LinkSid, frame: Frame<'a>, head: Head, body: &'a [u8]) -> Self {
+        Self { sid, type_id: frame.type_id, head, body, whole: frame.whole, level: Level::Normal }
+    }
 }
 
 impl Router {
@@ -98,7 +106,7 @@ impl Router {
         let Ok((head, body)) = payload::decode(frame.payload) else {
             return self.close(sid, &code::BAD_FRAME, actions);
         };
-        let inbound = Inbound { sid, type_id: frame.type_id, head, body, level: Level::Normal };
+        let inbound = Inbound::new(sid, frame, head, body);
         let module = frame.type_id.module();
         let is_auth = frame.type_id == AUTH || frame.type_id == self.auth_alias;
         // A refusal costs as much as a response, so only authenticated application frames get one.
@@ -122,30 +130,24 @@ impl Router {
         } else if is_ordinary {
             self.route(now, inbound, actions);
         } else if !self.refuse_for_drain(inbound, actions) {
-            self.hold_or_route(now, inbound, frame.whole, actions);
+            self.hold_or_route(now, inbound, actions);
         }
     }
 
     /// Routes a frame of a session that may be moving or have no home.
     #[cold]
-    pub(super) fn hold_or_route(
-        &mut self,
-        now: Mono,
-        frame: Inbound<'_>,
-        whole: &[u8],
-        actions: &mut Vec<Action>,
-    ) {
+    pub(super) fn hold_or_route(&mut self, now: Mono, frame: Inbound<'_>, actions: &mut Vec<Action>) {
         let Some(session) = self.sessions.get(frame.sid) else { return };
         let lacks_home = self.attachments.enabled && !session.has_home;
         let is_diverted = self.may_move(session) || self.is_closing(frame.sid);
         if let Some(session) = self.sessions.get_mut(frame.sid) {
             session.is_diverted = is_diverted;
         }
-        if is_diverted && self.hold_for_move(now, frame, whole, actions) {
+        if is_diverted && self.hold_for_move(now, frame, actions) {
             return;
         }
         if lacks_home {
-            self.route_without_home(now, frame, whole, actions)
+            self.route_without_home(now, frame, actions)
         } else {
             self.route(now, frame, actions)
         }
@@ -216,16 +218,13 @@ impl Router {
         if let Some(to) = session.bound(module) {
             let state = |p: &Provider| (p.needs_shedding(), p.health.unavailable);
             let (overloaded, unavailable) = self.providers.get(to).map_or((true, false), state);
-            if unavailable
-                && !spared
-                && let Some(healthy) = self.rebind(now, frame.sid, (module, to), actions)
-            {
-                return self.dispatch(now, frame, healthy, false, actions);
+            if unavailable && !spared && self.leave_unhealthy(now, frame.sid, module, to) {
+                return self.hold_or_route(now, frame, actions);
             }
             if overloaded && frame.level != Level::CriticalPlus {
                 return self.not_routed(now, frame, &code::PROVIDER_BUSY, Loss::Overloaded, actions);
             }
-            return self.dispatch(now, frame, to, true, actions);
+            return self.dispatch(now, frame, to, None, true, actions);
         }
         if frame.head.family == Family::Response {
             actions.push(Action::Dropped(Loss::StrayAnswer));
@@ -246,15 +245,37 @@ impl Router {
     ) {
         let module = frame.type_id.module();
         let Some(player) = self.sessions.get(frame.sid).map(|s| s.player()) else { return };
-        match self.choose(now, player, module, key, purpose) {
-            Ok(to) => {
-                if purpose == ChoicePurpose::Bind {
-                    self.bind_static(frame.sid, to);
+        let to = match self.choose(now, player, module, key, purpose) {
+            Ok(to) => to,
+            Err(code) => return self.not_routed(now, frame, code, Loss::NoProvider, actions),
+        };
+        let binds = purpose == ChoicePurpose::Bind;
+        let key = key.or_else(|| player.hash_for(self.modules.get(&module)?.choice)).filter(|_| !binds);
+        let former_owner = key.and_then(|key| self.former_owner(frame, key, to));
+        if former_owner.is_some() || binds && self.is_at_login_limit(to) {
+            match former_owner {
+                _ if !self.can_begin_move(frame.sid) => {
+                    return self.not_routed(now, frame, &code::BUSY, Loss::NoProvider, actions);
                 }
-                self.dispatch(now, frame, to, self.sheds_requests(to), actions);
+                Some(from) => self.begin_move(now, frame.sid, from, Extent::Modules(Vec::new())),
+                None => self.delay_bind(now, frame.sid, to),
             }
-            Err(code) => self.not_routed(now, frame, code, Loss::NoProvider, actions),
+            return self.hold_or_route(now, frame, actions);
         }
+        if binds {
+            self.bind_static(frame.sid, to);
+        }
+        self.dispatch(now, frame, to, key, self.sheds_requests(to), actions);
+    }
+
+    /// Returns another provider than `owner` that may still run an earlier message of this session and key.
+    fn former_owner(&self, frame: Inbound<'_>, key: u64, owner: ProviderRef) -> Option<ProviderRef> {
+        let conns = self.sessions.get(frame.sid)?.owed.conns_of(key).filter(|&conn| conn != owner.conn);
+        let mut providers = conns.filter_map(|conn| self.providers.get(self.reference(conn)?));
+        // A release that does not shed requests does not know Release either.
+        providers
+            .find(|p| p.health.sheds_requests && p.serves(frame.type_id.module()))
+            .map(Provider::reference)
     }
 
     /// Binds all static modules of the chosen provider that are not bound yet; existing binds win.
@@ -274,6 +295,7 @@ impl Router {
         now: Mono,
         frame: Inbound<'_>,
         to: ProviderRef,
+        key: Option<u64>,
         bound: bool,
         actions: &mut Vec<Action>,
     ) {
@@ -287,7 +309,9 @@ impl Router {
         let Inbound { sid, type_id, level, .. } = frame;
         if let Some(session) = self.sessions.get_mut(sid) {
             if frame.head.family == Family::Request {
-                session.owed.add(to.conn, Request { type_id, session: frame.head.session });
+                session.owed.add(to.conn, Request { type_id, session: frame.head.session }, key);
+            } else if let Some(key) = key {
+                session.owed.add_one_way(to.conn, key);
             }
             if self.hot.looks()
                 && let Some(account) = &session.account
@@ -351,7 +375,7 @@ impl Router {
         actions: &mut Vec<Action>,
     ) {
         let Ok((head, body)) = payload::decode(frame.payload) else { return };
-        let inbound = Inbound { sid, type_id: frame.type_id, head, body, level: Level::Normal };
+        let inbound = Inbound::new(sid, frame, head, body);
         if let Some(session) = self.sessions.get_mut(sid) {
             session.owed.settle(to.conn, Request { type_id: frame.type_id, session: head.session });
         }
@@ -396,7 +420,8 @@ impl Router {
     pub(super) fn tick(&mut self, now: Mono, actions: &mut Vec<Action>) {
         self.held_loads(now);
         self.hot.tick(now);
-        self.tick_attachments(now, actions);
+        self.admit_delayed(now, actions);
+        self.tick_attachments(now);
         self.tick_moves(now, actions);
         while let Some(&(due, sid)) = self.unauthed.first() {
             let waiting = self.sessions.get(sid).filter(|s| s.account.is_none());

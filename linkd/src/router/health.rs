@@ -1,11 +1,12 @@
 //! Core: providers that cannot use their records. Sessions move to a provider that can, if there is one.
 
-use base::{Generation, LinkSid, ModuleId, Mono, Span};
+use base::{AppVersion, Generation, LinkSid, ModuleId, Mono, Span};
 use wire::code;
 use wire::report::From;
 use wire::session::MODULE;
 
-use super::choice::ChoicePurpose;
+use super::attach::SessionAction;
+use super::moves::Extent;
 use super::provider::Provider;
 use super::{Action, ProviderRef, Router};
 
@@ -36,46 +37,53 @@ impl Router {
         }
     }
 
-    /// Schedules the move of cluster-wide sessions from unhealthy homes that have a healthy replacement.
-    pub(super) fn leave_unhealthy_homes(&mut self, now: Mono, actions: &mut Vec<Action>) {
-        let homes = || self.providers.iter().filter(|p| p.serves(MODULE) && p.health.is_settled(now));
-        let has_replacement = |old: &&Provider| {
-            homes().any(|p| !p.health.unavailable && !p.disabled && old.app_version.matches(p.app_version))
-        };
-        let unhealthy = homes().filter(|p| p.health.unavailable).filter(has_replacement);
-        let unhealthy: Vec<_> = unhealthy.map(Provider::reference).collect();
-        if unhealthy.is_empty() {
+    /// Queues the moves of cluster-wide sessions from unhealthy homes, so that idle ones leave too.
+    pub(super) fn leave_unhealthy_homes(&mut self, now: Mono) {
+        let has_failed = |home: &Provider| self.has_replacement(now, home, MODULE, home.app_version);
+        let homes = self.providers.iter().filter(|home| home.serves(MODULE) && has_failed(home));
+        let homes: Vec<_> = homes.map(Provider::reference).collect();
+        if homes.is_empty() || !self.moves.unhealthy.is_empty() {
             return;
         }
-        for sid in self.leave_homes(|home| unhealthy.contains(&home)) {
-            let (code, text) = (code::PROVIDER_BROKEN.number, code::PROVIDER_BROKEN.name.to_string());
-            actions.push(Action::Report { sid, from: From::Link, code, text });
-        }
+        let attached = self.sessions.iter().filter_map(|session| Some((session.sid, session.bound(MODULE)?)));
+        self.moves.unhealthy = attached.filter(|(_, home)| homes.contains(home)).collect();
     }
 
-    /// Moves a session's static binds from the unhealthy provider `from` to a healthy provider of `module`, and
-    /// returns that provider. Dynamic binds stay, because the game chose them.
-    pub(super) fn rebind(
+    /// Begins to move a session's static binds from an unhealthy provider, if a healthy one serves `module`. Returns
+    /// whether it did. Dynamic binds stay, because the game chose them.
+    pub(super) fn leave_unhealthy(
         &mut self,
         now: Mono,
         sid: LinkSid,
-        (module, from): (ModuleId, ProviderRef),
-        actions: &mut Vec<Action>,
-    ) -> Option<ProviderRef> {
-        let unhealthy = self.providers.get(from)?;
-        if !unhealthy.health.is_settled(now) || !unhealthy.static_modules.contains(&module) {
-            return None;
+        module: ModuleId,
+        from: ProviderRef,
+    ) -> bool {
+        let (Some(session), Some(old)) = (self.sessions.get(sid), self.providers.get(from)) else {
+            return false;
+        };
+        let moves = |id: &ModuleId| {
+            old.static_modules.contains(id) && self.has_replacement(now, old, *id, session.app_version)
+        };
+        let modules: Vec<_> = session.bound_at(from).filter(moves).collect();
+        if !modules.contains(&module) || !self.can_begin_move(sid) {
+            return false;
         }
-        // A session leaves its home by an Attach.
-        let player = self.sessions.get(sid).filter(|session| session.bound(MODULE) != Some(from))?.player();
-        let to = self.choose(now, player, module, None, ChoicePurpose::Bind).ok()?;
-        let healthy = self.providers.get(to).filter(|p| !p.health.unavailable && p.health.is_settled(now))?;
-        let session = self.sessions.get_mut(sid)?;
-        session.binds.retain(|(module, at)| *at != from || !healthy.static_modules.contains(module));
-        self.bind_static(sid, to);
+        self.begin_move(now, sid, from, Extent::Modules(modules));
         // As after the loss of a provider, the session's state in the old provider's memory does not move.
-        let (code, text) = (code::PROVIDER_BROKEN.number, code::PROVIDER_BROKEN.name.to_string());
-        actions.push(Action::Report { sid, from: From::Link, code, text });
-        Some(to)
+        let broken = &code::PROVIDER_BROKEN;
+        let report =
+            Action::Report { sid, from: From::Link, code: broken.number, text: broken.name.to_string() };
+        self.emit(SessionAction::Ordinary(report));
+        true
+    }
+
+    /// Returns whether `old` has been unhealthy, and another provider of `module` healthy, for long enough.
+    fn has_replacement(&self, now: Mono, old: &Provider, module: ModuleId, version: AppVersion) -> bool {
+        let replaces = |new: &Provider| {
+            let is_healthy = !new.health.unavailable && new.health.is_settled(now);
+            let is_eligible = !new.disabled && !new.needs_shedding() && version.matches(new.app_version);
+            is_healthy && is_eligible && new.serves(module)
+        };
+        old.health.unavailable && old.health.is_settled(now) && self.providers.iter().any(replaces)
     }
 }

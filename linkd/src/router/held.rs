@@ -4,11 +4,11 @@
 use base::{LinkSid, ModuleId, Mono, Role};
 use bytes::Bytes;
 use prost::Message;
+use wire::Frame;
 use wire::code::{self, Code};
 use wire::frame::{self, Decoded};
 use wire::payload::{self, Family};
 use wire::session::message::Membership;
-use wire::{Frame, Level};
 
 use super::attach::SessionAction;
 use super::client::Inbound;
@@ -113,13 +113,7 @@ impl Router {
 
     /// Handles a frame of a connection that is logged in and has no home: holds it until there is one.
     #[cold]
-    pub(super) fn route_without_home(
-        &mut self,
-        now: Mono,
-        frame: Inbound<'_>,
-        whole: &[u8],
-        actions: &mut Vec<Action>,
-    ) {
+    pub(super) fn route_without_home(&mut self, now: Mono, frame: Inbound<'_>, actions: &mut Vec<Action>) {
         let Some(session) = self.sessions.get(frame.sid) else { return };
         let is_bound_elsewhere =
             session.cluster_session != 0 && session.bound(frame.type_id.module()).is_some();
@@ -131,8 +125,8 @@ impl Router {
         {
             return self.not_routed(now, frame, code, Loss::NoProvider, actions);
         }
-        match self.reserve(frame.sid, whole.len()) {
-            Some(held) => held.requests.push(Bytes::copy_from_slice(whole)),
+        match self.reserve(frame.sid, frame.whole.len()) {
+            Some(held) => held.requests.push(Bytes::copy_from_slice(frame.whole)),
             None => self.not_routed(now, frame, &code::BUSY, Loss::NoProvider, actions),
         }
     }
@@ -186,7 +180,7 @@ impl Router {
         actions: &mut Vec<Action>,
     ) {
         if let Some(inbound) = inbound(sid, frame) {
-            self.hold_or_route(now, inbound, frame.whole, actions);
+            self.hold_or_route(now, inbound, actions);
         }
     }
 
@@ -208,5 +202,5 @@ impl Router {
 
 fn inbound(sid: LinkSid, frame: Frame<'_>) -> Option<Inbound<'_>> {
     let (head, body) = payload::decode(frame.payload).ok()?;
-    Some(Inbound { sid, type_id: frame.type_id, head, body, level: Level::Normal })
+    Some(Inbound::new(sid, frame, head, body))
 }

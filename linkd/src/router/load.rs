@@ -50,6 +50,7 @@ impl Router {
             actions.push(Action::Dropped(Loss::LoadCoalesced));
         }
         provider.take_load(now);
+        self.admit_delayed(now, actions);
     }
 
     /// Applies held reports as the rate allows.

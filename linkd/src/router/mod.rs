@@ -4,10 +4,10 @@
 //! no I/O, reads no clock, and derives its random choices from a seed.
 //!
 //! Reading order: [`Event`] and [`Action`] here, then `client` (inbound frames), `choice` (provider
-//! selection), `provider` (announce, bind), `clash`, `load`, `health`, `push` (outbound frames), `rate` and `guard`
-//! (rate limits and load shedding), `session`, `in_flight`, `module` and `allowlist` (state), `hot` and `show`
-//! (status for operators). Cluster-wide sessions are in `login`, `queue`, `attach`, `held` and `channels`.
-//! `moves` takes sessions from a provider that stops, and `drain` takes the clients from this linkd.
+//! selection), `provider` (announce, bind), `clash`, `load`, `health`, `push` (outbound frames), `rate`, `login_rate`
+//! and `guard` (rate limits and load shedding), `session`, `in_flight`, `module` and `allowlist` (state),
+//! `hot` and `show` (status for operators). Cluster-wide sessions are in `login`, `queue`, `attach`, `held` and
+//! `channels`. `moves` takes sessions from a provider that stops, and `drain` takes the clients from this linkd.
 
 mod allowlist;
 pub(crate) mod attach;
@@ -25,6 +25,7 @@ mod hot;
 mod in_flight;
 mod load;
 mod login;
+mod login_rate;
 mod module;
 mod moves;
 mod provider;
@@ -408,6 +409,7 @@ pub struct Router {
     attachments: Attachments,
     channels: Channels,
     moves: Moves,
+    delayed: Vec<login_rate::Delayed>,
     drain: Option<Drain>,
     drained: DrainCounts,
     line: EgressLimiter,
@@ -434,6 +436,7 @@ impl Router {
             attachments: Attachments::default(),
             channels: Channels::default(),
             moves: Moves::default(),
+            delayed: Vec::new(),
             drain: None,
             drained: DrainCounts::default(),
             line: EgressLimiter::default(),

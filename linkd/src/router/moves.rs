@@ -1,4 +1,4 @@
-//! Core: moves sessions away from a provider that stops or is drained, between two of their messages.
+//! Core: moves sessions away from a provider that stops, is drained or is unhealthy, between two of their messages.
 //!
 //! A move holds the session's frames, waits until the old provider has finished the earlier ones, binds the session
 //! to another provider, and forwards the held frames in order. No frame is sent twice.
@@ -16,6 +16,7 @@ use super::attach::{MOVES_MAX, SessionAction};
 use super::choice::ChoicePurpose;
 use super::client::Inbound;
 use super::held::{HELD_BYTES_MAX, HELD_TOTAL_BYTES_MAX};
+use super::login_rate::Delayed;
 use super::provider::{OVERLOAD, Provider};
 use super::session::Session;
 use super::{Action, Loss, ProviderRef, Router};
@@ -46,7 +47,7 @@ pub struct Leaving {
 
 /// How much of a session leaves its provider.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Extent {
+pub(super) enum Extent {
     /// The session ends there.
     Whole,
     /// The binds of these modules move, and the session stays open there.
@@ -61,6 +62,8 @@ enum Stage {
     Released,
     /// Waiting for the new home of a cluster-wide session.
     Attaching,
+    /// Waiting for the login rate of its first provider.
+    Delayed,
 }
 
 #[derive(Debug)]
@@ -78,6 +81,8 @@ struct Move {
 #[derive(Debug, Default)]
 pub(super) struct Moves {
     active: BTreeMap<LinkSid, Move>,
+    /// Sessions that wait for their turn to leave an unhealthy home.
+    pub unhealthy: Vec<(LinkSid, ProviderRef)>,
     /// The moves that are not slow.
     recent: usize,
     held_bytes: usize,
@@ -201,10 +206,14 @@ impl Router {
     /// Begins queued moves up to the limit. The next scan finds a session that is skipped.
     fn begin_moves(&mut self, now: Mono) {
         while self.moves.recent < MOVES_MAX {
+            if let Some((sid, home)) = self.moves.unhealthy.pop() {
+                self.leave_unhealthy(now, sid, MODULE, home);
+                continue;
+            }
             let next =
                 |provider: &mut Provider| Some((provider.leaving.as_mut()?.due.pop()?, provider.reference()));
             let Some((sid, from)) = self.providers.iter_mut().find_map(next) else { return };
-            let is_free = !self.moves.contains(sid) && !self.attachments.calls.contains_key(&sid);
+            let is_free = self.can_begin_move(sid);
             let session = self.sessions.get(sid).filter(|session| is_free && session.opened.contains(&from));
             if let Some(extent) = session.and_then(|session| self.extent(session, from)) {
                 self.begin_move(now, sid, from, extent);
@@ -212,29 +221,38 @@ impl Router {
         }
     }
 
-    fn begin_move(&mut self, now: Mono, sid: LinkSid, from: ProviderRef, extent: Extent) {
+    /// Returns false while frames of the session are held, because the frames of a new move would overtake them.
+    pub(super) fn can_begin_move(&self, sid: LinkSid) -> bool {
+        !self.moves.contains(sid) && !self.attachments.calls.contains_key(&sid)
+    }
+
+    pub(super) fn begin_move(&mut self, now: Mono, sid: LinkSid, from: ProviderRef, extent: Extent) {
         if let Some(leaving) = self.providers.get_mut(from).and_then(|provider| provider.leaving.as_mut()) {
             leaving.unordered.remove(&sid);
         }
+        self.emit(SessionAction::Release { to: from, sid, close: extent == Extent::Whole });
+        self.begin_holding(now, sid, from, extent, Stage::Releasing);
+    }
+
+    /// Holds a session's frames until the login rate of `owner` admits it.
+    pub(super) fn delay_bind(&mut self, now: Mono, sid: LinkSid, owner: ProviderRef) {
+        self.delayed.push(Delayed { sid, to: owner, since: now, attach: None });
+        self.begin_holding(now, sid, owner, Extent::Modules(Vec::new()), Stage::Delayed);
+    }
+
+    fn begin_holding(&mut self, now: Mono, sid: LinkSid, from: ProviderRef, extent: Extent, stage: Stage) {
         if let Some(session) = self.sessions.get_mut(sid) {
             session.is_diverted = true;
         }
-        self.emit(SessionAction::Release { to: from, sid, close: extent == Extent::Whole });
-        let (stage, held) = (Stage::Releasing, Vec::new());
-        let begun = Move { from, extent, stage, since: now, is_slow: false, held, held_bytes: 0 };
+        let is_slow = stage == Stage::Delayed;
+        let begun = Move { from, extent, stage, since: now, is_slow, held: Vec::new(), held_bytes: 0 };
         self.moves.active.insert(sid, begun);
-        self.moves.recent += 1;
+        self.moves.recent += usize::from(!is_slow);
     }
 
     /// Holds a client's frame if its session is moving, or must move before this frame. Returns whether the frame
     /// needs no routing now.
-    pub(super) fn hold_for_move(
-        &mut self,
-        now: Mono,
-        frame: Inbound<'_>,
-        whole: &[u8],
-        actions: &mut Vec<Action>,
-    ) -> bool {
+    pub(super) fn hold_for_move(&mut self, now: Mono, frame: Inbound<'_>, actions: &mut Vec<Action>) -> bool {
         if !self.moves.contains(frame.sid)
             && let Some((from, extent)) = self.overtaken(frame)
         {
@@ -245,6 +263,7 @@ impl Router {
             self.not_routed(now, frame, &code::BUSY, Loss::NoProvider, actions);
             return true;
         }
+        let whole = frame.whole;
         active.held.push(Bytes::copy_from_slice(whole));
         active.held_bytes += whole.len() + FRAME_OVERHEAD_BYTES;
         self.moves.held_bytes += whole.len() + FRAME_OVERHEAD_BYTES;
@@ -293,6 +312,7 @@ impl Router {
         if session.owed.conns().any(|conn| conn == from.conn) {
             return;
         }
+        session.owed.forget_one_way(from.conn);
         let mut lost: Vec<_> = session.bound_at(from).collect();
         match &active.extent {
             Extent::Modules(ids) => lost.retain(|id| ids.contains(id)),
@@ -343,7 +363,7 @@ impl Router {
         }
     }
 
-    fn end_move(&mut self, sid: LinkSid) {
+    pub(super) fn end_move(&mut self, sid: LinkSid) {
         for frame in self.moves.remove(sid) {
             self.emit(SessionAction::Route { sid, frame });
         }
@@ -351,8 +371,11 @@ impl Router {
 
     /// Ends the moves that waited for a lost provider. It never received their held frames, so they can go elsewhere.
     pub(super) fn end_moves_from(&mut self, from: ProviderRef) {
-        let waited =
-            self.moves.active.iter().filter(|(_, it)| it.from == from && it.stage != Stage::Attaching);
+        let waited = self
+            .moves
+            .active
+            .iter()
+            .filter(|(_, it)| it.from == from && matches!(it.stage, Stage::Releasing | Stage::Released));
         for sid in waited.map(|(&sid, _)| sid).collect::<Vec<_>>() {
             self.end_move(sid);
         }
@@ -377,13 +400,14 @@ impl Router {
 
     /// Asserts this part's invariants.
     pub(super) fn check_moves(&self) {
-        let Moves { active, recent, held_bytes } = &self.moves;
+        let Moves { active, recent, held_bytes, .. } = &self.moves;
         assert_eq!(*recent, active.values().filter(|active| !active.is_slow).count());
         assert_eq!(*held_bytes, active.values().map(|active| active.held_bytes).sum::<usize>());
         for (&sid, active) in active {
             assert!(self.sessions.get(sid).is_some_and(|s| s.is_diverted), "{sid} moves and does not hold");
             let is_awaited = match active.stage {
                 Stage::Attaching => self.attachments.calls.contains_key(&sid),
+                Stage::Delayed => self.delayed.iter().any(|delayed| delayed.sid == sid),
                 Stage::Releasing | Stage::Released => self.providers.get(active.from).is_some(),
             };
             assert!(is_awaited, "the move of {sid} can never end");

@@ -115,9 +115,9 @@ impl Provider {
         self.load.propose_max_online.saturating_sub(online).into()
     }
 
-    /// Whether it is within its login rate; 0 is no limit.
-    pub fn takes_logins(&self) -> bool {
-        let new = self.load.online_new.saturating_add(self.bound_since_load);
+    /// Whether it is within its login rate after `pending` further logins. A rate of 0 is no limit.
+    pub fn takes_logins(&self, pending: u32) -> bool {
+        let new = self.load.online_new.saturating_add(self.bound_since_load).saturating_add(pending);
         self.load.max_online_new == 0 || new <= self.load.max_online_new
     }
 }
@@ -476,7 +476,7 @@ impl Router {
         let Some(provider) = self.providers.by_conn(conn).map(|p| p.reference()) else { return };
         let Some(gone) = self.providers.remove(conn) else { return };
         self.forget_broadcasts(conn);
-        self.leave_homes(|home| home == provider);
+        self.leave_homes(|_, home| home == provider);
         self.end_moves_from(provider);
         self.clashes.gone(&gone.node);
         self.nodes.remove(&gone.node, conn);

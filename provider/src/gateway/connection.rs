@@ -51,6 +51,7 @@ pub(crate) struct Conn {
     announced: AtomicBool,
     /// Announce, Bind and Subscribe are done, so requests arrive.
     introduced: AtomicBool,
+    closed: AtomicBool,
     load_seq: AtomicU64,
     /// The disabled state that the linkd has acknowledged; `None` while a call is in flight.
     pub acked_disabled: tokio::sync::Mutex<Option<bool>>,
@@ -79,6 +80,7 @@ impl Conn {
             worker,
             announced: AtomicBool::new(false),
             introduced: AtomicBool::new(false),
+            closed: AtomicBool::new(false),
             load_seq: AtomicU64::new(0),
             acked_disabled: tokio::sync::Mutex::default(),
             moves: LinkMoves::default(),
@@ -124,6 +126,10 @@ impl Conn {
     pub fn set_introduced(&self) {
         self.introduced.store(true, Ordering::Release);
         self.gateways.connections_changed();
+    }
+
+    pub fn is_closed(&self) -> bool {
+        self.closed.load(Ordering::SeqCst)
     }
 
     pub fn in_flight(&self) -> usize {
@@ -215,6 +221,7 @@ impl Conn {
 
     /// Ends all sessions of a closed connection.
     pub fn close(self: &Arc<Self>) {
+        self.closed.store(true, Ordering::SeqCst);
         let bytes = self.link.outbox.abandon();
         if bytes != 0 {
             tracing::debug!(linkd = %self.link.peer.node, bytes, "unsent bytes dropped with the connection");

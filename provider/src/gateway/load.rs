@@ -94,7 +94,8 @@ impl Load {
         let report = Report { online: sample.online, online_new, overload: sample.overload };
         let Some((at, last)) = self.last else { return self.report(now, report, actions) };
         let elapsed = now.since(at);
-        let changed = report.online != last.online;
+        // A linkd counts logins against the rate until the next report, even if as many players have left.
+        let changed = report.online != last.online || report.online_new > 0;
         if changed {
             self.interval = self.min;
         }

@@ -2,6 +2,7 @@
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 
 use base::LinkSid;
 use net::link::Closed;
@@ -17,6 +18,9 @@ use super::request_queue::Event;
 use super::session::Session;
 use super::state::Gateways;
 use super::{backpressure, send};
+
+/// How long the queue of a released session waits for unavailable records. A failover takes less.
+const RECOVERY_WAIT: Duration = Duration::from_secs(1);
 
 /// Which sessions the linkds should move away from this provider.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -131,7 +135,21 @@ impl Conn {
                 drop(released);
             });
         }
+        if self.gateways.records_unavailable.borrow().is_some() && !self.gateways.is_leaving() {
+            self.gateways.common.pool().spawn(self.clone().give_up_queue(sid));
+        }
         Ok(())
+    }
+
+    /// Refuses the queued requests of a session that waits to leave, since each would take its full time limit.
+    async fn give_up_queue(self: Arc<Self>, sid: LinkSid) {
+        tokio::time::sleep(RECOVERY_WAIT).await;
+        if self.gateways.records_unavailable.borrow().is_some() {
+            let mut actions = Vec::new();
+            self.sessions().refuse_waiting(sid, &mut actions);
+            self.report_in_flight();
+            actions.into_iter().for_each(|action| self.perform(action));
+        }
     }
 }
 

@@ -92,6 +92,9 @@ fn build(plan: Plan, parts: &Arc<Parts>) -> Result<Table, StartError> {
         setup.db().map_err(|error| StartError::Module { name, why: error.to_string() })?;
     }
     timers::open_recurring(&setup, &mut table)?;
+    if table.presence.is_some() {
+        super::sessions::route_by_role(&mut table.modules, parts);
+    }
     warn_about_choices(&table, parts);
     open_executor(&setup, &mut table)?;
     functions::open(&setup, &mut table)?;

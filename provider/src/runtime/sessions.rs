@@ -97,11 +97,10 @@ impl Setup {
 /// Returns the step that must precede the game's modules.
 pub(super) fn make(hooks: MakeHooks, config: &Config, modules: &[Descriptor]) -> Make {
     // The home also gets the static modules, so it is chosen as their provider would be. No role exists at a login.
-    let first = modules.iter().find(|module| !module.dynamic).map(|module| {
-        config.modules.get(module.name).and_then(|it| it.choice).map_or(module.choice, Choice::as_str)
-    });
-    let choice = first.filter(|choice| *choice != Choice::HashRole.as_str());
+    let choices: Vec<_> = modules.iter().filter(|it| !it.dynamic).map(|it| choice_of(config, it)).collect();
     Box::new(move |setup, table| {
+        let candidates = if setup.parts.common.game.sessions.route_by_role { choices.len() } else { 1 };
+        let choice = choices.into_iter().take(candidates).find(|choice| *choice != Choice::HashRole.as_str());
         let failed = |why: &dyn ToString| StartError::Module { name: "with sessions", why: why.to_string() };
         let db = setup.db().map_err(|error| failed(&error))?;
         let service = Service::open(&setup.parts.gateways, db).map_err(|error| failed(&error))?;
@@ -110,6 +109,26 @@ pub(super) fn make(hooks: MakeHooks, config: &Config, modules: &[Descriptor]) ->
         table.enable_sessions(service, choice);
         Ok(())
     })
+}
+
+/// Makes the static `hash_role` modules dynamic, so that a login does not bind them, or warns that it does.
+pub(super) fn route_by_role(modules: &mut [Descriptor], parts: &Parts) {
+    let is_by_role =
+        |module: &Descriptor| choice_of(&parts.common.config, module) == Choice::HashRole.as_str();
+    for module in modules.iter_mut().filter(|module| !module.dynamic && is_by_role(module)) {
+        module.dynamic = parts.common.game.sessions.route_by_role;
+        if !module.dynamic {
+            tracing::warn!(
+                module = module.name,
+                "hash_role has no effect: with sessions, a static module is bound at the login, where no role exists; \
+                 set provider.sessions.route_by_role = true"
+            );
+        }
+    }
+}
+
+fn choice_of(config: &Config, module: &Descriptor) -> &'static str {
+    config.modules.get(module.name).and_then(|it| it.choice).map_or(module.choice, Choice::as_str)
 }
 
 /// Fails if another provider has sessions, and the two would not share their records.

@@ -26,6 +26,9 @@ pub(crate) struct SessionsConfig {
     pub reliable_max: usize,
     /// The same limit in bytes, at most 512 KiB. It also limits one reliable push.
     pub reliable_bytes_max: Size,
+    /// Route each request of a static `hash_role` module by the session's role. Otherwise such a module is bound at
+    /// the login, where no role exists.
+    pub route_by_role: bool,
 }
 
 impl Default for SessionsConfig {
@@ -37,6 +40,7 @@ impl Default for SessionsConfig {
             devices_max: 1,
             reliable_max: 256,
             reliable_bytes_max: Size::kib(128),
+            route_by_role: false,
         }
     }
 }

@@ -9,6 +9,7 @@ use std::task::Poll;
 use tables::Durability;
 use tables::history::By;
 use tables::tx::{Attempt, Committed, End, Options};
+use wire::code;
 
 use super::effects::Effects;
 use super::once::{self, Once};
@@ -173,6 +174,13 @@ fn prepare_commit<A>(
     let mut tx = tx?;
     if let (Some(error), Ok(Ok(_))) = (refusal, &*ran) {
         *ran = Ok(Err(error));
+    }
+    if options.order.is_some()
+        && matches!(ran, Ok(Ok(_)))
+        && cx.session().is_some_and(|it| it.conn.is_closed())
+    {
+        // The linkd has failed this request, and the session's next one may already have run elsewhere.
+        *ran = Ok(Err(Error::framework(&code::PROVIDER_BROKEN, "the connection to the linkd has closed")));
     }
     if let (Some(once), Ok(Ok(reply))) = (&options.once, &*ran)
         && let Err(error) = (options.encode)(reply).and_then(|reply| once.record(&mut tx, reply))

@@ -13,6 +13,7 @@ mod matches;
 mod pipelining;
 mod records;
 mod restarts;
+mod routing;
 mod sessions;
 mod settings;
 mod timers;

@@ -57,10 +57,10 @@ fn an_ineligible_owner_fails_over_and_gets_its_accounts_back() {
     let mut world = world("7");
     let account = "ann";
     let home = place(&mut world, account).unwrap();
-    for (off, on) in [("overload", "2"), ("maxnew", "1")].map(|(field, value)| {
-        let off = format!("load {home} {field} {value} new {}", if field == "maxnew" { "5" } else { "0" });
-        (off, format!("load {home} online 0"))
-    }) {
+    for (off, on) in
+        [("load HOME overload 2", "load HOME"), ("records HOME unavailable", "records HOME available")]
+    {
+        let [off, on] = [off, on].map(|line| line.replace("HOME", &home));
         world.run("close ann");
         world.run(&off);
         let next = place(&mut world, account).unwrap();
@@ -142,7 +142,7 @@ fn load_follows_the_weights() {
 #[test]
 fn load_counts_what_it_gave_since_the_last_report() {
     let mut world = world("7/load");
-    let counts = spread(&mut world, 400);
+    let counts = spread(&mut world, 300);
     assert_eq!(counts.values().sum::<usize>(), 300, "each takes its 100: {counts:?}");
     assert!(counts.values().all(|&n| n == 100), "{counts:?}");
 }
@@ -155,6 +155,28 @@ fn feed_full_fills_one_after_the_other_in_server_order() {
     assert!(homes[..100].iter().all(|n| n == "game-1"));
     assert!(homes[100..200].iter().all(|n| n == "game-2"));
     assert_eq!(homes[200], "game-3");
+}
+
+#[test]
+fn full_providers_are_avoided_but_reject_no_one() {
+    for choice in ["request", "load", "feed_full"] {
+        let mut world = world(&format!("7/{choice}"));
+        world.run("load game-1 online 100");
+        world.run("load game-2 online 150");
+        assert_eq!(spread(&mut world, 100), [("game-3".to_owned(), 100)].into(), "{choice}");
+        let beyond = spread(&mut world, 90);
+        assert_eq!((beyond.len(), beyond.values().sum()), (3, 90), "{choice}");
+    }
+}
+
+/// Holds: Z-16.
+#[test]
+fn request_favours_the_providers_with_fewer_requests() {
+    let mut world = world("7/request");
+    let busy = place(&mut world, "ann").unwrap();
+    (0..1_000).for_each(|_| drop(world.run("say ann 7:1")));
+    let counts = spread(&mut world, 150);
+    assert!((1..25).contains(&counts[&busy]), "{counts:?}");
 }
 
 /// Holds: Z-16.

@@ -42,57 +42,6 @@ fn new_sessions_and_routing_keys_avoid_it() {
     );
 }
 
-/// Module 8 has no other provider, and the game has bound module 9 itself.
-#[test]
-fn static_binds_move_after_two_seconds() {
-    check(
-        "up game-1 6 7 8 9/dynamic
-         login ann
-         req ann 7:1
-         bindto game-1 9/dynamic ann
-         up game-2 6 7 9/dynamic
-         records game-1 unavailable
-         wait 1999
-         req ann 7:1
-         wait 1
-         req ann 9:1
-         answer ann 7:1
-         req ann 7:1
-         records game-1 available
-         req ann 6:1
-         req ann 8:1",
-        expect![[r#"
-            > up game-1 6 7 8 9/dynamic
-            > login ann
-            authed ann
-            > req ann 7:1
-            opened game-1 ann
-            dispatch game-1 ann 7:1
-            > bindto game-1 9/dynamic ann
-            bound, refused []
-            > up game-2 6 7 9/dynamic
-            > records game-1 unavailable
-            > wait 1999
-            > req ann 7:1
-            dispatch game-1 ann 7:1
-            > wait 1
-            > req ann 9:1
-            dispatch game-1 ann 9:1
-            > answer ann 7:1
-            dispatch game-1 ann 7:1
-            > req ann 7:1
-            report ann Link 4 PROVIDER_BROKEN
-            opened game-2 ann
-            dispatch game-2 ann 7:1
-            > records game-1 available
-            > req ann 6:1
-            dispatch game-2 ann 6:1
-            > req ann 8:1
-            dispatch game-1 ann 8:1
-        "#]],
-    );
-}
-
 /// The providers fail and recover a second apart, as in an outage of the database.
 #[test]
 fn outage_of_all_providers_moves_no_session() {

@@ -188,6 +188,17 @@ impl<S, J> Sessions<S, J> {
         true
     }
 
+    /// Refuses the requests that wait behind a running one.
+    pub(crate) fn refuse_waiting(&mut self, sid: LinkSid, actions: &mut Vec<Action<S, J>>) {
+        let Some(slot) = self.index.get(sid) else { return };
+        let session = &mut self.slots[slot];
+        for Pending { request, .. } in session.waiting.drain(..) {
+            self.in_flight -= 1;
+            session.schedule.urgent -= usize::from(request.class.is_urgent());
+            actions.push(Action::Refuse { sid, job: request.job, why: Refused::Busy });
+        }
+    }
+
     /// As `Done`, but the session's next request waits for a turn. `urgent`: the request was `critical_plus`.
     pub(crate) fn finish(
         &mut self,

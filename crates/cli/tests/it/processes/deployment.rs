@@ -145,9 +145,13 @@ impl Deployment {
     }
 
     pub fn linkd_at(&self, number: usize, players: &str) -> Node {
+        self.linkd_with(number, players, &[])
+    }
+
+    pub fn linkd_with(&self, number: usize, players: &str, sets: &[&str]) -> Node {
         let own = [format!("node.id=linkd-{number}"), format!("linkd.listen={players}")];
         let ports = ["linkd.ws_listen=127.0.0.1:0", "linkd.provider_listen=127.0.0.1:0"];
-        self.spawn(linkstead(&["linkd"]), &own, &ports).ready()
+        self.spawn(linkstead(&["linkd"]), &own, &[&ports, sets].concat()).ready()
     }
 
     /// Starts a provider on a database, without waiting for it.

@@ -8,6 +8,7 @@ mod database;
 mod deployment;
 mod discovery;
 mod hosting;
+mod late_messages;
 mod market;
 mod matches;
 mod order;

@@ -78,12 +78,16 @@ fn session_leaves_an_unhealthy_or_withdrawn_home() {
         > wait 3000
         > up game-2 7 11100
         > req a 7:1
-        dispatch game-1 a 7:1
-        > wait 250
+        release game-1 a
         report a Link 4 PROVIDER_BROKEN
+        > wait 250
+        > released a game-1
         attach game-2 a session 5
+        > reply game-1 a 7:1
+        forward a
         > attached a
         opened game-2 a session 5
+        dispatch game-2 a 7:1
         > req a 7:1
         dispatch game-2 a 7:1
         > records game-1 available
@@ -97,6 +101,8 @@ fn session_leaves_an_unhealthy_or_withdrawn_home() {
          up game-2 7 11100
          req a 7:1
          wait 250
+         released a game-1
+         reply game-1 a 7:1
          attached a
          req a 7:1
          records game-1 available

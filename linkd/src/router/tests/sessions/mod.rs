@@ -4,8 +4,10 @@
 mod channels;
 mod drains;
 mod homes;
+mod login_rate;
 mod logins;
 mod moves;
+mod order;
 
 use bytes::Bytes;
 use expect_test::expect;

@@ -1,0 +1,93 @@
+//! The provider that runs a request: by role, and after its linkd is lost.
+
+use std::collections::BTreeSet;
+
+use linkstead::testing::{self, Cluster, eventually};
+use linkstead::{Cx, Record, Result, Role, Table, Tx, code, module};
+use tokio::sync::Notify;
+
+static EQUIPPING: Notify = Notify::const_new();
+static CONTINUE: Notify = Notify::const_new();
+
+#[derive(Clone, PartialEq, prost::Message, Record)]
+#[record(table = "gear", id = 1, key = u32)]
+struct Gear {}
+
+struct Hall(Table<u32, Gear>);
+
+#[module(id = 1)]
+impl Hall {
+    #[handler]
+    async fn play(&self, tx: &mut Tx, role: u64) -> Result<()> {
+        tx.set_role(Some(Role(role)));
+        Ok(())
+    }
+
+    #[handler]
+    async fn equip(&self, tx: &mut Tx, item: u32) -> Result<()> {
+        self.0.put(tx, &item, Gear {})?;
+        EQUIPPING.notify_one();
+        CONTINUE.notified().await;
+        Ok(())
+    }
+}
+
+struct Heroes;
+
+#[module(id = 2, choice = "hash_role")]
+impl Heroes {
+    #[handler]
+    async fn locate(&self, cx: &Cx, _request: ()) -> Result<u32> {
+        Ok(cx.server_id().0)
+    }
+}
+
+fn provider() -> linkstead::Builder {
+    linkstead::provider("heroes").module(|_| Ok(Heroes)).module(|setup| Ok(Hall(setup.table()?)))
+}
+
+/// Returns the provider of each of 16 roles, as this account plays them.
+async fn providers_of_roles(cluster: &Cluster, account: &str) -> testing::Result<Vec<u32>> {
+    let player = cluster.player(account).await?;
+    let mut providers = Vec::new();
+    for role in 0..16 {
+        player.request(Hall::PLAY, role).await?;
+        providers.push(player.request(Heroes::LOCATE, ()).await?);
+    }
+    Ok(providers)
+}
+
+#[tokio::test]
+async fn hash_role_with_sessions_is_opt_in() -> testing::Result {
+    let builder = || Cluster::builder(|| provider().sessions(|_| Ok(()))).providers(2);
+    let bound_at_login = providers_of_roles(&builder().start().await?, "ann").await?;
+    assert_eq!(BTreeSet::from_iter(bound_at_login).len(), 1);
+
+    let cluster = builder().set("provider.sessions.route_by_role", true).start().await?;
+    let by_role = providers_of_roles(&cluster, "ann").await?;
+    assert_eq!(providers_of_roles(&cluster, "bob").await?, by_role);
+    assert_eq!(BTreeSet::from_iter(by_role).len(), 2);
+    let without_role = cluster.player("cid").await?.request(Heroes::LOCATE, ()).await;
+    assert_eq!(without_role.unwrap_err().code(), Some(&code::NO_ROLE));
+    Ok(())
+}
+
+/// The client has its error, and its next request may already have run.
+#[tokio::test]
+async fn transaction_does_not_commit_after_its_link_closed() -> testing::Result {
+    let cluster = Cluster::start(provider).await?;
+    let ann = cluster.player("ann").await?;
+    let lose_linkd = async {
+        EQUIPPING.notified().await;
+        cluster.stop_linkd_of(&ann).await
+    };
+    let (equipped, stopped) = tokio::join!(ann.request(Hall::EQUIP, 7), lose_linkd);
+    stopped?;
+    assert!(equipped.is_err());
+    let running = cluster.provider(0)?;
+    eventually("the link is closed", async || Ok(!running.is_ready())).await?;
+    CONTINUE.notify_one();
+    eventually("the session has ended", async || Ok(running.status()["online"] == 0)).await?;
+    assert_eq!(cluster.record::<Gear>(7u32).await?, None);
+    Ok(())
+}
