@@ -84,8 +84,7 @@ impl Schedule {
             #[cfg(feature = "cron")]
             Self::Cron(cron, zone) => {
                 let from = jiff::Timestamp::from_second(i64::try_from(time / 1_000).ok()?).ok()?;
-                let next = cron.find_next_occurrence(&from.to_zoned_datetime(zone.clone()), false).ok()?;
-                u64::try_from(next.timestamp().as_millisecond()).ok()
+                u64::try_from(next_in_zone(cron, zone, from)?.as_millisecond()).ok()
             }
         }
     }
@@ -109,6 +108,32 @@ impl Schedule {
         let first = self.after(last).filter(|due| *due <= now)?;
         let due = if catch_up == CatchUp::All { first } else { self.last(first, now) };
         Some(Step { due, runs: catch_up != CatchUp::Skip || now - due <= SKIP_AFTER_MS })
+    }
+}
+
+/// Returns the first occurrence after `from`. `croner` skips or repeats a time at a clock change unless it is the
+/// only one of its day, which suits only a job that runs in every hour.
+#[cfg(feature = "cron")]
+fn next_in_zone(
+    cron: &croner::Cron,
+    zone: &jiff::tz::TimeZone,
+    from: jiff::Timestamp,
+) -> Option<jiff::Timestamp> {
+    if (0..24).all(|hour| cron.pattern.hour_match(hour).unwrap_or(false)) {
+        return Some(
+            cron.find_next_occurrence(&from.to_zoned_datetime(zone.clone()), false).ok()?.timestamp(),
+        );
+    }
+    let mut local = zone.to_datetime(from);
+    loop {
+        local = cron.find_next_occurrence(&local, false).ok()?;
+        let candidates = zone.to_ambiguous_timestamp(local);
+        let is_skipped = matches!(candidates.offset(), jiff::tz::AmbiguousOffset::Gap { .. });
+        let earlier = candidates.earlier().ok()?;
+        let due = if is_skipped { zone.following(earlier).next()?.timestamp() } else { earlier };
+        if due > from {
+            return Some(due);
+        }
     }
 }
 
@@ -147,6 +172,33 @@ mod tests {
         assert!(parse("61 * * * *", Some("UTC")).unwrap_err().contains("is not a cron expression"));
         assert!(parse("0 4 * * *", Some("Berlin")).unwrap_err().contains("is not a time zone"));
         assert!(parse("0 4 30 2 *", Some("UTC")).unwrap_err().contains("matches no date"));
+    }
+
+    /// Each row lists the occurrences of one UTC day. They are the same from wherever the search starts.
+    #[cfg(feature = "cron")]
+    #[test]
+    fn lists_ranges_and_steps_follow_the_clock_change_rule() {
+        for (pattern, zone, day, times) in [
+            ("30 2,14 * * *", "Europe/Berlin", "2027-03-28", "01:00 12:30"),
+            ("30 2,14 * * *", "Europe/Berlin", "2027-10-31", "00:30 13:30"),
+            ("15,45 2-3 * * *", "Europe/Berlin", "2027-03-28", "01:00 01:15 01:45"),
+            ("*/30 1-2 * * *", "America/New_York", "2027-11-07", "05:00 05:30 07:00 07:30"),
+            ("0 */6 * * *", "America/Santiago", "2027-09-05", "04:00 09:00 15:00"),
+            ("15 2,4 * * *", "Australia/Lord_Howe", "2027-10-02", "15:30 17:15"),
+            ("30 * * * *", "Europe/Berlin", "2027-10-31", "00:30 01:30 02:30"),
+            ("30 * * * *", "Europe/Berlin", "2027-03-28", "00:30 01:30 02:30"),
+        ] {
+            let schedule = parse(pattern, Some(zone)).unwrap();
+            let millis =
+                |time| format!("{day}T{time}Z").parse::<jiff::Timestamp>().unwrap().as_millisecond() as u64;
+            let mut last = millis("00:00");
+            for due in times.split(' ').map(millis) {
+                for from in (last..due).step_by(300_000) {
+                    assert_eq!(schedule.after(from), Some(due), "{pattern} on {day}, from {from}");
+                }
+                last = due;
+            }
+        }
     }
 
     /// In Berlin, 02:30 does not exist on 28 March 2027, and occurs twice on 31 October.
