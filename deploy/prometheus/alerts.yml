@@ -112,6 +112,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} fails to fire timers. Its log names the timer."
+      - alert: LinksteadTimerScanFailing
+        expr: rate(linkstead_timer_scan_failures_total[2m]) > 0
+        for: 3m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} cannot read the due {{ $labels.timer }} timers, so they do not fire. Its log gives the cause; check the database."
       - alert: LinksteadMatchDamaged
         expr: increase(linkstead_match_ended_total{cause=~"damaged|hash_mismatch"}[10m]) > 0
         labels: { severity: critical }

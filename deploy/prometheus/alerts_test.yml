@@ -310,3 +310,13 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, job: linkstead, instance: bad }
             exp_annotations: { summary: "bad gave up on a task after its last attempt. Retry or dismiss it in the console's dead-letter list." }
+  - interval: 1m
+    input_series:
+      - { series: 'linkstead_timer_scan_failures_total{job="linkstead",instance="bad",timer="ripe"}', values: 0+5x30 }
+      - { series: 'linkstead_timer_scan_failures_total{job="linkstead",instance="good",timer="ripe"}', values: 3x30 }
+    alert_rule_test:
+      - alertname: LinksteadTimerScanFailing
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: linkstead, instance: bad, timer: ripe }
+            exp_annotations: { summary: "bad cannot read the due ripe timers, so they do not fire. Its log gives the cause; check the database." }

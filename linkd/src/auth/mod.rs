@@ -18,10 +18,13 @@ use base::{Account, Blame, LinkSid};
 use net::calls::CallError;
 use net::link::Link;
 use node::Clock;
+use node::trace::Context;
 use parking_lot::Mutex;
+use prost::Message;
 use tokio::sync::Semaphore;
 use wire::code::{self, Code};
 use wire::link::{AUTHENTICATE, message};
+use wire::node::Meta;
 
 use crate::router::{Proof, Verifier};
 use attempts::Attempts;
@@ -173,7 +176,8 @@ async fn ask(link: Link, proof: Proof, timeout: Duration) -> AuthResult {
         app_version: proof.app_version.0,
         client_addr: proof.addr.to_string(),
     };
-    let answer = link.call::<message::Authenticated>(AUTHENTICATE, &ask, timeout).await;
+    let meta = Meta { trace: Context::current().and_then(Context::to_bytes), ..Meta::notice(AUTHENTICATE) };
+    let answer = link.call_with::<message::Authenticated>(meta, &[], &ask.encode_to_vec(), timeout).await;
     match answer {
         Ok(answer) => Account::new(&answer.account).map_err(|error| {
             tracing::warn!(node = %link.peer.node, %error, "authenticator returned an invalid account name; refusing the login");

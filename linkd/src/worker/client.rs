@@ -293,6 +293,9 @@ impl State {
     /// One frame of a client. The usual case is one Dispatch.
     fn client_frame(&mut self, now: base::Mono, sid: LinkSid, frame: Frame<'_>) {
         self.counters.frame_in();
+        if frame.type_id == wire::auth::AUTH || frame.type_id == self.router.auth_alias {
+            self.trace_login(sid, frame.payload);
+        }
         let mut actions = std::mem::take(&mut self.actions);
         self.router.step(now, Event::ClientFrame { sid, frame }, &mut actions);
         self.perform_routed(now, sid, frame, &mut actions);

@@ -3,6 +3,7 @@
 use base::{LinkSid, Mono};
 use bytes::{BufMut, Bytes, BytesMut};
 use net::outbox::NotQueued;
+use node::trace::Scope;
 use wire::link::{self, Dispatch, LinkBroken, UserState};
 use wire::node::Meta;
 use wire::payload::{self, Head};
@@ -49,6 +50,7 @@ impl State {
             Action::Authed { sid, session } => {
                 if let Some(client) = self.client(sid) {
                     client.admission.authed();
+                    trace::replied(&mut client.traces, session, 0);
                 }
                 let (type_id, head) = (self.router.auth_id(sid), Head::response(session, 0));
                 self.queue_for_client(sid, OWN_FRAME_BYTES, |out| {
@@ -133,8 +135,9 @@ impl State {
             AuthStep::Judged(outcome) => self.judged.push((sid, outcome)),
             AuthStep::Waits(pending) => {
                 let worker = self.worker.clone();
+                let scope = Scope { trace: self.login_trace(sid), ..Scope::NONE };
                 tokio::task::spawn_local(async move {
-                    let result = pending.await;
+                    let result = scope.around(pending).await;
                     if let Some(worker) = worker.upgrade() {
                         worker.step(Event::Authenticated { sid, result });
                     }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use base::{LinkSid, Mono};
 use net::calls::CallError;
+use node::trace::Context;
 use prost::Message;
 use wire::frame::{self, Decoded};
 use wire::link::message::{Opened, Release};
@@ -63,6 +64,7 @@ impl State {
             SessionAction::Authed { sid, rpc, result } => {
                 if let Some(client) = self.client(sid) {
                     client.admission.authed();
+                    super::trace::replied(&mut client.traces, rpc, 0);
                 }
                 let type_id = self.router.auth_id(sid);
                 self.queue_for_client(sid, OWN_FRAME_BYTES + result.encoded_len(), |out| {
@@ -121,11 +123,13 @@ impl State {
             0 => "login",
             _ => "move",
         };
+        let trace = self.login_trace(LinkSid(attach.link_sid)).filter(|_| attach.session == 0);
+        let meta = Meta { trace: trace.and_then(Context::to_bytes), ..Meta::notice(session::ATTACH) };
         let worker = self.worker.clone();
         tokio::task::spawn_local(async move {
             let result = match link {
                 Ok(link) => link
-                    .call::<Attached>(session::ATTACH, &*attach, ATTACH_TIMEOUT)
+                    .call_with::<Attached>(meta, &[], &attach.encode_to_vec(), ATTACH_TIMEOUT)
                     .await
                     .map_err(attach_error),
                 Err(code) => Err(code.into()),

@@ -1,6 +1,6 @@
 //! Starts the traces of sampled requests. A request's span lasts until its reply is queued.
 
-use base::Mono;
+use base::{LinkSid, Mono};
 use node::trace::{Context, Span};
 use wire::code::Code;
 use wire::frame::{self, Decoded};
@@ -38,9 +38,29 @@ impl State {
             self.dispatch(now, to, dispatch, weight, payload, span.context().and_then(Context::to_bytes));
         if let Err(why) = &sent {
             span.fail(&format_args!("it was not sent to the provider: {why:?}"));
-        } else if let Ok((head, _)) = payload::decode(payload)
+        } else {
+            self.keep_until_reply(dispatch.link_sid, payload, span);
+        }
+        sent
+    }
+
+    /// Starts the trace of a login or a resume, if it is sampled.
+    #[cold]
+    pub(super) fn trace_login(&mut self, sid: LinkSid, payload: &[u8]) {
+        if self.sampler.sample() {
+            self.keep_until_reply(sid, payload, Span::root("linkd login"));
+        }
+    }
+
+    /// Returns the trace of a client that is logging in, which has no other request in flight.
+    pub(super) fn login_trace(&mut self, sid: LinkSid) -> Option<Context> {
+        self.client(sid)?.traces.as_ref()?.0.first()?.1.context()
+    }
+
+    fn keep_until_reply(&mut self, sid: LinkSid, payload: &[u8], mut span: Span) {
+        if let Ok((head, _)) = payload::decode(payload)
             && head.family == Family::Request
-            && let Some(client) = self.client(dispatch.link_sid)
+            && let Some(client) = self.client(sid)
         {
             // It remains if the client disconnects first.
             span.fail(&"no reply was sent");
@@ -48,7 +68,6 @@ impl State {
             pending.push((head.session, span));
             pending.drain(..pending.len().saturating_sub(PENDING_MAX));
         }
-        sent
     }
 }
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use base::{Account, AppVersion, Secret};
 use net::link::Link;
+use node::trace::{Context, Kind, Span};
 use prost::Message;
 use tokio::sync::Semaphore;
 use wire::code::{self, Code};
@@ -110,10 +111,11 @@ pub(crate) fn authenticate(gateways: &Arc<Gateways>, link: &Link, frame: &Frame<
     };
     let (authenticating, link, pool) =
         ((auth_handler.auth_handler)(request), link.clone(), gateways.common.pool().clone());
+    let span = Span::under(frame.meta.trace.and_then(Context::from_bytes), "authenticate", Kind::Server);
     gateways.common.spawn(async move {
         let _permit = permit;
         // A separate task, so that a panic can be caught here.
-        let mut running = pool.spawn(authenticating);
+        let mut running = pool.spawn(span.around(authenticating));
         let code = match tokio::time::timeout(deadline, &mut running).await {
             Ok(Ok(Ok(account))) => {
                 let account = account.as_str().to_owned();

@@ -23,6 +23,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, SystemTime};
 
+use node::trace::{Scope, Span};
 use parking_lot::Mutex;
 use tables::Durability;
 use wire::code;
@@ -55,9 +56,11 @@ impl Timers {
     pub fn start(&self, cx: &Cx) {
         let pool = cx.common().pool();
         for kind in self.kinds.lock().iter() {
+            failures(kind.name).increment(0);
             pool.spawn(pump::run(kind.clone(), cx.clone()));
         }
         for recurring in self.recurring.lock().iter() {
+            failures(recurring.every.name).increment(0);
             pool.spawn(recurring.clone().run(cx.clone()));
         }
     }
@@ -79,6 +82,10 @@ impl Timers {
             }
         }
     }
+}
+
+fn failures(timer: &'static str) -> metrics::Counter {
+    metrics::counter!("linkstead_timer_failures_total", "timer" => timer)
 }
 
 fn is_stopping(common: &Common) -> bool {
@@ -111,7 +118,10 @@ async fn transact(cx: &Cx, name: &'static str, body: impl FnMut(Tx) -> Running<O
         order: None,
     };
     let mut driven = Box::pin(drive(cx, &options, |tx| Ok(body(tx))));
-    let result = match poll_fn(|task| job::poll(&mut driven, task)).await {
+    let mut span = Span::sampled_root("timer");
+    span.set("linkstead.timer", &name);
+    let scope = Scope { trace: span.context(), ..Scope::NONE };
+    let result = match scope.around(poll_fn(|task| job::poll(&mut driven, task))).await {
         Ok(Ended::Ran(result)) => result,
         Ok(Ended::Before(_)) => Ok(None),
         Err(panic) => {
@@ -125,7 +135,8 @@ async fn transact(cx: &Cx, name: &'static str, body: impl FnMut(Tx) -> Running<O
         }
         Ok(None) => {}
         Err(error) => {
-            metrics::counter!("linkstead_timer_failures_total", "timer" => name).increment(1);
+            span.fail(error);
+            failures(name).increment(1);
             tracing::warn!(timer = name, %error, "failed to fire a timer; retrying");
         }
     }

@@ -8,7 +8,7 @@ use tokio::task::JoinSet;
 
 use super::agenda::{Agenda, LOOKAHEAD_MS, QUEUED_MAX};
 use super::durable::{Kind, Pending, TimerId};
-use super::{POLL_INTERVAL, is_stopping, now_millis};
+use super::{POLL_INTERVAL, failures, is_stopping, now_millis};
 use crate::api::cx::Cx;
 use crate::shared::error::Result;
 
@@ -19,6 +19,7 @@ const PAGE: usize = 1_024;
 pub(super) async fn run(kind: Arc<Kind>, cx: Cx) {
     let Some(mut soon) = kind.soon_receiver.lock().take() else { return };
     let (common, mut agenda) = (cx.common(), Agenda::default());
+    let failed_scans = metrics::counter!("linkstead_timer_scan_failures_total", "timer" => kind.name);
     let mut running = JoinSet::new();
     let scan_after = |delay| {
         let kind = &kind;
@@ -47,7 +48,8 @@ pub(super) async fn run(kind: Arc<Kind>, cx: Cx) {
             },
             found = &mut scanning => {
                 let found = found.inspect_err(|error| {
-                    metrics::counter!("linkstead_timer_failures_total", "timer" => kind.name).increment(1);
+                    failures(kind.name).increment(1);
+                    failed_scans.increment(1);
                     tracing::warn!(timer = kind.name, %error, "failed to scan timers; retrying");
                 });
                 let now = now_millis(common);

@@ -29,7 +29,7 @@ pub(crate) type Method = Arc<dyn Fn(Tx, SystemTime) -> Running + Send + Sync>;
 
 /// One `#[every]` method.
 pub(crate) struct Recurring {
-    every: Every,
+    pub(super) every: Every,
     schedule: Schedule,
     method: Method,
     progress: Table<String, Progress>,

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use node::trace::{Scope, Span};
 use parking_lot::Mutex;
 use tokio::time::{Instant, MissedTickBehavior};
 use tokio_util::task::AbortOnDropHandle;
@@ -108,11 +109,13 @@ impl Cx {
     /// Runs the work as a task of its own, so that it may replace or cancel its timer.
     fn run_timer(&self, name: &'static str, work: job::Work) -> Option<tokio::task::JoinHandle<()>> {
         let common = self.common().clone();
-        let scope =
-            self.session().map_or(node::trace::Scope::NONE, |session| session.conn.scope(session.sid));
+        let scope = self.session().map_or(Scope::NONE, |session| session.conn.scope(session.sid));
         self.end().is_none().then(|| {
             self.common().spawn(async move {
-                if let Err(panic) = job::run(work, scope).await {
+                let mut span = Span::sampled_root("timer");
+                span.set("linkstead.timer", &name);
+                if let Err(panic) = job::run(work, Scope { trace: span.context(), ..scope }).await {
+                    span.fail(&panic);
                     common.metrics.panics.add(1);
                     tracing::error!(timer = name, panic, "a session timer panicked");
                 }

@@ -12,6 +12,8 @@ use opentelemetry_proto::tonic::trace::v1::Span;
 use parking_lot::Mutex;
 use prost::Message;
 
+pub const COMPRESSION: &str = "OTEL_EXPORTER_OTLP_COMPRESSION";
+
 static SPANS: Mutex<Vec<Span>> = Mutex::new(Vec::new());
 
 /// The receiver's URL. It has a thread of its own, because it outlives each test's runtime.
@@ -28,7 +30,13 @@ pub static ENDPOINT: LazyLock<String> = LazyLock::new(|| {
     format!("http://{}", address.recv().unwrap())
 });
 
-async fn receive(headers: HeaderMap, body: Bytes) -> StatusCode {
+async fn receive(headers: HeaderMap, mut body: Bytes) -> StatusCode {
+    if std::env::var(COMPRESSION).is_ok_and(|name| name == "gzip") {
+        assert_eq!(headers["content-encoding"], "gzip");
+        let mut plain = Vec::new();
+        std::io::copy(&mut flate2::read::GzDecoder::new(&*body), &mut plain).unwrap();
+        body = plain.into();
+    }
     assert_eq!(headers["content-type"], "application/x-protobuf");
     for resource in ExportTraceServiceRequest::decode(body).unwrap().resource_spans {
         assert!(resource.resource.unwrap().attributes.iter().any(|it| it.key == "service.name"));

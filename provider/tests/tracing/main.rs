@@ -4,6 +4,7 @@
 
 mod collector;
 mod functions;
+mod logins_and_timers;
 
 use std::collections::BTreeMap;
 
@@ -67,7 +68,11 @@ fn provider() -> Builder {
 }
 
 fn builder() -> ClusterBuilder {
-    Cluster::builder(provider)
+    traced(provider)
+}
+
+fn traced(game: fn() -> Builder) -> ClusterBuilder {
+    Cluster::builder(game)
         .set("node.tracing.endpoint", &*collector::ENDPOINT)
         .set("node.tracing.sample_ratio", 1)
 }
@@ -110,6 +115,16 @@ async fn refusal_marks_each_span_that_returns_it() -> testing::Result {
     assert_eq!(attribute(&root, "linkstead.result"), ((1_i64 << 32) | 3).to_string());
     assert!(spans.iter().all(|span| error(span).contains("not today")), "{spans:?}");
     Ok(())
+}
+
+/// The exporter reads the variable once, so each value needs a process. It sends uncompressed instead of `zstd`.
+#[test]
+fn spans_arrive_with_any_compression_setting() {
+    for name in ["gzip", "zstd", "none"] {
+        let mut test = std::process::Command::new(std::env::current_exe().unwrap());
+        let output = test.arg("refusal_marks_each_span").env(collector::COMPRESSION, name).output().unwrap();
+        assert!(String::from_utf8_lossy(&output.stdout).contains("ok. 1 passed"), "{name}: {output:?}");
+    }
 }
 
 #[tokio::test]
