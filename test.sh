@@ -4,14 +4,16 @@
 set -euo pipefail
 cd "$(dirname "$0")"
 
-usage="usage: ./test.sh [quick | release | long | PACKAGE [FILTER...]]
+usage="usage: ./test.sh [all | quick | release | long] [STAGE...]
+       ./test.sh PACKAGE [FILTER...]
 
-  (nothing)  format, lints, all tests, doctests, the project template, the commands of the docs, the browser test
+  all        the default: format, lints, all tests, doctests, the project template, the commands of the docs, the browser test
   quick      the same without the script lints, the docs and the browser
   PACKAGE    the tests of one package, such as linkd or provider, whose names contain a FILTER
   release    the release build, every benchmark, MySQL 8 and PgBouncer, other feature sets, a new project,
              the files in deploy/, the C# and Lua clients, the install checks
-  long       many rounds of kills, power cuts, full disks and seeds; a memory soak; fuzzing; mutation testing"
+  long       many rounds of kills, power cuts, full disks and seeds; a memory soak; fuzzing; mutation testing
+  STAGE      only these stages of the lane, after its build; an unknown name lists them"
 
 # rustup and Debian put programs where a bare PATH does not look.
 export PATH="$PATH:$HOME/.cargo/bin:/usr/sbin:$(echo /usr/lib/postgresql/*/bin | tr " " :)"
@@ -270,10 +272,8 @@ if ! command -v cargo > /dev/null; then
 fi
 case "${1:-all}" in
     -h | --help) echo "$usage" && exit ;;
-    all) default_lane ;;
-    quick) quick_lane ;;
-    release) release_lane ;;
-    long) long_lane ;;
+    all) run_lane default_lane "${@:2}" ;;
+    quick | release | long) run_lane "$1_lane" "${@:2}" ;;
     *) package_lane "$@" ;;
 esac
 report

@@ -3,6 +3,8 @@
 names=()
 seconds=()
 verdicts=()
+# The stages to run; empty for all.
+selected=()
 logs="$(mktemp -d)"
 trap 'rm -rf "$logs"' EXIT
 
@@ -10,12 +12,28 @@ trap 'rm -rf "$logs"' EXIT
 stage() {
     local name="$1" start=$SECONDS verdict=ok
     shift
+    [[ ${#selected[@]} -eq 0 || " ${selected[*]} " == *" $name "* ]] || return 0
     printf '\n=== %s: %s\n' "$name" "$*"
     # Not a pipeline, which would wait for any process that a failed stage left running.
     "$@" > >(tee "$logs/$name") 2>&1 || verdict=FAILED
     names+=("$name")
     seconds+=($((SECONDS - start)))
     verdicts+=("$verdict")
+}
+
+# Runs a lane, or only the named stages after its stages `packages` and `build`.
+run_lane() {
+    local lane="$1" known name
+    shift
+    known=$(stage() { printf '%s ' "$1"; } && "$lane")
+    for name in "$@"; do
+        if [[ " $known" != *" $name "* ]]; then
+            echo "this lane has no stage '$name'; its stages are: $known" >&2
+            exit 2
+        fi
+    done
+    [[ $# -eq 0 ]] || selected=(packages build "$@")
+    "$lane"
 }
 
 # Prints the table of stages, and fails if any stage failed.
