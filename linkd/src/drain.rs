@@ -133,7 +133,7 @@ impl<N: NetIo> Linkd<N> {
     ///
     /// Reports the stage that timed out; the linkd has stopped regardless.
     pub async fn run_until_stopped(self: &Arc<Self>, shutdown: &Shutdown) -> Result<(), StopError> {
-        let (shared, pass) = (self.pool.drain.clone(), shutdown.enter().ok());
+        let (shared, pass) = (self.pool.drain.clone(), shutdown.hold().ok());
         shutdown.count_requests_with(move || {
             RequestCounts::new(shared.sum(|it| it.in_flight), shared.sum(|it| it.rejected))
         });

@@ -58,6 +58,9 @@ impl Exporter {
                 |(&name, &n): (&&'static str, &u64)| (name, n - before.get(name).copied().unwrap_or(0));
             map.iter().map(grown).collect::<Vec<_>>()
         };
+        // An alert on an increase needs the series before its first event.
+        counter!("linkstead_linkd_refused_total", "code" => "NO_PROVIDER").increment(0);
+        counter!("linkstead_linkd_turned_away_total", "cause" => "too_many_connections").increment(0);
         for (code, n) in grown(&now.refused_by, &before.refused_by) {
             counter!("linkstead_linkd_refused_total", "code" => code).increment(n);
         }

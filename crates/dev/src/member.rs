@@ -22,6 +22,8 @@ pub struct Member {
     pub cancel: CancellationToken,
     pub(crate) readiness: Readiness,
     pub(crate) metrics: Option<Metrics>,
+    /// Fires when an operator has stopped the node.
+    pub(crate) stopped: CancellationToken,
     /// `None` once it is served.
     pub(crate) ops_listener: Option<TcpListener>,
 }
@@ -30,6 +32,7 @@ impl Member {
     /// Serves the ops port until the node leaves.
     pub fn serve_ops<O: Operate>(&mut self, shutdown: Shutdown, operator: O) {
         let Some(listener) = self.ops_listener.take() else { return };
+        self.stopped = shutdown.closed();
         let ops = Ops { shutdown, readiness: self.readiness.clone(), metrics: self.metrics.clone() };
         tokio::spawn(ops::serve(listener, ops, Arc::new(operator), self.cancel.clone()));
     }

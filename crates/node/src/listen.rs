@@ -53,7 +53,7 @@ pub struct Bounded<N: NetIo = Tcp> {
 /// Counts and logs a failed `accept` on the listener named `port`. The caller must pause before it retries,
 /// because the error usually persists.
 pub fn accept_failed(port: &'static str, error: &io::Error) {
-    metrics::counter!("linkstead_accept_errors_total", "port" => port).increment(1);
+    accept_errors(port).increment(1);
     if is_out_of_files(error) {
         tracing::warn!(
             port,
@@ -63,6 +63,17 @@ pub fn accept_failed(port: &'static str, error: &io::Error) {
     } else if !net::io::is_transient(error) {
         tracing::error!(port, %error, "failed to accept a connection; retrying");
     }
+}
+
+/// Exports the counters of [`accept_failed`] at 0. An alert on an increase needs the series before its first event.
+pub(crate) fn export_accept_errors() {
+    for port in ["agents", "arbiter", "directory", "http", "linkd", "mesh", "ops", "probes", "raft"] {
+        accept_errors(port).increment(0);
+    }
+}
+
+fn accept_errors(port: &'static str) -> metrics::Counter {
+    metrics::counter!("linkstead_accept_errors_total", "port" => port)
 }
 
 fn is_out_of_files(error: &io::Error) -> bool {

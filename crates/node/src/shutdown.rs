@@ -28,7 +28,7 @@ pub struct ShuttingDown;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum StopError {
     /// Requests in flight did not end within the drain's budget, or a second signal cut them off.
-    #[error("{cut_off} requests were cut off{}", save_error.as_ref().map(|why| format!(", and the save failed: {why}")).unwrap_or_default())]
+    #[error("{cut_off} {} cut off{}", if *cut_off == 1 { "request was" } else { "requests were" }, save_error.as_ref().map(|why| format!(", and the save failed: {why}")).unwrap_or_default())]
     DrainTimeout { cut_off: u64, save_error: Option<String> },
     #[error("everything was drained, but the save failed: {0}")]
     Save(String),
@@ -60,6 +60,8 @@ struct Core {
     /// Not yet performed: at most a handful for each of the four stages.
     actions: Vec<Action>,
     outcome: Outcome,
+    /// The live passes that are no requests.
+    holds: u64,
 }
 
 /// An admitted request. Dropping it marks the request as finished.
@@ -67,11 +69,15 @@ struct Core {
 #[must_use = "a request is in flight only while its pass lives"]
 pub struct Pass {
     inner: Arc<Inner>,
+    is_hold: bool,
 }
 
 impl Drop for Pass {
     fn drop(&mut self) {
-        self.inner.with(|core, now| core.lifecycle.end(now, &mut core.actions));
+        self.inner.with(|core, now| {
+            core.holds -= u64::from(self.is_hold);
+            core.lifecycle.end(now, &mut core.actions);
+        });
     }
 }
 
@@ -93,7 +99,7 @@ impl Shutdown {
     /// Rejects budgets that exceed the grace period.
     pub fn new(budgets: Budgets, clock: Clock) -> Result<Self, BadBudgets> {
         let lifecycle = Lifecycle::new(budgets)?;
-        let core = Mutex::new(Core { lifecycle, actions: Vec::new(), outcome: Outcome::default() });
+        let core = Mutex::new(Core { lifecycle, actions: Vec::new(), outcome: Outcome::default(), holds: 0 });
         let inner = Inner {
             clock,
             budgets,
@@ -112,8 +118,8 @@ impl Shutdown {
         self.inner.budgets
     }
 
-    /// Sets the source of the stop metrics, for a role that counts its requests itself and holds one [`Pass`] for
-    /// all of them. `count` must not block. Only the first call has an effect.
+    /// Sets the source of the stop metrics, for a role that counts its requests itself and has one
+    /// [`hold`](Self::hold) for all of them. `count` must not block. Only the first call has an effect.
     pub fn count_requests_with(&self, count: impl Fn() -> RequestCounts + Send + Sync + 'static) {
         let _ = self.inner.counter.set(Counter(Box::new(count)));
     }
@@ -121,7 +127,15 @@ impl Shutdown {
     /// Admits a request, or rejects it immediately.
     pub fn enter(&self) -> Result<Pass, ShuttingDown> {
         let admitted = self.inner.with(|core, _| core.lifecycle.begin());
-        if admitted { Ok(Pass { inner: self.inner.clone() }) } else { Err(ShuttingDown) }
+        if admitted { Ok(Pass { inner: self.inner.clone(), is_hold: false }) } else { Err(ShuttingDown) }
+    }
+
+    /// Makes the drain wait, like [`enter`](Self::enter), but is never reported as a request.
+    pub fn hold(&self) -> Result<Pass, ShuttingDown> {
+        let mut pass = self.enter()?;
+        pass.is_hold = true;
+        self.inner.core.lock().holds += 1;
+        Ok(pass)
     }
 
     /// Begins the stop. Safe to call again and from anywhere.
@@ -176,17 +190,18 @@ impl Shutdown {
         let mut saving: Hook<'_, Result<(), String>> = Box::pin(std::future::pending());
         let mut report = Report::default();
         loop {
-            let (actions, due) = {
+            let (actions, due, statistics) = {
                 let mut core = self.inner.core.lock();
-                (std::mem::take(&mut core.actions), core.lifecycle.due())
+                let mut statistics = core.lifecycle.statistics();
+                statistics.in_flight -= core.holds;
+                (std::mem::take(&mut core.actions), core.lifecycle.due(), statistics)
             };
-            let statistics = self.statistics();
             if !statistics.ready {
                 report.update(self.inner.clock.now(), statistics, self.inner.counter.get());
             }
-            for action in actions {
+            for mut action in actions {
                 log(&action);
-                report.follow(self.inner.clock.now(), &action);
+                report.follow(self.inner.clock.now(), &mut action);
                 match action {
                     Action::CloseListeners => {
                         if let Some(close) = close.take() {

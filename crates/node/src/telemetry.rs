@@ -151,6 +151,7 @@ fn install() -> Result<Metrics, TelemetryError> {
     let handle = recorder.handle();
     ::metrics::set_global_recorder(recorder).map_err(|error| refused(&error))?;
     help::describe();
+    crate::listen::export_accept_errors();
     ::metrics::gauge!("linkstead_build_info", "version" => BUILD.version, "profile" => BUILD.profile)
         .set(1.0);
     let kept = handle.clone();

@@ -1,4 +1,4 @@
-//! Runs a cluster as the whole process: until a signal, or until its bots have ended.
+//! Runs a cluster as the whole process: until a signal or `stop --all`, or until its bots have ended.
 
 use base::Span;
 use client::bots::Summary;
@@ -38,9 +38,9 @@ pub async fn run_in_foreground<T, P: Future<Output = Summary>>(
     descriptors::raise();
     let shutdown = Shutdown::new(STOP, Clock::start()).map_err(Error::failed_to("set up the shutdown"))?;
     signal::take_over(shutdown.clone()).map_err(Error::failed_to("install signal handlers"))?;
-    // The cluster counts as one in-flight request: the drain waits for it, a second signal does not. Enter
-    // before printing "the cluster is up", since a reader of that line may stop the cluster immediately.
-    let Ok(pass) = shutdown.enter() else { return Ok(None) };
+    // The drain waits for the cluster, and a second signal does not. The hold precedes "the cluster is up", since a
+    // reader of that line may stop the cluster immediately.
+    let Ok(pass) = shutdown.hold() else { return Ok(None) };
     let (cluster, _page) = tokio::select! {
         biased;
         started = Box::pin(start) => started?,
@@ -51,6 +51,7 @@ pub async fn run_in_foreground<T, P: Future<Output = Summary>>(
             biased;
             summary = play(cluster.services().client_addrs().join(",")) => Some(summary),
             () = shutdown.stopping().cancelled_owned() => None,
+            () = cluster.services().stopped_by_operator() => None,
         };
         shutdown.stop();
         cluster.stop().await;
@@ -66,6 +67,7 @@ pub async fn run_in_foreground<T, P: Future<Output = Summary>>(
         stopped = &mut stopped => (None, stopped),
     };
     match stopped {
+        Ok(()) if shutdown.statistics().forced => services.plan().progress.line("stopped without waiting"),
         Ok(()) => services.plan().progress.line("stopped"),
         Err(error) => services.plan().progress.line(&format!("stopped without waiting: {error}")),
     }

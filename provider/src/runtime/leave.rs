@@ -30,7 +30,7 @@ const RECORDS_PER_BATCH: usize = 2_048;
 /// Follows a drain with moves, and the first stage of a stop, until it is aborted. `services` are the provider's entries at the service
 /// manager.
 pub(super) async fn watch(parts: Arc<Parts>, services: Vec<Service>, shutdown: Shutdown) {
-    let counted = Arc::downgrade(&parts.gateways);
+    let counted = Arc::downgrade(&parts);
     shutdown.count_requests_with(move || counted.upgrade().map(|it| counts(&it)).unwrap_or_default());
     let (gateways, stopping) = (&parts.gateways, shutdown.stopping());
     let (mut scopes, mut services) = (gateways.moves.scope.subscribe(), Some(services));
@@ -167,9 +167,12 @@ fn release_records(parts: &Parts) {
     }
 }
 
-fn counts(gateways: &Gateways) -> RequestCounts {
-    let rejected = gateways.common.metrics.json()["refused"][wire::code::SHUTTING_DOWN.name].as_u64();
-    RequestCounts::new(gateways.in_flight() as u64, rejected.unwrap_or(0))
+fn counts(parts: &Parts) -> RequestCounts {
+    let rejected = parts.common.metrics.json()["refused"][wire::code::SHUTTING_DOWN.name].as_u64();
+    RequestCounts::new(
+        (parts.gateways.in_flight() + parts.redirects.executor.len()) as u64,
+        rejected.unwrap_or(0),
+    )
 }
 
 /// Returns `drain` for `/status`; `null` while the provider takes new sessions.

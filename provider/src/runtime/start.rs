@@ -265,7 +265,7 @@ impl Builder {
         let workers = (0..parts.common.config.io_workers).map(worker).collect::<std::io::Result<Vec<_>>>()?;
         drop(io);
         // No shutdown has started yet, so this succeeds.
-        let pass = shutdown.enter().map_err(|refused| StartError::Threads(refused.to_string()))?;
+        let pass = shutdown.hold().map_err(|refused| StartError::Threads(refused.to_string()))?;
         let (wanted, wanted_receiver) = watch::channel(BTreeSet::new());
         let (stopped, stopped_receiver) = watch::channel(None);
         let control = Control {

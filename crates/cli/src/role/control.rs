@@ -76,8 +76,10 @@ pub async fn run(Options { given, recover }: &Options) -> Result<(), Failed> {
 
 /// Waits for the stop and performs it. Returns whether a newer instance with the same id caused it.
 async fn serve(instance: &Arc<Instance>, shutdown: &Shutdown, readiness: &Readiness) -> bool {
-    // All requests together count as one, for which the drain stage waits.
-    let pass = shutdown.enter();
+    let pass = shutdown.hold();
+    let counted = Arc::downgrade(instance);
+    let in_flight = move || counted.upgrade().map_or(0, |instance| instance.requests_in_flight() as u64);
+    shutdown.count_requests_with(move || node::shutdown::RequestCounts::new(in_flight(), 0));
     let is_superseded = tokio::select! {
         biased;
         () = shutdown.stopping().cancelled_owned() => false,

@@ -1,5 +1,6 @@
 //! `linkstead up` as a newcomer uses it.
 
+mod alerts;
 mod dev;
 
 use serde_json::Value;
@@ -29,6 +30,18 @@ fn it_starts_in_order_and_stops_in_order_on_one_signal() {
         let ups = ["service-manager-1", "global-cache-1", "linkd-1", "linkd-2", "game-1", "game-2"];
         let downs = ["game-1", "game-2", "linkd-1", "linkd-2", "global-cache-1", "service-manager-1"];
         assert_eq!(order, [ups, downs].concat(), "{:#?}", up.seen);
+    }
+}
+
+#[test]
+fn it_exits_after_stop_all() {
+    for more in [&["--controls", "1"][..], &["--service-managers", "3"]] {
+        let mut up = Process::start(&[&FREE, more].concat());
+        let ops = addr_after(&up.wait_for("service-manager-1"), "ops ");
+        up.wait_for("the cluster is up");
+        let (code, _, err) = output(&["stop", "--all", "--ops", &ops]);
+        assert_eq!(code, 0, "{err}");
+        assert!(up.end().success(), "{:#?}", up.seen);
     }
 }
 

@@ -55,6 +55,9 @@ impl Cluster {
         on_delivery: Arc<dyn Fn(Delivery) + Send + Sync>,
     ) -> Result<Self, StartError> {
         config.check_cluster()?;
+        // An alert on an increase needs the series before its first event.
+        metrics::counter!("linkstead_control_dead_letters_total").increment(0);
+        metrics::counter!("linkstead_control_store_errors_total").increment(0);
         check_listen(&env.security, "agents", config.agents)?;
         let bad_port = |error: std::io::Error| BadSetting::new("control", "agents", error.to_string());
         let listener = Tcp::listen(config.agents).map_err(bad_port)?;

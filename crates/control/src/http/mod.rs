@@ -59,6 +59,7 @@ pub(crate) struct App {
     pub aborted: CancellationToken,
     /// The connections, and the changes that outlive theirs.
     pub tasks: TaskTracker,
+    pub requests: TaskTracker,
     config: HttpConfig,
     call_timeout: Duration,
     /// The URL of the console, without a trailing slash.
@@ -83,6 +84,7 @@ impl App {
             closing: CancellationToken::new(),
             aborted: CancellationToken::new(),
             tasks: TaskTracker::new(),
+            requests: TaskTracker::new(),
             base_url: config.http.base_url(addr),
             config: config.http.clone(),
             call_timeout: config.call_timeout.0,

@@ -57,7 +57,7 @@ async fn serve(app: Arc<App>, mut stream: TcpStream, peer: IpAddr) {
     // A failure costs only latency.
     let _ = stream.set_nodelay(true);
     let service = hyper::service::service_fn(|request| {
-        let responding = dispatch::respond(app.clone(), peer, request);
+        let responding = app.requests.track_future(dispatch::respond(app.clone(), peer, request));
         Box::pin(async { Ok::<_, Infallible>(responding.await) })
     });
     let io =

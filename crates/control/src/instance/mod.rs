@@ -133,6 +133,11 @@ impl Instance {
         self.app.cluster.drain().await;
     }
 
+    /// Returns the number of HTTP requests that have no response yet.
+    pub fn requests_in_flight(&self) -> usize {
+        self.app.requests.len()
+    }
+
     /// Cuts the remaining connections, leaves the cluster, and writes the queued audit entries.
     ///
     /// # Errors

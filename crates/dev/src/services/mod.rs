@@ -98,7 +98,8 @@ impl Services {
         };
         let directory = node::directory::join(join, cancel.clone());
         let (metrics, ops_listener) = (self.metrics.clone(), Some(listener));
-        Ok(Member { node, directory, ops_addr, security, cancel, readiness, metrics, ops_listener })
+        let stopped = CancellationToken::new();
+        Ok(Member { node, directory, ops_addr, security, cancel, readiness, metrics, stopped, ops_listener })
     }
 
     fn security(
@@ -152,6 +153,15 @@ impl Services {
             linkd.stop().await;
             member.leave().await;
         }
+    }
+
+    /// Waits until every gateway and one service manager have stopped, which is how `stop --all` ends.
+    pub async fn stopped_by_operator(&self) {
+        for (member, _) in &self.linkds {
+            member.stopped.cancelled().await;
+        }
+        let managers = self.service_managers.iter().map(|manager| manager.ended.clone().cancelled_owned());
+        managers.collect::<tokio::task::JoinSet<()>>().join_next().await;
     }
 
     /// Stops accepting clients. Existing sessions continue.

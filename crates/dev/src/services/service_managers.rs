@@ -19,7 +19,7 @@ pub(super) struct ServiceManager {
     pub node: NodeId,
     pub ops_addr: SocketAddr,
     cancel: CancellationToken,
-    ended: CancellationToken,
+    pub ended: CancellationToken,
 }
 
 impl ServiceManager {

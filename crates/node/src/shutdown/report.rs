@@ -45,8 +45,8 @@ pub(super) struct Report {
 
 impl Report {
     pub fn update(&mut self, now: Mono, statistics: Statistics, counter: Option<&Counter>) {
-        let own = RequestCounts::new(statistics.in_flight, statistics.rejected);
-        let counts = counter.map_or(own, |counter| (counter.0)());
+        let mut counts = counter.map_or(RequestCounts::new(0, statistics.rejected), |counter| (counter.0)());
+        counts.in_flight += statistics.in_flight;
         let rejected = counts.rejected.saturating_sub(self.counts.rejected);
         counter!("linkstead_stop_rejected_total").increment(rejected);
         self.counts.rejected += rejected;
@@ -61,7 +61,13 @@ impl Report {
         self.export();
     }
 
-    pub fn follow(&mut self, now: Mono, action: &Action) {
+    /// Records an action. In the outcome, it replaces the number of passes by that of requests.
+    pub fn follow(&mut self, now: Mono, action: &mut Action) {
+        if let Action::Exit(outcome) = action
+            && outcome.cut_off > 0
+        {
+            outcome.cut_off = self.counts.in_flight;
+        }
         match action {
             Action::Started { stage, .. } => self.stage = Some((*stage, now)),
             Action::Ended { stage, took, .. } => {

@@ -81,7 +81,7 @@ async fn hurry_skips_everything_but_the_save() {
     };
     let (ended, ()) = tokio::join!(shutdown.run(std::future::pending, save), hurry);
     let error = ended.unwrap_err().to_string();
-    assert_eq!(error, "1 requests were cut off, and the save failed: disk full");
+    assert_eq!(error, "1 request was cut off, and the save failed: disk full");
     assert_eq!(begun.elapsed(), Duration::from_secs(2));
 }
 
@@ -121,5 +121,21 @@ async fn no_request_slips_in_after_the_drain_saw_zero() {
         }
         let numbers = shutdown.statistics();
         assert_eq!((numbers.started, numbers.in_flight), (numbers.finished, 0));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn hurried_stop_reports_only_real_requests() {
+    for (counted, entered, expected) in [(0, 0, None), (3, 0, Some(3)), (3, 1, Some(4))] {
+        let shutdown = Shutdown::new(Budgets::NONE, Clock::start()).unwrap();
+        let _hold = shutdown.hold().unwrap();
+        let _passes: Vec<_> = (0..entered).map(|_| shutdown.enter().unwrap()).collect();
+        shutdown.count_requests_with(move || RequestCounts::new(counted, 0));
+        shutdown.hurry();
+        let stopped = shutdown.run(|| async {}, || async { Ok(()) }).await;
+        assert_eq!(
+            stopped.err(),
+            expected.map(|cut_off| StopError::DrainTimeout { cut_off, save_error: None })
+        );
     }
 }

@@ -62,6 +62,8 @@ impl Reloader {
     /// Checks the files once. `forced`: an operator requested it, so the result is logged even without a
     /// change.
     pub fn look(&mut self, forced: bool) {
+        // An alert on an increase needs the series before its first event.
+        metrics::counter!("linkstead_tls_reload_failed_total", "use" => self.labels.name).increment(0);
         match self.renew() {
             Ok(renewed) => {
                 if renewed || forced {
