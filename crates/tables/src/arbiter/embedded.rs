@@ -15,6 +15,7 @@ use super::{Arbiter, ArbiterListener, FromArbiter, ToArbiter};
 
 /// An in-process global cache.
 pub struct Embedded {
+    epoch: Epoch,
     clock: Box<dyn Fn() -> Mono + Send + Sync>,
     inner: Mutex<Inner>,
     /// Whether a thread is currently dispatching responses.
@@ -28,6 +29,8 @@ struct Inner {
     welcomed: Option<(SessionId, Fence)>,
     joined: u64,
     actions: Vec<Action>,
+    /// The sessions to replace, at most one per provider.
+    abandoned: Vec<Weak<EmbeddedSession>>,
 }
 
 impl std::fmt::Debug for Embedded {
@@ -39,6 +42,7 @@ impl std::fmt::Debug for Embedded {
 /// A provider's registration at an embedded global cache. It is created before its listener.
 #[derive(Debug)]
 pub struct EmbeddedSession {
+    this: Weak<Self>,
     arbiter: Arc<Embedded>,
     node: NodeId,
     epoch: Epoch,
@@ -62,13 +66,20 @@ impl Embedded {
         settings.grace = Span::ZERO;
         let core = Core::new(settings, clock());
         let (queued, listeners, actions) = (VecDeque::new(), BTreeMap::new(), Vec::new());
-        let inner = Inner { core, queued, listeners, welcomed: None, joined: 0, actions };
-        Arc::new(Self { clock, inner: Mutex::new(inner), dispatching: AtomicBool::new(false) })
+        let inner =
+            Inner { core, queued, listeners, welcomed: None, joined: 0, actions, abandoned: Vec::new() };
+        Arc::new(Self { epoch, clock, inner: Mutex::new(inner), dispatching: AtomicBool::new(false) })
     }
 
     /// Registers a provider.
     pub fn register(self: &Arc<Self>, node: NodeId, epoch: Epoch) -> Arc<EmbeddedSession> {
-        Arc::new(EmbeddedSession { arbiter: self.clone(), node, epoch, login: Mutex::default() })
+        Arc::new_cyclic(|this| EmbeddedSession {
+            this: this.clone(),
+            arbiter: self.clone(),
+            node,
+            epoch,
+            login: Mutex::default(),
+        })
     }
 
     #[deprecated(note = "renamed to `register`")]
@@ -100,9 +111,12 @@ impl Embedded {
             while let Some((listener, mut messages)) = self.next() {
                 listener.heard(&mut messages);
             }
+            // Only the dispatching thread replaces a session, so no grant of the old one arrives in the new one.
+            let abandoned = std::mem::take(&mut self.inner.lock().abandoned);
+            abandoned.iter().filter_map(Weak::upgrade).for_each(|session| session.reopen());
             self.dispatching.store(false, Ordering::Release);
             let inner = self.inner.lock();
-            if inner.queued.is_empty() && inner.actions.is_empty() {
+            if inner.queued.is_empty() && inner.actions.is_empty() && inner.abandoned.is_empty() {
                 return;
             }
         }
@@ -178,6 +192,18 @@ impl EmbeddedSession {
         drop(inner);
         self.arbiter.dispatch();
     }
+
+    /// Replaces an open session with a new one, which has a higher fencing token and no records.
+    fn reopen(&self) {
+        let Login::Open(session) = *self.login.lock() else { return };
+        let listener = self.arbiter.inner.lock().listeners.get(&session).and_then(Weak::upgrade);
+        self.leave();
+        if let Some(listener) = listener {
+            // Grants may have arrived since the provider dropped its records.
+            listener.lost();
+            self.open(&listener);
+        }
+    }
 }
 
 impl Arbiter for EmbeddedSession {
@@ -193,6 +219,19 @@ impl Arbiter for EmbeddedSession {
 
     fn send(&self) {
         self.arbiter.dispatch();
+    }
+
+    fn abandon(&self) {
+        self.arbiter.inner.lock().abandoned.push(self.this.clone());
+        self.arbiter.dispatch();
+    }
+
+    fn handle_fenced(&self, below: Fence) {
+        // A new session would acknowledge grouped commits that can never be written.
+        if below.epoch > self.arbiter.epoch {
+            tracing::error!(node = %self.node, "failed to start a new session: a later process has taken over the storage; stop this one");
+            self.leave();
+        }
     }
 }
 

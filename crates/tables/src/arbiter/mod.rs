@@ -67,6 +67,9 @@ pub trait Arbiter: Send + Sync + std::fmt::Debug {
     /// Ends the session because the storage has fenced it out, regardless of the global cache's view, and
     /// starts a new one.
     fn abandon(&self) {}
+
+    /// Receives the lowest fencing token that the storage accepts, before [`abandon`](Self::abandon).
+    fn handle_fenced(&self, _below: Fence) {}
 }
 
 /// Receives session events and messages. The session task calls these methods sequentially.

@@ -361,6 +361,9 @@ impl Cache {
         self.counts.refused.add(1);
         self.lose();
         self.pipeline.refused();
+        if let BackendError::Fenced { below, .. } = error {
+            self.arbiter.handle_fenced(*below);
+        }
         self.io.abandon();
     }
 }

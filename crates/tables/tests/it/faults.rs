@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use base::{Epoch, Span};
+use base::{Epoch, Fence, Span};
 use futures_util::FutureExt;
 use tables::{Backend, Error, Options, Settings};
 
@@ -277,4 +277,30 @@ async fn readers_do_not_starve_a_writer() {
     for one in reading {
         assert!(one.await.unwrap() > 0);
     }
+}
+
+/// The rejected commit is lost, and later ones succeed without a restart, unless a later process owns the storage.
+#[tokio::test]
+async fn embedded_session_restarts_after_a_rejection() {
+    let backend = backend();
+    let db = alone(&backend, 1);
+    let accounts = db.table::<String, Account>().unwrap();
+    let name = "ann".to_owned();
+    let earn = |timeout| {
+        db.run_with(Options { timeout, ..Options::default() }, |tx| {
+            let account = accounts.get_or_default(tx, &name)?;
+            account.coins += 1;
+            Ok::<_, Error>(account.coins)
+        })
+    };
+    let patience = Span::secs(60);
+    let fences = [Fence::new(Epoch(1), 2), Fence::new(Epoch(1), 3), Fence::new(Epoch(2), 1)];
+    for (coins, below) in (1..).zip(fences) {
+        assert_eq!(earn(patience).await, Ok(coins));
+        backend.raise_fence(None, below).await.unwrap();
+        assert_eq!(earn(patience).await, Err(Error::Unknown));
+    }
+    earn(Span::millis(200)).await.unwrap_err();
+    assert!(!db.status().leased);
+    assert_eq!(db.status().refused, 3);
 }
