@@ -5,12 +5,14 @@
 //! |---|---|
 //! | [`server`] | a running server |
 //! | [`redis`] | a running Redis server |
+//! | `disk` | a small disk |
 //! | [`install`] | the template data directory |
 //! | [`program`] | the packages' programs and users |
 //! | [`variant`] | MySQL 8 and PgBouncer in place of the usual servers |
 //! | [`proxy`] | a fault-injecting TCP proxy |
 //! | [`ours`] | programs of this workspace |
 
+mod disk;
 pub mod install;
 pub mod ours;
 pub mod program;

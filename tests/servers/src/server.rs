@@ -5,6 +5,7 @@ use std::process::{Child, Command};
 use anyhow::{Context, Result};
 use tempfile::TempDir;
 
+use crate::disk::Disk;
 use crate::program::{command, end, find, give, run, start};
 use crate::{install, variant};
 
@@ -62,8 +63,8 @@ pub struct Server {
     dir: TempDir,
     /// Whether it serves TLS.
     proven: bool,
-    /// Size of its own disk in MiB, or `None` for the machine's disk.
-    disk_mib: Option<u32>,
+    /// `None` for the machine's disk.
+    disk: Option<Disk>,
     /// The network namespace that it runs in, and its address there; `None`: the machine's own, on loopback.
     place: Option<(String, String)>,
     child: Option<Child>,
@@ -77,12 +78,15 @@ impl Server {
     ///
     /// Fails if its package is not installed or it does not start.
     pub fn start(kind: Kind) -> Result<Self> {
-        Self::on_disk(kind, None)
+        let mut server = Self::reserved(kind)?;
+        run(Command::new("cp").arg("-a").arg(install::template(kind)?).arg(server.data()))?;
+        server.run()?;
+        Ok(server)
     }
 
     /// Starts a server that requires TLS, with this PEM certificate and key.
     pub fn start_proven(kind: Kind, certificate: &str, key: &str) -> Result<Self> {
-        let mut server = Self::reserved(kind, None)?;
+        let mut server = Self::reserved(kind)?;
         run(Command::new("cp").arg("-a").arg(install::template(kind)?).arg(server.data()))?;
         for (name, text) in [("tls.pem", certificate), ("tls.key", key)] {
             let path = server.dir.path().join(name);
@@ -103,7 +107,7 @@ impl Server {
     /// Starts a PostgreSQL in a network namespace, which trusts every client of its subnet. Needs root, and
     /// is reachable only through its [`url`](Self::url).
     pub fn start_in(namespace: &str, address: &str) -> Result<Self> {
-        let mut server = Self::reserved(Kind::Postgres, None)?;
+        let mut server = Self::reserved(Kind::Postgres)?;
         run(Command::new("cp").arg("-a").arg(install::template(server.kind)?).arg(server.data()))?;
         std::fs::write(server.data().join("pg_hba.conf"), "host all all samenet trust\n")?;
         server.port = server.own_port;
@@ -114,30 +118,21 @@ impl Server {
 
     /// Starts a server on its own disk of this size in MiB. Needs root.
     pub fn on_small_disk(kind: Kind, mib: u32) -> Result<Self> {
-        Self::on_disk(kind, Some(mib))
-    }
-
-    fn on_disk(kind: Kind, disk_mib: Option<u32>) -> Result<Self> {
-        let mut server = Self::reserved(kind, disk_mib)?;
-        if disk_mib.is_none() {
-            let template = install::template(kind)?;
-            run(Command::new("cp").arg("-a").arg(template).arg(server.data()))?;
-        } else {
-            std::fs::create_dir(server.data())?;
-        }
+        let mut server = Self::reserved(kind)?;
+        server.disk = Some(Disk::mount(kind, server.data(), mib)?);
         server.run()?;
         Ok(server)
     }
 
     /// Reserves an empty directory and a port.
-    fn reserved(kind: Kind, disk_mib: Option<u32>) -> Result<Self> {
+    fn reserved(kind: Kind) -> Result<Self> {
         let dir = tempfile::Builder::new().prefix(&format!("linkstead-{}-", kind.name())).tempdir()?;
         let own_port = net::port::reserve()?.port();
         let pooled = kind == Kind::Postgres && variant::pgbouncer();
         let port = if pooled { net::port::reserve()?.port() } else { own_port };
         let (arguments, place, child, pooler) = (Vec::new(), None, None, None);
         let server =
-            Self { kind, port, own_port, arguments, dir, proven: false, disk_mib, place, child, pooler };
+            Self { kind, port, own_port, arguments, dir, proven: false, disk: None, place, child, pooler };
         // The server's user must be able to traverse it.
         run(Command::new("chmod").arg("755").arg(server.dir.path()))?;
         Ok(server)
@@ -146,7 +141,7 @@ impl Server {
     /// Starts a synchronous standby of this PostgreSQL. Commits then wait for the standby.
     pub fn standby(&self) -> Result<Self> {
         anyhow::ensure!(self.kind == Kind::Postgres, "only PostgreSQL");
-        let mut standby = Self::reserved(self.kind, None)?;
+        let mut standby = Self::reserved(self.kind)?;
         std::fs::create_dir(standby.data())?;
         run(Command::new("chmod").arg("700").arg(standby.data()))?;
         give(self.kind, standby.dir.path())?;
@@ -177,6 +172,14 @@ impl Server {
             self.pooler = Some(start(&mut pgbouncer, "process up")?);
         }
         Ok(())
+    }
+
+    /// Restarts the server if it has exited by itself.
+    pub fn run_if_exited(&mut self) -> Result<()> {
+        match self.child.as_mut().context("it does not run")?.try_wait()? {
+            Some(_) => self.run(),
+            None => Ok(()),
+        }
     }
 
     /// Kills the server and starts it with these further arguments, separated by spaces.
@@ -265,9 +268,9 @@ impl Server {
             server = there;
             server.current_dir("/");
         }
-        match self.disk_mib {
+        match &self.disk {
             None => Ok(server),
-            Some(mib) => self.on_own_disk(&server, data, mib),
+            Some(disk) => Ok(disk.enter(&server)),
         }
     }
 
@@ -276,34 +279,9 @@ impl Server {
         self.place.as_ref().map_or("127.0.0.1", |(_, address)| address)
     }
 
-    /// Runs it in a private mount namespace, so the disk disappears when it exits.
-    fn on_own_disk(&self, server: &Command, data: &str, mib: u32) -> Result<Command> {
-        let template = install::template(self.kind)?;
-        let script = format!(
-            "mount -t tmpfs -o size={mib}m,mode=700 none '{data}' && cp -a '{}'/. '{data}' && \
-             chown {} '{data}' && exec \"$@\"",
-            template.display(),
-            self.kind.user()
-        );
-        let mut own = Command::new("setpriv");
-        own.args(["--pdeathsig", "KILL", "--", "unshare", "-m", "sh", "-c", &script, "sh"]);
-        own.arg(server.get_program()).args(server.get_args()).current_dir("/");
-        Ok(own)
-    }
-
     /// Fills its disk with a file, or takes the file away. On a disk of its own only.
     pub fn fill_disk(&self, full: bool) -> Result<()> {
-        let pid = self.child.as_ref().context("it does not run")?.id();
-        // Seen through its own mounts.
-        let file = format!("/proc/{pid}/root{}/filler", self.data().display());
-        if !full {
-            return Ok(std::fs::remove_file(file)?);
-        }
-        // Write until the disk is full, which ends with an error.
-        let _ = Command::new("dd").args(["if=/dev/zero", "bs=64k"]).arg(format!("of={file}")).output();
-        let written = std::fs::metadata(&file)?.len();
-        anyhow::ensure!(written > 0, "the disk was already full");
-        Ok(())
+        self.disk.as_ref().context("it has no disk of its own")?.fill(full)
     }
 
     /// Returns the URL of a database.

@@ -1,6 +1,8 @@
 //! Servers die, stall, fill up, are partitioned and fail over during writes. Waiters get a result, the
 //! process survives, and no acknowledged commit is lost or duplicated.
 
+use std::time::Duration;
+
 use ::servers::proxy::Way;
 use ::servers::{Kind, Proxy, Server};
 use tables::backend::{BackendError, Database, DatabaseSettings, FailureKind};
@@ -111,17 +113,23 @@ async fn mariadb_stalls() {
     stalls(Kind::Mariadb).await;
 }
 
+/// A server may exit when its disk is full, so the test restarts it as a supervisor would.
+///
 /// Holds: A38, I7.
-async fn disk_full(kind: Kind, mib: u32) {
-    let server = Server::on_small_disk(kind, mib).unwrap();
+async fn disk_full(kind: Kind, mib: u32, while_full: fn(&Server)) {
+    let mut server = Server::on_small_disk(kind, mib).unwrap();
     let url = server.create("game").unwrap();
     let game = Game::open(&url, 1).await;
     let earning = Earning::start(&game, 700_000).await;
     server.fill_disk(true).unwrap();
     let status = game.until("failing", |status| status.failing.is_some()).await;
     println!("{}", status.failing.unwrap());
+    while_full(&server);
     server.fill_disk(false).unwrap();
-    earning.more(8).await;
+    let mut recovered = std::pin::pin!(earning.more(8));
+    while tokio::time::timeout(Duration::from_millis(100), &mut recovered).await.is_err() {
+        server.run_if_exited().unwrap();
+    }
     let counts = earning.end().await;
     assert_eq!(game.db.status().lost, 0);
     game.db.stop().await;
@@ -130,12 +138,17 @@ async fn disk_full(kind: Kind, mib: u32) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn postgres_disk_is_full_needs_mount() {
-    disk_full(Kind::Postgres, 120).await;
+    disk_full(Kind::Postgres, 120, |_| ()).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn mariadb_disk_is_full_needs_mount() {
-    disk_full(Kind::Mariadb, 220).await;
+    disk_full(Kind::Mariadb, 220, |_| ()).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn mariadb_exits_on_a_full_disk_needs_mount() {
+    disk_full(Kind::Mariadb, 220, |server| server.signal("KILL").unwrap()).await;
 }
 
 /// A read-only server is skipped, and reported if there is no other.
