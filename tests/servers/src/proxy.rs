@@ -1,9 +1,9 @@
-//! A TCP proxy that can break connections or drop responses.
+//! A TCP proxy that can break connections, drop responses or rewrite requests.
 
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU8, AtomicU16, Ordering};
+use std::sync::atomic::{AtomicU8, AtomicU16, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use anyhow::Result;
 use parking_lot::{Condvar, Mutex};
@@ -36,6 +36,14 @@ struct Shared {
     way: AtomicU8,
     open: Mutex<Vec<TcpStream>>,
     way_changed: Condvar,
+    rewrite: OnceLock<Rewrite>,
+}
+
+#[derive(Debug)]
+struct Rewrite {
+    text: String,
+    replacement: String,
+    count: AtomicU64,
 }
 
 impl Proxy {
@@ -48,6 +56,7 @@ impl Proxy {
             way: AtomicU8::new(Way::Open as u8),
             open: Mutex::default(),
             way_changed: Condvar::new(),
+            rewrite: OnceLock::new(),
         });
         let there = Arc::downgrade(&shared);
         std::thread::spawn(move || {
@@ -73,6 +82,18 @@ impl Proxy {
     /// New connections go elsewhere.
     pub fn lead_to(&self, to: u16) {
         self.shared.to.store(to, Ordering::SeqCst);
+    }
+
+    /// Replaces `text` in each request that arrives in one piece. Spaces pad the replacement to the same length.
+    pub fn rewrite(&self, text: &str, replacement: &str) {
+        let replacement = format!("{replacement:width$}", width = text.len());
+        let rewrite = Rewrite { text: text.to_owned(), replacement, count: AtomicU64::new(0) };
+        self.shared.rewrite.set(rewrite).expect("a proxy has one rewrite rule");
+    }
+
+    /// Returns the number of replacements so far.
+    pub fn rewrites(&self) -> u64 {
+        self.shared.rewrite.get().map_or(0, |rewrite| rewrite.count.load(Ordering::SeqCst))
     }
 
     /// Breaks all open connections.
@@ -127,11 +148,24 @@ impl Shared {
             if self.is(Way::Cut) || answers && self.is(Way::Deaf) {
                 continue;
             }
+            if let Some(rewrite) = self.rewrite.get().filter(|_| !answers) {
+                rewrite.apply(&mut bytes[..read]);
+            }
             if to.write_all(&bytes[..read]).is_err() {
                 break;
             }
         }
         // The other end may be closed already.
         let _ = (to.shutdown(Shutdown::Both), from.shutdown(Shutdown::Both));
+    }
+}
+
+impl Rewrite {
+    fn apply(&self, bytes: &mut [u8]) {
+        let text = self.text.as_bytes();
+        while let Some(at) = bytes.windows(text.len()).position(|window| window == text) {
+            bytes[at..][..text.len()].copy_from_slice(self.replacement.as_bytes());
+            self.count.fetch_add(1, Ordering::SeqCst);
+        }
     }
 }

@@ -156,7 +156,8 @@ pub trait Backend: Send + Sync + std::fmt::Debug {
     /// whether it was applied. Fences and grants are not checked, so the record cache must not use these tables.
     ///
     /// `false` may also mean that a resent attempt had already applied the write, or that another writer had locked
-    /// the guard. The caller reads the guard to find out.
+    /// the guard. The caller reads the guard to find out. A write that is found after an *error* may be missing on
+    /// the standby, so the caller writes again before it relies on it.
     ///
     /// # Errors
     ///

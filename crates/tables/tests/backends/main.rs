@@ -10,6 +10,7 @@ mod faults;
 mod game;
 mod local;
 mod outage;
+mod portability;
 mod scenarios;
 mod servers;
 mod standby;

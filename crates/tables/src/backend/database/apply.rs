@@ -10,10 +10,10 @@ use bytes::Bytes;
 use super::driver::{Fault, Session};
 use crate::backend::error::FailureKind;
 use crate::backend::writer_check::check_writer_rows;
-use crate::backend::{Applied, BackendError, Batch, Change};
+use crate::backend::{Applied, BackendError, Batch, Change, ConditionalWrite};
 
 /// Maximum attempts per batch.
-const TRIES: usize = 4;
+pub(super) const TRIES: usize = 4;
 
 /// The outcome of a database transaction.
 pub(super) enum Outcome {
@@ -51,6 +51,19 @@ pub(super) async fn apply<S: Session>(session: &mut S, batch: &Batch) -> Result<
         }
     }
     Err(Fault::new(FailureKind::Slow, format!("batch conflicted with other writers {TRIES} times"), false))
+}
+
+/// Applies conditional writes. A resent write fails against its own first attempt, which the caller then finds.
+pub(super) async fn conditional<S: Session>(
+    session: &mut S,
+    writes: &[ConditionalWrite],
+    is_resent: bool,
+) -> Result<Vec<bool>, Fault> {
+    let applied = session.conditional(writes).await?;
+    if is_resent && applied.contains(&false) {
+        session.confirm(None).await?;
+    }
+    Ok(applied)
 }
 
 /// Raises a fence. If it is already raised, the statement writes nothing. The confirmation also covers the

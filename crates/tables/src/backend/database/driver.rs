@@ -69,6 +69,9 @@ pub(super) trait Session {
 
     /// Tables that hold records.
     async fn tables(&mut self) -> Answers<TableId>;
+
+    /// Returns the names and values of the server's variables that `risks` examines.
+    async fn variables(&mut self) -> Answers<(String, String)>;
 }
 
 pub(super) type Answers<T> = Result<Vec<T>, Fault>;

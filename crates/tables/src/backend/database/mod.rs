@@ -8,6 +8,7 @@
 //! | [`driver`] | the interface that each database implements |
 //! | [`transfer`] | export and import |
 //! | [`apply`] | applying a batch, and confirming results that are found in the database |
+//! | `risks` | warnings about unsafe servers |
 //! | [`work`] | the connection pool, with reconnects |
 //! | `postgres`, `mysql` | the drivers |
 //!
@@ -24,6 +25,7 @@ mod hosts;
 mod mysql;
 #[cfg(feature = "postgres")]
 mod postgres;
+mod risks;
 pub(crate) mod settings;
 #[cfg(any(feature = "postgres", feature = "mysql"))]
 mod tls;
@@ -114,7 +116,12 @@ impl Database {
             |error: std::io::Error| other(format!("failed to spawn the database thread: {error}"));
         std::thread::Builder::new().name(D::NAME.into()).spawn(thread).map_err(no_thread)?;
         let id = opening.await.unwrap_or_else(|_| Err(ended()))?;
-        Ok(Self { name: D::NAME, id, reads, writes, write_connections })
+        let database = Self { name: D::NAME, id, reads, writes, write_connections };
+        // A server that hides its variables is still usable.
+        for warning in database.warnings().await.unwrap_or_default() {
+            tracing::warn!("{warning}");
+        }
+        Ok(database)
     }
 
     fn ask<T: Send + 'static>(&self, ask: impl FnOnce(work::Reply<T>) -> Request) -> Answer<'_, T> {
@@ -143,6 +150,12 @@ impl Database {
     /// Lists the nodes that have written or were fenced.
     pub async fn writers(&self) -> Result<Vec<Writer>, BackendError> {
         self.ask(|reply| Request::Writers { only: None, reply }).await
+    }
+
+    /// Returns the known risks of this server and its settings. [`open`](Self::open) logs them.
+    pub async fn warnings(&self) -> Result<Vec<&'static str>, BackendError> {
+        let variables = self.ask(|reply| Request::Variables { reply }).await?;
+        Ok(variables.iter().filter_map(|(name, value)| risks::warning(name, value)).collect())
     }
 
     /// The tables that hold records.

@@ -59,6 +59,7 @@ pub(super) enum Request {
     Schema { confirmed: bool, reply: Reply<(u64, Bytes)> },
     Register { before: u64, schema: Bytes, reply: Reply<bool> },
     Tables { reply: Reply<Vec<TableId>> },
+    Variables { reply: Reply<Vec<(String, String)>> },
 }
 
 /// A request for the single write connection, which applies them in order.
@@ -102,7 +103,12 @@ pub(super) async fn run<D: Driver>(
                 let _ = reply.send(applied);
             }
             Write::Conditional(writes, reply) => {
-                let applied = writer.ask(async |session| session.conditional(&writes).await).await;
+                let mut attempts = 0;
+                let attempt = async |session: &mut D::Session| {
+                    attempts += 1;
+                    apply::conditional(session, &writes, attempts > 1).await
+                };
+                let applied = writer.ask(attempt).await;
                 write_connections.store(writer.opened, Ordering::Release);
                 let _ = reply.send(applied);
             }
@@ -306,6 +312,10 @@ async fn one<D: Driver>(connection: &mut Connection<D>, ask: Request) {
             let registered =
                 connection.ask(async |session| apply::register(session, before, &schema).await).await;
             let _ = reply.send(registered);
+        }
+        Request::Variables { reply } => {
+            let found = connection.ask(async |session| session.variables().await).await;
+            let _ = reply.send(found);
         }
         Request::Tables { reply } => {
             let found = connection.ask(async |session| session.tables().await).await;

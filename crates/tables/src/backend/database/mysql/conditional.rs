@@ -1,21 +1,43 @@
-//! Conditional writes inside a transaction: lock the guards, compare their versions, and write.
+//! Conditional writes inside a transaction: read the guards, update those that have the expected version, and write.
+//!
+//! The update decides, not the read: TiDB accepts `for update skip locked` and takes no lock.
 
 use std::collections::BTreeMap;
 
 use mysql_async::prelude::Queryable;
 use mysql_async::{Params, Value};
 
+use super::super::apply::TRIES;
 use super::super::driver::{Answers, Fault, within};
 use super::rows::{check_fits, chunks, grants, joined, list, payload, records, typed};
 use super::session::MysqlSession;
 use crate::backend::conditional::lock_order;
-use crate::backend::{Change, ConditionalWrite, Granted, RecordWrite};
+use crate::backend::{Change, ConditionalWrite, FailureKind, Granted, RecordWrite};
 
 const INSERT: &str = "into linkstead_record (tbl, `key`, epoch, seq, version, value) values";
 const ROW: &str = "(?, ?, ?, ?, ?, ?)";
 
+/// The version of each guard, by table and key.
+type Versions = BTreeMap<(u32, Vec<u8>), u64>;
+
 pub(super) async fn apply(session: &mut MysqlSession, writes: &[ConditionalWrite]) -> Answers<bool> {
+    for _ in 0..TRIES {
+        session.begin().await?;
+        match attempt(session, writes).await {
+            Ok(Some(applied)) => return session.commit().await.map(|()| applied),
+            failed => session.roll_back(failed).await?,
+        };
+    }
+    Err(Fault::new(FailureKind::Slow, format!("writes conflicted with other writers {TRIES} times"), false))
+}
+
+/// Returns `None` if a guard has changed since it was read. The transaction must then be rolled back.
+async fn attempt(
+    session: &mut MysqlSession,
+    writes: &[ConditionalWrite],
+) -> Result<Option<Vec<bool>>, Fault> {
     let versions = lock(session, writes).await?;
+    let mut expected = Vec::new();
     let (mut applied, mut changes) = (vec![false; writes.len()], Vec::new());
     for at in lock_order(writes) {
         let (write, guard) = (&writes[at], change(&writes[at].guard, writes[at].version));
@@ -25,11 +47,15 @@ pub(super) async fn apply(session: &mut MysqlSession, writes: &[ConditionalWrite
             applied[at] = session.run(&format!("insert ignore {INSERT} {ROW}"), params).await? > 0;
         } else if versions.get(&(guard.table.0, guard.key.to_vec())) == Some(&write.expected) {
             applied[at] = true;
+            expected.push(Change { value: None, version: write.expected, ..guard.clone() });
             changes.push(guard);
         }
         if applied[at] {
             changes.extend(write.others.iter().map(|record| change(record, write.version)));
         }
+    }
+    if !claim(session, &expected).await? {
+        return Ok(None);
     }
     check_fits(changes.iter().map(payload).max().unwrap_or(0), session.packet_bytes_max)?;
     let (puts, removes): (Vec<_>, Vec<_>) = changes.iter().partition(|change| change.value.is_some());
@@ -47,15 +73,12 @@ pub(super) async fn apply(session: &mut MysqlSession, writes: &[ConditionalWrite
         );
         session.run(&remove, Params::Positional(grants(rows)?)).await?;
     }
-    Ok(applied)
+    Ok(Some(applied))
 }
 
 /// Locks the existing guards and returns their versions. It skips those that another transaction has locked, so that
 /// a frozen client delays no write to other guards.
-async fn lock(
-    session: &mut MysqlSession,
-    writes: &[ConditionalWrite],
-) -> Result<BTreeMap<(u32, Vec<u8>), u64>, Fault> {
+async fn lock(session: &mut MysqlSession, writes: &[ConditionalWrite]) -> Result<Versions, Fault> {
     let existing = writes.iter().filter(|write| write.expected > 0);
     let guards: Vec<_> = existing.map(|write| Change { value: None, ..change(&write.guard, 0) }).collect();
     let mut versions = BTreeMap::new();
@@ -70,6 +93,22 @@ async fn lock(
         versions.extend(found.into_iter().map(|(table, key, version)| ((table, key), version)));
     }
     Ok(versions)
+}
+
+/// Advances each guard that still has the given version, and returns whether all had it.
+async fn claim(session: &mut MysqlSession, guards: &[Change]) -> Result<bool, Fault> {
+    for rows in chunks(&guards.iter().collect::<Vec<_>>(), session.packet_bytes_max) {
+        let update = format!(
+            "update linkstead_record force index (primary) set version = version + 1 where {}",
+            vec!["tbl = ? and `key` = ? and version = ?"; rows.len()].join(" or ")
+        );
+        let values = |row: &&Change| [row.table.0.into(), Value::Bytes(row.key.to_vec()), row.version.into()];
+        let params = Params::Positional(rows.iter().flat_map(values).collect());
+        if session.run(&update, params).await? != rows.len() as u64 {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }
 
 fn change(record: &RecordWrite, version: u64) -> Change {

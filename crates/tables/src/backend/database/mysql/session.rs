@@ -146,11 +146,7 @@ impl Session for MysqlSession {
     }
 
     async fn conditional(&mut self, writes: &[ConditionalWrite]) -> Answers<bool> {
-        self.begin().await?;
-        match conditional::apply(self, writes).await {
-            Ok(applied) => self.commit().await.map(|()| applied),
-            failed => self.roll_back(failed).await,
-        }
+        conditional::apply(self, writes).await
     }
 
     async fn ensure(&mut self, node: &NodeId) -> Result<(), Fault> {
@@ -229,6 +225,11 @@ impl Session for MysqlSession {
         let before = signed(before)?;
         check_fits(schema.len(), self.packet_bytes_max)?;
         Ok(self.run(register, (before, schema.as_ref(), before)).await? > 0)
+    }
+
+    async fn variables(&mut self) -> Answers<(String, String)> {
+        let show = "show variables where variable_name in ('version', 'innodb_flush_log_at_trx_commit')";
+        typed(within(self.timeout, self.conn.query(show)).await?)
     }
 
     async fn tables(&mut self) -> Answers<TableId> {

@@ -176,7 +176,10 @@ async fn identity(client: &Client, timeout: Duration) -> Result<Option<StoreId>,
 async fn make(client: &Client) -> Result<(), Fault> {
     let id = super::super::fresh_id()?;
     client.batch_execute("begin").await?;
-    client.execute("select pg_advisory_xact_lock($1)", &[&MAKING]).await?;
+    // Not every compatible server has advisory locks.
+    if client.execute("select 1 from pg_proc where proname = 'pg_advisory_xact_lock'", &[]).await? > 0 {
+        client.execute("select pg_advisory_xact_lock($1)", &[&MAKING]).await?;
+    }
     client.batch_execute(TABLES).await?;
     let insert = "insert into linkstead_storage values (1, $1, $2) on conflict do nothing";
     client.execute(insert, &[&id.0.to_be_bytes().as_slice(), &FORMAT]).await?;

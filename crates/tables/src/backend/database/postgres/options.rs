@@ -11,9 +11,12 @@ use super::super::tls::{Mode, TlsParameters};
 use super::super::url::{Parameter, Url};
 use super::super::{IDLE_MAX, LOCK_WAIT_MAX};
 
-/// Forces key lookups regardless of table statistics, and plans each statement once.
-const PLANS: &str = "set plan_cache_mode = force_generic_plan; set jit = off; \
-    set enable_hashjoin = off; set enable_mergejoin = off; set enable_seqscan = off; set enable_bitmapscan = off";
+/// Forces key lookups regardless of table statistics, and plans each statement once. A setting that the server does
+/// not have is skipped. The last one is CockroachDB's, and is safe because no statement changes a row twice.
+const PLANS: &str = "select set_config(name, wanted, false) from pg_settings join (values \
+    ('plan_cache_mode', 'force_generic_plan'), ('jit', 'off'), ('enable_hashjoin', 'off'), \
+    ('enable_mergejoin', 'off'), ('enable_seqscan', 'off'), ('enable_bitmapscan', 'off'), \
+    ('enable_multiple_modifications_of_table', 'on')) as plans (name, wanted) using (name)";
 
 /// An acknowledged commit must survive a server crash, and a commit that no standby has confirmed is reported
 /// only as a warning. These come last, so that the URL cannot override them.

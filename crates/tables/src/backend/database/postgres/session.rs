@@ -67,6 +67,8 @@ const GUARD: &str = "update linkstead_writer set epoch = $2, session = $3, csn =
 /// Writes a new row version even though no value changes, so its commit waits for the standby.
 const CONFIRM: &str = "update linkstead_writer set csn = csn where node = $1";
 
+const VARIABLES: &str =
+    "select 'version', version() union all select name, setting from pg_settings where name = 'fsync'";
 const SCHEMA: &str = "select revision, tables from linkstead_schema";
 const REGISTER: &str =
     "update linkstead_schema set revision = $1::bigint + 1, tables = $2 where revision = $1";
@@ -297,6 +299,11 @@ impl Session for PostgresSession {
     async fn register(&mut self, before: u64, schema: &Bytes) -> Result<bool, Fault> {
         let (before, schema) = (signed(before)?, schema.as_ref());
         Ok(self.run(&self.statements.register, &[&before, &schema]).await? > 0)
+    }
+
+    async fn variables(&mut self) -> Answers<(String, String)> {
+        let rows = within(self.timeout, self.client.query(VARIABLES, &[])).await?;
+        rows.iter().map(|row| Ok((row.try_get(0)?, row.try_get(1)?))).collect()
     }
 
     async fn tables(&mut self) -> Answers<TableId> {
