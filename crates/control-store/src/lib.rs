@@ -5,7 +5,7 @@
 //! |---|---|
 //! | `write` | one atomic change |
 //! | `records` | memory, redb, PostgreSQL, MariaDB and MySQL, through the storage backends of `tables` |
-//! | `redis` | Redis |
+//! | `redis` | Redis, with its replicas and Sentinels |
 //!
 //! All pass the same suite, `tests/contract.rs`.
 
@@ -70,6 +70,17 @@ pub enum Update<T> {
     Delete,
 }
 
+/// The settings of a replicated Redis.
+#[derive(Clone, Default)]
+#[non_exhaustive]
+pub struct RedisOptions {
+    /// The number of replicas that must have a write before it is acknowledged. `None`: 1 with Sentinel or once the
+    /// store has had a replica, and otherwise 0.
+    pub replicas: Option<u8>,
+    /// The password of the Sentinels. `None`: one that demands a login gets that of the data servers.
+    pub sentinel_password: Option<String>,
+}
+
 /// A connection to a store. Clones share it.
 #[derive(Clone)]
 pub struct Store(Engine);
@@ -118,8 +129,24 @@ impl Store {
     ///
     /// The settings are invalid, the server is unavailable, or the feature `redis` is off.
     pub async fn redis(settings: &DatabaseSettings, prefix: &str) -> Result<Self, Error> {
+        Self::redis_with(settings, prefix, &RedisOptions::default()).await
+    }
+
+    /// Like [`redis`](Self::redis), with settings for replication.
+    ///
+    /// # Errors
+    ///
+    /// As [`redis`](Self::redis).
+    #[cfg_attr(not(feature = "redis"), allow(unused_variables, reason = "only Redis has options"))]
+    pub async fn redis_with(
+        settings: &DatabaseSettings,
+        prefix: &str,
+        options: &RedisOptions,
+    ) -> Result<Self, Error> {
         #[cfg(feature = "redis")]
-        return Self(Engine::Redis(Arc::new(redis::Redis::open(settings, prefix).await?))).checked().await;
+        return Self(Engine::Redis(Arc::new(redis::Redis::open(settings, prefix, options).await?)))
+            .checked()
+            .await;
         #[cfg(not(feature = "redis"))]
         Err(Error::Setting(format!(
             "this program was built without Redis support ({settings:?}, prefix {prefix:?})"
@@ -133,7 +160,7 @@ impl Store {
     /// Returns the cause.
     pub fn check_redis(settings: &DatabaseSettings) -> Result<(), String> {
         #[cfg(feature = "redis")]
-        return redis::client(settings)
+        return redis::Primary::new(settings, &RedisOptions::default())
             .map(drop)
             .map_err(|error| format!("is not a valid Redis URL: {error}"));
         #[cfg(not(feature = "redis"))]
@@ -217,8 +244,21 @@ impl Store {
             #[cfg(feature = "redis")]
             Engine::Redis(redis) => timed(redis.commit(&write, version)).await?,
         };
-        // A write that was resent after a lost reply fails against its own first attempt.
+        // A write that was resent after a lost reply fails against its own first attempt. Both engines confirm
+        // a resent write with the replicas.
         Ok(applied || self.load(&write.guard.key).await?.is_some_and(|row| row.version == version))
+    }
+
+    /// Rewrites a row with the same bytes, so that the write that created it is durable. A write that is found after
+    /// its commit returned an error may be missing on the replicas. Returns false if the row has changed.
+    ///
+    /// # Errors
+    ///
+    /// The store is unavailable.
+    pub async fn confirm(&self, key: &str, version: u64) -> Result<bool, Error> {
+        let Some(Row { key, value, .. }) = self.load(key).await? else { return Ok(false) };
+        let guard = write::Change { key, value: Some(value) };
+        self.commit(Write { guard, expected: version, others: Vec::new() }).await
     }
 
     /// Reads `key`, and applies the decision of `decide` if the key is unchanged; otherwise it starts again.

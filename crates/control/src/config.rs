@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use base::Span;
-use control_store::{DatabaseSettings, Store};
+use control_store::{DatabaseSettings, RedisOptions, Store};
 use node::config::{BadSetting, Time, mask_passwords};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize, Serializer};
@@ -61,8 +61,8 @@ pub struct RegistryConfig {
     /// `memory` (embedded, one instance), `db` (PostgreSQL, MariaDB or MySQL) or `redis`. It is never inferred from
     /// another setting.
     pub store: StoreKind,
-    /// `postgres://…`, `mysql://…`, `redis://…` or `rediss://…`. Empty with `db`: `provider.records.url`. The password
-    /// is printed as `***`.
+    /// `postgres://…`, `mysql://…`, `redis://…`, `rediss://…` or `redis+sentinel://HOST,HOST/MASTER_NAME`. Empty with
+    /// `db`: `provider.records.url`. The password is printed as `***`.
     #[serde(serialize_with = "masked")]
     pub url: String,
     /// File with the password. It overrides a password in the URL.
@@ -71,6 +71,11 @@ pub struct RegistryConfig {
     pub ca_file: PathBuf,
     /// The beginning of the key names in Redis.
     pub key_prefix: String,
+    /// The number of Redis replicas that must have a write before it is acknowledged. Unset: 1 with Sentinel or once
+    /// the store has had a replica, and otherwise 0.
+    pub replicas: Option<u8>,
+    /// File with the password of the Sentinels, if it differs from that of Redis.
+    pub sentinel_password_file: PathBuf,
 }
 
 /// Membership and forwarding. Instances find each other in the store, so there is no list of peers.
@@ -112,7 +117,15 @@ impl Default for Config {
 impl Default for RegistryConfig {
     fn default() -> Self {
         let (store, url, password_file, ca_file) = Default::default();
-        Self { store, url, password_file, ca_file, key_prefix: "linkstead:control:".to_owned() }
+        Self {
+            store,
+            url,
+            password_file,
+            ca_file,
+            key_prefix: "linkstead:control:".to_owned(),
+            replicas: None,
+            sentinel_password_file: PathBuf::new(),
+        }
     }
 }
 
@@ -143,6 +156,7 @@ impl Config {
             let why = "is \"memory\", which several instances cannot share; set it to \"db\" or \"redis\"";
             return Err(BadSetting::new("control", "registry.store", why));
         }
+        self.registry.redis_options()?;
         self.registry.settings().map(drop)
     }
 
@@ -199,7 +213,10 @@ impl Config {
     /// A setting is invalid, or the store is unavailable.
     pub async fn open_store(&self) -> Result<Store, StartError> {
         Ok(match (self.registry.store, self.registry.settings()?) {
-            (StoreKind::Redis, Some(settings)) => Store::redis(&settings, &self.registry.key_prefix).await?,
+            (StoreKind::Redis, Some(settings)) => {
+                Store::redis_with(&settings, &self.registry.key_prefix, &self.registry.redis_options()?)
+                    .await?
+            }
             (_, Some(settings)) => Store::database(&settings).await?,
             (_, None) if self.data_dir.as_os_str().is_empty() => Store::memory()?,
             (_, None) => Store::embedded(&self.data_dir).await?,
@@ -208,6 +225,18 @@ impl Config {
 }
 
 impl RegistryConfig {
+    fn redis_options(&self) -> Result<RedisOptions, BadSetting> {
+        if self.store != StoreKind::Redis && self.replicas.is_some_and(|count| count > 0) {
+            let why = "applies only to Redis; a database waits for the standbys that its own settings name";
+            return Err(BadSetting::new("control", "registry.replicas", why));
+        }
+        let mut options = RedisOptions::default();
+        options.replicas = self.replicas;
+        options.sentinel_password = read_text("sentinel_password_file", &self.sentinel_password_file)?
+            .map(|text| text.trim_end().to_owned());
+        Ok(options)
+    }
+
     /// Returns the connection settings, or `None` for the embedded store.
     fn settings(&self) -> Result<Option<DatabaseSettings>, BadSetting> {
         let bad = |why: &str| BadSetting::new("control", "registry.url", why);
@@ -226,10 +255,15 @@ impl RegistryConfig {
                 return Err(bad("is not set; store \"db\" needs it or provider.records.url"));
             }
             (StoreKind::Db, _) => settings.check().map_err(|error| bad(&error.to_string()))?,
-            (StoreKind::Redis, Some("redis")) if settings.ca.is_some() => {
-                return Err(bad("must begin with rediss:// because control.registry.ca_file is set"));
+            (StoreKind::Redis, Some("redis" | "redis+sentinel")) if settings.ca.is_some() => {
+                return Err(bad(
+                    "must begin with rediss:// or rediss+sentinel:// because control.registry.ca_file is set",
+                ));
             }
-            (StoreKind::Redis, Some("redis" | "rediss" | "redis+unix")) => {
+            (
+                StoreKind::Redis,
+                Some("redis" | "rediss" | "redis+unix" | "redis+sentinel" | "rediss+sentinel"),
+            ) => {
                 Store::check_redis(&settings).map_err(|why| bad(&why))?;
             }
             (StoreKind::Redis, _) => {
@@ -297,6 +331,7 @@ mod tests {
                 json!({"registry": {"store": "redis", "url": "redis://cache/abc"}}),
                 "control.registry.url: is not a valid",
             ),
+            (json!({"registry": {"replicas": 1}}), "control.registry.replicas: "),
             (json!({"cluster": {"lease": "14s"}}), "control.cluster.lease: "),
         ];
         for (settings, beginning) in cases {
@@ -306,6 +341,20 @@ mod tests {
         let several = config(json!({"registry": redis, "cluster": {"enabled": true, "advertise": "a:7750"}}));
         assert_eq!((several.check(), several.warnings()), (Ok(()), Vec::new()));
         assert!(Config::default().warnings()[0].contains("one instance only"));
+    }
+
+    #[test]
+    fn sentinel_urls_are_validated() {
+        let check = |rest| {
+            config(json!({"registry": {"store": "redis", "url": format!("redis+sentinel://{rest}")}})).check()
+        };
+        for rest in ["a/main", "gm:s3cret@a:1,[::1],[::1]:2/main/3"] {
+            assert_eq!(check(rest), Ok(()));
+        }
+        for rest in ["a", "a/", "/main", "a,,b/main", ":s3cret@a:x/main", "a/main/x", "a/main?db=1"] {
+            let error = check(rest).unwrap_err().to_string();
+            assert!(error.contains("MASTER_NAME") && !error.contains("s3cret"), "{error}");
+        }
     }
 
     #[test]

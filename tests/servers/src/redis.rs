@@ -1,4 +1,4 @@
-//! A private Redis server with an append-only file.
+//! A private Redis server with an append-only file, or a Sentinel.
 
 use std::process::{Child, Command};
 
@@ -26,16 +26,38 @@ impl Redis {
         Ok(redis)
     }
 
+    /// Starts a replica of the server at `port`. It synchronizes in the background.
+    pub fn replica_of(port: u16) -> Result<Self> {
+        Self::start(&["--replicaof", "127.0.0.1", &port.to_string()])
+    }
+
+    /// Starts a Sentinel that monitors this server as `main`, with a quorum of 1 and further configuration lines.
+    pub fn sentinel(&self, lines: &str) -> Result<Self> {
+        let port = net::port::reserve()?.port();
+        let dir = TempDir::new()?;
+        let file = dir.path().join("sentinel.conf");
+        let monitor = format!("sentinel monitor main 127.0.0.1 {} 1", self.port);
+        std::fs::write(&file, format!("bind 127.0.0.1\nport {port}\n{monitor}\n{lines}\n"))?;
+        let child = program::start(server_command()?.arg(file).arg("--sentinel"), "+monitor")?;
+        Ok(Self { port, arguments: Vec::new(), dir, child: Some(child) })
+    }
+
+    /// Runs a command, whose words are separated by spaces, and returns the reply.
+    pub fn cli(&self, command: &str) -> Result<String> {
+        let mut cli = Command::new(program::find("redis-cli")?);
+        program::run(cli.args(["-h", "127.0.0.1", "-p", &self.port.to_string()]).args(command.split(' ')))
+    }
+
     /// Starts the server again after [`kill`](Self::kill).
     pub fn run(&mut self) -> Result<()> {
-        let mut command = Command::new("setpriv");
-        // Redis logs to standard output.
-        command.args(["--pdeathsig", "KILL", "--", "sh", "-c", r#"exec "$0" "$@" >&2"#]);
-        command.arg(program::find("redis-server")?).args([
+        let mut command = server_command()?;
+        command.args([
             "--bind",
             "127.0.0.1",
             "--port",
             &self.port.to_string(),
+            "--repl-diskless-sync-delay",
+            "0",
         ]);
         command
             .args(["--appendonly", "yes", "--appendfsync", "always", "--save", "", "--dir"])
@@ -57,4 +79,12 @@ impl Drop for Redis {
     fn drop(&mut self) {
         self.kill();
     }
+}
+
+fn server_command() -> Result<Command> {
+    let mut command = Command::new("setpriv");
+    // Redis logs to standard output.
+    command.args(["--pdeathsig", "KILL", "--", "sh", "-c", r#"exec "$0" "$@" >&2"#]);
+    command.arg(program::find("redis-server")?);
+    Ok(command)
 }

@@ -102,9 +102,9 @@ async fn serve(instance: &Arc<Instance>, shutdown: &Shutdown, readiness: &Readin
 /// Keeps the ops port's readiness and warnings current. Never returns.
 async fn report_health(instance: &Instance, readiness: &Readiness) {
     loop {
-        match instance.is_store_available().await {
-            true => readiness.met("store"),
-            false => readiness.unmet("store", "the control store does not reply"),
+        match instance.store_problem().await {
+            None => readiness.met("store"),
+            Some(problem) => readiness.unmet("store", problem),
         }
         match instance.cluster().warnings().join("\n") {
             none if none.is_empty() => readiness.calm("control"),

@@ -1,9 +1,11 @@
 //! Appends this instance's entries to the chain, with group commit. A batch commits only if the key of its first
 //! entry is free, so of two instances that extend the same head exactly one succeeds.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use control_store::{Error, Store, Write};
+use parking_lot::Mutex;
 use serde_json::Value;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
@@ -26,6 +28,7 @@ const CLASHES_QUIET: u32 = 3;
 pub struct AuditLog {
     instance: String,
     queue: mpsc::Sender<Queued>,
+    write_error: Arc<Mutex<Option<Error>>>,
 }
 
 /// The entry is not in the store yet, so its action must not run.
@@ -44,8 +47,14 @@ impl AuditLog {
     /// Starts the writer. Needs a runtime.
     pub fn start(store: Store, instance: &str) -> Self {
         let (queue, queued) = mpsc::channel(QUEUE_MAX);
-        tokio::spawn(write_batches(store, queued));
-        Self { instance: instance.to_owned(), queue }
+        let write_error = Arc::new(Mutex::new(None));
+        tokio::spawn(write_batches(store, queued, write_error.clone()));
+        Self { instance: instance.to_owned(), queue, write_error }
+    }
+
+    /// Returns the error of the batch that is being retried.
+    pub(crate) fn write_error(&self) -> Option<Error> {
+        self.write_error.lock().clone()
     }
 
     /// Appends an entry and waits until it is durable.
@@ -92,7 +101,11 @@ impl AuditLog {
     }
 }
 
-async fn write_batches(store: Store, mut queue: mpsc::Receiver<Queued>) {
+async fn write_batches(
+    store: Store,
+    mut queue: mpsc::Receiver<Queued>,
+    write_error: Arc<Mutex<Option<Error>>>,
+) {
     while let Some(first) = queue.recv().await {
         let (mut entries, mut waiters) = (Vec::new(), Vec::new());
         let (mut next, deadline) = (Some(first), Instant::now() + LINGER);
@@ -109,7 +122,9 @@ async fn write_batches(store: Store, mut queue: mpsc::Receiver<Queued>) {
         }
         let mut batch = Batch { store: &store, entries, clashes: 0, in_doubt: None };
         while let Err(error) = batch.append().await {
-            tracing::warn!(%error, "failed to write the audit log; retrying");
+            if write_error.lock().replace(error.clone()).is_none() {
+                tracing::warn!(%error, "failed to write the audit log; retrying");
+            }
             if queue.is_closed() {
                 let lost = batch.entries.len() + queue.len();
                 metrics::counter!("linkstead_control_audit_dropped_total").increment(lost as u64);
@@ -120,6 +135,7 @@ async fn write_batches(store: Store, mut queue: mpsc::Receiver<Queued>) {
             }
             sleep(RETRY_DELAY).await;
         }
+        *write_error.lock() = None;
         metrics::counter!("linkstead_control_audit_entries_total").increment(batch.entries.len() as u64);
         for waiter in waiters {
             // The request may have timed out.
@@ -145,9 +161,14 @@ impl Batch<'_> {
             // The head is read first: if it is beyond the entry in doubt, that commit can no longer be applied.
             let head = self.head().await?;
             if let Some(Head { seq, hash }) = &self.in_doubt
-                && self.store.get::<Value>(&key(*seq)).await?.is_some_and(|row| row.value["hash"] == **hash)
+                && let Some(row) = self.store.get::<Value>(&key(*seq)).await?
+                && row.value["hash"] == **hash
             {
-                return Ok(());
+                if self.store.confirm(&row.key, row.version).await? {
+                    return Ok(());
+                }
+                self.clashed().await;
+                continue;
             }
             let head = self.entries.iter_mut().fold(head, |head, entry| entry.link(head));
             let first = &self.entries[0];

@@ -53,13 +53,28 @@ async fn renew_lease(cluster: &Cluster) {
         let renewed = cluster.renew_lease().await;
         due = began
             + if renewed.is_ok() { cluster.0.config.cluster.heartbeat.0 } else { poll_interval(cluster) };
-        ignore("lease", renewed);
+        let before = std::mem::replace(&mut *cluster.0.lease_error.lock(), renewed.clone().err());
+        match (before, renewed) {
+            (None, Err(error)) => {
+                tracing::warn!(%error, "failed to renew this instance's lease; not ready, and retrying")
+            }
+            (Some(_), Ok(())) => tracing::info!("the control store accepts writes again"),
+            _ => {}
+        }
+    }
+}
+
+/// Restarts a measurement while the store rejects writes, because no holder can renew its lease then.
+fn reset_if_unwritable(cluster: &Cluster, staleness: &mut Staleness) {
+    if cluster.lease_error().is_some() {
+        *staleness = Staleness::default();
     }
 }
 
 async fn poll_members(cluster: &Cluster) {
     let mut staleness = Staleness::default();
     loop {
+        reset_if_unwritable(cluster, &mut staleness);
         let polled = cluster.poll_members(&mut staleness).await;
         match (cluster.0.store_down.swap(polled.is_err(), Ordering::Relaxed), polled) {
             (false, Err(error)) => {
@@ -119,6 +134,7 @@ async fn detect_drift(cluster: &Cluster) {
 async fn reconcile_agents(cluster: &Cluster) {
     let mut reconciler = AgentReconciler::default();
     loop {
+        reset_if_unwritable(cluster, &mut reconciler.claims);
         ignore("agents", reconciler.run(cluster).await);
         sleep(cluster.0.config.cluster.owner_ttl.0 / TOUCHES_PER_TTL).await;
     }
@@ -127,6 +143,7 @@ async fn reconcile_agents(cluster: &Cluster) {
 async fn reconcile_tasks(cluster: &Cluster) {
     let mut staleness = Staleness::default();
     loop {
+        reset_if_unwritable(cluster, &mut staleness);
         ignore("tasks", cluster.reconcile_tasks(&mut staleness).await);
         sleep(poll_interval(cluster)).await;
     }

@@ -55,6 +55,11 @@ impl Cluster {
         Ok(())
     }
 
+    /// Returns the error of the last renewal. A store that is full or lacks its replicas still serves reads.
+    pub(crate) fn lease_error(&self) -> Option<Error> {
+        self.0.lease_error.lock().clone()
+    }
+
     pub(super) async fn release_lease(&self) -> Result<(), Error> {
         match self.0.store.get::<Member>(&format!("{PREFIX}{}", self.instance())).await? {
             Some(row) if row.value.epoch == self.0.member.epoch => self.remove_member(&row).await.map(drop),

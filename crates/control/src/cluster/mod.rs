@@ -81,6 +81,7 @@ struct State {
     store: Store,
     /// Whether the last membership poll failed. Calls then do not wait for the store.
     store_down: AtomicBool,
+    lease_error: Mutex<Option<control_store::Error>>,
     members: Mutex<BTreeMap<String, Member>>,
     peers: Peers,
     registry: Registry,
@@ -115,6 +116,7 @@ impl Cluster {
             registry: Registry::new(store.clone()),
             store,
             store_down: AtomicBool::new(false),
+            lease_error: Mutex::default(),
             members: Mutex::default(),
             peers,
             sessions: Mutex::default(),

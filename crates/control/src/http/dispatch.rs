@@ -137,7 +137,7 @@ async fn page(app: &App, path: &str) -> Result<Response> {
     Ok(match path {
         "/livez" => "alive\n".into_response(),
         "/readyz" if app.not_ready.is_cancelled() => not_ready("stopping\n"),
-        "/readyz" if app.is_store_available().await => "ready\n".into_response(),
+        "/readyz" if app.check_store().await.is_ok() => "ready\n".into_response(),
         "/readyz" => not_ready("the store is unavailable\n"),
         _ => {
             let file = crate::console::file(if path == "/" { "/index.html" } else { path });

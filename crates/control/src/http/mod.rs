@@ -24,7 +24,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use agent::Scope;
-use control_store::Store;
+use control_store::{Error, Store};
 use parking_lot::Mutex;
 use serde_json::Value;
 use tokio::sync::Semaphore;
@@ -101,8 +101,14 @@ impl App {
         &self.base_url
     }
 
-    pub async fn is_store_available(&self) -> bool {
-        matches!(tokio::time::timeout(READY_TIMEOUT, self.access.needs_setup()).await, Ok(Ok(_)))
+    /// Reads from the store, and checks the latest writes. On a full disk, a lease may still fit when an audit entry
+    /// does not.
+    pub async fn check_store(&self) -> Result<(), Error> {
+        if let Some(error) = self.cluster.lease_error().or_else(|| self.audit.write_error()) {
+            return Err(error);
+        }
+        let read = tokio::time::timeout(READY_TIMEOUT, self.access.needs_setup()).await;
+        read.map_err(|_| Error::Unavailable(format!("no reply within {READY_TIMEOUT:?}")))?.map(drop)
     }
 
     /// Puts the token in the fragment, which a browser sends to no server or log.

@@ -113,9 +113,14 @@ impl Instance {
         Ok(self.app.setup_link(&token, None))
     }
 
-    /// Returns whether the store replies within a second.
+    /// Returns whether the store accepts writes, and replies within a second.
     pub async fn is_store_available(&self) -> bool {
-        self.app.is_store_available().await
+        self.store_problem().await.is_none()
+    }
+
+    /// Returns the reason that the store is not [available](Self::is_store_available).
+    pub async fn store_problem(&self) -> Option<String> {
+        self.app.check_store().await.err().map(|error| error.to_string())
     }
 
     /// Makes `/readyz` fail, so that the load balancer picks other instances. Requests are still served.

@@ -115,7 +115,11 @@ impl World {
     }
 
     pub async fn with(edit: impl FnOnce(&mut Config)) -> Self {
-        let (mut config, store) = (config(), Store::memory().unwrap());
+        Self::on(Store::memory().unwrap(), edit).await
+    }
+
+    pub async fn on(store: Store, edit: impl FnOnce(&mut Config)) -> Self {
+        let mut config = config();
         edit(&mut config);
         let instances = [instance(&config, "a", &store).await, instance(&config, "b", &store).await];
         let game =
