@@ -3,7 +3,7 @@
 
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, readFileSync } from "node:fs";
-import { createServer } from "node:http";
+import { createServer, request } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
@@ -91,6 +91,23 @@ export async function play(account) {
   })`);
   await page.bringToFront();
   return player;
+}
+
+/** Starts a proxy that serves the console under `/gm/` with basic authentication, and returns that address. */
+export async function startProxy() {
+  const server = createServer((incoming, response) => {
+    const { method, headers, url = "" } = incoming;
+    if (!url.startsWith("/gm/")) return void response.writeHead(404).end();
+    if (headers.authorization !== `Basic ${btoa("staff:door")}`)
+      return void response.writeHead(401, { "www-authenticate": 'Basic realm="staff"' }).end();
+    const forwarded = request(consoles[0], { method, headers, path: url.slice("/gm".length) }, (reply) =>
+      reply.pipe(response.writeHead(reply.statusCode ?? 502, reply.headers)),
+    );
+    incoming.pipe(forwarded.on("error", () => response.destroy()));
+  }).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  cleanups.push(() => server.close().closeAllConnections());
+  return `http://127.0.0.1:${Object(server.address()).port}/gm/`;
 }
 
 /** Returns the open dialog, or else the page. @param {Page} on */

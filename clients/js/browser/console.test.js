@@ -10,7 +10,7 @@ import { after, afterEach, before, describe, it } from "node:test";
 
 import { HOSTILE, PASSWORD, PHONE, U64_MAX, bots, button, coins, consoles, control } from "./console-session.js";
 import { faults, follow, invite, newBrowser, open, page, picture, pictures, play } from "./console-session.js";
-import { press, record, see, setUp, setupLink, start, stop, submit, type } from "./console-session.js";
+import { press, record, see, setUp, setupLink, start, startProxy, stop, submit, type } from "./console-session.js";
 
 /** @typedef {import("playwright-core").Page} Page */
 
@@ -207,6 +207,7 @@ describe("the console of the bazaar", { timeout: 600_000 }, () => {
     const [download] = await Promise.all([page.waitForEvent("download"), follow("Export CSV")]);
     const csv = readFileSync(await download.path(), "utf8");
     assert.match(csv, new RegExp(`record\\.set.*${U64_MAX}`));
+    assert.ok(csv.startsWith("\ufeff"));
     assert.doesNotMatch(csv, /player\.ban/);
   });
 
@@ -252,6 +253,38 @@ describe("the console of the bazaar", { timeout: 600_000 }, () => {
     await page.getByRole("row", { name: /^cat/ }).getByRole("button", { name: "Delete" }).click();
     await submit("Delete");
     await see("Your session has ended.", other);
+  });
+
+  it("needs a proxy's password only once", async () => {
+    const address = await startProxy();
+    // The browser caches this login, and has no way to get it again.
+    await other.goto(`${address.replace("//", "//staff:door@")}livez`);
+    await other.goto(address);
+    await type({ Name: "bob", Password: PASSWORD }, other);
+    await press("Log in", other);
+    await follow("Topology", other);
+    await see("linkd-1", other);
+  });
+
+  it("shares a player's audit entries across time zones", async () => {
+    const devtools = await page.context().newCDPSession(page);
+    await devtools.send("Emulation.setTimezoneOverride", { timezoneId: "Asia/Shanghai" });
+    await open(`players?${new URLSearchParams({ account: HOSTILE })}`);
+    await page.locator('main a[href^="#/audit"]').click();
+    const since = page.locator("[name=since]");
+    await since.fill("2020-11-01T14:30");
+    await press("Filter");
+    await page.waitForURL(/since=2020-11-01T06%3A30/);
+    await devtools.send("Emulation.setTimezoneOverride", { timezoneId: "America/New_York" });
+    await page.reload();
+    // New York had this time twice, and the link means the second.
+    assert.equal(await since.inputValue(), "2020-11-01T01:30");
+    await type({ Function: "player.ban" });
+    await press("Filter");
+    await page.waitForURL(/player\.ban.*since=2020-11-01T06%3A30/);
+    await page.getByRole("row", { name: /E[SD]T ann invoke player.ban/ }).first().waitFor();
+    await picture("audit-of-player");
+    await devtools.detach();
   });
 
   it("issues and revokes a token", async () => {

@@ -56,6 +56,7 @@ pub struct ExportArgs {
 enum Format {
     Json,
     Csv,
+    CsvBom,
 }
 
 pub async fn run(command: Command) -> Result<(), Failed> {
@@ -99,6 +100,7 @@ async fn export(args: ExportArgs) -> Result<(), Failed> {
     let format = match args.format {
         Format::Json => audit::Format::Json,
         Format::Csv => audit::Format::Csv,
+        Format::CsvBom => audit::Format::CsvBom,
     };
     let export = Export::start(open(&args.given).await?, format, move |entry| filter.matches(entry)).await;
     let mut export = export.context("failed to read the audit log")?;

@@ -29,8 +29,13 @@ export function search(query) {
   return present.length > 0 ? `?${new URLSearchParams(present)}` : "";
 }
 
-/** @param {string} path @param {Query} [query] */
-export const url = (path, query = {}) => `api/v1${path}${search(query)}`;
+/**
+ * Returns the address of a route. It omits a login in the page's own address, which `fetch` would refuse.
+ * @param {string} path
+ * @param {Query} [query]
+ */
+export const url = (path, query = {}) =>
+  new URL(`api/v1${path}${search(query)}`, location.origin + location.pathname).href;
 
 /** @param {Scope} scope @param {string[]} parts */
 export const scoped = (scope, ...parts) =>
@@ -38,9 +43,12 @@ export const scoped = (scope, ...parts) =>
 
 /** @template T @param {string} address @param {RequestInit} options @param {string} lost the error without a reply */
 async function request(address, options, lost) {
+  const headers = new Headers(options.headers);
+  // The server then returns 403 for 401, which would make the browser prompt for a proxy's password again.
+  headers.set("X-Linkstead-Console", "1");
   let response, body;
   try {
-    response = await fetch(address, options);
+    response = await fetch(address, { ...options, headers });
     body = parse(await response.text());
   } catch {
     // A load balancer's error page is no JSON.

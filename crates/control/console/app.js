@@ -16,6 +16,8 @@ import { action, card, empty, facts, failure, hint, icon, mono, row, stack } fro
 /** @import { View } from "./views.js" */
 
 const NO_SCOPE = { game: "", env: "" };
+/** Consoles under different paths of a host share the browser's storage. */
+const SCOPE_PREFERENCE = `scope${location.pathname.replace(/\/[^/]*$/, "")}`;
 const THEMES = /** @type {const} */ (["auto", "light", "dark"]);
 const PENDING_POLL_MS = 5_000;
 
@@ -195,7 +197,7 @@ async function route(session) {
     // A link never falls back to another scope, where the same action would hit other players.
     const named = (/** @type {string | null} */ wanted) => scopes.find((it) => scopeName(it) === wanted);
     const scope =
-      (parameters.has("scope") ? named(parameters.get("scope")) : (named(preference("scope")) ?? scopes[0])) ??
+      (parameters.has("scope") ? named(parameters.get("scope")) : (named(preference(SCOPE_PREFERENCE)) ?? scopes[0])) ??
       NO_SCOPE;
     /** @type {{ functions: Offered[] }} */
     const { functions } = scope.game && !view.unscoped ? await get(scoped(scope, "functions")) : { functions: [] };
@@ -205,7 +207,7 @@ async function route(session) {
     drawNavigation(page, view);
     drawScopes(page, view, scopes);
     if (scope.game) {
-      preference("scope", scopeName(scope));
+      preference(SCOPE_PREFERENCE, scopeName(scope));
       history.replaceState(null, "", page.href(view.name, Object.fromEntries(parameters)));
       void repeat(signal, PENDING_POLL_MS, () => countPending(page, view));
     }

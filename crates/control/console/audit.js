@@ -13,7 +13,7 @@ import { action, badge, card, failure, json, mono, muted, row, table, text, time
 
 const VERIFY_TIMEOUT_MS = 10 * 60_000;
 const TARGET_LENGTH_MAX = 100;
-const FILTERS = /** @type {const} */ (["actor", "action", "function", "text", "outcome", "since", "until"]);
+const FILTERS = /** @type {const} */ (["actor", "action", "function", "account", "text", "outcome", "since", "until"]);
 
 /** Returns the API's filters for the view's parameters. @param {Page} page */
 function queryOf(page) {
@@ -21,9 +21,29 @@ function queryOf(page) {
   return {
     ...plain,
     ...(page.parameter("here") && page.scope),
-    since_ms: Date.parse(since),
-    until_ms: Date.parse(until),
+    since_ms: Math.max(Date.parse(since), 0),
+    until_ms: Math.max(Date.parse(until), 0),
   };
+}
+
+/** Returns an instant as the value of a field in the browser's time zone. @param {string} instant */
+function localTime(instant) {
+  const date = new Date(instant);
+  const shifted = new Date(date.getTime() - date.getTimezoneOffset() * 60_000);
+  return shifted.toJSON()?.replace(/(:00)?\.\d+Z$/, "") ?? "";
+}
+
+/**
+ * Returns a filter's parameter. A time is in UTC, so that a shared link selects the same entries in any time zone.
+ * @param {Page} page
+ * @param {HTMLInputElement | HTMLSelectElement} control
+ */
+function parameterOf(page, { name, type, value }) {
+  // A player's name may begin or end with a space.
+  if (name === "account" || name === "text") return value;
+  if (type !== "datetime-local") return value.trim();
+  // A local time is ambiguous when clocks go back, so an unchanged field keeps its instant.
+  return new Date(value === localTime(page.parameter(name)) ? page.parameter(name) : value).toJSON();
 }
 
 /** @param {Page} page */
@@ -32,11 +52,12 @@ function filters(page) {
   const controls = FILTERS.map((name) => {
     const value = page.parameter(name);
     if (name === "outcome") return select([["", t("any")], ...outcomes], value, { name });
-    return input({ name, value, type: name === "since" || name === "until" ? "datetime-local" : "text" });
+    if (name === "since" || name === "until") return input({ name, value: localTime(value), type: "datetime-local" });
+    return input({ name, value, type: "text" });
   });
   const here = checkbox(page.parameter("here") !== "");
   const apply = () =>
-    page.go("audit", { ...Object.fromEntries(controls.map((it) => [it.name, it.value.trim()])), here: here.checked });
+    page.go("audit", { ...Object.fromEntries(controls.map((it) => [it.name, parameterOf(page, it)])), here: here.checked });
   const fields = controls.map((control, at) => field(t(`filter.${FILTERS[at]}`), control));
   const buttons = [
     submitButton(t("applyFilters")),
@@ -104,11 +125,11 @@ async function entries(page) {
 /** @param {Page} page */
 export function audit(page) {
   const verdict = el("div", { class: "stack", role: "status" });
-  const exports = ["csv", "json"].map((format) =>
+  const exports = Object.entries({ CSV: "csv_bom", JSON: "json" }).map(([label, format]) =>
     el(
       "a",
       { class: "button", download: "", href: url("/audit/export", { ...queryOf(page), format }) },
-      t("exportAs", format.toUpperCase()),
+      t("exportAs", label),
     ),
   );
   return [

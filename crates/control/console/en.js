@@ -316,6 +316,7 @@ export const en = {
   "filter.actor": "Operator",
   "filter.action": "Action",
   "filter.function": "Function",
+  "filter.account": "Player",
   "filter.text": "Details contain",
   "filter.outcome": "Outcome",
   "filter.since": "From",

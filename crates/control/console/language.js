@@ -48,4 +48,4 @@ export const clock = (ms) => new Date(ms).toLocaleTimeString(locale(), { hourCyc
 
 /** @param {number} ms */
 export const dateTime = (ms) =>
-  new Date(ms).toLocaleString(locale(), { dateStyle: "medium", timeStyle: "medium", hourCycle: "h23" });
+  new Date(ms).toLocaleString(locale(), { dateStyle: "medium", timeStyle: "long", hourCycle: "h23" });

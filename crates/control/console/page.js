@@ -37,7 +37,9 @@ export class Page {
    * @param {Query} [query]
    */
   href(view, query = {}) {
-    return `#/${view}${search({ scope: this.scope.game && scopeName(this.scope), ...query })}`;
+    const address = `#/${view}${search({ scope: this.scope.game && scopeName(this.scope), ...query })}`;
+    // Chat programs leave final punctuation out of a link, which would then name another player.
+    return address.replace(/[.*_-]$/, (last) => `%${last.charCodeAt(0).toString(16)}`);
   }
 
   /** Opens a view, or reloads it if it is open. @param {string} view @param {Query} [query] */

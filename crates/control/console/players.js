@@ -109,7 +109,7 @@ async function profile(page, refresh) {
       ]),
     unreached.length > 0 && hint(t("unreached", unreached.join(", "))),
     truncated && hint(t("moreRecords")),
-    page.session.audit && row(link(page.href("audit", { text: account }), t("auditOfPlayer"))),
+    page.session.audit && row(link(page.href("audit", { account }), t("auditOfPlayer"))),
   );
   const cards = records.map(({ table, key, value, omitted }) =>
     omitted
@@ -129,7 +129,7 @@ export function players(page) {
   const query = form(
     [field(t("account"), account)],
     [submitButton(t("lookUp"))],
-    () => page.go("players", { account: required(account) }),
+    () => page.go("players", { account: account.value || required(account) }),
     "toolbar",
   );
   return [

@@ -317,6 +317,7 @@ export const zh = {
   "filter.actor": "操作员",
   "filter.action": "操作",
   "filter.function": "函数",
+  "filter.account": "玩家",
   "filter.text": "详情包含",
   "filter.outcome": "结果",
   "filter.since": "起始时间",

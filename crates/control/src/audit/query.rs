@@ -44,8 +44,10 @@ pub struct Filter {
     pub function: Option<String>,
     pub game: Option<String>,
     pub env: Option<String>,
-    /// A substring of the detail's JSON.
+    /// A substring of the detail's JSON, or of a text in it.
     pub text: Option<String>,
+    /// The whole value of an argument, or of a part of a record's key.
+    pub account: Option<String>,
     pub since_ms: Option<u64>,
     pub until_ms: Option<u64>,
 }
@@ -63,7 +65,31 @@ impl Filter {
             && self.outcome.is_none_or(|outcome| outcome == entry.outcome)
             && self.since_ms.is_none_or(|since| entry.at_ms >= since)
             && self.until_ms.is_none_or(|until| entry.at_ms < until)
-            && self.text.as_ref().is_none_or(|text| json!(entry.detail).to_string().contains(text))
+            && self.text.as_ref().is_none_or(|text| contains_text(&json!(entry.detail).to_string(), text))
+            && self.account.as_ref().is_none_or(|account| {
+                entry.detail.get("arguments").is_some_and(|arguments| names_account(arguments, account))
+            })
+    }
+}
+
+/// JSON escapes quotes and backslashes, and does so twice in a record's key, which is JSON inside a string.
+fn contains_text(json: &str, text: &str) -> bool {
+    let escape = |text: &String| {
+        let quoted = json!(text).to_string();
+        Some(quoted[1..quoted.len() - 1].to_owned())
+    };
+    std::iter::successors(Some(text.to_owned()), escape).take(3).any(|form| json.contains(&form))
+}
+
+fn names_account(value: &Value, account: &str) -> bool {
+    match value {
+        // A record's key and truncated arguments are JSON inside a string.
+        Value::String(text) => {
+            text == account || text.starts_with(['"', '[', '{']) && text.contains(&json!(account).to_string())
+        }
+        Value::Array(items) => items.iter().any(|item| names_account(item, account)),
+        Value::Object(fields) => fields.values().any(|field| names_account(field, account)),
+        _ => false,
     }
 }
 
@@ -112,6 +138,8 @@ pub enum Format {
     #[default]
     Json,
     Csv,
+    /// CSV with a byte order mark, without which Excel does not read it as UTF-8.
+    CsvBom,
 }
 
 /// An export of the entries that existed at its start. It holds one page in memory.
@@ -153,6 +181,7 @@ impl Export {
         let mut chunk = match (first, self.format) {
             (1, Format::Json) => b"[".to_vec(),
             (1, Format::Csv) => csv_row(COLUMNS.map(str::to_owned)),
+            (1, Format::CsvBom) => ["\u{feff}".into(), csv_row(COLUMNS.map(str::to_owned))].concat(),
             _ => Vec::new(),
         };
         for Row { value, .. } in rows {
@@ -162,7 +191,7 @@ impl Export {
                 let separator = if std::mem::take(&mut self.is_empty) { "" } else { "," };
                 chunk.extend(match self.format {
                     Format::Json => format!("{separator}\n{value}").into_bytes(),
-                    Format::Csv => csv_row(cells(&value)),
+                    Format::Csv | Format::CsvBom => csv_row(cells(&value)),
                 });
             }
         }
@@ -187,11 +216,20 @@ fn cells(entry: &Value) -> [String; COLUMNS.len()] {
                 .to_string()
         }
         "game" | "env" => text(&entry["scope"][column]),
+        "detail" => without_inner_formulas(&text(&entry[column])),
         _ => text(&entry[column]),
     })
 }
 
-/// Quotes every cell, so that a spreadsheet that splits at `;` finds no cell inside one.
+/// Escapes each `;` before a formula, because a spreadsheet that splits at `;` would start a cell there. The JSON keeps
+/// its value.
+fn without_inner_formulas(json: &str) -> String {
+    let mut parts = json.split(';');
+    let first = parts.next().unwrap_or_default().to_owned();
+    parts.fold(first, |whole, part| whole + if is_formula(part) { "\\u003b" } else { ";" } + part)
+}
+
+/// Quotes every cell.
 fn csv_row(cells: [String; COLUMNS.len()]) -> Vec<u8> {
     let mut writer = csv::WriterBuilder::new().quote_style(csv::QuoteStyle::Always).from_writer(Vec::new());
     writer.write_record(cells.map(without_formula)).expect("writing to memory cannot fail");
@@ -200,9 +238,10 @@ fn csv_row(cells: [String; COLUMNS.len()]) -> Vec<u8> {
 
 /// Prefixes an apostrophe to text that a spreadsheet would evaluate.
 fn without_formula(cell: String) -> String {
-    let is_formula = cell.starts_with(['\t', '\r', '\n'])
-        || cell
-            .trim_start()
-            .starts_with(['=', '+', '-', '@', '\u{ff1d}', '\u{ff0b}', '\u{ff0d}', '\u{ff20}']);
-    if is_formula { format!("'{cell}") } else { cell }
+    if is_formula(&cell) { format!("'{cell}") } else { cell }
+}
+
+fn is_formula(cell: &str) -> bool {
+    cell.starts_with(['\t', '\r', '\n'])
+        || cell.trim_start().starts_with(['=', '+', '-', '@', '\u{ff1d}', '\u{ff0b}', '\u{ff0d}', '\u{ff20}'])
 }

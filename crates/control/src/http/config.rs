@@ -8,6 +8,8 @@ use node::config::{BadSetting, NodeConfig, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::route::is_valid_segment;
+
 const CONNECTIONS_LIMIT: usize = 1_000_000;
 const TIMEOUT_MAX: Duration = Duration::from_secs(3_600);
 
@@ -20,8 +22,8 @@ pub struct HttpConfig {
     pub listen: SocketAddr,
     /// Confirms that operators reach this port only through a load balancer or proxy that ends TLS.
     pub behind_proxy: bool,
-    /// The URL that operators open, such as `https://gm.example.com`. Set-up links begin with it, and with `https`
-    /// the session cookie is `Secure`. Empty: the listen address.
+    /// The URL that operators open, such as `https://gm.example.com` or `https://example.com/gm`. Set-up links begin
+    /// with it, and with `https` the session cookie is `Secure`. Empty: the listen address.
     pub public_url: String,
     /// Addresses or networks, such as `10.0.0.0/8`, whose `X-Forwarded-For` header gives the client's address
     /// for login limits and the audit log.
@@ -67,7 +69,8 @@ impl HttpConfig {
         if !self.public_url.is_empty() && self.public_origin().is_none() {
             return bad(
                 "public_url",
-                "expected a URL without a path, such as https://gm.example.com".to_owned(),
+                "expected a URL such as https://gm.example.com or https://example.com/gm, with only letters, digits, \
+                 '.', '_' and '-' in the parts of its path".to_owned(),
             );
         }
         if let Some(text) = self.trusted_proxies.iter().find(|text| parse_network(text).is_none()) {
@@ -110,11 +113,19 @@ impl HttpConfig {
         let (scheme, host) = (url.scheme_str()?, url.authority()?.as_str());
         let default_port =
             [("http", ":80"), ("https", ":443")].into_iter().find(|(name, _)| *name == scheme)?.1;
-        let is_bare = url.path() == "/" && !self.public_url.contains(['@', '?', '#']);
+        let is_plain = |part: &str| !part.is_empty() && is_valid_segment(part);
+        let is_bare =
+            self.path_prefix().split('/').skip(1).all(is_plain) && !self.public_url.contains(['@', '?', '#']);
         is_bare.then(|| format!("{scheme}://{}", host.strip_suffix(default_port).unwrap_or(host)))
     }
 
-    pub(super) fn base_url(&self, mut bound: SocketAddr) -> String {
+    /// Returns the path of the public URL without a trailing slash, such as `/gm`.
+    pub(super) fn path_prefix(&self) -> &str {
+        let path = self.public_url.match_indices('/').nth(2).map_or("", |(at, _)| &self.public_url[at..]);
+        path.trim_end_matches('/')
+    }
+
+    pub(super) fn origin(&self, mut bound: SocketAddr) -> String {
         if bound.ip().is_unspecified() {
             bound.set_ip(Ipv4Addr::LOCALHOST.into());
         }
@@ -128,15 +139,22 @@ impl HttpConfig {
             networks.any(|(network, prefix)| (network ^ bits(address)).leading_zeros() >= prefix)
         };
         let lines = headers.get_all("x-forwarded-for").iter().rev();
-        let mut hops = lines.flat_map(|line| line.to_str().unwrap_or_default().rsplit(','));
+        let mut hops = lines.flat_map(|line| line.as_bytes().rsplit(|byte| *byte == b','));
         let mut client = peer;
         while is_trusted(client)
-            && let Some(Ok(earlier)) = hops.next().map(|hop| hop.trim().parse())
+            && let Some(earlier) = hops.next().and_then(parse_hop)
         {
             client = earlier;
         }
         client.to_canonical()
     }
+}
+
+/// Parses an entry of `X-Forwarded-For`. Some proxies add the client's port, or brackets around an IPv6 address.
+fn parse_hop(hop: &[u8]) -> Option<IpAddr> {
+    let hop = str::from_utf8(hop).ok()?.trim();
+    let address = |text: &str| text.trim_matches(['[', ']']).split('%').next()?.parse().ok();
+    address(hop).or_else(|| address(hop.rsplit_once(':').filter(|(_, port)| port.parse::<u16>().is_ok())?.0))
 }
 
 /// Returns the address and the prefix length, both in IPv6 form.
@@ -176,7 +194,15 @@ mod tests {
             |url: &str| HttpConfig { public_url: url.into(), ..HttpConfig::default() }.public_origin();
         assert_eq!(origin("https://GM.example.com:443/").unwrap(), "https://gm.example.com");
         assert_eq!(origin("http://gm.example.com:8080").unwrap(), "http://gm.example.com:8080");
-        for url in ["gm.example.com", "ftp://gm", "https://gm/console", "https://ann@gm", "https://gm?x"] {
+        for url in [
+            "gm.example.com",
+            "ftp://gm",
+            "https://gm/a;b",
+            "https://gm/../a",
+            "https://gm//a",
+            "https://ann@gm",
+            "https://gm?x",
+        ] {
             assert_eq!(origin(url), None, "{url}");
         }
     }
@@ -188,6 +214,11 @@ mod tests {
             ("192.0.2.1", "192.0.2.9", "192.0.2.1"),
             ("10.0.0.1", "192.0.2.8, 192.0.2.9, 10.1.1.1", "192.0.2.9"),
             ("::ffff:10.0.0.1", "192.0.2.9", "192.0.2.9"),
+            ("10.0.0.1", "玩家, 192.0.2.9:50123, 10.1.1.1:80", "192.0.2.9"),
+            ("10.0.0.1", "[2001:db8::7]:443", "2001:db8::7"),
+            ("10.0.0.1", "[2001:db8::7]", "2001:db8::7"),
+            ("10.0.0.1", "2001:db8::7:443", "2001:db8::7:443"),
+            ("10.0.0.1", "192.0.2.9:x", "10.0.0.1"),
             ("10.0.0.1", "192.0.2.9, unknown", "10.0.0.1"),
         ] {
             let mut headers = HeaderMap::new();

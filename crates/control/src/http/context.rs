@@ -4,8 +4,8 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use agent::{Caller, Scope};
+use axum::http::HeaderMap;
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, header};
 use node::trace::{self, Span};
 
 use super::App;
@@ -14,7 +14,6 @@ use crate::api_error::{ApiError, Result};
 use crate::audit::{Entry, NotStored, Outcome};
 use crate::secret::random_hex;
 
-pub(super) const COOKIE: &str = "linkstead-session";
 const SPAN: &str = "control call";
 const IDEMPOTENCY_KEY_BYTES_MAX: usize = 128;
 
@@ -124,28 +123,4 @@ impl From<NotStored> for ApiError {
 /// Returns a header's value; empty if it is not ASCII.
 pub(super) fn text<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
     headers.get(name).map(|value| value.to_str().unwrap_or_default())
-}
-
-pub(super) fn cookie(headers: &HeaderMap) -> Option<&str> {
-    // Other programs on this host may set cookies that are not ASCII.
-    let pairs =
-        headers.get_all(header::COOKIE).iter().flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
-    pairs
-        .filter_map(|pair| str::from_utf8(pair).ok())
-        .find_map(|pair| pair.trim().strip_prefix(COOKIE)?.strip_prefix('='))
-}
-
-/// A request with an `Authorization` header is never authenticated by its cookie, since it needs no CSRF token.
-pub(super) async fn authenticate(app: &App, headers: &HeaderMap) -> Result<Principal> {
-    let principal = match (text(headers, "authorization").map(|value| value.split_once(' ')), cookie(headers))
-    {
-        (Some(Some((scheme, secret))), _) if scheme.eq_ignore_ascii_case("bearer") => {
-            app.access.authenticate_token(secret.trim()).await?
-        }
-        (None, Some(cookie)) => app.access.authenticate_cookie(cookie).await?,
-        _ => None,
-    };
-    let why =
-        "the session or token is missing, wrong or expired; log in, or send Authorization: Bearer TOKEN";
-    principal.ok_or_else(|| ApiError::new(401, "unauthenticated", why))
 }

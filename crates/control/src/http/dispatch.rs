@@ -7,12 +7,13 @@ use std::sync::Arc;
 use axum::body::{Body, Bytes, HttpBody};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, Method, Request, StatusCode, header};
-use axum::response::{IntoResponse, Response};
+use axum::response::{IntoResponse, Redirect, Response};
 use hyper::body::Incoming;
 use tokio::time::timeout;
 
-use super::context::{Context, authenticate, text};
-use super::route::{Needs, Route};
+use super::context::{Context, text};
+use super::credentials::authenticate;
+use super::route::{Needs, Route, SEGMENT_BYTES_MAX, is_valid_segment};
 use super::{API_PREFIX, App};
 use crate::access::roles::{Permission, Principal};
 use crate::api_error::{ApiError, Result};
@@ -20,7 +21,6 @@ use crate::audit::Outcome;
 use crate::secret::sha256_hex;
 
 const URL_BYTES_MAX: usize = 4_096;
-const SEGMENT_BYTES_MAX: usize = 128;
 const BODY_BYTES_MAX: usize = 1024 * 1024;
 /// The body of a request without credentials.
 const PUBLIC_BODY_BYTES_MAX: usize = 8 * 1024;
@@ -30,11 +30,16 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; i
 pub(super) async fn respond(app: Arc<App>, peer: IpAddr, request: Request<Incoming>) -> Response {
     let (head, body) = request.into_parts();
     let is_ambiguous = head.headers.contains_key(header::TRANSFER_ENCODING);
+    let is_console = head.headers.contains_key("x-linkstead-console");
     let mut body = Some(Body::new(body));
     let mut response = handle(&app, peer, head, &mut body).await.unwrap_or_else(error_response);
     let status = response.status();
     metrics::counter!("linkstead_control_http_responses_total", "status" => status.as_str().to_owned())
         .increment(1);
+    // After any 401, a browser discards the password that it has sent for a proxy's basic authentication.
+    if is_console && status == StatusCode::UNAUTHORIZED {
+        *response.status_mut() = StatusCode::FORBIDDEN;
+    }
     let is_unread = body.is_some_and(|body| !body.is_end_stream()) || status == StatusCode::REQUEST_TIMEOUT;
     // During a stop, clients move to other instances one response at a time.
     let closes = is_ambiguous || is_unread || app.not_ready.is_cancelled();
@@ -64,9 +69,17 @@ fn error_response(error: ApiError) -> Response {
 
 async fn handle(app: &Arc<App>, peer: IpAddr, head: Parts, body: &mut Option<Body>) -> Result<Response> {
     let path = check_form(&head)?;
+    let prefix = app.config.path_prefix();
+    // A proxy may pass the prefix on or remove it.
+    let path = match path.strip_prefix(prefix) {
+        // The page's relative links need the slash.
+        Some("") => return Ok(Redirect::temporary(&format!("{prefix}/")).into_response()),
+        Some(rest) if rest.starts_with('/') && !path.starts_with(API_PREFIX) => rest,
+        _ => &path,
+    };
     let is_read = head.method == Method::GET || head.method == Method::HEAD;
     let Some(path) = path.strip_prefix(API_PREFIX) else {
-        return if is_read { page(app, &path).await } else { Err(wrong_method(&head.method)) };
+        return if is_read { page(app, path).await } else { Err(wrong_method(&head.method)) };
     };
     let (route, params) = find(app, if is_read { &Method::GET } else { &head.method }, path)?;
     if !is_read {
@@ -115,10 +128,7 @@ fn check_form(head: &Parts) -> Result<String> {
     }
     // An operator's name may contain '@', the only character of a valid path that clients escape.
     let path = head.uri.path().replace("%40", "@");
-    let allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"._-@".contains(&byte);
-    let is_valid =
-        |part: &str| part.len() <= SEGMENT_BYTES_MAX && !part.starts_with('.') && part.bytes().all(allowed);
-    match path.split('/').all(is_valid) {
+    match path.split('/').all(is_valid_segment) {
         true => Ok(path),
         false => Err(ApiError::invalid(format!(
             "invalid path: each part has at most {SEGMENT_BYTES_MAX} letters, digits, '.', '_', '-' and '@', without \
@@ -159,8 +169,8 @@ fn check_origin(app: &App, headers: &HeaderMap) -> Result<()> {
     let Some(origin) = text(headers, "origin") else { return Ok(()) };
     let host = origin.strip_prefix("http://").or(origin.strip_prefix("https://"));
     // Over plain HTTP, a page of the public host could have been forged.
-    let is_downgraded = app.base_url.strip_prefix("https://") == host;
-    if origin == app.base_url || (host.is_some() && host == text(headers, "host") && !is_downgraded) {
+    let is_downgraded = app.origin.strip_prefix("https://") == host;
+    if origin == app.origin || (host.is_some() && host == text(headers, "host") && !is_downgraded) {
         return Ok(());
     }
     let why = "the request comes from a page of another origin; behind a proxy, set control.http.public_url";

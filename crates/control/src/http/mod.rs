@@ -5,6 +5,7 @@
 //! | `config` | the `[control.http]` section |
 //! | `server` | connections, their limits and the graceful stop |
 //! | `dispatch` | validates, authenticates and routes a request |
+//! | `credentials` | API tokens and session cookies in headers |
 //! | `context` | one request's operator and parameters |
 //! | `route` | the entries of the route table, and the reply types |
 //! | `api` | the route table and its handlers |
@@ -13,6 +14,7 @@
 mod api;
 mod config;
 mod context;
+mod credentials;
 mod dispatch;
 mod openapi;
 mod route;
@@ -64,6 +66,7 @@ pub(crate) struct App {
     call_timeout: Duration,
     /// The URL of the console, without a trailing slash.
     base_url: String,
+    origin: String,
     routes: Vec<route::Route>,
     changes: Arc<Semaphore>,
     streams: Arc<Semaphore>,
@@ -85,7 +88,8 @@ impl App {
             aborted: CancellationToken::new(),
             tasks: TaskTracker::new(),
             requests: TaskTracker::new(),
-            base_url: config.http.base_url(addr),
+            base_url: config.http.origin(addr) + config.http.path_prefix(),
+            origin: config.http.origin(addr),
             config: config.http.clone(),
             call_timeout: config.call_timeout.0,
             routes: api::routes(),

@@ -5,7 +5,7 @@ use schemars::SchemaGenerator;
 use schemars::generate::SchemaSettings;
 use serde_json::{Value, json};
 
-use super::context::COOKIE;
+use super::credentials::{COOKIE, TOKEN_HEADER};
 use super::route::{Needs, Route, json_response};
 use super::{API_PREFIX, api};
 use crate::api_error::ApiError;
@@ -21,6 +21,7 @@ pub fn openapi() -> Value {
     let error =
         json_response::<ApiError>("An error. 503: nothing ran. 504: the outcome is unknown.", &mut schemas);
     let session = "Requests other than GET also need the header X-CSRF-Token, with the session's `csrf`.";
+    let token = format!("If a proxy needs Authorization for itself, send the token in {TOKEN_HEADER}.");
     let mut document = json!({
         "openapi": "3.1.0",
         "info": { "title": "Linkstead control plane", "version": "1" },
@@ -30,7 +31,7 @@ pub fn openapi() -> Value {
             "schemas": schemas.take_definitions(true),
             "responses": { "Error": error },
             "securitySchemes": {
-                "token": { "type": "http", "scheme": "bearer" },
+                "token": { "type": "http", "scheme": "bearer", "description": token },
                 "session": { "type": "apiKey", "in": "cookie", "name": COOKIE, "description": session },
             },
         },

@@ -93,3 +93,31 @@ async fn csv_cells_cannot_become_formulas() {
     assert_eq!(cells, ["'=1+1", "'+1", "'-1", "'@sum", "'\t=1", "' =1", "a,\"b\"\n=1"]);
     assert_eq!(&rows[0][14], r#"{"reason":"=1"}"#);
 }
+
+#[tokio::test]
+async fn any_player_name_is_found_and_exported() {
+    let world = World::start().await;
+    let log = AuditLog::start(world.store.clone(), "c");
+    let names = ["the \"boss\"", "back\\slash", " 玩家 & 100%+", "x;=1+1", "joanna", "ann", "account"];
+    for name in names {
+        for arguments in [json!({ "account": name }), json!({ "key": json!([name, 1]).to_string() })] {
+            log.note(Entry::new("mia", "test").with("arguments", arguments));
+        }
+    }
+    log.flush().await.unwrap();
+    for (filter, names) in [("account", &names[..]), ("text", &names[..5])] {
+        for name in names {
+            let escaped = Vec::from_iter(name.bytes().map(|byte| format!("%{byte:02x}"))).concat();
+            assert_eq!(world.audit(&format!("{filter}={escaped}")).await.len(), 2, "{filter} {name}");
+        }
+    }
+    let plain = world.admin.get("/audit/export?format=csv&action=test").await.text;
+    assert_eq!(
+        world.admin.get("/audit/export?format=csv_bom&action=test").await.text,
+        format!("\u{feff}{plain}")
+    );
+    assert!(!plain.contains(";="));
+    let rows = csv::Reader::from_reader(plain.as_bytes()).into_records().step_by(2);
+    let exported = rows.map(|row| row.unwrap()[14].parse::<Value>().unwrap()["arguments"]["account"].clone());
+    assert_eq!(Vec::from_iter(exported), names);
+}

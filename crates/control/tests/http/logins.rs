@@ -80,7 +80,7 @@ async fn token_follows_its_owner() {
     let world = World::start().await;
     let (ann, bob) = (world.operator("ann", "viewer").await, world.operator("bob", "viewer").await);
     let ((token, id), (kept, _)) = (ann.token(false).await, ann.token(false).await);
-    for wrong in ["Bearer lst_00", "Bearer", "Basic cm9vdA==", ""] {
+    for wrong in ["Bearer lst_00", "Bearer", ""] {
         // The valid cookie is ignored.
         ann.with("authorization", wrong).get("/session").await.fails(401, "unauthenticated");
     }

@@ -15,5 +15,6 @@ mod fixture;
 mod logins;
 mod matrix;
 mod operators;
+mod proxies;
 mod tasks;
 mod world;

@@ -29,8 +29,10 @@ pub(super) struct Selection {
     function: Option<String>,
     game: Option<String>,
     env: Option<String>,
-    /// A substring of the JSON of `detail`.
+    /// A substring of the JSON of `detail`, or of a text in it.
     text: Option<String>,
+    /// The whole value of an argument, or of a part of a record's key.
+    account: Option<String>,
     since_ms: Option<u64>,
     until_ms: Option<u64>,
     /// For a listing: the `next` of the previous page.
@@ -57,8 +59,10 @@ pub(super) struct Anchor {
 
 impl Selection {
     fn into_predicate(self, context: &Context) -> impl Fn(&Entry) -> bool + use<> {
-        let Self { actor, action, outcome, function, game, env, text, since_ms, until_ms, .. } = self;
-        let filter = Filter { actor, action, outcome, function, game, env, text, since_ms, until_ms };
+        let Self { actor, action, outcome, function, game, env, text, account, since_ms, until_ms, .. } =
+            self;
+        let filter =
+            Filter { actor, action, outcome, function, game, env, text, account, since_ms, until_ms };
         let principal = context.principal.clone();
         move |entry| principal.has(Permission::Audit, entry.scope.as_ref()) && filter.matches(entry)
     }
@@ -106,7 +110,7 @@ impl Reply for Download {
     fn into_response(self) -> Response {
         let (kind, disposition) = match self.format {
             Format::Json => ("application/json", "attachment; filename=\"audit.json\""),
-            Format::Csv => ("text/csv; charset=utf-8", "attachment; filename=\"audit.csv\""),
+            Format::Csv | Format::CsvBom => ("text/csv; charset=utf-8", "attachment; filename=\"audit.csv\""),
         };
         let chunks = futures_util::stream::unfold(self, async |mut download| {
             Some((download.export.chunk().await.transpose()?, download))

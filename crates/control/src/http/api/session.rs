@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::http::header;
-use axum::response::{IntoResponse, Response};
+use axum::response::{AppendHeaders, IntoResponse, Response};
 use schemars::{JsonSchema, SchemaGenerator};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -12,9 +12,10 @@ use crate::access::operators::Account;
 use crate::access::roles::{Grant, Permission, Principal};
 use crate::api_error::Result;
 use crate::audit::{Entry, Outcome};
-use crate::http::App;
-use crate::http::context::{COOKIE, Context, cookie};
+use crate::http::context::Context;
+use crate::http::credentials::{cookies, set_cookies};
 use crate::http::route::{Empty, Json, Reply};
+use crate::http::{API_PREFIX, App};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
@@ -66,12 +67,12 @@ pub(super) struct Passwords {
     new: String,
 }
 
-/// A reply with its `Set-Cookie` header.
-pub(super) struct WithCookie<T>(String, T);
+/// A reply with its `Set-Cookie` headers.
+pub(super) struct WithCookie<T>([String; 2], T);
 
 impl<T: Serialize + JsonSchema> Reply for WithCookie<T> {
     fn into_response(self) -> Response {
-        ([(header::SET_COOKIE, self.0)], axum::Json(self.1)).into_response()
+        (AppendHeaders(self.0.map(|cookie| (header::SET_COOKIE, cookie))), axum::Json(self.1)).into_response()
     }
 
     fn responses(schemas: &mut SchemaGenerator) -> Value {
@@ -84,9 +85,11 @@ pub(super) async fn info(context: Arc<Context>, _: Empty) -> Result<Json<Info>> 
     Ok(Json(Info { instance: context.app.cluster.instance().to_owned(), version: VERSION, setup_needed }))
 }
 
-pub(super) async fn openapi(_: Arc<Context>, _: Empty) -> Result<Json<&'static Value>> {
+pub(super) async fn openapi(context: Arc<Context>, _: Empty) -> Result<Json<Value>> {
     static DOCUMENT: std::sync::LazyLock<Value> = std::sync::LazyLock::new(crate::http::openapi);
-    Ok(Json(&DOCUMENT))
+    let mut document = DOCUMENT.clone();
+    document["servers"][0]["url"] = format!("{}{API_PREFIX}", context.app.config.path_prefix()).into();
+    Ok(Json(document))
 }
 
 pub(super) async fn setup(context: Arc<Context>, setup: Setup) -> Result<WithCookie<Session>> {
@@ -95,7 +98,7 @@ pub(super) async fn setup(context: Arc<Context>, setup: Setup) -> Result<WithCoo
     let makes_admin = record_refusal(&context, name, checked).await?;
     let entry = Entry { actor: name.clone(), ..context.entry() }.with("makes_admin", makes_admin);
     let account = context.audited(entry, access.use_link(name, token, password)).await?;
-    open(&context.app, &account).await
+    open(&context, &account).await
 }
 
 pub(super) async fn login(
@@ -105,7 +108,7 @@ pub(super) async fn login(
     let checked = context.app.access.check_password(&name, &password, context.address).await;
     let account = record_refusal(&context, &name, checked).await?;
     context.app.audit.record(Entry { actor: name, ..context.entry() }).await?;
-    open(&context.app, &account).await
+    open(&context, &account).await
 }
 
 pub(super) async fn show(context: Arc<Context>, _: Empty) -> Result<Json<Session>> {
@@ -113,9 +116,11 @@ pub(super) async fn show(context: Arc<Context>, _: Empty) -> Result<Json<Session
 }
 
 pub(super) async fn logout(context: Arc<Context>, _: Empty) -> Result<WithCookie<Empty>> {
-    context.app.access.close_session(cookie(&context.head.headers).unwrap_or_default()).await?;
+    for cookie in cookies(&context.app, &context.head.headers) {
+        context.app.access.close_session(cookie).await?;
+    }
     context.app.audit.note(context.entry());
-    Ok(WithCookie(set_cookie(&context.app, "", 0), Empty {}))
+    Ok(WithCookie(set_cookies(&context.app, &context.head.headers, "", 0), Empty {}))
 }
 
 pub(super) async fn password(context: Arc<Context>, passwords: Passwords) -> Result<WithCookie<Session>> {
@@ -123,7 +128,7 @@ pub(super) async fn password(context: Arc<Context>, passwords: Passwords) -> Res
     let checked = access.check_password(name, &passwords.current, context.address).await;
     let verified = record_refusal(&context, name, checked).await?;
     let account = context.audited(context.entry(), access.change_password(&verified, &passwords.new)).await?;
-    open(&context.app, &account).await
+    open(&context, &account).await
 }
 
 /// Audits wrong credentials. Attempts beyond the login limits are not audited, so the limits bound the entries.
@@ -137,15 +142,11 @@ async fn record_refusal<T>(context: &Context, name: &str, checked: Result<T>) ->
     checked
 }
 
-async fn open(app: &App, account: &Account) -> Result<WithCookie<Session>> {
+async fn open(context: &Context, account: &Account) -> Result<WithCookie<Session>> {
+    let app = &context.app;
     let (cookie, principal) = app.access.open_session(account).await?;
     let seconds = app.access.config.session_lifetime.0.as_secs();
-    Ok(WithCookie(set_cookie(app, &cookie, seconds), session(app, &principal)))
-}
-
-fn set_cookie(app: &App, value: &str, seconds: u64) -> String {
-    let secure = if app.config.is_https() { "; Secure" } else { "" };
-    format!("{COOKIE}={value}; Path=/; Max-Age={seconds}; HttpOnly; SameSite=Strict{secure}")
+    Ok(WithCookie(set_cookies(app, &context.head.headers, &cookie, seconds), session(app, &principal)))
 }
 
 fn session(app: &App, principal: &Principal) -> Session {
