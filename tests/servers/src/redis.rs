@@ -26,9 +26,9 @@ impl Redis {
         Ok(redis)
     }
 
-    /// Starts a replica of the server at `port`. It synchronizes in the background.
+    /// Starts a replica of the server at `port`. It synchronizes in the background, and never waits for a disk.
     pub fn replica_of(port: u16) -> Result<Self> {
-        Self::start(&["--replicaof", "127.0.0.1", &port.to_string()])
+        Self::start(&["--appendonly", "no", "--replicaof", "127.0.0.1", &port.to_string()])
     }
 
     /// Starts a Sentinel that monitors this server as `main`, with a quorum of 1 and further configuration lines.

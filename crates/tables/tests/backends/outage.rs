@@ -126,10 +126,11 @@ async fn disk_full(kind: Kind, mib: u32, while_full: fn(&Server)) {
     println!("{}", status.failing.unwrap());
     while_full(&server);
     server.fill_disk(false).unwrap();
-    let mut recovered = std::pin::pin!(earning.more(8));
+    let mut recovered = Box::pin(earning.more(8));
     while tokio::time::timeout(Duration::from_millis(100), &mut recovered).await.is_err() {
         server.run_if_exited().unwrap();
     }
+    drop(recovered);
     let counts = earning.end().await;
     assert_eq!(game.db.status().lost, 0);
     game.db.stop().await;

@@ -19,7 +19,8 @@ use crate::access::approvals::{Action, Order};
 use crate::api_error::{ApiError, Result};
 use crate::audit::Entry;
 use crate::cluster::{Cancellation, Task, TaskEvent};
-use crate::http::context::{Context, authenticate, text};
+use crate::http::context::{Context, text};
+use crate::http::credentials::authenticate;
 use crate::http::route::{Empty, Json, Reply};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
