@@ -103,6 +103,40 @@ describe("the console of the bazaar", { timeout: 600_000 }, () => {
     await see("through control-2");
   });
 
+  it("broadcasts a writing function only after a confirmation", async () => {
+    const before = await coins("zoe");
+    await open("functions?id=coins.grant");
+    await control("Run on").selectOption("*");
+    const confirmation = control("Run it on every provider (2 now)");
+    await confirmation.check();
+    await type({ account: "zoe", coins: "500" });
+    await press("Run");
+    await see("to continue.");
+    await picture("broadcast");
+    await type({ coins: "5" });
+    await confirmation.check();
+    await press("Run");
+    await see("ran on 2 of the providers");
+    assert.equal(await coins("zoe"), before + 10n);
+  });
+
+  it("questions the ban of an unknown account, and keeps the note from the player", async () => {
+    await open("players?account=Zoe");
+    await see("Check its spelling");
+    await press("Ban");
+    await see("The player sees this text.");
+    await type({ Reason: "cheating", "Internal note (optional)": "reported by mia" });
+    await press("Ban");
+    await see("to continue.");
+    await picture("ban-unknown");
+    await control("Ban this account anyway").check();
+    await submit("Ban");
+    await see(/^cheating$/);
+    assert.equal(await page.getByText("reported by mia").count(), 0);
+    await open("audit?account=Zoe");
+    await see("reported by mia");
+  });
+
   it("follows a task's progress, and cancels it", async () => {
     await open("functions?id=coins.payout");
     await type({ coins: "1", "pause_ms (optional)": "10000" });

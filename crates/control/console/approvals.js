@@ -42,7 +42,8 @@ function decide(page, approval, verb, after) {
     submit,
     after,
   };
-  confirm(options, help, argumentsOf(approval), field(t("commentOptional"), comment));
+  const repetition = verb === "approve" && approval.action === "broadcast" && hint(t("broadcastWarning"));
+  confirm(options, help, repetition, argumentsOf(approval), field(t("commentOptional"), comment));
 }
 
 /** @param {Page} page @param {Approval} approval @param {() => unknown} refresh */

@@ -2,7 +2,7 @@
 
 import { el, fill } from "./dom.js";
 import { t } from "./language.js";
-import { action, failure, row, toast } from "./widgets.js";
+import { action, failure, hint, row, stack, toast } from "./widgets.js";
 
 /** @import { Child } from "./dom.js" */
 
@@ -54,10 +54,23 @@ export function required(control) {
 }
 
 /** Returns the field for the reason of an action, and a function that reads it. */
-export function reasonField(isRequired = true) {
+export function reasonField(isRequired = true, help = t("reasonHelp")) {
   const control = input({ "aria-required": String(isRequired), maxlength: "200" });
-  const element = field(t(isRequired ? "reason" : "reasonOptional"), control, t("reasonHelp"));
+  const element = field(t(isRequired ? "reason" : "reasonOptional"), control, help);
   return { element, read: () => (isRequired ? required(control) : control.value).trim() };
+}
+
+/**
+ * Returns a warning with a checkbox, and a function that throws unless the operator has ticked it.
+ * @param {string} warning
+ * @param {string} label
+ */
+export function acknowledgement(warning, label) {
+  const control = checkbox(false);
+  function check() {
+    if (!control.checked) throw new FieldError(control, t("tickToConfirm", label));
+  }
+  return { element: stack(hint(warning), field(label, control)), check };
 }
 
 /**

@@ -3,7 +3,7 @@
 import { Idempotent } from "./api.js";
 import { prose } from "./code.js";
 import { el, fill } from "./dom.js";
-import { checkbox, field, form, input, reasonField, select, submitButton } from "./forms.js";
+import { acknowledgement, checkbox, field, form, input, reasonField, select, submitButton } from "./forms.js";
 import { t } from "./language.js";
 import { jsonEditor, schemaEditor } from "./schema.js";
 import {
@@ -33,6 +33,7 @@ const EVERY = "*";
 const replyView = ({ agent, owner, forwarded, replayed, result }) =>
   stack(
     row(badge("succeeded"), mono(agent), forwarded && muted(t("forwardedTo", owner)), replayed && muted(t("replayed"))),
+    typeof Object(result).warning === "string" && hint(text(Object(result).warning)),
     json(result),
   );
 
@@ -41,6 +42,7 @@ export function resultView(page, result) {
   if ("state" in result) return row(link(page.href("tasks", { id: result.id }), t("openTask")));
   if (!("replies" in result)) return replyView(result);
   return stack(
+    result.warning && hint(t("broadcastRepeated", result.replies.length)),
     ...result.failures.map((it) => row(badge("failed"), mono(it.agent), text(it.message))),
     ...result.replies.map(replyView),
   );
@@ -75,6 +77,17 @@ function callForm(page, offered) {
   const targets = [["", t("anyProvider")], ...agents.map((it) => /** @type {[string, string]} */ ([it, it]))];
   const target = select(task ? targets : [...targets, [EVERY, t("everyProvider")]]);
   const outcome = el("div", { class: "stack", role: "status" });
+  const caution = stack();
+  /** @type {ReturnType<typeof acknowledgement> | null} */
+  let repetition = null;
+  function warnOfRepetition() {
+    const repeats = target.value === EVERY && risk !== "read";
+    repetition = repeats ? acknowledgement(t("broadcastWarning"), t("runOnEach", agents.length)) : null;
+    fill(caution, repetition?.element);
+  }
+  target.addEventListener("change", warnOfRepetition);
+  // Other arguments need a new confirmation.
+  args.element.addEventListener("input", warnOfRepetition);
   const again = () => {
     once.reset();
     element.requestSubmit();
@@ -86,6 +99,7 @@ function callForm(page, offered) {
       reason: reason.read(),
       agent: verb === "broadcast" ? undefined : target.value || undefined,
     };
+    repetition?.check();
     if (risk === "read" && !task) once.reset();
     // The old result is hidden but keeps its space, or the page would move between the clicks of a double click.
     outcome.classList.add("outdated");
@@ -102,7 +116,7 @@ function callForm(page, offered) {
   }
   const verb = risk === "danger" ? t("requestApproval") : task ? t("startTask") : t("run");
   const options = el("div", { class: "pair options" }, field(t("runOn"), target), reason.element);
-  const element = form([args.element, options], [submitButton(verb)], submit);
+  const element = form([args.element, options, caution], [submitButton(verb)], submit);
   return { element, outcome };
 }
 

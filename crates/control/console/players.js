@@ -2,12 +2,12 @@
 
 import { visible } from "./code.js";
 import { el } from "./dom.js";
-import { confirm, field, form, input, reasonField, required, select, submitButton } from "./forms.js";
+import { acknowledgement, confirm, field, form, input, reasonField, required, select, submitButton } from "./forms.js";
 import { stringify } from "./json.js";
 import { dateTime, t } from "./language.js";
 import { live } from "./live.js";
 import { recordCard } from "./records.js";
-import { action, badge, card, empty, facts, hint, link, mono, muted, padded, row, text } from "./widgets.js";
+import { action, badge, card, empty, facts, hint, link, mono, muted, padded, row, stack, text } from "./widgets.js";
 
 /** @import { Page } from "./page.js" */
 /** @import { Player } from "./types.js" */
@@ -24,10 +24,21 @@ const SESSION_FIELDS = /** @type {const} */ ([
   "channels",
 ]);
 
+/** Returns the fields for the reason that the player receives, and for a note that only the audit log has. */
+function reasonAndNote() {
+  const reason = reasonField(true, t("playerReasonHelp"));
+  const note = input({ maxlength: "200" });
+  return {
+    element: stack(reason.element, field(t("internalNote"), note, t("internalNoteHelp"))),
+    forPlayer: reason.read,
+    forAudit: () => note.value.trim() || reason.read(),
+  };
+}
+
 /** @param {Page} page @param {string} account @param {() => unknown} after */
 function kick(page, account, after) {
-  const [reason, write] = [reasonField(), page.writer("player.kick")];
-  const submit = () => write({ account, reason: reason.read() }, reason.read(), t("kicked", visible(account)));
+  const [reason, write] = [reasonAndNote(), page.writer("player.kick")];
+  const submit = () => write({ account, reason: reason.forPlayer() }, reason.forAudit(), t("kicked", visible(account)));
   confirm(
     { title: t("kickTitle", visible(account)), verb: t("kick"), danger: true, submit, after },
     el("p", {}, t("kickHelp")),
@@ -35,26 +46,30 @@ function kick(page, account, after) {
   );
 }
 
-/** @param {Page} page @param {string} account @param {() => unknown} after */
-function ban(page, account, after) {
-  const [reason, write] = [reasonField(), page.writer("player.ban")];
+/** @param {Page} page @param {string} account @param {boolean} isKnown @param {() => unknown} after */
+function ban(page, account, isKnown, after) {
+  const unknown = isKnown ? null : acknowledgement(t("unknownAccount"), t("banAnyway"));
+  const [reason, write] = [reasonAndNote(), page.writer("player.ban")];
   const days = [7, 30].map((count) => /** @type {[string, string]} */ ([String(count * DAY), t("days", count)]));
   const duration = select(
     [[String(HOUR), t("oneHour")], [String(DAY), t("oneDay")], ...days, ["", t("permanent")]],
     String(DAY),
   );
-  const submit = () =>
-    write(
-      { account, reason: reason.read(), seconds: Number(duration.value) || undefined },
-      reason.read(),
+  function submit() {
+    unknown?.check();
+    return write(
+      { account, reason: reason.forPlayer(), seconds: Number(duration.value) || undefined },
+      reason.forAudit(),
       t("banned", visible(account)),
     );
+  }
   const title = t("banTitle", visible(account));
   confirm(
     { title, verb: t("ban"), danger: true, submit, after },
     el("p", {}, t("banHelp")),
     reason.element,
     field(t("duration"), duration),
+    unknown?.element,
   );
 }
 
@@ -85,12 +100,13 @@ async function profile(page, refresh) {
     unreached,
     truncated,
   } = /** @type {Player} */ (await page.read("player.lookup", { account: page.parameter("account") }));
+  const isKnown = session !== null || records.length > 0;
   const buttons = row(
     action(t("refresh"), refresh),
     page.action("player.kick", t("kick"), () => kick(page, account, refresh), "danger"),
     banned
       ? page.action("player.unban", t("unban"), () => unban(page, account, refresh))
-      : page.action("player.ban", t("ban"), () => ban(page, account, refresh), "danger"),
+      : page.action("player.ban", t("ban"), () => ban(page, account, isKnown, refresh), "danger"),
   );
   const title = el(
     "span",
@@ -107,6 +123,7 @@ async function profile(page, refresh) {
         [t("bannedBy"), text(banned.by)],
         [t("bannedUntil"), banned.until_ms === null ? t("permanent") : dateTime(banned.until_ms)],
       ]),
+    !isKnown && hint(t("unknownAccount")),
     unreached.length > 0 && hint(t("unreached", unreached.join(", "))),
     truncated && hint(t("moreRecords")),
     page.session.audit && row(link(page.href("audit", { account }), t("auditOfPlayer"))),

@@ -49,7 +49,7 @@ export type Offered = {
   allowed: boolean;
 };
 export type Reply<T = unknown> = { agent: string; owner: string; forwarded: boolean; replayed: boolean; result: T };
-export type Broadcast<T = unknown> = { replies: Reply<T>[]; failures: { agent: string; message: string }[] };
+export type Broadcast<T = unknown> = { replies: Reply<T>[]; failures: { agent: string; message: string }[]; warning?: string };
 
 export type Task = {
   id: string;

@@ -51,6 +51,9 @@ pub struct Reply {
 pub struct Broadcast {
     pub replies: Vec<Reply>,
     pub failures: Vec<AgentFailure>,
+    /// Present if a function that writes was sent to more than one agent.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, JsonSchema)]
@@ -147,13 +150,21 @@ impl Cluster {
                 format!("no provider that offers {} is connected in {}", call.function.id, call.scope);
             return Err(CallError::new(ErrorKind::NoLiveAgent, message));
         }
+        let warning = (call.function.risk > Risk::Read && agents.len() > 1).then(|| {
+            format!(
+                "{} writes, and was sent to each of {} providers, so a change of shared records is repeated; use \
+                 /invoke to run it once",
+                call.function.id,
+                agents.len()
+            )
+        });
         let mut results = stream::iter(agents)
             .map(|agent| {
                 let call = Invocation { agent: Some(agent.clone()), ..call.clone() };
                 async move { (self.invoke_part(&call, &agent).await, agent) }
             })
             .buffered(CONCURRENT_BROADCAST_CALLS_MAX);
-        let mut broadcast = Broadcast::default();
+        let mut broadcast = Broadcast { warning, ..Broadcast::default() };
         while let Some((result, agent)) = results.next().await {
             match result {
                 Ok(reply) => broadcast.replies.push(reply),

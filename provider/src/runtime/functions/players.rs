@@ -1,5 +1,7 @@
 //! The built-in functions for players: lookup, kick and ban.
 
+use std::time::Duration;
+
 use agent::protocol::{Cause, Failure};
 use base::Account;
 use node::admin::{RecordOperation, RecordRequest};
@@ -25,6 +27,9 @@ use crate::shared::unix_time::unix_millis;
 
 /// The most records of one table that a lookup returns.
 const RECORDS_PER_TABLE_MAX: u32 = 20;
+/// How long a ban searches for the records of its account.
+const RECORD_CHECK_TIMEOUT: Duration = Duration::from_secs(3);
+const UNKNOWN_ACCOUNT: &str = "found no session or record of this account; check its spelling";
 
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct Player {
@@ -51,6 +56,9 @@ pub(super) struct NewBan {
     /// The length of the ban. Without it, the ban is permanent.
     #[schemars(range(min = 1, max = 3_153_600_000_u64))]
     seconds: Option<u64>,
+    /// Refuse an account without a session or a record. By default it is banned, with a warning.
+    #[serde(default)]
+    require_known: bool,
 }
 
 fn account(text: &str) -> Result<Account, Failure> {
@@ -59,13 +67,7 @@ fn account(text: &str) -> Result<Account, Failure> {
 
 pub(super) async fn lookup(status: Status, player: Player, _: GmCall) -> Outcome {
     let (account, common) = (account(&player.account)?, &status.parts.common);
-    let Found { sessions, unreached } = match presence(&status) {
-        Some((db, presence)) => {
-            let sessions = transact(db, |tx| presence.sessions(tx, &account)).await?;
-            Found { sessions: sessions.iter().map(session_json).collect(), ..Found::default() }
-        }
-        None => peers::find(&status.parts, &Request { account: player.account.clone(), kick: None }).await,
-    };
+    let Found { sessions, unreached } = sessions_of(&status, &account).await?;
     let ban = match common.db.get().zip(common.bans.get()) {
         Some((db, bans)) => transact(db, |tx| Ok(Ban::find(bans, tx, &account)?)).await?,
         None => None,
@@ -80,6 +82,16 @@ pub(super) async fn lookup(status: Status, player: Player, _: GmCall) -> Outcome
         "records": records,
         "truncated": truncated,
     }))
+}
+
+async fn sessions_of(status: &Status, account: &Account) -> Result<Found, Failure> {
+    Ok(match presence(status) {
+        Some((db, presence)) => {
+            let sessions = transact(db, |tx| presence.sessions(tx, account)).await?;
+            Found { sessions: sessions.iter().map(session_json).collect(), ..Found::default() }
+        }
+        None => peers::find(&status.parts, &Request { account: account.to_string(), kick: None }).await,
+    })
 }
 
 /// Returns the records whose key is or begins with the account, and whether there are more.
@@ -123,6 +135,12 @@ pub(super) async fn kick(status: Status, kick: Kick, _: GmCall) -> Outcome {
 pub(super) async fn ban(status: Status, new: NewBan, call: GmCall) -> Outcome {
     let (account, (db, bans)) = (account(&new.account)?, bans(&status)?);
     check_storage(&status).await?;
+    // An unreadable or contended record must not prevent a ban.
+    let records = tokio::time::timeout(RECORD_CHECK_TIMEOUT, records_of(&status, &new.account)).await;
+    let has_records = matches!(records, Ok(Ok((records, _))) if !records.is_empty());
+    if new.require_known && !has_records && sessions_of(&status, &account).await?.sessions.is_empty() {
+        return Err(invalid("account", UNKNOWN_ACCOUNT));
+    }
     let presence = presence(&status).map(|(_, presence)| presence);
     // A concurrent login either reads the ban or has its session ended.
     let store = transact(db, |tx| {
@@ -139,6 +157,9 @@ pub(super) async fn ban(status: Status, new: NewBan, call: GmCall) -> Outcome {
         None => kick_everywhere(&status, &account, ban.notice()).await,
     };
     reply["ban"] = ban_json(&ban);
+    if !has_records && reply["sessions"] == 0 {
+        reply["warning"] = json!(format!("stored the ban, but {UNKNOWN_ACCOUNT}"));
+    }
     Ok(reply)
 }
 

@@ -102,6 +102,24 @@ async fn temporary_ban_ends_on_the_game_clock() -> testing::Result {
     Ok(())
 }
 
+#[tokio::test]
+async fn ban_of_an_unknown_account_warns_or_fails() -> testing::Result {
+    for game in GAMES {
+        let (cluster, _ann) = start(game).await?;
+        let strict = |account| json!({ "account": account, "reason": "spam", "require_known": true });
+        let refused = failure(&cluster, "player.ban", strict("Ann")).await;
+        assert!(refused.message.contains("check its spelling"), "{refused}");
+        assert_eq!(call(&cluster, "player.lookup", json!({ "account": "Ann" })).await?["ban"], Value::Null);
+        // In the second round, both accounts are banned and offline.
+        for _ in 0..2 {
+            let banned = call(&cluster, "player.ban", json!({ "account": "Ann", "reason": "spam" })).await?;
+            assert!(banned["warning"].is_string() && banned["ban"].is_object(), "{banned}");
+            assert_eq!(call(&cluster, "player.ban", strict("ann")).await?.get("warning"), None);
+        }
+    }
+    Ok(())
+}
+
 struct Stateless;
 
 #[module(id = 1)]

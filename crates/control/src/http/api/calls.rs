@@ -232,6 +232,7 @@ fn describe_result(entry: Entry, action: Action, result: &Value) -> Entry {
                 .with("replies", list("replies").len())
                 .with("failures", list("failures").len())
                 .with("failed", failed)
+                .with("warning", &result["warning"])
         }
     }
 }

@@ -35,7 +35,7 @@ pub(super) fn routes() -> Vec<Route> {
         "scope.list", "GET /scopes", Login, calls::scopes, "List the games and environments";
         "function.list", "GET /scopes/{game}/{env}/functions", Scope, calls::functions, "List the functions";
         "invoke", "POST /scopes/{game}/{env}/functions/{function}/invoke", Function, calls::invoke, "Call a function at one agent";
-        "broadcast", "POST /scopes/{game}/{env}/functions/{function}/broadcast", Function, calls::broadcast, "Call a function at every agent";
+        "broadcast", "POST /scopes/{game}/{env}/functions/{function}/broadcast", Function, calls::broadcast, "Call a function once per agent, which repeats its writes";
         "start_task", "POST /scopes/{game}/{env}/functions/{function}/start", Function, calls::start, "Start a task";
 
         "task.list", "GET /scopes/{game}/{env}/tasks", Scope, tasks::list, "List tasks, newest first";
