@@ -11,7 +11,7 @@ use super::attempts::Attempts;
 use super::jwt::Tokens;
 use super::ticket::{Replay, Tickets, Used};
 use super::{AuthMode, Authenticator};
-use crate::config::{Config, Extra};
+use crate::config::{Config, Extra, JwtExtra};
 use crate::gateway::Env;
 
 /// How clients authenticate.
@@ -56,9 +56,9 @@ pub enum ReplayConfig {
 pub struct JwtConfig {
     /// Keys for verifying tokens, each restricted to one algorithm.
     pub keys: Vec<JwtKey>,
-    /// Required value of the `aud` claim.
+    /// Accepted value of the `aud` claim. For several, use `audiences`; one of the two keys is required.
     pub audience: String,
-    /// Required value of the `iss` claim. Empty: not checked.
+    /// Accepted value of the `iss` claim. For several, use `issuers`. If both are empty, it is not checked.
     pub issuer: String,
     /// Whether the `nbf` claim is required. It is enforced whenever present; `exp` is always required.
     pub require_nbf: bool,
@@ -125,17 +125,22 @@ impl TicketConfig {
 
 impl JwtConfig {
     pub fn check(&self) -> Result<(), BadSetting> {
-        self.check_with(false)
+        self.check_with(&JwtExtra::default())
     }
 
-    fn check_with(&self, has_jwks: bool) -> Result<(), BadSetting> {
-        if self.keys.is_empty() && !has_jwks {
+    fn check_with(&self, extra: &JwtExtra) -> Result<(), BadSetting> {
+        if self.keys.is_empty() && !extra.has_jwks() {
             return bad(
                 "jwt.keys",
                 "auth = \"jwt\" needs at least one key, or a key set in jwks_url or jwks_file".into(),
             );
         }
-        if self.audience.is_empty() {
+        for (key, values) in [("jwt.audiences", &extra.audiences), ("jwt.issuers", &extra.issuers)] {
+            if values.iter().any(String::is_empty) {
+                return bad(key, "has an empty entry; remove it".into());
+            }
+        }
+        if self.audience.is_empty() && extra.audiences.is_empty() {
             return bad(
                 "jwt.audience",
                 "must be set, or tokens for any other service would be accepted".into(),
@@ -162,7 +167,7 @@ impl Config {
     pub(crate) fn check_auth_with(&self, extra: &Extra) -> Result<(), BadSetting> {
         self.ticket.check()?;
         if self.auth == Auth::Jwt {
-            self.jwt.check_with(extra.jwt.has_jwks())?;
+            self.jwt.check_with(&extra.jwt)?;
         }
         let zero = [
             ("auths_max", self.auths_max == 0),

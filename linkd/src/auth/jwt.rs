@@ -36,6 +36,9 @@ pub struct Tokens(Arc<Verifier>);
 
 struct Verifier {
     config: JwtConfig,
+    audiences: Vec<String>,
+    /// Empty if `iss` is not checked.
+    issuers: Vec<String>,
     files: ArcSwap<Loaded>,
     key_set: Option<Arc<KeySet>>,
     replay: Replay,
@@ -78,7 +81,16 @@ impl Tokens {
             warnings.push(BadSetting::new("linkd", "jwt.jwks_url", why));
         }
         let key_set = source.map(KeySet::new).transpose()?.map(Arc::new);
-        Ok(Self(Arc::new(Verifier { config, files: ArcSwap::from_pointee(files), key_set, replay })))
+        let audiences = accepted(&config.audience, &extra.audiences);
+        let issuers = accepted(&config.issuer, &extra.issuers);
+        Ok(Self(Arc::new(Verifier {
+            config,
+            audiences,
+            issuers,
+            files: ArcSwap::from_pointee(files),
+            key_set,
+            replay,
+        })))
     }
 
     pub(crate) fn key_set(&self) -> Option<Arc<KeySet>> {
@@ -191,10 +203,10 @@ impl Verifier {
     fn validation(&self, algorithm: Alg) -> Validation {
         let mut validation = Validation::new(algorithm);
         validation.leeway = self.config.leeway.0.as_secs();
-        validation.set_audience(&[&self.config.audience]);
+        validation.set_audience(&self.audiences);
         let mut required = vec!["exp", "aud"];
-        if !self.config.issuer.is_empty() {
-            validation.set_issuer(&[&self.config.issuer]);
+        if !self.issuers.is_empty() {
+            validation.set_issuer(&self.issuers);
             required.push("iss");
         }
         if self.config.require_nbf {
@@ -203,6 +215,11 @@ impl Verifier {
         validation.set_required_spec_claims(&required);
         validation
     }
+}
+
+/// Joins the two settings of a claim.
+fn accepted(single: &str, list: &[String]) -> Vec<String> {
+    list.iter().cloned().chain((!single.is_empty()).then(|| single.to_owned())).collect()
 }
 
 /// Returns a string, or an integer in decimal. Other numbers are rounded when parsed, so that two of them

@@ -138,6 +138,10 @@ pub enum ForwardedHeader {
 #[serde(default)]
 #[non_exhaustive]
 pub struct JwtExtra {
+    /// Accepted values of the `aud` claim, in addition to `audience`. A token needs one of them.
+    pub audiences: Vec<String>,
+    /// Accepted values of the `iss` claim, in addition to `issuer`. They share all keys and account names.
+    pub issuers: Vec<String>,
     /// A file with a JSON Web Key Set (JWKS), used in addition to `keys`. It is reloaded every
     /// `linkd.keys_reload`, on SIGHUP, and when a token has an unknown `kid`. Empty: not set.
     pub jwks_file: PathBuf,

@@ -30,7 +30,10 @@ impl Config {
             let jwt = &self.jwt;
             let texts =
                 [("audience", &jwt.audience), ("issuer", &jwt.issuer), ("account_claim", &jwt.account_claim)];
-            for (key, text) in texts.into_iter().filter(|(_, text)| text.trim() != *text) {
+            let audiences = extra.jwt.audiences.iter().map(|text| ("audiences", text));
+            let issuers = extra.jwt.issuers.iter().map(|text| ("issuers", text));
+            let texts = texts.into_iter().chain(audiences).chain(issuers);
+            for (key, text) in texts.filter(|(_, text)| text.trim() != *text) {
                 warn(&format!("jwt.{key}"), format!("{text:?} is compared exactly; remove the white space"));
             }
             if ["exp", "nbf", "iat", "aud", "iss"].contains(&jwt.account_claim.as_str()) {

@@ -292,3 +292,40 @@ fn wrong_kind_of_key_is_named() {
     secret(&world.dir.path().join("hs"), include_bytes!("rsa.pub.pem"));
     assert!(load(&[key(Algorithm::HS256, "hs")]).unwrap().warnings[0].contains("a public key"));
 }
+
+#[test]
+fn any_listed_issuer_and_audience_is_accepted() {
+    let world = World::new();
+    let extra = JwtExtra {
+        audiences: vec!["ios".into(), "web".into()],
+        issuers: vec!["id.example".into(), "https://id.example".into()],
+        ..JwtExtra::default()
+    };
+    let replay = Replay::Local(Arc::new(Used::new(10)));
+    let tokens = Tokens::with_key_set(world.config.clone(), &extra, replay, &mut Vec::new()).unwrap();
+    for (issuer, audience, refusal) in [
+        (json!("id.example"), json!("game"), None),
+        (json!("https://id.example"), json!("ios"), None),
+        (json!("id.example"), json!(["shop", "web"]), None),
+        (json!("id.example"), json!("shop"), Some("TICKET_MISMATCH")),
+        (json!("other.example"), json!("web"), Some("TICKET_MISMATCH")),
+        (json!(""), json!("web"), Some("TICKET_MISMATCH")),
+        (Value::Null, json!("web"), Some("TICKET_INVALID")),
+    ] {
+        let mut claims = with("aud", audience);
+        claims["iss"] = issuer;
+        assert_eq!(judge_as(&tokens, None, &world.eddsa(&claims)).err(), refusal, "{claims}");
+    }
+}
+
+#[test]
+fn audiences_replace_audience_but_none_may_be_empty() {
+    let jwt = JwtConfig { audience: String::new(), ..World::new().config };
+    let config = crate::Config { auth: crate::auth::config::Auth::Jwt, jwt, ..crate::Config::default() };
+    let mut extra = crate::config::Extra::default();
+    assert!(config.check_auth_with(&extra).is_err());
+    extra.jwt.audiences.push("web".into());
+    assert!(config.check_auth_with(&extra).is_ok());
+    extra.jwt.issuers.push(String::new());
+    assert!(config.check_auth_with(&extra).unwrap_err().to_string().contains("jwt.issuers"));
+}
