@@ -61,7 +61,10 @@ pub fn remaining(node: &Node, nodes: &[Node]) -> Option<String> {
         0 => {
             format!("no other provider runs their build {:?}, so they must finish there", text(own, "build"))
         }
-        _ => "they are moving to other providers of their region that have free capacity".to_owned(),
+        _ => {
+            "they are moving to other providers of their region that have free capacity and can restore them"
+                .to_owned()
+        }
     };
     Some(format!("{} has {} matches of {}; {state}", node.name, own["matches"], text(own, "type")))
 }

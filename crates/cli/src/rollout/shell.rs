@@ -5,10 +5,12 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
-use rustix::process::{Pid, Signal, kill_process_group};
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process_group, waitid};
 use tokio::time::{Instant, sleep};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// How often a command that is still running is reported.
+const NOTICE_INTERVAL: Duration = Duration::from_secs(15);
 
 /// A command that is running.
 pub struct Job {
@@ -28,20 +30,52 @@ impl Job {
         Ok(Self { child, deadline: Instant::now() + timeout, timeout })
     }
 
-    /// Waits for a successful exit. At the timeout, kills the command and its children.
+    /// Waits for a successful exit. Kills the command and its children at the timeout, or if it prompts.
     pub async fn finish(mut self) -> Result<()> {
+        let mut notice_at = Instant::now() + NOTICE_INTERVAL;
         loop {
             if let Some(status) = self.child.try_wait()? {
                 ensure!(status.success(), "it ended with {status}");
                 return Ok(());
             }
-            if Instant::now() >= self.deadline {
-                kill_process_group(Pid::from_child(&self.child), Signal::KILL)?;
-                self.child.wait()?;
+            if self.waits_for_terminal() {
+                self.kill()?;
+                bail!(
+                    "it tried to prompt at the terminal, which a rollout's commands cannot use; make it run without \
+                     input, for example with ssh-agent, `ssh -o BatchMode=yes` or `sudo -n`"
+                );
+            }
+            let now = Instant::now();
+            if now >= self.deadline {
+                self.kill()?;
                 bail!("it timed out after {}", humantime::format_duration(self.timeout));
+            }
+            // A prompt from another process group, as under `timeout`, does not stop the shell.
+            if now >= notice_at {
+                notice_at = now + NOTICE_INTERVAL;
+                node::output::error_line(&format!(
+                    "still waiting for the command (process {}), for at most {} s more; it cannot prompt for input",
+                    self.child.id(),
+                    (self.deadline - now).as_secs()
+                ));
             }
             sleep(POLL_INTERVAL).await;
         }
+    }
+
+    /// The kernel stops a whole background process group when one of its processes reads or configures the terminal.
+    fn waits_for_terminal(&self) -> bool {
+        let shell = WaitId::Pid(Pid::from_child(&self.child));
+        // It fails if the shell has just exited.
+        let status = waitid(shell, WaitIdOptions::STOPPED | WaitIdOptions::NOHANG).ok().flatten();
+        let signal = status.and_then(|status| status.stopping_signal()).and_then(Signal::from_named_raw);
+        matches!(signal, Some(Signal::TTIN | Signal::TTOU))
+    }
+
+    fn kill(&mut self) -> Result<()> {
+        kill_process_group(Pid::from_child(&self.child), Signal::KILL)?;
+        self.child.wait()?;
+        Ok(())
     }
 }
 
@@ -62,6 +96,16 @@ mod tests {
             run(test, "other", Duration::from_secs(60)).await.unwrap_err(),
             "it ended with exit status: 1"
         );
+    }
+
+    /// A test has no terminal, so the command sends the kernel's signals itself. A test runner may ignore them.
+    #[tokio::test]
+    async fn command_that_prompts_fails_with_advice() {
+        for signal in ["TTIN", "TTOU"] {
+            let command = format!("exec env --default-signal sh -c 'kill -s {signal} $$'");
+            let error = run(&command, "", Duration::from_secs(60)).await.unwrap_err();
+            assert!(error.starts_with("it tried to prompt"), "{signal}: {error}");
+        }
     }
 
     #[tokio::test]
