@@ -56,7 +56,8 @@ pub async fn service_manager(given: &ConfigSources) -> Result<(), Failed> {
         parts.readiness.clone(),
     );
     let saying = tokio::spawn(async move {
-        readiness.ready().await;
+        // Scripts start the next Raft member after this line, so it must not wait for the group.
+        readiness.until_met(service_manager::server::STORE).await;
         output::print_line(&format!("service-manager ready on {addr}"));
     });
     let ended = service_manager::run(&config.service_manager, listener, parts, cancel).await;
@@ -147,6 +148,7 @@ pub async fn global_cache(given: &ConfigSources) -> Result<(), Failed> {
     let started = global_cache::start(&config.global_cache, env).await;
     let server = Arc::new(started.map_err(global_cache_not_started)?);
     server.announce(&directory);
+    server.show_readiness_in(&readiness);
     readiness.met("epoch");
     let (of_server, of_directory) = (server.clone(), directory.clone());
     late.serve(global_cache::Operator {

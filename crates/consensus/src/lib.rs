@@ -9,6 +9,7 @@
 //! | [`log`] | the write-ahead log: entries and votes, durable before they are acknowledged |
 //! | [`machine`] | the state machine and its snapshots |
 
+mod catch_up;
 mod disk_space;
 mod election;
 mod group;

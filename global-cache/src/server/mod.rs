@@ -23,6 +23,7 @@ use net::admission::HandshakeLimit;
 use net::hello::{LocalIdentity, Role};
 use net::{NetIo, Security, Tcp};
 use node::config::BadSetting;
+use node::ops::Readiness;
 use node::{Clock, Directory, Placement, Service};
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot, watch};
@@ -196,6 +197,13 @@ impl Server {
         if let Some(group) = group {
             let (places, slots) = (self.places.clone(), self.slots.clone());
             tokio::spawn(groups::meet(directory.clone(), group, places, slots));
+        }
+    }
+
+    /// In Raft mode, makes the node ready only while its member has caught up. Needs a runtime.
+    pub fn show_readiness_in(&self, readiness: &Readiness) {
+        if let Some(group) = &self.group {
+            group.show_readiness_in(readiness.clone());
         }
     }
 

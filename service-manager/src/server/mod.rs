@@ -43,7 +43,7 @@ pub use session::{Input, session};
 /// Capacity of the core's input queue. Sessions are not read while it is full.
 const INPUTS_MAX: usize = 1_024;
 /// The readiness condition that is met once the store is open.
-const STORE: &str = "store";
+pub const STORE: &str = "store";
 /// How long open connections may delay a shutdown.
 const GOODBYE: std::time::Duration = std::time::Duration::from_millis(500);
 
@@ -167,6 +167,7 @@ async fn run_with<N: NetIo + std::fmt::Debug>(
     let _over = over.clone().drop_guard();
     let deciding: Pin<Box<dyn Future<Output = Result<(), ServeError>> + Send>> = match &group {
         Some(group) => {
+            group.show_readiness_in(parts.readiness.clone());
             let serves = net.local_addr(&listener)?;
             Box::pin(lead::lead(factory, group.clone(), serves, receiver, over.clone()))
         }

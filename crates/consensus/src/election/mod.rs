@@ -17,4 +17,4 @@ mod state;
 pub(crate) use campaign::Campaign;
 pub(crate) use poll::{Answer, ask};
 pub(crate) use recovery::JoinBlocked;
-pub(crate) use state::{CALL, ELECTION, ElectionState, LEASE, for_nobody_after};
+pub(crate) use state::{CALL, ELECTION, ElectionState, HEARTBEAT, LEASE, for_nobody_after};

@@ -7,6 +7,7 @@ mod health;
 mod join;
 mod operate;
 mod proposer;
+mod readiness;
 mod resign;
 mod start;
 mod status;

@@ -108,7 +108,10 @@ async fn append(server: &Server, peer: &Peer, body: Bytes) -> Result<Vec<u8>, Re
     may_learn(server, request.to_learner, &request.sender).await?;
     let request = AppendEntriesRequest { vote, prev_log_id, entries, leader_commit };
     let outcome = match server.raft.append_entries(request).await.map_err(over)? {
-        AppendEntriesResponse::Success => Outcome::Done(Done {}),
+        AppendEntriesResponse::Success => {
+            server.view.observe_commit(&vote, leader_commit);
+            Outcome::Done(Done {})
+        }
         AppendEntriesResponse::PartialSuccess(upto) => {
             Outcome::Part(Part { upto: upto.as_ref().map(write_id) })
         }

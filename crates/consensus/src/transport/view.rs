@@ -6,8 +6,10 @@ use std::sync::{Arc, OnceLock};
 use openraft::RaftMetrics;
 use parking_lot::Mutex;
 use tokio::sync::watch;
+use tokio::time::Instant;
 use wire::raft::Sender;
 
+use crate::catch_up::CatchUp;
 use crate::election::JoinBlocked;
 use crate::types::{Ballot, Id, Member, Members, write_id};
 
@@ -22,6 +24,7 @@ pub(crate) struct View {
     mute: Arc<AtomicBool>,
     waits: Arc<Mutex<Option<JoinBlocked>>>,
     lapsed: Arc<Mutex<Option<Ballot>>>,
+    catch_up: Arc<Mutex<CatchUp>>,
 }
 
 impl View {
@@ -33,6 +36,7 @@ impl View {
             mute: Arc::default(),
             waits: Arc::default(),
             lapsed: Arc::default(),
+            catch_up: Arc::default(),
         }
     }
 
@@ -72,6 +76,20 @@ impl View {
     /// Leader only: the last entry replicated to `member`.
     pub fn matched(&self, member: u64) -> Option<Id> {
         *self.metrics.get()?.borrow().replication.as_ref()?.get(&member)?
+    }
+
+    /// Records the commit index of the leader that has this vote.
+    pub fn observe_commit(&self, vote: &Ballot, committed: Option<Id>) {
+        // Until a leader has committed in its own term, its commit index may be far behind the group's.
+        if let Some(committed) = committed.filter(|id| id.leader_id == vote.leader_id) {
+            let applied = self.metrics.get().and_then(|metrics| metrics.borrow().last_applied);
+            self.catch_up.lock().observe(Instant::now(), committed.index, applied.map(|id| id.index));
+        }
+    }
+
+    /// Whether the member has applied the group's recent commits.
+    pub fn has_caught_up(&self) -> bool {
+        self.catch_up.lock().is_current(Instant::now())
     }
 
     /// Suspends or resumes heartbeats.

@@ -41,6 +41,7 @@ impl Services {
             error => Error::usage(error),
         })?);
         server.announce(&directory);
+        server.show_readiness_in(&member.readiness);
         let stopping = server.clone();
         let shutdown = stop_on_request(directory.clone(), || async move { stopping.stop().await })?;
         member.serve_ops(shutdown.clone(), Operator { node, server: server.clone(), directory, shutdown });

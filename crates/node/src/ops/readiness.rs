@@ -57,11 +57,16 @@ impl Readiness {
         let _ = self.ready.subscribe().wait_for(|ready| *ready).await;
     }
 
+    /// Waits until one condition is met.
+    pub async fn until_met(&self, name: &str) {
+        let mut changes = self.ready.subscribe();
+        while self.reasons().contains_key(name) && changes.changed().await.is_ok() {}
+    }
+
     fn change(&self, change: impl FnOnce(&mut BTreeMap<&'static str, String>) -> bool) {
         let mut unmet = self.unmet.lock();
         if change(&mut unmet) {
-            let ready = unmet.is_empty();
-            self.ready.send_if_modified(|was| std::mem::replace(was, ready) != ready);
+            self.ready.send_replace(unmet.is_empty());
         }
     }
 }

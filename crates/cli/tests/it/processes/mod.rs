@@ -14,6 +14,7 @@ mod matches;
 mod order;
 mod players;
 mod preflight;
+mod raft_readiness;
 mod reload;
 mod restarts;
 mod restores;

@@ -54,3 +54,46 @@ fn partitioned_member_reports_no_leader() {
     world.pass(4 * SECOND);
     assert_eq!((named(&world), health(&world, &away)), (Some(leader), Health::default()));
 }
+
+fn is_ready(world: &World, node: &str) -> bool {
+    world.shared.readiness.lock()[node].reasons().is_empty()
+}
+
+#[test]
+fn restarted_member_is_ready_only_after_it_catches_up() {
+    let mut world = World::new(23, 3, 3, config());
+    let [leader, away, third] = cast(&mut world);
+    world.crash(&away);
+    world.cut(&away);
+    world.restart(&away);
+    world.pass(SECOND);
+    assert_eq!([&leader, &away, &third].map(|node| is_ready(&world, node)), [true, false, true]);
+    let committed = world.shared.status(&leader).unwrap().applied;
+    world.heal(&away);
+    world.until("the member is ready", |shared| shared.readiness.lock()[&away].reasons().is_empty());
+    assert!(world.shared.status(&away).unwrap().applied >= committed);
+}
+
+#[test]
+fn readiness_outlasts_an_election_but_not_the_quorum() {
+    let mut world = World::new(24, 3, 3, config());
+    let [leader, second, third] = cast(&mut world);
+    world.pass(SECOND);
+    world.crash(&leader);
+    for _ in 0..40 {
+        world.pass(SECOND / 10);
+        assert!(is_ready(&world, &second) && is_ready(&world, &third));
+    }
+    world.cut(&second);
+    world.pass(4 * SECOND);
+    assert!(!is_ready(&world, &second) && !is_ready(&world, &third));
+}
+
+#[test]
+fn member_that_cannot_append_is_not_ready() {
+    let mut world = World::new(25, 3, 3, config());
+    let [leader, full, _] = cast(&mut world);
+    world.kept[&full].full.store(true, Ordering::Relaxed);
+    world.pass(5 * SECOND);
+    assert!(is_ready(&world, &leader) && !is_ready(&world, &full));
+}

@@ -13,6 +13,7 @@ use consensus::{Config, DiskSpace, Env, Error, Group, Member, RaftRole, Status, 
 use net::Security;
 use net::hello::Role;
 use node::Placement;
+use node::ops::Readiness;
 use parking_lot::Mutex;
 use store::{Batch, Durability, Store};
 use turmoil::Sim;
@@ -30,6 +31,7 @@ const PACE: Duration = Duration::from_millis(20);
 #[derive(Default)]
 pub struct Shared {
     pub groups: Mutex<BTreeMap<String, Group<Ledger>>>,
+    pub readiness: Mutex<BTreeMap<String, Readiness>>,
     /// Acknowledged commands and their times.
     pub acknowledged: Mutex<Vec<(u64, String)>>,
     pub quiet: AtomicBool,
@@ -100,6 +102,9 @@ async fn run(
         }
     };
     shared.groups.lock().insert(node.clone(), group.clone());
+    let readiness = Readiness::new(&[]);
+    group.show_readiness_in(readiness.clone());
+    shared.readiness.lock().insert(node.clone(), readiness);
     for count in 0_u64.. {
         // Sleep: the pace of the work, in simulated time.
         tokio::time::sleep(PACE).await;
