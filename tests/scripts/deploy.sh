@@ -7,9 +7,9 @@ cd "$(dirname "$0")/../.."
 
 prefix="${TMPDIR:-/tmp}/linkstead-kubernetes-$UID"
 export PATH="$programs:$PATH:$prefix/bin:/usr/sbin"
-if ! type helm kube-apiserver docker-compose > /dev/null 2>&1; then
+if ! type helm kube-{apiserver,scheduler,controller-manager} docker-compose > /dev/null 2>&1; then
     if ! command -v micromamba > /dev/null; then
-        echo "helm, kube-apiserver or docker-compose is missing: install them, or micromamba" >&2
+        echo "helm, a Kubernetes server program or docker-compose is missing: install them, or micromamba" >&2
         exit 1
     fi
     micromamba create -qy -p "$prefix" -c conda-forge kubernetes-helm kubernetes-server docker-compose
@@ -18,15 +18,49 @@ fi
 chart=(deploy/helm/linkstead --values deploy/helm/example-values.yaml)
 helm lint --strict "${chart[@]}"
 
+# Renders the chart with further values: YAML if they are in braces, otherwise those of --set.
+render() {
+    if [[ $1 == "{"* ]]; then
+        helm template "${chart[@]}" --values - <<< "# YAML, not JSON."$'\n'"$1"
+    else
+        helm template "${chart[@]}" --set "$1"
+    fi
+}
+
+# With these values, the manifests contain the text.
+renders() {
+    if [[ $(render "$1") != *"$2"* ]]; then
+        echo "the chart must render $1 as $2" >&2
+        exit 1
+    fi
+}
+renders '{image: {tag: "1.10"}}' 'linkstead:1.10"'
+renders image.tag=20261227 'linkstead:20261227"'
+renders image.tag=0 'linkstead:0"'
+renders '{globalCache: {storage: {size: 10737418240}}}' 'storage: 10737418240 '
+renders '{linkd: {minReadySeconds: 0}}' 'minReadySeconds: 0'
+renders ipv4Only=false 'listen = "[::]:7710"'
+renders ipv4Only=true 'listen = "0.0.0.0:7710"'
+
 # The chart refuses these values, and names the cause.
 refuses() {
     local output
-    if output=$(helm template "${chart[@]}" --set "$1" 2>&1) || [[ $output != *"$2"* ]]; then
+    if output=$(render "$1" 2>&1) || [[ $output != *"$2"* ]]; then
         echo "the chart must refuse $1 with \"$2\"; it printed: ${output:0:400}" >&2
         exit 1
     fi
 }
 refuses image.repository= "has no image"
+for value in 20261227 1.10 1.0 010 12e3 no; do
+    refuses "{image: {tag: $value}}" "put it in quotes"
+    refuses "{providers: {game: {image: {tag: $value}}}}" "put it in quotes"
+    refuses "{control: {environment: $value}}" environment
+    refuses "{linkd: {tlsSecret: $value}}" tlsSecret
+    refuses "{globalCache: {storage: {className: $value}}}" className
+    refuses "{defaults: {podAnnotations: {release: $value}}}" podAnnotations
+done
+refuses defaults.minReadySeconds=30s minReadySeconds
+refuses '{linkd: {insecureClient: "false"}}' insecureClient
 refuses linkd.tlsSecret= "clients have no certificate"
 refuses serviceManager.replicas=2 replicas
 refuses linkd.stop.propagation=1 propagation

@@ -210,10 +210,15 @@ pub fn open_probes(
 
 /// Returns the address at which operators reach an ops port that listens on `addr`.
 pub fn ops_address(config: &NodeConfig, addr: SocketAddr) -> String {
-    match (addr.ip().is_unspecified(), config.host.parse::<IpAddr>()) {
+    advertised(&config.host, addr)
+}
+
+/// Returns `addr`, with `host` in place of a wildcard. An IPv6 address gets brackets.
+pub(crate) fn advertised(host: &str, addr: SocketAddr) -> String {
+    match (addr.ip().is_unspecified(), host.parse::<IpAddr>()) {
         (false, _) => addr.to_string(),
         (true, Ok(ip)) => SocketAddr::new(ip, addr.port()).to_string(),
-        (true, Err(_)) => format!("{}:{}", config.host, addr.port()),
+        (true, Err(_)) => format!("{host}:{}", addr.port()),
     }
 }
 
@@ -233,6 +238,13 @@ mod tests {
             let bad = check_listeners(&[("a", first.parse().ok()), ("b", second.parse().ok()), ("c", None)]);
             assert_eq!(bad.len(), usize::from(clashes), "{first} {second}: {bad:?}");
         }
+    }
+
+    #[test]
+    fn advertised_ipv6_host_has_brackets() {
+        let addresses =
+            ["fd00::5", "10.0.0.5", "pod"].map(|host| advertised(host, "[::]:7".parse().unwrap()));
+        assert_eq!(addresses, ["[fd00::5]:7", "10.0.0.5:7", "pod:7"]);
     }
 
     #[test]

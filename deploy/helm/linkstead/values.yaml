@@ -6,8 +6,15 @@ cluster: linkstead
 # The image of deploy/Dockerfile. None is published, so push it to your registry.
 image:
   repository: ""
+  # In quotes, because YAML reads 1.10 as the number 1.1.
   tag: ""
 imagePullSecrets: []
+
+# Pods listen on IPv4 and IPv6. Set this if the nodes' kernels have no IPv6, as with ipv6.disable=1.
+ipv4Only: false
+
+# Allows an upgrade that restarts a Raft member while another one is not ready.
+skipRaftCheck: false
 
 # Defaults for every role. A role or a set of providers overrides them under the same names.
 defaults:
@@ -17,7 +24,7 @@ defaults:
   stop: { propagation: 5, close: 2, drain: 15, save: 5 }
   # OnDelete leaves the restarts to `linkstead rollout run`.
   updateStrategy: RollingUpdate
-  # How long a restarted pod must be ready before the next one stops.
+  # How long a restarted pod must pass its readiness probe before it gets traffic and the next one stops.
   minReadySeconds: 10
   # Further configuration, as TOML. Addresses, ids and the stop stages are set by the chart.
   config: ""
@@ -56,6 +63,8 @@ linkd:
   websocketOrigins: []
   service:
     type: LoadBalancer
+    # Empty: PreferDualStack, or SingleStack with ipv4Only.
+    ipFamilyPolicy: ""
     annotations: {}
 
 # Sets of providers, by name. Use a second set for another major version or provider group.
@@ -90,6 +99,8 @@ control:
   # The port is plain HTTP. Use the type LoadBalancer only with annotations that make it end TLS.
   service:
     type: ClusterIP
+    # Empty: the cluster's primary family only.
+    ipFamilyPolicy: ""
     annotations: {}
 
 database:

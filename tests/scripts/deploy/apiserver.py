@@ -46,9 +46,10 @@ class ApiServer:
         flags = f"""
             --etcd-servers={etcd} --bind-address={address} --advertise-address={address} --cert-dir=.
             --endpoint-reconciler-type=none --token-auth-file=tokens.csv
-            --service-cluster-ip-range=10.96.0.0/16
+            --service-cluster-ip-range=10.96.0.0/16,fd00:96::/112
             --service-account-issuer=test --service-account-key-file=account.key
-            --service-account-signing-key-file=account.key --disable-admission-plugins=ServiceAccount
+            --service-account-signing-key-file=account.key
+            --disable-admission-plugins=ServiceAccount,TaintNodesByCondition
         """
         machine.start("apiserver", ["kube-apiserver", *flags.split()])
         self.certificate = files / "apiserver.crt"
@@ -57,12 +58,30 @@ class ApiServer:
         self.request("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", SERVICE_MONITORS)
         wait("ServiceMonitor", lambda: self.request("/apis/monitoring.coreos.com/v1/servicemonitors"))
 
-    def request(self, path: str, body: str | None = None) -> str:
-        headers = {"Authorization": f"Bearer {self.token}", "Content-Type": "application/yaml"}
-        request = urllib.request.Request(self.url + path, body.encode() if body else None, headers)
+    def request(self, path: str, body: str | None = None, method: str | None = None) -> str:
+        form = "merge-patch+json" if method == "PATCH" else "yaml"
+        headers = {"Authorization": f"Bearer {self.token}", "Content-Type": f"application/{form}"}
+        data = body.encode() if body else None
+        request = urllib.request.Request(self.url + path, data, headers, method=method)
         tls = urllib.request.HTTPSHandler(context=ssl.create_default_context(cafile=self.certificate))
         with urllib.request.build_opener(urllib.request.ProxyHandler({}), tls).open(request) as response:
             return str(response.read().decode())
+
+    def kubeconfig(self) -> str:
+        """Writes a client configuration for this server, and returns its path."""
+        cluster = {"server": self.url, "certificate-authority": str(self.certificate)}
+        config = {
+            "apiVersion": "v1",
+            "kind": "Config",
+            "clusters": [{"name": "test", "cluster": cluster}],
+            "users": [{"name": "test", "user": {"token": self.token}}],
+            "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}],
+            "current-context": "test",
+        }
+        path = self.certificate.with_name("kubeconfig")
+        path.touch(0o600)
+        path.write_text(json.dumps(config))
+        return str(path)
 
     def dry_run(self, api_version: str, kind: str, manifest: str) -> Object:
         """Returns the object as the server would store it. An unknown field is an error."""

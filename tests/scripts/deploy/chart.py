@@ -52,11 +52,13 @@ class Release:
         program = container["image"].rpartition("/")[2].partition(":")[0]
         command, *args = [replace_all(arg, paths) for arg in container["args"]]
         self.mount(pod, root, paths)
-        check_config(program, command, args, env | {"LINKSTEAD_NODE__HOST": "10.0.0.5"})
+        for pod_ip in ("10.0.0.5", "fd00::5"):
+            real = {name: value.replace(address, pod_ip) for name, value in env.items()}
+            check_config(program, command, args, real)
         hosts = {other.host: self.machine.address(other.name) for other in self.pods}
         # A load balancer takes the place of the Service.
         hosts["prod-agents.game.svc"] = self.machine.address("agents")
-        self.mount(pod, root, paths | hosts | {"0.0.0.0": address})
+        self.mount(pod, root, paths | hosts | {"[::]": address})
         self.machine.start(pod.name, [program, command, *args], env)
 
     def stop(self, pods: list[Pod]) -> None:

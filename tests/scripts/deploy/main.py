@@ -11,6 +11,7 @@ from apiserver import ApiServer, Object
 from chart import Pod, Release, pods_of
 from control import check_control
 from machine import Machine, check_config, database_url, get, replace_all, run, wait
+from upgrade import check_upgrade
 
 DEPLOY = Path("deploy").resolve()
 
@@ -56,9 +57,9 @@ def check_compose(machine: Machine) -> None:
     print(run("linkstead", *[local("bots", word) for word in services["bots"]["command"]]), end="")
 
 
-def render(machine: Machine, certs: Path) -> list[Object]:
+def render(server: ApiServer, certs: Path) -> list[Object]:
     """Returns the chart's objects and its certificate Secrets, as the API server has validated them."""
-    server, helm = ApiServer(machine), DEPLOY / "helm"
+    helm = DEPLOY / "helm"
     values = f"--values={helm / 'example-values.yaml'}"
     objects = server.dry_run_all(
         run("helm", "template", "prod", helm / "linkstead", "--namespace=game", values)
@@ -138,7 +139,9 @@ def check_chart(machine: Machine) -> None:
     run("linkstead", "cert", "issue", "--dir", certs, "--role=linkd", "--node=clients", "--name=localhost")
     run("linkstead", "ticket", "keygen", "--kid=1", "--dir", certs)
     with Machine(machine.directory / "kubernetes") as control_plane:
-        objects = render(control_plane, certs)
+        server = ApiServer(control_plane)
+        objects = render(server, certs)
+        check_upgrade(control_plane, server)
     tls = {"tls.crt": (certs / "clients.pem").read_text(), "tls.key": (certs / "clients.key").read_text()}
     tickets = {"ticket-1.pub": (certs / "ticket-1.pub").read_text()}
     secrets = {"clients-tls": tls, "ticket-keys": tickets, "database": {"url": database_url("chart")}}

@@ -186,10 +186,7 @@ impl Directory {
     /// Returns the address at which others dial a port of this node: `addr`, or this node's host if `addr` is
     /// unspecified.
     pub fn reachable(&self, addr: SocketAddr) -> String {
-        match addr.ip().is_unspecified() {
-            true => format!("{}:{}", self.shared.join.host, addr.port()),
-            false => addr.to_string(),
-        }
+        crate::startup::advertised(&self.shared.join.host, addr)
     }
 
     /// [`Epoch::NONE`] before the first session.

@@ -10,6 +10,21 @@ app.kubernetes.io/managed-by: {{ .root.Release.Service }}
 helm.sh/chart: {{ .root.Chart.Name }}-{{ .root.Chart.Version }}
 {{- end }}
 
+{{/* The host of every listener. On Linux, the IPv6 wildcard accepts IPv4 too. */}}
+{{- define "linkstead.wildcard" -}}
+{{ if .Values.ipv4Only }}0.0.0.0{{ else }}[::]{{ end }}
+{{- end }}
+
+{{/* An image's name. YAML has already turned the tag 1.10 into 1.1; only an integer from --set is still as typed. */}}
+{{- define "linkstead.image" -}}
+{{- $repository := required (printf "%s has no image; set image.repository" .component) .image.repository }}
+{{- $tag := ternary "" .image.tag (kindIs "invalid" .image.tag) }}
+{{- if not (has (kindOf $tag) (list "string" "int64")) }}
+{{- fail (printf "the image tag of %s was read as %v, not as text; put it in quotes" .component $tag) }}
+{{- end }}
+{{- printf "%s:%s" $repository (toString $tag | default .root.Chart.AppVersion) }}
+{{- end }}
+
 {{/* A TOML array with each pod's address on a port. With `named`, an entry is POD=ADDRESS. */}}
 {{- define "linkstead.addresses" -}}
 {{- $set := printf "%s-%s" .root.Release.Name .component }}
@@ -28,8 +43,8 @@ helm.sh/chart: {{ .root.Chart.Name }}-{{ .root.Chart.Version }}
 [node]
 cluster = {{ toJson .root.Values.cluster }}
 service_manager = {{ include "linkstead.addresses" $managers }}
-ops = "0.0.0.0:{{ .ports.ops }}"
-probes = "0.0.0.0:7792"
+ops = "{{ include "linkstead.wildcard" .root }}:{{ .ports.ops }}"
+probes = "{{ include "linkstead.wildcard" .root }}:7792"
 grace = "{{ .grace }}s"
 
 [node.stop]

@@ -1,6 +1,6 @@
 {{- define "linkstead.controlConfig" }}
 [control]
-agents = "0.0.0.0:7752"
+agents = "{{ include "linkstead.wildcard" .root }}:7752"
 {{- if eq .registry.store "memory" }}
 data_dir = "/var/lib/linkstead/control"
 {{- end }}
@@ -10,10 +10,10 @@ store = {{ toJson .registry.store }}
 
 [control.cluster]
 enabled = {{ ne .registry.store "memory" }}
-listen = "0.0.0.0:7750"
+listen = "{{ include "linkstead.wildcard" .root }}:7750"
 
 [control.http]
-listen = "0.0.0.0:7751"
+listen = "{{ include "linkstead.wildcard" .root }}:7751"
 behind_proxy = true
 service_manager_ops = {{ .serviceManagerOps }}
 public_url = {{ required "the console has no address; set control.publicUrl" .publicUrl | toJson }}
@@ -42,7 +42,7 @@ trusted_proxies = {{ toJson .trustedProxies }}
 {{- include "linkstead.workload" (dict
   "root" . "component" "control" "command" "control" "values" $control "env" $env
   "ports" (dict "ops" 7704 "mesh" 7750 "http" 7751 "agents" 7752)
-  "settings" (include "linkstead.controlConfig" $control)) }}
+  "settings" (include "linkstead.controlConfig" (set (deepCopy $control) "root" .))) }}
 ---
 # The providers dial this address. Unlike the headless Service, it leads only to ready instances.
 apiVersion: v1
@@ -63,6 +63,9 @@ metadata:
   annotations: {{ toJson $control.service.annotations }}
 spec:
   type: {{ $control.service.type }}
+  {{- with $control.service.ipFamilyPolicy }}
+  ipFamilyPolicy: {{ . }}
+  {{- end }}
   selector: {{- include "linkstead.selector" (dict "root" . "component" "control") | nindent 4 }}
   ports:
     - { name: http, port: 7751 }

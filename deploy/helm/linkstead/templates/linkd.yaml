@@ -1,8 +1,8 @@
 {{- define "linkstead.linkdConfig" }}
 [linkd]
-listen = "0.0.0.0:7710"
-ws_listen = "{{ if .websocketOrigins }}0.0.0.0:7711{{ else }}off{{ end }}"
-provider_listen = "0.0.0.0:7712"
+listen = "{{ include "linkstead.wildcard" .root }}:7710"
+ws_listen = "{{ if .websocketOrigins }}{{ include "linkstead.wildcard" .root }}:7711{{ else }}off{{ end }}"
+provider_listen = "{{ include "linkstead.wildcard" .root }}:7712"
 auth = {{ toJson .auth }}
 insecure_client = {{ .insecureClient }}
 {{- with .websocketOrigins }}
@@ -34,7 +34,7 @@ key = "/etc/linkstead/clients/tls.key"
 {{- include "linkstead.workload" (dict
   "root" . "component" "linkd" "command" "linkd" "values" $linkd "secrets" $secrets
   "ports" (dict "ops" 7702 "tcp" 7710 "websocket" 7711 "providers" 7712)
-  "settings" (include "linkstead.linkdConfig" $linkd)) }}
+  "settings" (include "linkstead.linkdConfig" (set (deepCopy $linkd) "root" .))) }}
 ---
 apiVersion: v1
 kind: Service
@@ -44,6 +44,7 @@ metadata:
   annotations: {{ toJson $linkd.service.annotations }}
 spec:
   type: {{ $linkd.service.type }}
+  ipFamilyPolicy: {{ $linkd.service.ipFamilyPolicy | default (ternary "SingleStack" "PreferDualStack" (default false .Values.ipv4Only)) }}
   {{- if ne $linkd.service.type "ClusterIP" }}
   # Preserves the clients' addresses, which the gateways' limits need.
   externalTrafficPolicy: Local

@@ -1,6 +1,6 @@
 {{- define "linkstead.providerConfig" }}
 [provider.mesh]
-listen = "0.0.0.0:7740"
+listen = "{{ include "linkstead.wildcard" . }}:7740"
 {{- with .Values.database.backend }}
 
 [provider.records]
