@@ -146,7 +146,7 @@ pub enum AbortCause {
     NoHost,
     /// Stored data failed its checksum or is missing. The data is not removed.
     Damaged,
-    /// The replay did not reach the committed state hash. The data is not removed.
+    /// No host reached the committed state hash within `orphan_timeout`. The data is not removed.
     HashMismatch,
     /// A cause that a later release has stored.
     Unknown,

@@ -41,6 +41,7 @@ struct Shared {
 
 #[derive(Debug)]
 struct Rewrite {
+    in_responses: bool,
     text: String,
     replacement: String,
     count: AtomicU64,
@@ -86,8 +87,17 @@ impl Proxy {
 
     /// Replaces `text` in each request that arrives in one piece. Spaces pad the replacement to the same length.
     pub fn rewrite(&self, text: &str, replacement: &str) {
+        self.set_rewrite(false, text, replacement);
+    }
+
+    /// Like [`rewrite`](Self::rewrite), for responses.
+    pub fn rewrite_responses(&self, text: &str, replacement: &str) {
+        self.set_rewrite(true, text, replacement);
+    }
+
+    fn set_rewrite(&self, in_responses: bool, text: &str, replacement: &str) {
         let replacement = format!("{replacement:width$}", width = text.len());
-        let rewrite = Rewrite { text: text.to_owned(), replacement, count: AtomicU64::new(0) };
+        let rewrite = Rewrite { in_responses, text: text.to_owned(), replacement, count: AtomicU64::new(0) };
         self.shared.rewrite.set(rewrite).expect("a proxy has one rewrite rule");
     }
 
@@ -148,7 +158,7 @@ impl Shared {
             if self.is(Way::Cut) || answers && self.is(Way::Deaf) {
                 continue;
             }
-            if let Some(rewrite) = self.rewrite.get().filter(|_| !answers) {
+            if let Some(rewrite) = self.rewrite.get().filter(|rewrite| rewrite.in_responses == answers) {
                 rewrite.apply(&mut bytes[..read]);
             }
             if to.write_all(&bytes[..read]).is_err() {

@@ -61,7 +61,7 @@ pub enum Push<'a> {
 pub enum Condition {
     /// It takes matches.
     Serving,
-    /// It has no gateway.
+    /// It has no gateway, so it hands its matches to a host that has one.
     Unreachable,
     /// It cannot use its records, so it can resume a match but not start one.
     WithoutRecords,
@@ -76,6 +76,10 @@ pub enum Condition {
 pub struct PeerRequest {
     pub(crate) match_id: u64,
     pub(crate) action: PeerAction,
+    /// With `Prepare`: the encoded head of the frozen match, which the successor must restore. It is not an action of
+    /// its own, because an earlier release ignores an unknown field but rejects an unknown action.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) trial: Option<Vec<u8>>,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -93,7 +97,7 @@ pub(crate) enum PeerAction {
     HandOver {
         successor: String,
     },
-    /// To the successor, before the owner freezes the match.
+    /// To the successor, before the owner releases the match.
     Prepare,
     /// To the successor, once the match is released.
     Adopt,

@@ -1,5 +1,5 @@
-//! Live handover: the successor confirms that it can take the match, the owner freezes and releases it, and the
-//! successor claims it. After a crash at any step, the head is either owned by a dead host or released, and the
+//! Live handover: the owner freezes the match, the successor proves that it can restore it, the owner releases it, and
+//! the successor claims it. After a crash at any step, the head is either owned by a dead host or released, and the
 //! next scan finds it.
 
 use std::sync::Arc;
@@ -14,18 +14,22 @@ use tokio::time::Instant;
 
 use super::environment::PeerAction;
 use super::takeover::{can_run, preference};
-use super::{Condition, Host, Shared};
+use super::{Condition, Host, PeerRequest, Shared};
 use crate::error::Error;
-use crate::running::inbox::{Handover, Inbox, received};
-use crate::running::{self, Beginning};
+use crate::running::inbox::{FailedTrial, Handover, Inbox, received};
+use crate::running::{self, Beginning, opening};
 use crate::storage::StoredHead;
-use crate::storage::records::HostRecord;
+use crate::storage::records::{Head, HostRecord};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Delay before a drain tries again to hand over the matches that have stayed.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 /// Concurrent handovers of a drain. More would lengthen each one's pause.
 const CONCURRENT_MAX: usize = 32;
+/// Hosts that one handover tries.
+const CANDIDATES_MAX: usize = 3;
+/// How long a match is not offered again to a host that has failed its trial, because each trial pauses the match.
+const TRIAL_BACKOFF: Duration = Duration::from_secs(30);
 
 /// Hands the matches over while the provider is leaving.
 pub(super) async fn drain(shared: Arc<Shared>) {
@@ -51,7 +55,7 @@ impl Host {
 
 impl Shared {
     /// Returns whether all matches have left. `or_release` also releases those without a successor.
-    async fn hand_over_all(self: &Arc<Self>, concurrent_max: usize, or_release: bool) -> bool {
+    pub(super) async fn hand_over_all(self: &Arc<Self>, concurrent_max: usize, or_release: bool) -> bool {
         let mut tasks = JoinSet::new();
         for (id, inbox) in self.inboxes().into_iter().filter(|(_, inbox)| inbox.opened().is_ok()) {
             if tasks.len() >= concurrent_max {
@@ -89,13 +93,63 @@ impl Shared {
             hosts.sort_by_cached_key(|host| preference(id, &head, host));
         }
         let mut refusal = Error::Refused(Refusal::NoCapacity, format!("no other host fits match {id}"));
-        for host in hosts.into_iter().take(3) {
-            match self.call(&host.node, id, PeerAction::Prepare).await {
-                Ok(_) => return inbox.hand_over(host.node).await,
-                Err(error) => refusal = error,
+        {
+            let mut failed = inbox.failed_trials.lock();
+            failed.retain(|_, trial| trial.at.elapsed() < TRIAL_BACKOFF);
+            refusal = hosts
+                .iter()
+                .find_map(|host| failed.get(&host.id()))
+                .map_or(refusal, |trial| trial.error.clone());
+            hosts.retain(|host| !wanted.is_empty() || !failed.contains_key(&host.id()));
+        }
+        let mut has_unreachable = false;
+        for host in hosts.into_iter().take(CANDIDATES_MAX) {
+            if let Err(error) = self.call(&host.node, id, PeerAction::Prepare).await {
+                has_unreachable |= error.refusal().is_none();
+                refusal = error;
+                continue;
+            }
+            match inbox.hand_over(host.node.clone()).await {
+                Err(error @ Error::Unavailable(_)) if !inbox.is_closed() => {
+                    tracing::warn!(match_id = id, successor = host.node, %error, "failed to hand a match over; it continues here");
+                    refusal = error.clone();
+                    inbox.failed_trials.lock().insert(host.id(), FailedTrial { at: Instant::now(), error });
+                }
+                outcome => return outcome,
             }
         }
+        // The mesh is cut too. The others find the match in the storage, and claim it only if they can restore it.
+        if has_unreachable && wanted.is_empty() && self.condition() == Condition::Unreachable {
+            return inbox.hand_over(String::new()).await;
+        }
         Err(refusal)
+    }
+
+    /// Asks `successor` to restore a frozen match that this host still owns.
+    pub async fn request_trial(&self, successor: &str, match_id: u64, head: &Head) -> Result<(), Error> {
+        let request =
+            PeerRequest { match_id, action: PeerAction::Prepare, trial: Some(head.encode_to_vec()) };
+        self.send(successor, request).await.map(drop)
+    }
+
+    /// Restores another host's match and discards the result. It writes nothing.
+    pub(super) async fn restore_on_trial(self: &Arc<Self>, id: u64, head: &[u8]) -> Result<(), Error> {
+        let head = Head::decode(head).map_err(|error| Error::invalid(error.to_string()))?;
+        let (reply, restored) = oneshot::channel();
+        let shared = self.clone();
+        // The game's code must not run on the mesh's thread.
+        self.spawn(async move {
+            let outcome = opening::restore(&shared, id, &head).await.map(drop).map_err(|error| {
+                shared.stats.failed_restores.increment(1);
+                Error::Unavailable(format!(
+                    "{} cannot restore the match: {error}; if the game's state has changed, change `BUILD`",
+                    shared.node
+                ))
+            });
+            // The owner may have stopped waiting.
+            drop(reply.send(outcome));
+        });
+        received(restored).await
     }
 
     /// Checks that this host can take one more match.

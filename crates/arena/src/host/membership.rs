@@ -151,6 +151,7 @@ impl Shared {
             available: matches!(condition, Condition::Serving | Condition::WithoutRecords),
             slow: late > 0 && late * 4 >= delays.len() || condition == Condition::WithoutRecords,
             stopped: false,
+            cut_off: condition == Condition::Unreachable,
         }
     }
 

@@ -1,5 +1,6 @@
 //! One provider's part in one match type. Not for games: `linkstead` connects it to gateways and other providers.
 
+mod cut_off;
 mod environment;
 mod handover;
 pub(crate) mod membership;
@@ -88,6 +89,8 @@ pub(crate) struct Shared {
     /// The matches that have a task here.
     pub matches: Mutex<BTreeMap<u64, Arc<Inbox>>>,
     membership: Mutex<Membership>,
+    /// The orphans that this host has failed to restore.
+    failed_restores: Mutex<BTreeMap<u64, takeover::FailedRestore>>,
     /// Counts the gaps in this host's heartbeats, during which others may have taken its matches.
     pub pauses: AtomicU64,
     /// Cleared at the stop, because a hook may hold a handle to this host.
@@ -119,6 +122,7 @@ impl Host {
             allocator: Allocator { tables, module, retention },
             stats: Stats::new(game.name),
             matches: Mutex::default(),
+            failed_restores: Mutex::default(),
             pauses: AtomicU64::new(0),
             hooks: Mutex::default(),
             suspended: AtomicBool::new(false),
@@ -161,6 +165,7 @@ impl Host {
         shared.spawn(membership::heartbeats(shared.clone()));
         shared.spawn(takeover::watch(shared.clone()));
         shared.spawn(handover::drain(shared.clone()));
+        shared.spawn(cut_off::watch(shared.clone()));
         shared.spawn(upkeep::follow_reservations(shared.clone()));
         shared.spawn(upkeep::clean_up(shared.clone()));
         shared.spawn(upkeep::match_parties(shared.clone()));

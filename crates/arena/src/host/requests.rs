@@ -90,9 +90,12 @@ impl Host {
     }
 
     /// Serves another host's request.
-    pub async fn serve(&self, PeerRequest { match_id, action }: PeerRequest) -> PeerReply {
+    pub async fn serve(&self, PeerRequest { match_id, action, trial }: PeerRequest) -> PeerReply {
         let served = match action {
-            PeerAction::Prepare => self.0.prepare().map(|()| Vec::new()),
+            PeerAction::Prepare => match trial {
+                Some(head) => self.0.restore_on_trial(match_id, &head).await.map(|()| Vec::new()),
+                None => self.0.prepare().map(|()| Vec::new()),
+            },
             PeerAction::Adopt => match self.0.prepare() {
                 Ok(()) => self.0.adopt(match_id, 0).await.map(|epoch| epoch.encode_to_vec()),
                 Err(refusal) => Err(refusal),
@@ -141,7 +144,11 @@ impl Shared {
     }
 
     pub(super) async fn call(&self, node: &str, match_id: u64, action: PeerAction) -> Result<Vec<u8>, Error> {
-        let reply = self.env.call(node, PeerRequest { match_id, action }).await;
+        self.send(node, PeerRequest { match_id, action, trial: None }).await
+    }
+
+    pub(super) async fn send(&self, node: &str, request: PeerRequest) -> Result<Vec<u8>, Error> {
+        let reply = self.env.call(node, request).await;
         let reply =
             reply.map_err(|why| Error::Unavailable(format!("failed to reach match host {node}: {why}")))?;
         reply.map_err(|(code, text)| match Refusal::from_code(code) {

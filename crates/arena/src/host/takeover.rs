@@ -14,7 +14,7 @@ use tokio::time::Instant;
 use super::Shared;
 use super::membership::{self, HostId};
 use crate::config::duration;
-use crate::hooks::AbortCause;
+use crate::hooks::{Abort, AbortCause};
 use crate::running::opening::unrecoverable;
 use crate::running::{self, Beginning};
 use crate::storage::records::{Head, HostRecord};
@@ -25,20 +25,61 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const RANK_DELAY: Duration = Duration::from_millis(400);
 /// Longer than the wait of the last rank.
 const OVERDUE: Duration = Duration::from_secs(4);
+/// Delay before a restore is repeated after its child process failed. Longer than the interval of the scans.
+const RESTORE_BACKOFF: Duration = Duration::from_secs(3);
 
 /// When each orphan was first seen, by match and epoch.
 type Orphans = BTreeMap<(u64, u64), Instant>;
 
-/// Scans the heads when a host is lost, while there are orphans, and otherwise rarely.
+/// This host's last attempt to restore an orphan.
+#[derive(Clone)]
+pub(super) struct FailedRestore {
+    /// The version of the head.
+    version: u64,
+    at: Instant,
+    abort: Abort,
+}
+
+impl Shared {
+    /// Stops the scans from repeating a restore that has failed.
+    pub fn record_failed_restore(&self, old: &StoredHead, abort: Abort) {
+        self.stats.failed_restores.increment(1);
+        let failed = FailedRestore { version: old.version, at: Instant::now(), abort: abort.clone() };
+        if self.failed_restores.lock().insert(old.id, failed).is_none() {
+            tracing::warn!(
+                match_id = old.id, cause = %abort.cause, details = abort.details,
+                "failed to restore a match; leaving it to another host; start one of the release that ran it before \
+                 provider.matches.orphan_timeout aborts it"
+            );
+        }
+    }
+}
+
+impl FailedRestore {
+    /// Returns whether another attempt is useless for now. Only the failure of a child process may be temporary.
+    fn applies_to(&self, stored: &StoredHead) -> bool {
+        self.version == stored.version
+            && (self.abort.cause != AbortCause::Crash || self.at.elapsed() < RESTORE_BACKOFF)
+    }
+}
+
+/// Scans the heads when a host is lost or cut off, while there are orphans, and otherwise rarely.
 pub(super) async fn watch(shared: Arc<Shared>) {
     let (mut known, mut orphans, mut due) = (BTreeSet::new(), Orphans::new(), Instant::now());
     let (lease, mut has_overdue) = (duration(shared.config.lease), false);
+    let mut known_stranded = 0;
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
         let (alive, has_dead) = {
             let membership = shared.membership.lock();
             (membership.alive_ids(), !membership.dead().is_empty())
         };
+        // A host without gateways may lack the mesh too, and then releases its matches without a call.
+        let stranded: u32 =
+            shared.membership.lock().alive().filter(|host| host.cut_off).map(|host| host.matches).sum();
+        if std::mem::replace(&mut known_stranded, stranded) != stranded {
+            due = Instant::now();
+        }
         let is_due = has_dead || Instant::now() >= due || !known.is_subset(&alive);
         if alive.is_empty() || !is_due || shared.is_suspended() {
             known.extend(alive);
@@ -54,8 +95,8 @@ pub(super) async fn watch(shared: Arc<Shared>) {
         if !std::mem::replace(&mut has_overdue, overdue > 0) && overdue > 0 {
             tracing::warn!(
                 matches = overdue,
-                "failed to find a host for orphaned matches: none of their build and region has free capacity; add one \
-                 before provider.matches.orphan_timeout aborts them"
+                "failed to find a host for orphaned matches: none of their build and region has free capacity and can \
+                 restore them; add one before provider.matches.orphan_timeout aborts them"
             );
         }
         due = Instant::now()
@@ -86,18 +127,26 @@ async fn scan(shared: &Arc<Shared>, orphans: &mut Orphans) -> Result<bool, Backe
     for stored in heads {
         let owner = (stored.head.node.clone(), stored.head.incarnation);
         let is_owned = !stored.head.released && owner != own.id() && alive.contains(&owner);
-        if is_owned || shared.inbox(stored.id).is_some() {
+        let key = (stored.id, stored.head.epoch);
+        if is_owned {
             continue;
         }
-        let key = (stored.id, stored.head.epoch);
+        if shared.inbox(stored.id).is_some() {
+            // An attempt to restore it may fail, and must not restart its timeout.
+            orphans.extend(before.get_key_value(&key));
+            continue;
+        }
         let age = now - *orphans.entry(key).or_insert(before.get(&key).copied().unwrap_or(now));
         let needs_simulation = !stored.head.ended && unrecoverable(&stored).is_none();
-        let can_run = can_run(&HostRecord { matches: hosted, ..own.clone() }, &stored.head);
+        let failed = shared.failed_restores.lock().get(&stored.id).cloned();
+        let failed = failed.filter(|failed| failed.applies_to(&stored));
+        let can_run =
+            failed.is_none() && can_run(&HostRecord { matches: hosted, ..own.clone() }, &stored.head);
         let timeout = duration(shared.config.orphan_timeout);
         let verdict = (needs_simulation && !can_run && age >= timeout).then(|| {
             let Head { build, region, .. } = &stored.head;
-            AbortCause::NoHost
-                .because(format!("no host of build {build:?} and region {region:?} took it for {timeout:?}"))
+            let details = format!("no host of build {build:?} and region {region:?} took it for {timeout:?}");
+            failed.map_or(AbortCause::NoHost.because(details), |failed| failed.abort)
         });
         if verdict.is_some()
             || (can_run || !needs_simulation) && age >= wait(&stored, &own, &hosts, needs_simulation)
@@ -110,6 +159,7 @@ async fn scan(shared: &Arc<Shared>, orphans: &mut Orphans) -> Result<bool, Backe
             );
         }
     }
+    shared.failed_restores.lock().retain(|id, _| orphans.range((*id, 0)..=(*id, u64::MAX)).next().is_some());
     // A host without a record is dead too, and one that wakes writes it again.
     for (id, version) in dead {
         let removal = RecordWrite::remove(HOSTS, membership::key(&shared.store, &id));

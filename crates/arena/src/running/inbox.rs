@@ -14,6 +14,7 @@ use tokio::time::Instant;
 
 use crate::error::Error;
 use crate::host::Connection;
+use crate::host::membership::HostId;
 use crate::ticket::{Claims, TicketKey};
 use crate::view::Viewer;
 
@@ -100,6 +101,12 @@ pub(crate) struct Handover {
     pub reply: Reply<u64>,
 }
 
+/// A handover that ended before the release, so that the match has stayed.
+pub(crate) struct FailedTrial {
+    pub at: Instant,
+    pub error: Error,
+}
+
 /// The values that are known once the match accepts joins.
 pub(crate) struct Opened {
     pub key: TicketKey,
@@ -125,6 +132,8 @@ pub(crate) struct Inbox {
     pub opened: OnceLock<Opened>,
     /// The allocation is draining.
     pub is_cancelled: AtomicBool,
+    /// The recent failures, by successor.
+    pub failed_trials: Mutex<BTreeMap<HostId, FailedTrial>>,
 }
 
 impl Inbox {

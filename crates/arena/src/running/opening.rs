@@ -1,7 +1,7 @@
 //! Makes a match ready to tick on this host: a first start, or a takeover.
 //!
-//! A takeover claims the next epoch, loads the snapshot, replays the log and verifies the state hash. Only then does
-//! the match accept a join.
+//! A takeover loads the snapshot, replays the log and verifies the state hash. Only then does it claim the next epoch,
+//! so a host that cannot restore a match leaves it unchanged. The claim fails if the head has changed meanwhile.
 
 use std::sync::Arc;
 
@@ -35,6 +35,14 @@ pub(crate) enum Opening {
     Crashed(Abort),
     /// This host has nothing to do for it.
     Nothing,
+}
+
+/// A match as of its head.
+pub(crate) struct Restored {
+    spec: Spec,
+    state: MatchState,
+    /// The last ticks of the replayed log segments.
+    segments: Vec<u64>,
 }
 
 /// Starts a match that is allocated to this host.
@@ -144,68 +152,94 @@ pub(crate) async fn take_over(
     old: &StoredHead,
     verdict: Option<Abort>,
 ) -> Opening {
-    let (id, verdict) = (old.id, unrecoverable(old).or(verdict));
-    let mut journal =
-        match Journal::claim(&shared.store, old, (shared.node.as_str(), shared.incarnation)).await {
-            Ok(Some(journal)) => journal,
-            Ok(None) => return Opening::Nothing,
-            Err(error) => {
-                tracing::warn!(match_id = id, %error, "failed to take a match over; retrying");
-                return Opening::Nothing;
-            }
-        };
+    let id = old.id;
     // A damaged head may belong to a match that has ended. It must not get a second result.
-    if journal.head.ended || old.damaged.is_some() {
-        match shared.read(id, || shared.store.result(id)).await {
-            Ok(Some(result)) => {
-                journal.head.events = result.head.events;
-                return Opening::Ended(Box::new((journal, result)));
-            }
-            Ok(None) if !journal.head.ended => journal.head.events = count_events(shared, id).await,
-            lost => {
-                let cause =
-                    lost.err().unwrap_or_else(|| AbortCause::Damaged.because("its result is missing"));
-                return aborted(shared, journal, cause).await;
-            }
-        }
-    } else if !journal.head.ready && !ready(shared, (id, journal.head.generation), None).await {
+    if old.head.ended || old.damaged.is_some() {
+        return take_over_ended(shared, old).await;
+    }
+    let restored = match unrecoverable(old).or(verdict) {
+        Some(abort) => Err(abort),
+        None => match shared.read(id, || restore(shared, id, &old.head)).await {
+            // Damaged data is the same for every host.
+            Err(abort) if abort.cause != AbortCause::Damaged => return leave(shared, old, abort).await,
+            restored => restored,
+        },
+    };
+    let Some(mut journal) = claim(shared, old).await else { return Opening::Nothing };
+    if !journal.head.ready && !ready(shared, (id, journal.head.generation), None).await {
         let _ = journal.discard().await;
         return Opening::Nothing;
     }
     journal.head.ready = true;
-    let recovered = match verdict {
-        Some(abort) => return aborted(shared, journal, abort).await,
-        None => shared.read(id, || recover(shared, id, &journal.head)).await,
+    let Restored { spec, state, segments } = match restored {
+        Ok(restored) => restored,
+        Err(abort) => return aborted(shared, journal, abort).await,
     };
-    match recovered {
-        Ok((spec, state, segments)) => {
-            journal.segments = segments;
-            // Without a log, the snapshot must stop being a point of recovery before any player sees a later tick.
-            if std::mem::take(&mut journal.head.frozen)
-                && !journal.head.logged
-                && journal.commit().await.is_err()
-            {
-                return Opening::Nothing;
-            }
-            open(inbox, &journal.head, &spec);
-            Opening::Running(Box::new(Runner::new(shared, inbox, journal, state, &spec)))
+    journal.segments = segments;
+    // Without a log, the snapshot must stop being a point of recovery before any player sees a later tick.
+    if std::mem::take(&mut journal.head.frozen) && !journal.head.logged && journal.commit().await.is_err() {
+        return Opening::Nothing;
+    }
+    open(inbox, &journal.head, &spec);
+    Opening::Running(Box::new(Runner::new(shared, inbox, journal, state, &spec)))
+}
+
+/// Takes over a match that has ended, or whose head is damaged.
+async fn take_over_ended(shared: &Shared, old: &StoredHead) -> Opening {
+    let Some(mut journal) = claim(shared, old).await else { return Opening::Nothing };
+    let abort = match shared.read(old.id, || shared.store.result(old.id)).await {
+        Ok(Some(result)) => {
+            journal.head.events = result.head.events;
+            return Opening::Ended(Box::new((journal, result)));
         }
-        Err(abort) if abort.cause == AbortCause::Crash => Opening::Crashed(abort),
+        Ok(None) if journal.head.ended => AbortCause::Damaged.because("its result is missing"),
+        Ok(None) => {
+            journal.head.events = count_events(shared, old.id).await;
+            journal.head.ready = true;
+            crate::storage::damaged(format_args!("the head"))
+        }
+        Err(abort) => abort,
+    };
+    aborted(shared, journal, abort).await
+}
+
+async fn claim(shared: &Shared, old: &StoredHead) -> Option<Journal> {
+    let claimed = Journal::claim(&shared.store, old, (shared.node.as_str(), shared.incarnation)).await;
+    claimed.unwrap_or_else(|error| {
+        tracing::warn!(match_id = old.id, %error, "failed to take a match over; retrying");
+        None
+    })
+}
+
+/// Rebuilds a match from the storage with this host's code. It writes nothing.
+pub(crate) async fn restore(shared: &Shared, id: u64, head: &Head) -> Result<Restored, ReadError> {
+    let spec = shared.store.part(id, Part::Spec).await?;
+    let instance = shared.launch_for(head).await?;
+    match MatchState::recover(instance, (&shared.store, id), (&spec, head), head.snapshot).await {
+        Ok((state, segments)) => Ok(Restored { spec, state, segments }),
         // These ticks did not panic before.
-        Err(Abort { cause: AbortCause::Panic | AbortCause::Limit, details }) => {
-            let abort = AbortCause::HashMismatch.because(format!("the replay failed: {details}"));
-            aborted(shared, journal, abort).await
+        Err(ReadError::Fatal(Abort { cause: AbortCause::Panic | AbortCause::Limit, details })) => {
+            Err(AbortCause::HashMismatch.because(format!("the replay failed: {details}")).into())
         }
-        Err(abort) => aborted(shared, journal, abort).await,
+        Err(error) => Err(error),
     }
 }
 
-async fn recover(shared: &Shared, id: u64, head: &Head) -> Result<(Spec, MatchState, Vec<u64>), ReadError> {
-    let spec = shared.store.part(id, Part::Spec).await?;
-    let instance = shared.launch_for(head).await?;
-    let (state, segments) =
-        MatchState::recover(instance, (&shared.store, id), (&spec, head), head.snapshot).await?;
-    Ok((spec, state, segments))
+/// Leaves a match that this host has failed to restore to the other hosts.
+async fn leave(shared: &Shared, old: &StoredHead, abort: Abort) -> Opening {
+    let head = &old.head;
+    if !head.released && head.node == shared.node.as_str() && head.incarnation == shared.incarnation {
+        // The claim also stores the number of crashes.
+        let Some(mut journal) = claim(shared, old).await else { return Opening::Nothing };
+        if abort.cause == AbortCause::Crash && head.crashes < CRASHES_MAX {
+            return Opening::Crashed(abort);
+        }
+        // The others take no match from a live owner. If this fails, one of them has it already.
+        journal.head.released = true;
+        let _ = journal.commit().await;
+    }
+    shared.record_failed_restore(old, abort);
+    Opening::Nothing
 }
 
 /// Finds the number of committed events without the head.

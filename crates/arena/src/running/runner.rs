@@ -1,5 +1,7 @@
 //! The tick loop of one match: select, simulate, commit, and only then reply and send.
 
+mod release;
+
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -13,7 +15,6 @@ use super::admission::{Held, Limits, Selection, Selector};
 use super::inbox::{Handover, Inbox};
 use super::snapshots::Snapshots;
 use crate::config::duration;
-use crate::error::Error;
 use crate::hooks::{Abort, AbortCause};
 use crate::host::{Push, Shared};
 use crate::simulation::{Call, Output};
@@ -318,45 +319,6 @@ impl Runner {
                 }
             }
         }
-    }
-
-    /// Freezes the match, and releases it with a verified snapshot. Returns `Ok` if that fails and the match continues.
-    async fn release(&mut self, handover: Handover) -> Result<(), Stop> {
-        let hash = self.state.hash().await?;
-        let verified = match self.state.snapshot().await? {
-            Ok(bytes) => {
-                self.append(hash);
-                let snapshot = self.snapshots.replace(&mut self.journal, &bytes);
-                self.commit().await?;
-                self.reply(!self.is_logged());
-                self.shared
-                    .store
-                    .snapshot(self.journal.id, snapshot)
-                    .await
-                    .map(|_| snapshot)
-                    .map_err(|it| it.to_string())
-            }
-            Err(why) => Err(why),
-        };
-        match verified {
-            Ok(snapshot) => self.journal.publish(snapshot, self.shared.config.keep_log),
-            // The successor replays the log instead.
-            Err(why) if self.is_logged() => {
-                self.snapshots.failed(self.journal.id, &why);
-                self.append(hash);
-            }
-            Err(why) => {
-                self.snapshots.failed(self.journal.id, &why);
-                let _ =
-                    handover.reply.send(Err(Error::Unavailable(format!("failed to take a snapshot: {why}"))));
-                return Ok(());
-            }
-        }
-        let head = &mut self.journal.head;
-        (head.released, head.frozen, head.successor) = (true, true, handover.successor.clone());
-        self.commit().await?;
-        self.reply(!self.is_logged());
-        Err(Stop::Released(handover))
     }
 }
 

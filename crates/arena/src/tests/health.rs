@@ -12,11 +12,11 @@ use crate::host::{Condition, Host};
 use crate::storage::DATA;
 use crate::{AbortCause, AllocationState, CommitMode, Delivery, Hooks, MatchRequest};
 
-async fn owner(host: &Host, id: u64) -> (String, u64) {
+pub async fn owner(host: &Host, id: u64) -> (String, u64) {
     host.owner(id).await.unwrap().unwrap()
 }
 
-async fn abort_cause(host: &Host, id: u64) -> AbortCause {
+pub async fn abort_cause(host: &Host, id: u64) -> AbortCause {
     eventually(async || arena(host).result(id).await.unwrap()).await.summary.unwrap_err()
 }
 

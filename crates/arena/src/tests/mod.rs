@@ -2,10 +2,12 @@
 
 mod allocation;
 mod crashes;
+mod cut_off;
 mod determinism;
 mod game;
 mod health;
 mod inputs;
 mod manual;
 mod recovery;
+mod successors;
 mod world;

@@ -200,7 +200,9 @@ async fn overwrite(
 
 /// Lets a new host find match 42, and returns why it aborts it. The data must stay, and the coin must arrive.
 async fn abort_cause(world: &World, coins: u64) -> AbortCause {
-    let b = world.start("b");
+    let b =
+        world.host_with("b", |_, resources| resources.config.orphan_timeout = node::config::Time::millis(10));
+    b.start();
     eventually(async || b.0.store.head(42).await.unwrap().is_none().then_some(())).await;
     assert_eq!((world.rewards(42).await, world.reserved().await), ((coins, 1), vec![]));
     assert!(!log(&b, 42).await.is_empty() && b.0.store.all(EXPIRIES).await.unwrap().is_empty());

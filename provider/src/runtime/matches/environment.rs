@@ -42,12 +42,13 @@ fn link(Connection { sid, epoch, linkd }: &Connection) -> LinkRef {
 impl Environment for ProviderEnvironment {
     fn condition(&self) -> Condition {
         let gateways = &self.links.0;
-        if gateways.is_leaving() {
+        // This comes first, because a draining host cannot finish matches that no player reaches.
+        if !gateways.conns.all().iter().any(|conn| conn.is_introduced()) {
+            Condition::Unreachable
+        } else if gateways.is_leaving() {
             Condition::Leaving
         } else if gateways.is_disabled() {
             Condition::Draining
-        } else if !gateways.conns.all().iter().any(|conn| conn.is_introduced()) {
-            Condition::Unreachable
         } else if gateways.records_unavailable.borrow().is_some() {
             Condition::WithoutRecords
         } else {

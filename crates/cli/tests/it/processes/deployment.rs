@@ -77,7 +77,8 @@ pub struct Deployment {
     pub profile: &'static str,
     /// The providers' program.
     pub game: &'static str,
-    directory: String,
+    /// The service manager's address.
+    pub directory: String,
     /// The linkd's client address.
     pub players: String,
 }

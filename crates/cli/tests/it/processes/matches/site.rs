@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde_json::Value;
-use servers::{Kind, Server};
+use servers::{Kind, Proxy, Server};
 use tokio::time::Instant;
 
 use super::super::deployment::{Deployment, Node};
 use super::checker::BULLETS;
-use crate::process::{PATIENCE, output};
+use crate::process::{PATIENCE, addr_after, output};
 
 /// For tests that wait for a takeover. The others have the default leases, which a busy machine does not exceed.
 pub const SHORT_LEASE: &str = "provider.matches.lease=2s";
@@ -70,6 +70,23 @@ impl Site {
         let sets: Vec<_> = self.sets.iter().map(String::as_str).filter(is_known).collect();
         let number = name.strip_prefix("game-").unwrap().parse().unwrap();
         self.games.insert(name.to_owned(), self.cluster.provider_with(number, &sets).ready());
+    }
+
+    /// Restarts a provider so that it reaches the linkd through the first proxy. The second is in front of the service
+    /// manager, where it replaces the linkd's address.
+    pub async fn restart_behind_proxy(&mut self, name: &str) -> [Proxy; 2] {
+        let ready =
+            self.services[1].process.seen.iter().find(|line| line.starts_with("linkd ready")).unwrap();
+        let linkd = addr_after(ready, "providers on ");
+        let [to_linkd, to_manager] = [&linkd, &self.cluster.directory]
+            .map(|address| Proxy::start(address.rsplit_once(':').unwrap().1.parse().unwrap()).unwrap());
+        to_manager.rewrite_responses(&linkd, &format!("127.0.0.1:{}", to_linkd.port));
+        self.game(name).stop();
+        let direct = std::mem::replace(&mut self.cluster.directory, format!("127.0.0.1:{}", to_manager.port));
+        self.start(name);
+        self.cluster.directory = direct;
+        self.until_connected().await;
+        [to_linkd, to_manager]
     }
 
     pub fn game(&mut self, name: &str) -> &mut Node {

@@ -1,0 +1,56 @@
+//! The owner's part of a handover, between two ticks. Choosing the successor is the host's job.
+
+use super::{Runner, Stop};
+use crate::error::Error;
+use crate::running::inbox::Handover;
+
+impl Runner {
+    /// Freezes the match, and releases it once the successor has restored it. Returns `Ok` if that fails and
+    /// the match continues.
+    pub(super) async fn release(&mut self, handover: Handover) -> Result<(), Stop> {
+        let hash = self.state.hash().await?;
+        let verified = match self.state.snapshot().await? {
+            Ok(bytes) => {
+                self.append(hash);
+                let snapshot = self.snapshots.replace(&mut self.journal, &bytes);
+                self.commit().await?;
+                self.reply(!self.is_logged());
+                self.shared
+                    .store
+                    .snapshot(self.journal.id, snapshot)
+                    .await
+                    .map(|_| snapshot)
+                    .map_err(|it| it.to_string())
+            }
+            Err(why) => Err(why),
+        };
+        match verified {
+            Ok(snapshot) => self.journal.publish(snapshot, self.shared.config.keep_log),
+            // The successor replays the log instead.
+            Err(why) if self.is_logged() => {
+                self.snapshots.failed(self.journal.id, &why);
+                self.append(hash);
+                self.commit().await?;
+            }
+            Err(why) => {
+                self.snapshots.failed(self.journal.id, &why);
+                let _ =
+                    handover.reply.send(Err(Error::Unavailable(format!("failed to take a snapshot: {why}"))));
+                return Ok(());
+            }
+        }
+        if !handover.successor.is_empty()
+            && let Err(error) =
+                self.shared.request_trial(&handover.successor, self.journal.id, &self.journal.head).await
+        {
+            // The operator may have stopped waiting.
+            drop(handover.reply.send(Err(error)));
+            return Ok(());
+        }
+        let head = &mut self.journal.head;
+        (head.released, head.frozen, head.successor) = (true, true, handover.successor.clone());
+        self.commit().await?;
+        self.reply(!self.is_logged());
+        Err(Stop::Released(handover))
+    }
+}
