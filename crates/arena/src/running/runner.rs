@@ -7,6 +7,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use client::arena::message::{Applied, State};
+use node::trace::{self, Kind, Sampler, Span};
 use prost::Message;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -116,11 +117,17 @@ impl Runner {
     pub async fn run(&mut self) -> Stop {
         let period = self.shared.game.period();
         let (mut due, mut took) = (self.shared.next_tick(self.journal.id), Duration::ZERO);
+        let mut sampler = Sampler::default();
         loop {
             self.inbox.set_timing(due, took);
             tokio::time::sleep_until(due).await;
             let overdue = (due.elapsed().as_nanos() / period.as_nanos()).min(CATCH_UP_MAX.into()) as u32;
-            took = match self.tick(due, (overdue + 1).min(CATCH_UP_MAX)).await {
+            let count = (overdue + 1).min(CATCH_UP_MAX);
+            let ticked = match sampler.sample() {
+                true => self.traced_tick(due, count).await,
+                false => self.tick(due, count).await,
+            };
+            took = match ticked {
                 Ok(times) => self.shared.stats.record(times),
                 Err(stop) => return stop,
             };
@@ -135,6 +142,24 @@ impl Runner {
                 false => self.shared.next_tick(self.journal.id),
             };
         }
+    }
+
+    /// Runs [`tick`](Self::tick) as the root of a trace.
+    async fn traced_tick(&mut self, due: Instant, count: u32) -> Result<TickTimes, Stop> {
+        let mut span = Span::root(&format!("{} tick", self.shared.game.name));
+        span.set("linkstead.node", &self.shared.node);
+        span.set("linkstead.match", &self.journal.id);
+        span.set("linkstead.tick", &(self.state.ledger.tick + 1));
+        let ticking = async {
+            let ticked = self.tick(due, count).await;
+            match &ticked {
+                Err(Stop::Aborted(abort)) => trace::fail_current(abort),
+                Err(Stop::Deposed) => trace::fail_current(&"another host has taken the match over"),
+                Ok(_) | Err(Stop::Finished(_) | Stop::Released(_)) => {}
+            }
+            ticked
+        };
+        span.around(Box::pin(ticking)).await
     }
 
     /// Runs up to `count` ticks, commits them if that is due, and sends the last one's state.
@@ -195,6 +220,7 @@ impl Runner {
     }
 
     async fn step(&mut self, selection: Selection, is_last: bool) -> Result<Output, Abort> {
+        let _span = Span::child("simulate", Kind::Internal);
         let (Selection { entries, recorded, replies, .. }, tick) = (selection, self.state.ledger.tick + 1);
         let (view, hash) =
             (is_last && !self.selector.viewers.is_empty(), is_last && self.is_commit_tick(tick));
@@ -293,6 +319,7 @@ impl Runner {
     }
 
     async fn commit(&mut self) -> Result<(), Deposed> {
+        let _span = Span::child("commit", Kind::Client);
         self.journal.commit().await?;
         let events = self.journal.head.events;
         self.events.send_if_modified(|known| std::mem::replace(known, events) != events);

@@ -10,4 +10,5 @@ mod inputs;
 mod manual;
 mod recovery;
 mod successors;
+mod traces;
 mod world;
