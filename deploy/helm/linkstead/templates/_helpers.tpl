@@ -20,7 +20,7 @@ helm.sh/chart: {{ .root.Chart.Name }}-{{ .root.Chart.Version }}
 {{- $repository := required (printf "%s has no image; set image.repository" .component) .image.repository }}
 {{- $tag := ternary "" .image.tag (kindIs "invalid" .image.tag) }}
 {{- if not (has (kindOf $tag) (list "string" "int64")) }}
-{{- fail (printf "the image tag of %s was read as %v, not as text; put it in quotes" .component $tag) }}
+{{- fail (printf "the image tag of %s was read as %v, not as text; put it in quotes, or use --set-string" .component $tag) }}
 {{- end }}
 {{- printf "%s:%s" $repository (toString $tag | default .root.Chart.AppVersion) }}
 {{- end }}
