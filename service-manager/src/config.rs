@@ -73,9 +73,11 @@ pub struct ServiceManagerConfig {
     pub claim_ttl_max: Time,
     /// Maximum named ID sequences; more are refused with LIMIT.
     pub id_names_max: usize,
-    /// How long a node may be offline before other nodes are asked to take over its work, such as timers.
+    /// How long a node that registered an offline ID may be gone before another such node is notified.
+    /// It has no effect on a game: providers register none, and their timers and matches move without it.
     pub offline_linger: Time,
     /// Maximum offline IDs (kinds of work to take over) per node; more close its session with LIMIT.
+    /// It has no effect on a game.
     pub offline_ids_max: usize,
 }
 

@@ -21,10 +21,14 @@ impl Arena {
     ///
     /// Fails if the storage cannot be opened.
     pub fn open(setup: &Setup) -> Result<Self> {
-        let config =
-            LeaderboardConfig { groups: GROUPS, size: SIZE, scores: true, ..LeaderboardConfig::default() };
-        Ok(Self { board: setup.leaderboard("arena", config)?, calls: setup.redirect::<Self>() })
+        Ok(Self { board: board(setup)?, calls: setup.redirect::<Self>() })
     }
+}
+
+pub(crate) fn board(setup: &Setup) -> Result<Leaderboard<String>> {
+    let config =
+        LeaderboardConfig { groups: GROUPS, size: SIZE, scores: true, ..LeaderboardConfig::default() };
+    setup.leaderboard("arena", config)
 }
 
 #[module(id = 21, choice = "hash_account")]

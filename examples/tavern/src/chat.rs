@@ -7,12 +7,13 @@ use tokio::sync::mpsc;
 
 use crate::codes::Refusal;
 use crate::messages::{
-    Announce, Announced, Enter, Joined, Kick, Leave, Left, Login, Said, Say, Whisper, Whispered, Who,
+    Announce, Announced, Enter, Joined, Kick, Leave, Left, Login, Said, Say, Visit, Whisper, Whispered, Who,
+    Whois,
 };
 use crate::{Guests, Rooms, Tavern};
 
 const HELP: &str =
-    "say something, or: /room NAME, /who, /whisper NAME TEXT, /announce TEXT, /kick NAME, /quit";
+    "say something, or: /room NAME, /who, /whois NAME, /whisper NAME TEXT, /announce TEXT, /kick NAME, /quit";
 
 /// A parsed input line.
 #[derive(Debug, PartialEq, Eq)]
@@ -21,6 +22,7 @@ enum Command<'a> {
     Say(&'a str),
     Room(&'a str),
     Who,
+    Whois(&'a str),
     Whisper { to: &'a str, text: &'a str },
     Announce(&'a str),
     Kick(&'a str),
@@ -38,6 +40,7 @@ fn parse(line: &str) -> Command<'_> {
     match word {
         "room" if !rest.is_empty() => Command::Room(rest),
         "who" => Command::Who,
+        "whois" if !rest.is_empty() => Command::Whois(rest),
         "whisper" => match rest.split_once(' ') {
             Some((to, text)) => Command::Whisper { to, text: text.trim() },
             None => Command::Help,
@@ -140,6 +143,9 @@ impl<F: FnMut(&str)> Chat<F> {
                 let who = client.request(Rooms::WHO, Who { room }).await?;
                 self.print_line(&format!("-- in {}: {}", self.room, who.members.join(", ")));
             }
+            Command::Whois(account) => {
+                client.request(Tavern::WHOIS, Whois { account: account.to_owned() }).await?
+            }
             Command::Room(next) => {
                 client.request(Rooms::LEAVE, Leave { room }).await?;
                 self.room = next.to_owned();
@@ -213,6 +219,9 @@ fn format_push(push: &Push) -> Option<String> {
     if let Some(Ok(Left { room, account })) = push.decode() {
         return Some(format!("[{room}] {account} leaves"));
     }
+    if let Some(Ok(Visit { account, minutes })) = push.decode() {
+        return Some(format!("-- {account} has been here for {minutes} min"));
+    }
     if let Some(Ok(Announced { text })) = push.decode() {
         return Some(format!("*** {text}"));
     }
@@ -238,6 +247,7 @@ mod tests {
         assert_eq!(parse("/room attic"), Command::Room("attic"));
         assert_eq!((parse("/who"), parse("/quit")), (Command::Who, Command::Quit));
         assert_eq!(parse("/announce closing time"), Command::Announce("closing time"));
+        assert_eq!(parse("/whois bob"), Command::Whois("bob"));
         assert_eq!(parse("/kick bob"), Command::Kick("bob"));
         for wrong in ["/", "/dance", "/whisper bob", "/room", "/kick "] {
             assert_eq!(parse(wrong), Command::Help, "{wrong}");

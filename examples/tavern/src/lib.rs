@@ -7,7 +7,7 @@
 //! | [`codes`] | error codes |
 //! | [`hall`] | the rooms of one provider: no I/O, tested without a network |
 //! | `seats` | the rooms of the whole cluster, where providers share records and sessions |
-//! | [`login`] | module `Tavern`: login, announcements, `mail.send` |
+//! | [`login`] | module `Tavern`: login, announcements, whois, `mail.send` |
 //! | `mail` | the mailboxes behind `mail.send` |
 //! | [`rooms`] | module `Rooms`: enter, leave, say, who |
 //! | [`guests`] | module `Guests`: whisper, kick |

@@ -2,33 +2,52 @@
 //! to static modules reach one provider.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Instant;
 
-use linkstead::{Account, Cx, LinkRef, Result, Role, Setup, module};
+use linkstead::{Account, Action, Cx, LinkRef, Result, Role, Setup, module};
 use parking_lot::Mutex;
 
 use crate::KEEPER;
 use crate::codes::{self, Refusal};
 use crate::mail::{self, Letter, Mail, Sent};
-use crate::messages::{Announce, Announced, Login, Welcome};
+use crate::messages::{Announce, Announced, Login, Visit, Welcome, Whois};
 
 /// Maximum names in a login response.
 pub const ONLINE_SHOWN_MAX: usize = 50;
 
 /// The guests logged in on this provider. The gateways' connection limits bound their number.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub struct Tavern {
-    guests: Mutex<BTreeMap<String, LinkRef>>,
+    guests: Arc<GuestBook>,
     /// Set if the tavern has sessions.
     mail: Option<Mail>,
+    /// Set if the tavern has sessions.
+    look_up: Option<Action<()>>,
+}
+
+type GuestBook = Mutex<BTreeMap<String, Guest>>;
+
+#[derive(Debug)]
+struct Guest {
+    link: LinkRef,
+    arrived: Instant,
 }
 
 impl Tavern {
     pub(crate) fn new(setup: &Setup) -> Result<Self> {
-        Ok(Self { mail: setup.has_sessions().then(|| Mail::new(setup)).transpose()?, ..Self::default() })
+        if !setup.has_sessions() {
+            return Ok(Self::default());
+        }
+        let guests = Arc::<GuestBook>::default();
+        let book = guests.clone();
+        let look_up =
+            setup.action("whois", move |_, guest, ()| std::future::ready(visit(&book, &guest.account)))?;
+        Ok(Self { guests, mail: Some(Mail::new(setup)?), look_up: Some(look_up) })
     }
 }
 
-#[module(id = 1, choice = "hash_account", pushes(Announced), errors(Refusal))]
+#[module(id = 1, choice = "hash_account", pushes(Announced, Visit), errors(Refusal))]
 impl Tavern {
     /// Logs in. The account's newest session replaces an older one.
     #[handler(level = "critical")]
@@ -46,7 +65,7 @@ impl Tavern {
             tokio::spawn(mail.deliver(cx.account().clone()));
         }
         let mut guests = self.guests.lock();
-        guests.insert(account.to_owned(), cx.link());
+        guests.insert(account.to_owned(), Guest { link: cx.link(), arrived: Instant::now() });
         let others = guests.keys().filter(|name| *name != account).take(ONLINE_SHOWN_MAX).cloned();
         Ok(Welcome { account: account.to_owned(), online: others.collect(), guests: guests.len() as u32 })
     }
@@ -60,6 +79,18 @@ impl Tavern {
         codes::validate_text(&request.text)?;
         cx.broadcast(&Announced { text: request.text });
         Ok(())
+    }
+
+    /// Pushes how long a guest has been here. Only the guest's own provider has that, so Transmit runs the
+    /// lookup there.
+    #[handler(level = "sheddable")]
+    async fn whois(&self, cx: &Cx, request: Whois) -> Result<()> {
+        let guest = Account::new(&request.account).map_err(|_| Refusal::NotHere)?;
+        match &self.look_up {
+            Some(look_up) => look_up.transmit(cx, guest, ()).await,
+            // Without sessions, only this provider's guests can be found.
+            None => cx.push(&visit(&self.guests, &guest)?),
+        }
     }
 
     /// Sends a letter to a guest. An offline guest gets it at the next login.
@@ -79,8 +110,19 @@ impl Tavern {
     #[on_broken]
     async fn disconnected(&self, cx: &Cx) {
         let mut guests = self.guests.lock();
-        if guests.get(cx.account().as_str()) == Some(&cx.link()) {
+        if guests.get(cx.account().as_str()).is_some_and(|guest| guest.link == cx.link()) {
             guests.remove(cx.account().as_str());
         }
+    }
+}
+
+fn visit(guests: &GuestBook, account: &Account) -> Result<Visit> {
+    let arrived = guests.lock().get(account.as_str()).ok_or(Refusal::NotHere)?.arrived;
+    Ok(Visit { account: account.to_string(), minutes: (arrived.elapsed().as_secs() / 60) as u32 })
+}
+
+impl std::fmt::Debug for Tavern {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Tavern").field("guests", &self.guests).finish_non_exhaustive()
     }
 }

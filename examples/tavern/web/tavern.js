@@ -83,6 +83,13 @@
  */
 
 /**
+ * Pushed to the sender of a Whois.
+ * @typedef {object} Visit
+ * @property {string} account
+ * @property {number} minutes The time since the guest's latest login.
+ */
+
+/**
  * @typedef {object} Welcome
  * @property {string} account
  * @property {string[]} online Up to 50 other guests on the same provider, sorted by name.
@@ -108,6 +115,12 @@
  */
 
 /**
+ * Looks a guest up. The result arrives as a Visit.
+ * @typedef {object} Whois
+ * @property {string} account
+ */
+
+/**
  * The shapes of the messages.
  * @type {Readonly<{
  *   Announce: MessageType<Announce>,
@@ -123,10 +136,12 @@
  *   Members: MessageType<Members>,
  *   Said: MessageType<Said>,
  *   Say: MessageType<Say>,
+ *   Visit: MessageType<Visit>,
  *   Welcome: MessageType<Welcome>,
  *   Whisper: MessageType<Whisper>,
  *   Whispered: MessageType<Whispered>,
  *   Who: MessageType<Who>,
+ *   Whois: MessageType<Whois>,
  * }>}
  */
 export const messages = Object.freeze({
@@ -172,6 +187,10 @@ export const messages = Object.freeze({
     { tag: 1, name: "room", kind: "string" },
     { tag: 2, name: "text", kind: "string" },
   ] },
+  Visit: { name: "tavern.Visit", fields: [
+    { tag: 1, name: "account", kind: "string" },
+    { tag: 2, name: "minutes", kind: "uint32" },
+  ] },
   Welcome: { name: "tavern.Welcome", fields: [
     { tag: 1, name: "account", kind: "string" },
     { tag: 2, name: "online", kind: "string", repeated: true },
@@ -188,6 +207,9 @@ export const messages = Object.freeze({
   Who: { name: "tavern.Who", fields: [
     { tag: 1, name: "room", kind: "string" },
   ] },
+  Whois: { name: "tavern.Whois", fields: [
+    { tag: 1, name: "account", kind: "string" },
+  ] },
 });
 
 /** Which modules there are, and how a gateway picks a provider for them. */
@@ -203,8 +225,12 @@ export const Tavern = Object.freeze({
   login: { name: "Tavern.login", module: 1, protocol: 274666913, request: messages.Login, reply: messages.Welcome },
   /** @type {Rpc<Announce, void>} */
   announce: { name: "Tavern.announce", module: 1, protocol: 480606235, request: messages.Announce, reply: null },
+  /** @type {Rpc<Whois, void>} */
+  whois: { name: "Tavern.whois", module: 1, protocol: 1111129779, request: messages.Whois, reply: null },
   /** @type {Push<Announced>} */
   Announced: { name: "Tavern.Announced", module: 1, protocol: -1928286359, push: messages.Announced },
+  /** @type {Push<Visit>} */
+  Visit: { name: "Tavern.Visit", module: 1, protocol: -456518722, push: messages.Visit },
 });
 
 /** The protocols of module `Rooms`. */
