@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use client::ErrorCode;
 use client::arena::Refusal;
+use client::{ErrorCode, GameCode};
 use prost::Message;
 
 use crate::view::View;
@@ -32,6 +32,9 @@ pub trait Match: Sized + Send + 'static {
     const TICK_RATE: u32 = 20;
     /// A match that has run this long is aborted.
     const DURATION_MAX: Duration = Duration::from_secs(2 * 3_600);
+    /// The codes with which [`apply`](Self::apply) rejects inputs, such as `Foul::CODES`. Generated client types
+    /// list them by name.
+    const REJECTIONS: &'static [GameCode] = &[];
 
     /// The parameters of one match, such as its map; at most 64 KiB.
     type Setup: MatchMessage;

@@ -63,12 +63,13 @@ impl Lobby {
 
 #[module(id = 31, choice = "hash_account", movable, errors(Refusal, arena::Refusal))]
 impl Lobby {
-    /// Enters the public queue.
+    /// Enters the public queue, for as long as the player stays connected.
     #[handler]
     async fn enqueue(&self, tx: &mut Tx, _request: Enqueue) -> Result<()> {
         let account = caller(tx);
         let rating = self.wins.of(tx, &account)?.min(RATING_MAX.into()) as i32;
-        Ok(self.arena.enqueue(tx, QUEUE, &Party::new([account]).rating(rating))?)
+        let party = Party::new([&account]).rating(rating).while_connected(&account, tx.link());
+        Ok(self.arena.enqueue(tx, QUEUE, &party)?)
     }
 
     /// Leaves the queue, unless the account is already matched.

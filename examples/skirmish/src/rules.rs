@@ -1,6 +1,7 @@
 //! The match type `Skirmish`: its state and its rules. It does no I/O and reads no clock.
 
 use linkstead::arena::{Context, Match, Rejection, Seat, SeatChange, View};
+use linkstead::{ErrorCode, GameCode};
 use prost::Message;
 
 use crate::codes::Refusal;
@@ -87,6 +88,7 @@ impl Match for Skirmish {
     const MODULE: i32 = 32;
     const NAME: &'static str = "Skirmish";
     const BUILD: &'static str = "1";
+    const REJECTIONS: &'static [GameCode] = Refusal::CODES;
 
     type Setup = MatchSetup;
     type Input = Input;

@@ -384,6 +384,18 @@ export const matches = Object.freeze({
   },
 });
 
+/** The `code` of a rejected input, by match type. */
+export const rejections = Object.freeze({
+  "Skirmish": Object.freeze({
+    "NO_AMMUNITION": 1,
+    "RELOADING": 2,
+    "DEAD": 3,
+    "BAD_INPUT": 4,
+    "BAD_MATCH": 11,
+    "NOT_INVITED": 12,
+  }),
+});
+
 /** The error codes of each module, for `error.is(…)`. */
 export const errors = Object.freeze({
   Lobby: Object.freeze({

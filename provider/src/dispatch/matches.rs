@@ -69,6 +69,10 @@ impl<M: Match> Module for MatchModule<M> {
         let protocols = Protocols::of(M::MODULE);
         handlers.request(&TICKET, protocols.ticket, |module: Arc<Self>, cx: Cx, request| async move {
             let ticket = Box::pin(module.host.ticket(cx.account().as_str(), request.match_id)).await;
+            if ticket.as_ref().is_err_and(|error| error.refusal() == Some(Refusal::Queued)) {
+                // After a failure, the client's next request repeats it.
+                let _ = Box::pin(module.host.keep_queued(&connection(&cx), cx.account().as_str())).await;
+            }
             reply(cx, ticket)
         });
         handlers.request(&JOIN, protocols.join, |module: Arc<Self>, cx: Cx, join| async move {
@@ -105,8 +109,13 @@ fn reply<T>(cx: Cx, result: Result<T, arena::Error>) -> (Cx, Result<T>) {
 }
 
 fn connection(cx: &Cx) -> Connection {
-    let LinkRef { linkd, epoch, sid } = cx.link();
-    Connection { sid, epoch, linkd }
+    cx.link().into()
+}
+
+impl From<LinkRef> for Connection {
+    fn from(LinkRef { linkd, epoch, sid }: LinkRef) -> Self {
+        Self { sid, epoch, linkd }
+    }
 }
 
 /// A refusal becomes a game error. List [`Refusal`] in the module's `errors(…)` so that clients receive its name.

@@ -65,6 +65,7 @@ impl Builder {
             module: it.game.module,
             name: it.game.name,
             paths: it.messages,
+            rejections: it.rejections,
         };
         self.match_types.iter().map(describe).collect()
     }

@@ -118,6 +118,7 @@ pub fn module_in(
     }
     let exports = [
         ("matches", matches(syntax, match_types, shapes)?),
+        ("rejections", rejections(match_types)),
         ("errors", errors(modules.iter().zip(details).filter(|(module, _)| is_own(module)))),
     ];
     for (name, text) in exports {
@@ -150,6 +151,24 @@ fn matches(syntax: Syntax, match_types: &[MatchMessages], shapes: &Shapes) -> Re
     }
     out.push_str("});\n");
     Ok(out)
+}
+
+/// Returns the rejections by match type, or nothing if no match type lists any.
+fn rejections(match_types: &[MatchMessages]) -> String {
+    let mut lists = String::new();
+    for it in match_types.iter().filter(|it| !it.rejections.is_empty()) {
+        let _ = writeln!(lists, "  {}: Object.freeze({{", serde_json::Value::from(it.name.replace('.', "_")));
+        for code in it.rejections {
+            let _ = writeln!(lists, "    {}: {},", serde_json::Value::from(code.name), code.code);
+        }
+        lists.push_str("  }),\n");
+    }
+    if lists.is_empty() {
+        return lists;
+    }
+    format!(
+        "\n/** The `code` of a rejected input, by match type. */\nexport const rejections = Object.freeze({{\n{lists}}});\n"
+    )
 }
 
 /// Returns the error codes by module, or nothing if no module lists any.

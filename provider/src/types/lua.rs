@@ -267,6 +267,13 @@ impl Generator<'_> {
         for (role, full) in ROLES.iter().zip(it.resolve(self.shapes)?).filter(|(_, full)| !full.is_empty()) {
             self.line(&format!("  {role} = {},", self.message(full)));
         }
+        if !it.rejections.is_empty() {
+            self.line("  rejections = {");
+            for code in it.rejections {
+                self.line(&format!("    {} = {},", key(code.name), code.code));
+            }
+            self.line("  },");
+        }
         self.line("}");
         Ok(())
     }

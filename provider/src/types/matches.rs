@@ -1,5 +1,7 @@
 //! The game's messages of a match type. Its protocols are the framework's, so the game's descriptors lack them.
 
+use client::GameCode;
+
 use super::TypesError;
 use super::shapes::Shapes;
 
@@ -12,6 +14,7 @@ pub(crate) struct MatchMessages {
     pub name: &'static str,
     /// The Rust paths of the types.
     pub paths: [&'static str; 4],
+    pub rejections: &'static [GameCode],
 }
 
 impl MatchMessages {

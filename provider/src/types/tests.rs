@@ -168,7 +168,12 @@ fn match_type_replaces_its_framework_protocols() {
     const JOIN: Protocol = Protocol { name: "Match.join", request: "Join", ..SAY };
     const DUEL: Descriptor = Descriptor { id: 20, name: "Duel", protocols: &[JOIN], pushes: &[], ..ROOMS };
     let shapes = read(vec![file("game", vec![say(), message("Said", vec![])])]).unwrap();
-    let duel = MatchMessages { module: 20, name: "Duel", paths: ["a::b::Say", "()", "a::Said", "()"] };
+    let duel = MatchMessages {
+        module: 20,
+        name: "Duel",
+        paths: ["a::b::Say", "()", "a::Said", "()"],
+        rejections: &[],
+    };
     let text = module(&[DUEL], &[], &[duel], &shapes).unwrap();
     assert!(text.contains("@typedef {object} Said"));
     expect![[r#"

@@ -3,7 +3,7 @@
 use prost::Message;
 use tables::{Record, Shape};
 
-use crate::storage::records::Spec;
+use crate::storage::records::{Admission, Spec};
 
 /// An allocation, by match id.
 #[derive(Clone, PartialEq, Message, Record)]
@@ -101,6 +101,9 @@ pub(crate) struct PartyRecord {
     /// When it was queued, by the game clock.
     #[prost(uint64, tag = "5")]
     pub since_ms: u64,
+    /// The members that must be connected for the party to be matched.
+    #[prost(message, repeated, tag = "6")]
+    pub connections: Vec<Admission>,
 }
 
 impl AllocationRecord {

@@ -120,6 +120,11 @@ pub trait Environment: Send + Sync {
     /// Undoes [`bind`](Self::bind) for the connections that are still routed here.
     fn unbind(&self, connections: Vec<Connection>) -> Pending<'_, ()>;
 
+    /// Returns those of the connections that have ended, or whose gateway is unreachable.
+    fn absent(&self, _connections: Vec<Connection>) -> Pending<'_, Vec<Connection>> {
+        Box::pin(async { Vec::new() })
+    }
+
     /// Calls [`Host::serve`](super::Host::serve) on another provider.
     fn call<'a>(&'a self, node: &'a str, request: PeerRequest) -> Pending<'a, Result<PeerReply, String>>;
 }

@@ -11,6 +11,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::Shared;
+use super::absence::Absences;
 use crate::allocation::request::AllocationState;
 use crate::config::{duration, millis};
 use crate::error::Error;
@@ -106,19 +107,26 @@ async fn fail_lost_starts(shared: &Shared) -> Result<(), Error> {
 
 pub(super) async fn match_parties(shared: Arc<Shared>) {
     let Some(hooks) = shared.hooks().ok().filter(|hooks| !hooks.queues.is_empty()) else { return };
+    let mut absences = Absences::default();
     loop {
         tokio::time::sleep(MATCHMAKING_INTERVAL).await;
         if shared.is_leader()
-            && let Err(error) = Box::pin(match_once(&shared, &hooks.queues)).await
+            && let Err(error) = Box::pin(match_once(&shared, &hooks.queues, &mut absences)).await
         {
             tracing::debug!(%error, "failed to match waiting parties; retrying");
         }
     }
 }
 
-async fn match_once(shared: &Arc<Shared>, queues: &[QueueRules]) -> Result<(), Error> {
+async fn match_once(
+    shared: &Arc<Shared>,
+    queues: &[QueueRules],
+    absences: &mut Absences,
+) -> Result<(), Error> {
     let allocator = &shared.allocator;
     let parties = allocator.tables.parties.scan_prefix(&(allocator.module,), None, PARTIES_MAX).await?;
+    let by_id: Vec<_> = parties.iter().map(|((_, id), party)| (*id, &**party)).collect();
+    absences.update(shared, &by_id).await?;
     let (now, mut pools) = (shared.now_ms(), BTreeMap::<_, Vec<Waiting>>::new());
     for ((_, id), party) in &parties {
         let waited_ms = now.saturating_sub(party.since_ms);
@@ -126,7 +134,7 @@ async fn match_once(shared: &Arc<Shared>, queues: &[QueueRules]) -> Result<(), E
         // An unknown queue may belong to a newer release.
         if waited_ms > millis(queue.map_or(Duration::from_secs(3_600), |at| queues[at].wait_max)) {
             shared.db().run(|tx| allocator.remove_party(tx, *id)).await?;
-        } else if let Some(queue) = queue {
+        } else if let Some(queue) = queue.filter(|_| !absences.contains(*id)) {
             let waiting =
                 Waiting { id: *id, size: party.accounts.len() as u32, rating: party.rating, waited_ms };
             pools.entry((queue, &party.region)).or_default().push(waiting);

@@ -16,6 +16,7 @@ use crate::allocation::request::{Request, check_names};
 use crate::config::{Config, unix_millis};
 use crate::error::Error;
 use crate::game::{Match, SEATS_MAX};
+use crate::host::Connection;
 use crate::storage::records::{HostRecord, Spec};
 
 /// The rules of a matchmaking queue. Add it with [`Hooks::queue`](crate::Hooks::queue).
@@ -113,6 +114,16 @@ impl Party {
     pub fn region(self, region: impl Into<String>) -> Self {
         Self(PartyRecord { region: region.into(), ..self.0 })
     }
+
+    /// Matches the party only while this member is connected: `party.while_connected(tx.account(), tx.link())`.
+    /// A party whose member has been absent for 10 s leaves the queue. A member that reconnects keeps its place by
+    /// requesting its ticket, as a waiting client does, or by entering the queue again.
+    pub fn while_connected(mut self, account: &impl ToString, connection: impl Into<Connection>) -> Self {
+        let account = account.to_string();
+        self.0.connections.retain(|member| member.account != account);
+        self.0.connections.push(connection.into().admission(account, 0, 0));
+        self
+    }
 }
 
 /// The result of [`Arena::dequeue`](crate::Arena::dequeue).
@@ -134,19 +145,49 @@ impl Allocator {
         let Some(first) = party.accounts.first().filter(|_| size <= max as usize) else {
             return Err(Error::invalid(format!("a party of queue {:?} has 1 to {max} players", rules.name)));
         };
+        if let Some(other) = party.connections.iter().find(|it| !party.accounts.contains(&it.account)) {
+            return Err(Error::invalid(format!("{:?} is not a member of the party", other.account)));
+        }
         let record =
             PartyRecord { queue: rules.name.clone(), since_ms: unix_millis(tx.now()), ..party.clone() };
         let queued = self.player(tx, first)?.party;
         if queued != 0
             && let Some(known) = self.tables.parties.get(tx, &(self.module, queued))?
-            && *known == (PartyRecord { since_ms: known.since_ms, ..record.clone() })
+            && *known
+                == (PartyRecord {
+                    since_ms: known.since_ms,
+                    connections: known.connections.clone(),
+                    ..record.clone()
+                })
         {
+            if known.connections != record.connections {
+                let record = PartyRecord { since_ms: known.since_ms, ..record };
+                self.tables.parties.put(tx, &(self.module, queued), record)?;
+            }
             return Ok(());
         }
         self.check_free(tx, &party.accounts)?;
         let id = self.tables.party_ids.next(tx)?;
         self.occupy(tx, &party.accounts, &PlayerRecord { party: id, match_id: 0 })?;
         Ok(self.tables.parties.put(tx, &(self.module, id), record)?)
+    }
+
+    /// Records the new connection of a queued member whose party depends on it.
+    pub fn update_connection(
+        &self,
+        tx: &mut Tx,
+        account: &str,
+        connection: &Connection,
+    ) -> Result<(), Error> {
+        let key = (self.module, self.player(tx, account)?.party);
+        let Some(party) = self.tables.parties.get(tx, &key)? else { return Ok(()) };
+        let member = connection.admission(account.to_owned(), 0, 0);
+        if let Some(at) = party.connections.iter().position(|it| it.account == account && *it != member) {
+            let mut party = PartyRecord::clone(&party);
+            party.connections[at] = member;
+            self.tables.parties.put(tx, &key, party)?;
+        }
+        Ok(())
     }
 
     pub fn dequeue(&self, tx: &mut Tx, account: &str) -> Result<Dequeued, Error> {

@@ -165,7 +165,8 @@ pub(crate) struct Entry {
 }
 
 /// An admitted join.
-#[derive(Clone, PartialEq, Message)]
+#[derive(Clone, PartialEq, Message, Shape)]
+#[record(crate = "tables")]
 pub(crate) struct Admission {
     #[prost(string, tag = "1")]
     pub account: String,

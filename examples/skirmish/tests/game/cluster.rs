@@ -192,3 +192,42 @@ async fn operator_lists_shows_and_moves_a_match() -> Result {
     assert_eq!(win(&games[0], 3).await?, "ann");
     Ok(())
 }
+
+/// The provider that queued the player has crashed, so none is notified when the player leaves.
+#[tokio::test]
+async fn queue_skips_and_then_removes_a_player_who_left() -> Result {
+    let mut cluster = builder().start().await?;
+    let gone = cluster.player("gone").await?;
+    gone.request(Lobby::ENQUEUE, Enqueue {}).await?;
+    cluster.kill_provider(0).await?;
+    gone.close().await;
+    cluster.restart_provider(0).await?;
+    let ann = cluster.player("ann").await?;
+    let bob = cluster.player("bob").await?;
+    ann.request(Lobby::ENQUEUE, Enqueue {}).await?;
+    bob.request(Lobby::ENQUEUE, Enqueue {}).await?;
+    assert_eq!(join(&ann).await?.match_id(), join(&bob).await?.match_id());
+
+    cluster.advance(Duration::from_secs(10)).await?;
+    let back = cluster.player("gone").await?;
+    let practice = Create { request: 1, computers: 1, ..Create::default() };
+    let is_free = async || Ok(back.request(Lobby::CREATE, practice.clone()).await.is_ok());
+    eventually("the player is in no queue and no match", is_free).await
+}
+
+/// One player enters the queue again, and the other only waits for its ticket.
+#[tokio::test]
+async fn queued_players_are_matched_after_reconnecting() -> Result {
+    let cluster = builder().start().await?;
+    for account in ["ann", "bob"] {
+        let player = cluster.player(account).await?;
+        player.request(Lobby::ENQUEUE, Enqueue {}).await?;
+        cluster.drop_player(player).await?;
+    }
+    let ann = cluster.player("ann").await?;
+    let bob = cluster.player("bob").await?;
+    ann.request(Lobby::ENQUEUE, Enqueue {}).await?;
+    let match_id = join(&bob).await?.match_id();
+    assert_eq!(ann.request(Lobby::CANCEL, Cancel {}).await?.match_id, match_id);
+    Ok(())
+}

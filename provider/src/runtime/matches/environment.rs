@@ -82,6 +82,14 @@ impl Environment for ProviderEnvironment {
         })
     }
 
+    fn absent(&self, connections: Vec<Connection>) -> Pending<'_, Vec<Connection>> {
+        Box::pin(async move {
+            let links: Vec<_> = connections.iter().map(link).collect();
+            let checked = self.links.check(&links).await;
+            checked.gone.into_iter().chain(checked.unknown).map(Connection::from).collect()
+        })
+    }
+
     #[cfg(feature = "cluster")]
     fn call<'a>(&'a self, node: &'a str, request: PeerRequest) -> Pending<'a, Result<PeerReply, String>> {
         /// Longer than a handover or the commit of a join normally takes.

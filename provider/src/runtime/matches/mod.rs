@@ -35,6 +35,7 @@ pub(crate) struct DeclaredMatch {
     descriptor: &'static Descriptor,
     /// The Rust paths of its input, reply, entity and summary messages.
     pub messages: [&'static str; 4],
+    pub rejections: &'static [client::GameCode],
 }
 
 /// The hosts of a provider's match types.
@@ -62,7 +63,12 @@ impl Builder {
             type_name::<M::Summary>(),
         ];
         let descriptor = const { &MatchModule::<M>::DESCRIPTOR };
-        self.match_types.push(DeclaredMatch { game: MatchType::of::<M>(), descriptor, messages });
+        self.match_types.push(DeclaredMatch {
+            game: MatchType::of::<M>(),
+            descriptor,
+            messages,
+            rejections: M::REJECTIONS,
+        });
         self.makes.push(Box::new(|_, table| {
             table.unfenced.extend(UNFENCED.map(|protocol| type_id(M::MODULE, protocol)));
             Ok(())

@@ -138,8 +138,23 @@ fn matches(
             &paths,
         );
     }
+    for it in match_types.iter().filter(|it| !it.rejections.is_empty()) {
+        rejections(out, &scope.claim(&format!("{}Rejections", it.name)), it);
+    }
     out.push_str("    }\n");
     Ok(())
+}
+
+fn rejections(out: &mut String, class: &str, match_type: &MatchMessages) {
+    let about = summary("        ", &format!("The Code of an input that {} rejects.", match_type.name));
+    let _ = writeln!(out, "\n{about}        public static class {class}\n        {{");
+    let mut scope = Scope::new(&[class]);
+    for code in match_type.rejections {
+        let about = summary("            ", code.text);
+        let _ =
+            writeln!(out, "{about}            public const int {} = {};", scope.claim(code.name), code.code);
+    }
+    out.push_str("        }\n");
 }
 
 #[cfg(test)]

@@ -62,7 +62,12 @@ fn shapes() -> Shapes {
 fn keywords_and_equal_names_become_keys() {
     const CODES: &[client::GameCode] = &[client::GameCode::new(3, "NO_ROOM", "Say \"hi\"\n\\ first.")];
     let details = [ModuleDetails { id: 2, codes: &[CODES], fields: Vec::new() }];
-    let duel = MatchMessages { module: 20, name: "My.Duel", paths: ["a::Span", "()", "a::Span", "()"] };
+    let duel = MatchMessages {
+        module: 20,
+        name: "My.Duel",
+        paths: ["a::Span", "()", "a::Span", "()"],
+        rejections: &[],
+    };
     let text = module(&[MODULE], &details, &[duel], &shapes()).unwrap();
     expect_file![format!("{SDK}/test/generated.lua")].assert_eq(&text);
 }
