@@ -56,8 +56,13 @@ impl Router {
         if uses_alias { self.auth_alias } else { wire::auth::AUTH }
     }
 
+    /// Returns the session's account, unless the client named it in its Auth.
+    pub(crate) fn assigned_account(&self, sid: LinkSid) -> Option<Account> {
+        self.sessions.get(sid).filter(|session| session.claimed_hash != session.account_hash)?.account.clone()
+    }
+
     pub(super) fn auth(&mut self, now: Mono, frame: Inbound<'_>, actions: &mut Vec<Action>) {
-        let Some(session) = self.sessions.get(frame.sid) else { return };
+        let Some(session) = self.sessions.get_mut(frame.sid) else { return };
         if frame.head.family != Family::Request {
             return self.close(frame.sid, &code::BAD_FRAME, actions);
         }
@@ -73,6 +78,7 @@ impl Router {
             Ok(auth) => auth,
             Err(code) => return self.auth_failed(frame.sid, authing(AppVersion(0)), code.into(), actions),
         };
+        session.claimed_hash = account.as_ref().map_or(0, |it| hash::bytes(it.as_str().as_bytes()));
         // A game without sessions may use the field for something else.
         let options =
             decode_options(frame.body).or_else(|| (!self.attachments.enabled).then(LoginOptions::default));

@@ -51,6 +51,8 @@ pub struct Session {
     pub wants_hint: bool,
     /// The client sent its Auth with the configured IDs.
     pub(crate) uses_auth_alias: bool,
+    /// The hash of the account that the client named in its Auth, or 0.
+    pub(crate) claimed_hash: u64,
     pub account_hash: u64,
     pub role: Option<Role>,
     pub app_version: AppVersion,
@@ -188,6 +190,7 @@ impl Sessions {
             has_moved: false,
             wants_hint: false,
             uses_auth_alias: false,
+            claimed_hash: 0,
             account_hash: 0,
             role: None,
             app_version: AppVersion::default(),

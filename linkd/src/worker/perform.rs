@@ -1,6 +1,6 @@
 //! Turns the router's actions into bytes on connections.
 
-use base::{LinkSid, Mono};
+use base::{Account, LinkSid, Mono};
 use bytes::{BufMut, Bytes, BytesMut};
 use net::outbox::NotQueued;
 use node::trace::Scope;
@@ -8,7 +8,7 @@ use wire::link::{self, Dispatch, LinkBroken, UserState};
 use wire::node::Meta;
 use wire::payload::{self, Head};
 use wire::session::message::AnnounceResult;
-use wire::{code, handshake, report};
+use wire::{code, handshake, report, tagged};
 
 use super::state::{Provider, State};
 use super::trace;
@@ -17,6 +17,8 @@ use crate::router::{Action, Answer, Event, Loss, Proof, ProviderRef, Weight};
 
 /// More than any frame that linkd itself writes to a client.
 pub const OWN_FRAME_BYTES: usize = 256;
+/// The field of a reply to Auth that has the assigned account. A Zeze client's own fields have lower IDs.
+const ACCOUNT_FIELD: u32 = 4095;
 
 impl State {
     pub fn perform(&mut self, action: Action, bytes: &[u8]) {
@@ -53,8 +55,9 @@ impl State {
                     trace::replied(&mut client.traces, session, 0);
                 }
                 let (type_id, head) = (self.router.auth_id(sid), Head::response(session, 0));
+                let account = self.router.assigned_account(sid);
                 self.queue_for_client(sid, OWN_FRAME_BYTES, |out| {
-                    payload::encode_frame(out, type_id, head, |out| out.put_u8(0));
+                    payload::encode_frame(out, type_id, head, |out| encode_authed(account.as_ref(), out));
                 });
             }
             Action::Report { sid, from, code, text } => {
@@ -245,4 +248,11 @@ fn overflow(provider: &Provider, pushed: Result<(), NotQueued>) {
         tracing::error!(node = %provider.link.peer.node, queued, "send buffer to a provider is full; dropping its connection");
         provider.link.outbox.abandon();
     }
+}
+
+/// Encodes the body of a successful reply to Auth in a game without sessions.
+fn encode_authed(assigned: Option<&Account>, out: &mut BytesMut) {
+    let mut writer = tagged::Writer::new(out);
+    writer.bytes(ACCOUNT_FIELD, assigned.map_or("", Account::as_str).as_bytes());
+    writer.end();
 }
