@@ -38,7 +38,7 @@ build() {
     rm -f "$out"/Guide*.cs
     awk -v out="$out" '/^```/ { file = $0 == "```csharp" ? out "/Guide" NR ".cs" : ""; next } file { print > file }' "$root/docs/guides/csharp.md"
     LINT=1 ./build.sh "$out"
-    LINT=1 ./build.sh "$out" Unit Tests~/{Libc,Unit/*}.cs
+    LINT=1 ./build.sh "$out" Unit Tests~/{Libc,Unit/*}.cs Runtime/Transport/AddressRace.cs
     LINT=1 ./build.sh "$out" Driver Tests~/{Libc,Driver/*}.cs "$out/Conformance.cs"
     LINT=1 ./build.sh "$out" Chat Samples~/Chat/*.cs "$out/Tavern.cs"
     LINT=1 ./build.sh "$out" Guide -main:Tests.Engines Tests~/{Libc,Guide/*}.cs "$out"/Guide*.cs "$out/Tavern.cs"

@@ -16,7 +16,7 @@
  * `retry` says whether asking again can help. Numbers of 64 bits are BigInt. Nothing is thrown out of a socket's event.
  *
  * Parts: 1 codes, 2 errors, 3 bytes, 4 frames, 5 tagged fields, 6 messages, 7 one connection, 8 the client,
- * 9 resumable sessions, 10 leaving a draining linkd.
+ * 9 resumable sessions, 10 leaving a draining linkd, 11 changes of networks.
  */
 
 // ---- 1. Codes -------------------------------------------------------------------------------------------------------
@@ -268,6 +268,14 @@ function refusal(result, body) {
  * @property {string} text for people
  * @property {Retry} retry whether connecting again can help
  * @property {number} retryAfterMs
+ * @property {string} [reason] the server's own text, such as an operator's reason for a kick
+ * @property {Ban} [ban] set if the account is banned
+ */
+
+/**
+ * @typedef {object} Ban
+ * @property {string} reason the operator's text for the player
+ * @property {Date | null} until the end of the ban; null if it is permanent
  */
 
 /** @type {(kind: Cause["kind"], text: string, retry: Retry, more?: Partial<Cause>) => Cause} */
@@ -285,11 +293,21 @@ const cause = (kind, text, retry, more) => ({ kind, code: 0, name: "", text, ret
 /** @type {(report: Report) => Cause} */
 function reported(report) {
   const row = report.name ? findCode(report.code) : undefined;
-  const words = row ? `${row.what}; ${row.remedy}` : report.text || `the game's code ${report.code}`;
+  const reason = report.text === report.name ? "" : report.text;
+  const advice = row && `${row.what}${reason && ` (${reason})`}; ${row.remedy}`;
+  const words = advice || reason || `the game's code ${report.code}`;
   const { code: number, name } = report;
   const text = `ended by the server: ${name ? `${name} (${number}): ` : ""}${words}`;
   const retryAfterMs = row?.retryAfterMs ?? 0;
-  return cause("reported", text, row?.retry ?? "never", { code: number, name, retryAfterMs });
+  const ban = banIn(report);
+  const details = { ...(reason && { reason }), ...(ban && { ban }) };
+  return cause("reported", text, row?.retry ?? "never", { code: number, name, retryAfterMs, ...details });
+}
+
+/** @type {(report: Report) => Ban | null} */
+function banIn({ name, text }) {
+  const parts = name === "KICKED" && /^banned(?: until (\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ))?: (.*)$/s.exec(text);
+  return parts ? { reason: parts[2], until: parts[1] ? new Date(parts[1]) : null } : null;
 }
 
 // ---- 3. Bytes -------------------------------------------------------------------------------------------------------
@@ -1105,6 +1123,10 @@ class Connection {
     this.stats = stats;
     this.hooks = hooks;
     this.inbox = new Inbox();
+    this.url = url;
+    /** The account that the linkd authenticated. */
+    this.account = "";
+    this.probe = new Probe(this);
     /** @type {Map<bigint, Waiting>} */
     this.waiting = new Map();
     /** Requests without a timeout, which a move does not wait for. @type {Map<bigint, TypeId & { replied: Replied }>} */
@@ -1156,6 +1178,7 @@ class Connection {
       const answered = (/** @type {Uint8Array} */ body) => {
         const result = loginResult(body);
         this.hasSession = result !== null;
+        this.account = result?.account || accountIn(body) || account;
         clearTimeout(this.dialTimer);
         this.opened = true;
         this.beat = setInterval(() => this.#guarded(() => this.#keepAlive()), this.settings.keepAliveMs);
@@ -1226,8 +1249,10 @@ class Connection {
       }
       const session = ++this.session;
       this.send(encodeFrame(type, REQUEST, session, body));
+      this.probe.start();
       const late = () => {
         this.#remove(session);
+        this.probe.start();
         const text = `no answer within ${timeoutMs} ms; the outcome is unknown`;
         reject(new LinksteadError("timeout", text, { retry: "unknown" }));
       };
@@ -1239,6 +1264,7 @@ class Connection {
   detachedRequest(type, body, replied) {
     const session = ++this.session;
     this.send(encodeFrame(type, REQUEST, session, body));
+    this.probe.start();
     this.detached.set(session, { ...type, replied });
     return () => void this.detached.delete(session);
   }
@@ -1251,7 +1277,12 @@ class Connection {
     this.#guarded(() => {
       this.pendingSync = { session: ++this.session, replied };
       this.#write(encodeFrame(SYNC, REQUEST, this.session, body));
+      this.probe.start();
     });
+  }
+
+  sendKeepAlive() {
+    this.#guarded(() => this.#write(encodeFrame(KEEP_ALIVE, REQUEST, ++this.session, new Uint8Array(1))));
   }
 
   /** Sends Logout. `end` then leaves the socket open briefly: a provider may drop a closed connection's requests. */
@@ -1292,6 +1323,7 @@ class Connection {
     if (this.replaced && why.retry !== "never") why = REPLACED;
     clearTimeout(this.dialTimer);
     clearInterval(this.beat);
+    this.probe.stop();
     this.socket.onopen = this.socket.onmessage = this.socket.onclose = null;
     try {
       if (this.loggingOut) {
@@ -1314,6 +1346,7 @@ class Connection {
   /** @param {Uint8Array<ArrayBuffer>} frame */
   #write(frame) {
     this.spoke = true;
+    this.probe.sentBytes += frame.length;
     this.socket.send(frame);
   }
 
@@ -1337,6 +1370,7 @@ class Connection {
   #received(data) {
     if (!(data instanceof ArrayBuffer)) throw new BadBytes("a text message");
     this.heard = true;
+    this.probe.stop();
     this.inbox.push(new Uint8Array(data));
     // A handler may close the client between two frames.
     for (let frame = this.inbox.next(); frame !== null; frame = this.inbox.next()) {
@@ -1411,7 +1445,7 @@ class Connection {
     }
     if (!this.heard || !this.spoke) {
       this.asked = true;
-      this.#write(encodeFrame(KEEP_ALIVE, REQUEST, ++this.session, new Uint8Array(1)));
+      this.sendKeepAlive();
     }
     this.heard = this.spoke = false;
   }
@@ -1453,6 +1487,10 @@ const notConnected = () => new LinksteadError("not_connected", "there is no conn
  * @property {string} [version] the game's version as "a.b.c.d", or empty: then any main version serves this client
  * @property {Uint8Array} [queueToken] what a login queue gave this account
  * @property {boolean} [reconnect] dial again when the connection is lost; default true
+ * @property {boolean} [retryFirstLogin] repeat a first login that fails for a temporary cause, with the waits and the
+ *   `triesMax` of a reconnect; default false
+ * @property {number} [probeMs] how long a request may meet silence before the client probes its connection; 0 disables
+ *   probes; default 1000
  * @property {boolean} [resume] resume the session after a lost connection, if the game has cluster-wide sessions, and
  *   receive reliable pushes once and in order. The client then also leaves a draining linkd without failing a
  *   request; default false
@@ -1496,7 +1534,7 @@ const notConnected = () => new LinksteadError("not_connected", "there is no conn
  * @property {boolean} [resumed] with the option `resume`, on `open`: the session continues with its role and channels
  * @property {number} tries dials since it was last open
  * @property {number} waitMs
- * @property {Cause | null} cause why it is not open; null while connecting for the first time and while open
+ * @property {Cause | null} cause why it is not open; null during the first dial and while open
  */
 
 /**
@@ -1560,6 +1598,7 @@ const DEFAULTS = Object.freeze({
   ...{ token: "", version: "", reconnect: true, triesMax: 20, firstWaitMs: 200, waitMaxMs: 10_000, stableMs: 10_000 },
   ...{ connectTimeoutMs: 10_000, timeoutMs: 10_000, keepAliveMs: 25_000, inFlightMax: 64 },
   ...{ outBytesMax: 1024 * 1024, payloadBytesMax: 64 * 1024, resume: false, device: "", queueNotices: false },
+  ...{ retryFirstLogin: false, probeMs: 1000 },
 });
 
 /** @type {(what: string) => LinksteadError} */
@@ -1568,8 +1607,8 @@ const badOptions = (what) => new LinksteadError("bad_options", `the options are 
 /**
  * Makes a client, which begins to connect at once. Handlers put on it right away miss nothing.
  *
- * At first each address is tried once; when none lets us in, the client closes. Later a lost connection is dialled
- * again, see {@link Options}.
+ * At first each address is tried once; when none lets us in, the client closes, unless it has `retryFirstLogin`.
+ * Later a lost connection is dialled again, see {@link Options}.
  *
  * @param {Options} options
  * @returns {Client}
@@ -1627,6 +1666,7 @@ function checkSettings(settings) {
   if (typeof settings.resume !== "boolean" || typeof settings.queueNotices !== "boolean") {
     throw badOptions("resume and queueNotices must be true or false");
   }
+  if (typeof settings.retryFirstLogin !== "boolean") throw badOptions("retryFirstLogin must be true or false");
   if (settings.resume && !globalThis.crypto?.getRandomValues) throw badOptions("resume needs crypto.getRandomValues");
   if (typeof settings.WebSocket !== "function") {
     throw badOptions("this runtime has no WebSocket; use Node 22, or give one as the option WebSocket");
@@ -1641,7 +1681,7 @@ function checkSettings(settings) {
 
 const NUMBERS = Object.freeze({
   ...{ triesMax: 0, firstWaitMs: 1, waitMaxMs: 1, stableMs: 0, connectTimeoutMs: 1, timeoutMs: 1, keepAliveMs: 1 },
-  ...{ inFlightMax: 1, outBytesMax: 1, payloadBytesMax: 1 },
+  ...{ inFlightMax: 1, outBytesMax: 1, payloadBytesMax: 1, probeMs: 0 },
 });
 
 /** One player's connection to the cluster. Made by {@link connect}. */
@@ -1668,6 +1708,9 @@ export class Client {
   /** Ends a wait early: by `close()`, or because the network is back. */
   #wake = () => {};
   #closing = false;
+  /** The game has requested the next dial, so the browser's `onLine` does not delay it. */
+  #isForced = false;
+  #account = "";
   /** Resolves when `close()` is called. */
   #closed = new Promise((resolve) => (this.#end = resolve));
   /** @type {Stats} */
@@ -1679,20 +1722,19 @@ export class Client {
     this.#urls = urls;
     this.#at = first;
     this.#state = this.#event("connecting");
-    const online = () => this.#wake();
-    globalThis.addEventListener?.("online", online);
+    const unsubscribe = onNetworkChange(() => this.probe());
     // It begins after whoever called has put handlers on it.
     queueMicrotask(async () => {
       const end = this.#closing ? BY_US : await this.#keep();
-      globalThis.removeEventListener?.("online", online);
+      unsubscribe();
       this.#change("closed", { cause: end });
       this.#emit("closed", end);
     });
   }
 
-  /** Whose connection this is. */
+  /** The account that the authenticator assigned; before the first login, that of the options. */
   get account() {
-    return this.#settings.account;
+    return this.#account || this.#settings.account;
   }
 
   /** @returns {StateEvent["state"]} */
@@ -1829,8 +1871,8 @@ export class Client {
    */
   async requestNumbered({ protocol, account, body }, { timeoutMs = this.#settings.timeoutMs } = {}) {
     checkRequest(protocol, timeoutMs);
-    if (account !== this.account) throw badMessage(protocol.name, `was numbered for the account ${account}`);
     const connection = this.#open();
+    if (account !== this.account) throw badMessage(protocol.name, `was numbered for the account ${account}`);
     const reply = await connection.request(protocol, body, timeoutMs).catch((error) => {
       if (isSuperseded(error)) connection.ranges.delete(protocol.module);
       throw error;
@@ -1931,6 +1973,27 @@ export class Client {
   /** What the pushes that have handlers look like. @type {Map<string, Push>} */
   #pushes = new Map();
 
+  /**
+   * Checks the connection, and replaces it if it stays silent while a new one works. Between connections, ends the
+   * wait. The client calls it after the browser's network events; call it after those of a native shell.
+   */
+  probe() {
+    this.#connection?.probe.start();
+    this.#wake();
+  }
+
+  /**
+   * Replaces the connection without a check, or ends the wait for the next dial. Requests in flight are `lost`. Returns
+   * false and does nothing if the client is closed or has `reconnect: false`.
+   */
+  reconnect() {
+    if (this.#closing || this.state === "closed" || !this.#settings.reconnect) return false;
+    this.#isForced = true;
+    this.#wake();
+    if (this.state === "open") this.#connection?.end(FORCED);
+    return true;
+  }
+
   /** Closes for good. Requests in flight are `lost`. What was sent before still leaves. With `resume`, logs out. */
   close() {
     this.#closing = true;
@@ -1958,7 +2021,7 @@ export class Client {
 
   /** Connects, and again whenever the connection is lost, until nothing helps. @returns {Promise<Cause>} */
   async #keep() {
-    const { reconnect, triesMax, firstWaitMs, waitMaxMs, stableMs } = this.#settings;
+    const { reconnect, retryFirstLogin, triesMax, firstWaitMs, waitMaxMs, stableMs } = this.#settings;
     let [wasOpen, tries, bound] = [false, 0, firstWaitMs];
     for (;;) {
       tries++;
@@ -1970,19 +2033,22 @@ export class Client {
       if (this.#closing) return BY_US;
       if (openMs !== null) wasOpen = true;
       if (why.retry === "never" || (wasOpen && !reconnect)) return why;
-      if (!wasOpen && tries >= this.#urls.length) return why;
+      const hasUntried = !wasOpen && tries < this.#urls.length;
+      if (!wasOpen && !hasUntried && !retryFirstLogin) return why;
       // Only a connection that lasted makes the waits short again: one that is dropped at once must not be a loop.
       if (openMs !== null && openMs >= stableMs) [tries, bound] = [0, firstWaitMs];
-      if (wasOpen && triesMax > 0 && tries >= triesMax) return why;
+      if (why === FORCED || why === DEAD) [tries, bound] = [0, firstWaitMs];
+      if (!hasUntried && triesMax > 0 && tries >= triesMax) return why;
       this.#at = (this.#at + 1) % this.#urls.length;
-      if (!wasOpen) continue;
+      if (hasUntried) continue;
       // Drawn at random, so that a thousand clients don't come back at one instant.
       const waitMs = Math.max(why.retryAfterMs, tries === 0 ? 0 : bound / 2) + (Math.random() * bound) / 2;
       if (tries > 0) bound = Math.min(bound * 2, Math.max(waitMaxMs, firstWaitMs));
-      this.#change("reconnecting", { cause: why, tries, waitMs: Math.round(waitMs) });
-      await this.#sleep(waitMs);
+      this.#change(wasOpen ? "reconnecting" : "connecting", { cause: why, tries, waitMs: Math.round(waitMs) });
+      if (!this.#closing) await this.#sleep(waitMs);
       // Without a network no dial can succeed, so none is counted; the browser says when it is back.
-      while (globalThis.navigator?.onLine === false && !this.#closing) await this.#sleep(waitMaxMs);
+      while (globalThis.navigator?.onLine === false && !this.#closing && !this.#isForced) await this.#sleep(waitMaxMs);
+      this.#isForced = false;
       if (this.#closing) return BY_US;
     }
   }
@@ -2046,6 +2112,7 @@ export class Client {
       this.#session = new Session(result, deliver, () => this.#emit("resync", undefined));
     }
     if (result) this.#session?.connected(connection, result);
+    this.#account = connection.account;
     this.#follows = 0n;
     return true;
   }
@@ -2314,6 +2381,20 @@ function loginResult(body) {
   }
 }
 
+/** The tagged field of a reply to Auth that has the assigned account, in a game without sessions. */
+const ACCOUNT_FIELD = 4095;
+
+/** Returns the account in the reply to Auth, or "". @param {Uint8Array} body */
+function accountIn(body) {
+  try {
+    const field = decodeTagged(body).get(ACCOUNT_FIELD);
+    return field instanceof Uint8Array ? text(field) : "";
+  } catch {
+    // A linkd without sessions may reply with any body.
+    return "";
+  }
+}
+
 /** The state of a resumable session, which outlasts its connections. Times are `performance.now()` or Infinity. */
 class Session {
   /** @type {Connection | null} */
@@ -2577,6 +2658,106 @@ class Held {
       }
     }
   }
+}
+
+// ---- 11. Changes of networks ----------------------------------------------------------------------------------------
+
+const STEPS_PER_INTERVAL = 4;
+/** A keep-alive waits behind earlier frames, so this many sent bytes delay the test connection by one step. */
+const BYTES_PER_STEP = 1024;
+/** A test connection is replaced after this many steps, because it may have begun on the old network. */
+const TEST_STEPS_MAX = 12;
+/** After a successful test, the connection gets as long as the test took, and these steps. */
+const GRACE_STEPS = 2;
+const DEAD = Object.freeze(cause("silent", "the connection is silent, although a new one works", "now"));
+const FORCED = Object.freeze(cause("broken", "the game requested a new connection", "now"));
+
+/**
+ * Detects a connection that a change of networks has cut without closing it. Silence alone proves nothing, because the
+ * link may be slow: the connection is dead only if a test connection to the same address overtakes its keep-alive. Time
+ * is counted in steps, so a stall of the page is one step, after which the connection is read.
+ */
+class Probe {
+  /** The bytes sent since the latest message arrived. */
+  sentBytes = 0;
+  #connection;
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #timer;
+  /** The steps of the current wait so far. */
+  #steps = 0;
+  /** @type {Connection | null} */
+  #test = null;
+
+  /** @param {Connection} connection */
+  constructor(connection) {
+    this.#connection = connection;
+  }
+
+  /** Starts a probe, unless one is running. */
+  start() {
+    const { opened, over, settings } = this.#connection;
+    if (this.#timer !== undefined || !opened || over || !settings.reconnect || settings.probeMs === 0) return;
+    this.#wait(STEPS_PER_INTERVAL, () => {
+      this.#wait(STEPS_PER_INTERVAL + Math.floor(this.sentBytes / BYTES_PER_STEP), () => this.#dial());
+      this.#connection.sendKeepAlive();
+    });
+  }
+
+  /** Handles a received message, or the end of the connection. */
+  stop() {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+    this.sentBytes = 0;
+    this.#closeTest();
+  }
+
+  /** Replaces the current wait. @type {(steps: number, then: () => void) => void} */
+  #wait(steps, then) {
+    const stepMs = this.#connection.settings.probeMs / STEPS_PER_INTERVAL;
+    const step = () => (++this.#steps < steps ? (this.#timer = setTimeout(step, stepMs)) : then());
+    clearTimeout(this.#timer);
+    this.#steps = 0;
+    this.#timer = setTimeout(step, stepMs);
+  }
+
+  #dial() {
+    const { settings, url, stats } = this.#connection;
+    const ignore = () => {};
+    this.#wait(TEST_STEPS_MAX, () => this.#tested(false));
+    try {
+      const tested = (/** @type {boolean} */ hasPassed) => this.#test === test && this.#tested(hasPassed);
+      const hooks = { opened: ignore, queued: ignore, hint: ignore, push: ignore, report: ignore };
+      /** @type {Connection} */
+      const test = new Connection(settings, url, stats, { ...hooks, ended: () => tested(false) });
+      this.#test = test;
+      test.socket.onopen = () =>
+        test.request(KEEP_ALIVE, new Uint8Array(1), settings.connectTimeoutMs).then(() => tested(true), ignore);
+    } catch {
+      this.#tested(false);
+    }
+  }
+
+  /** @param {boolean} hasPassed */
+  #tested(hasPassed) {
+    this.#closeTest();
+    if (hasPassed) this.#wait(this.#steps + GRACE_STEPS, () => this.#connection.end(DEAD));
+    else this.#wait(STEPS_PER_INTERVAL, () => this.#dial());
+  }
+
+  #closeTest() {
+    const test = this.#test;
+    this.#test = null;
+    test?.end(BY_US);
+  }
+}
+
+/** Calls `changed` when the network may have changed. Returns a function that unsubscribes. @param {() => void} changed */
+function onNetworkChange(changed) {
+  const { connection } = /** @type {{ connection?: EventTarget }} */ (globalThis.navigator ?? {});
+  /** @type {[Partial<EventTarget> | undefined, string][]} */
+  const sources = [[globalThis, "online"], [globalThis.document, "visibilitychange"], [connection, "change"]];
+  for (const [target, name] of sources) target?.addEventListener?.(name, changed);
+  return () => sources.forEach(([target, name]) => target?.removeEventListener?.(name, changed));
 }
 
 /** The wire itself, for tests and tools. A game has no use for it. */

@@ -81,6 +81,22 @@ impl Driver {
         self.commands.write_all(format!("{line}\n").as_bytes()).context("failed to write to the driver")
     }
 
+    /// Sends a signal such as `STOP` to the driver's process.
+    pub fn signal(&self, name: &str) -> Result<()> {
+        let status =
+            Command::new("sh").arg("-c").arg(format!("kill -{name} {}", self.process.0.id())).status()?;
+        ensure!(status.success(), "failed to send SIG{name} to the driver");
+        Ok(())
+    }
+
+    /// Sends a command without arguments, and checks the words of its reply.
+    pub async fn expect_value(&mut self, command: &str, expected: &str) -> Result<()> {
+        let id = self.begin(command, "")?;
+        let words = self.reply(&id).await?;
+        ensure!(words == expected, "expected the {command} `{expected}`, got `{words}`");
+        Ok(())
+    }
+
     /// Sends a command that has an outcome, and returns its id.
     pub fn begin(&mut self, command: &str, args: &str) -> Result<String> {
         self.last_id += 1;

@@ -8,10 +8,13 @@ use linkstead::{
 };
 
 use crate::messages::{Add, DESCRIPTORS, Everything, Note};
+use crate::setup::ACCOUNT;
 use crate::tally::Tally;
 
 /// The token that the game's authenticator accepts.
 pub(crate) const PASSWORD: &str = "sésame 芝麻";
+/// The token for which it assigns [`ACCOUNT`] in place of the claimed account.
+pub(crate) const GUEST_PASS: &str = "guest";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, linkstead::ErrorCode)]
 pub enum Refusal {
@@ -92,16 +95,22 @@ struct Password;
 
 impl Authenticator for Password {
     async fn authenticate(&self, request: AuthRequest) -> Result<Account> {
+        if request.token.expose() == GUEST_PASS.as_bytes() {
+            return Account::new(ACCOUNT).map_err(|error| Error::code(2, error.to_string()));
+        }
         let is_valid = request.token.expose() == PASSWORD.as_bytes();
         request.account.filter(|_| is_valid).ok_or_else(|| Error::code(1, "wrong password"))
     }
 }
 
 pub fn provider() -> Builder {
+    without_sessions().sessions(|_| Ok(()))
+}
+
+pub(crate) fn without_sessions() -> Builder {
     linkstead::provider("conformance")
         .descriptors(DESCRIPTORS)
         .authenticator(Password)
         .module(|setup| Ok(Probe { purses: setup.table()?, arena: setup.arena()? }))
-        .sessions(|_| Ok(()))
         .matches::<Tally>(|_| Ok(Hooks::new()))
 }

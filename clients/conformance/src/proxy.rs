@@ -59,6 +59,8 @@ pub(crate) struct State {
     pub gateway: String,
     /// New connections wait while this is set.
     pub is_offline: bool,
+    /// Frames to the client wait while this is set, on every connection.
+    pub is_congested: bool,
     /// Frames to the client are sent one byte at a time.
     pub is_fragmenting: bool,
     /// Frames of this protocol are recorded, but do not reach the client.
@@ -72,6 +74,7 @@ pub(crate) struct State {
 enum Fault {
     Inject(Bytes),
     Cut,
+    Silence,
 }
 
 pub(crate) struct Proxy {
@@ -115,6 +118,11 @@ impl Proxy {
     /// Drops the open connections without a report.
     pub fn cut(&self) {
         let _ = self.faults.send(Fault::Cut);
+    }
+
+    /// Stops forwarding on the open connections without closing them, as a change of networks does.
+    pub fn silence(&self) {
+        let _ = self.faults.send(Fault::Silence);
     }
 
     pub async fn wait_for<T>(&self, what: &str, find: impl Fn(&State) -> Option<T>) -> Result<T> {
@@ -161,6 +169,7 @@ async fn forward(
             fault = faults.recv() => match fault? {
                 Fault::Inject(bytes) => client.send(&bytes).await?,
                 Fault::Cut => return Ok(()),
+                Fault::Silence => std::future::pending().await,
             },
             is_open = server.receive(&mut downstream) => if !is_open { return client.close().await },
             is_open = client.receive(&mut upstream) => if !is_open { return Ok(()) },
@@ -177,6 +186,7 @@ async fn forward(
 }
 
 async fn deliver(frame: Frame, client: &mut Connection, state: &Mutex<State>) -> Result<()> {
+    poll(state, |state| (!state.is_congested).then_some(())).await;
     let bytes = frame.encode();
     let (is_withheld, is_fragmenting) = {
         let mut state = state.lock();

@@ -57,9 +57,14 @@ pub(crate) struct Setup {
 impl Setup {
     /// Starts a cluster with this TOML configuration, and a driver without a client.
     pub async fn start(sdk: &Sdk, config: &str) -> Result<Self> {
+        Self::start_game(sdk, config, game::provider).await
+    }
+
+    pub async fn start_game(sdk: &Sdk, config: &str, game: fn() -> linkstead::Builder) -> Result<Self> {
         // An empty file would be an error.
         let config = file(if config.is_empty() { "linkd.auth = 'open'" } else { config })?;
-        let starting = Cluster::builder(game::provider).linkds(2).config(config.path()).start();
+        let starting =
+            Cluster::builder(game).linkds(2).set("provider.control.bans", true).config(config.path()).start();
         let cluster =
             Box::pin(starting).await.map_err(|error| anyhow!("failed to start the cluster: {error}"))?;
         let gateways = match sdk.transport {

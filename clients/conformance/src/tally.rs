@@ -1,7 +1,9 @@
-//! The game's match type: inputs add to a sum, and the input 0 ends the match.
+//! The game's match type: inputs add to a sum, the input 0 ends the match, and the largest is rejected.
 
 use linkstead::arena::{Context, Match, Rejection, Seat, View};
+use linkstead::{ErrorCode, GameCode};
 
+use crate::game::Refusal;
 use crate::messages::{Amount, Piece};
 
 pub struct Tally(u64);
@@ -22,6 +24,7 @@ impl Match for Tally {
     const MODULE: i32 = 2;
     const NAME: &'static str = "Tally";
     const BUILD: &'static str = "1";
+    const REJECTIONS: &'static [GameCode] = Refusal::CODES;
 
     type Setup = ();
     type Input = Amount;
@@ -36,6 +39,9 @@ impl Match for Tally {
     }
 
     fn apply(&mut self, cx: &mut Context<Self>, _: u32, input: Amount) -> Result<Amount, Rejection> {
+        if input.value == u64::MAX {
+            return Err(Refusal::NotAllowed.into());
+        }
         self.0 = self.0.saturating_add(input.value);
         if input.value == 0 {
             cx.finish(Amount { value: self.0 });

@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { afterEach, beforeEach, describe, it, mock } from "node:test";
 
-import { CODES, connect, decodeMessage, encodeMessage } from "../linkstead.js";
+import { CODES, connect, decodeMessage, encodeMessage, wire } from "../linkstead.js";
 import { MESSAGES, REFUSALS, applyDelta, joinMatch, matchResult, matchTicket, protocolsOf } from "../match.js";
 import { Gateways, failure, next } from "./double.js";
 
@@ -48,6 +48,8 @@ class Owner {
   /** Takes a frame that is already sent. @param {"ticket" | "join" | "input" | "ack" | "leave" | "result"} name */
   async expect(name) {
     await settle();
+    // The gateway responds to probes, even while the owner is frozen.
+    while (this.far.frames[0]?.protocol === wire.KEEP_ALIVE.protocol) this.far.answer(this.far.frames.shift());
     const [frame, protocol] = [this.far.frames.shift(), PROTOCOLS[name]];
     assert.equal(frame?.protocol, protocol.protocol, `expected ${name}`);
     const type = "notify" in protocol ? protocol.notify : protocol.request;

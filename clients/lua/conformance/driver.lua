@@ -8,6 +8,7 @@ local matches = require("linkstead.match")
 local Probe, messages = game.protocols.Probe, game.messages
 ---@type linkstead.Client?, linkstead.Match?
 local client, match
+local retry_first_login = false
 
 ---@type fun(bytes: string): string
 local function hex(bytes)
@@ -56,6 +57,7 @@ function commands.connect(url, account, token, resume, reconnect, keep_alive_ms)
   client = assert(linkstead.connect({
     address = url, account = unhex(account), token = unhex(token), resume = resume == "1",
     reconnect = reconnect == "1", keep_alive_ms = tonumber(keep_alive_ms), queue_notices = true,
+    retry_first_login = retry_first_login,
   }))
   client:on("state", function(event) return event.state == "open" and lines.print("connected") end)
   client:on("queued", function(queued) lines.print("queued", queued.position) end)
@@ -115,7 +117,23 @@ end
 
 function commands.input(id, body)
   local future = match:input(assert(linkstead.decode(messages.Amount, unhex(body))))
-  future:on_done(printer(id, function(applied) return encoded(messages.Amount, applied.reply) end))
+  future:on_done(printer(id, function(applied)
+    if applied.code == game.matches.Tally.rejections.NOT_ALLOWED then return "rejected NOT_ALLOWED" end
+    return encoded(messages.Amount, applied.reply)
+  end))
+end
+
+function commands.retry_first_login() retry_first_login = true end
+
+function commands.probe() client:probe() end
+
+function commands.reconnect() client:reconnect() end
+
+function commands.account(id) lines.print("reply", id, hex(client.account)) end
+
+function commands.ban(id)
+  local ban = client.cause.ban
+  lines.print("reply", id, ban and (ban.ends_at or 0) .. " " .. hex(ban.reason) or "-")
 end
 
 function commands.close()

@@ -15,6 +15,7 @@ local tagged = require("linkstead.tagged")
 ---@class linkstead.Client
 ---@field state linkstead.State
 ---@field address string The current gateway.
+---@field account string The account that the authenticator assigned; before the first login, that of the options.
 ---@field cause linkstead.Error? Why the client has closed.
 ---@field settings table
 ---@field loop linkstead.Loop
@@ -32,7 +33,7 @@ local EVENTS = { state = true, closed = true, report = true, error = true, queue
 function Client.new(settings)
   local self = setmetatable({
     settings = settings, state = "connecting", index = settings.first, address = settings.addresses[settings.first],
-    connections = {}, push_types = {}, matches = {},
+    connections = {}, push_types = {}, matches = {}, account = settings.account,
   }, Client)
   self.loop = Loop.new(settings.transport.clock, function(problem)
     self:fault(errors.new("handler", "a callback failed: " .. tostring(problem)))
@@ -149,6 +150,20 @@ function Client:sleep(ms)
   return self.loop:sleep(ms, function() return self.closing end)
 end
 
+---Checks the connection, and replaces it if it stays silent while a new one works. Between connections, ends the
+---backoff. Call it when the platform reports a change of networks.
+function Client:probe()
+  if self.connection then self.connection.probe:start() else self.skips_backoff = true end
+end
+
+---Replaces the connection without a check, or ends the backoff. Requests in flight are `lost`.
+---@return boolean accepted False if the client is closed or has `reconnect = false`.
+function Client:reconnect()
+  if self.closing or not self.settings.reconnect then return false end
+  if self.connection then self.connection:close(errors.FORCED) else self.skips_backoff = true end
+  return true
+end
+
 ---Logs out and closes. Keep polling until `poll` returns false, which takes one round trip.
 function Client:close()
   self.closing = true
@@ -259,6 +274,7 @@ end
 ---@type fun(self, connection: linkstead.Connection, index: integer, event: table)
 function Client:adopt(connection, index, event)
   self.connection, self.index, connection.paused = connection, index, false
+  self.skips_backoff = false
   self:change("open", event)
 end
 

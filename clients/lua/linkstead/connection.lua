@@ -1,5 +1,6 @@
 -- One socket, from its dial to its end. Each of its requests completes exactly once, at the latest when it ends.
 
+local Probe = require("linkstead.probe")
 local codes = require("linkstead.codes")
 local errors = require("linkstead.errors")
 local frame = require("linkstead.frame")
@@ -23,6 +24,8 @@ local tagged = require("linkstead.tagged")
 ---@field hint_ms integer? The delay of the gateway's reconnect hint.
 ---@field ticket_used boolean? Set once the session may have resumed on another connection.
 ---@field notified boolean? Set once a one-way message was sent.
+---@field is_test boolean? Set for a probe's connection, which the game does not see.
+---@field probe linkstead.Probe
 ---@field in_flight integer
 ---@field ranges table<integer, linkstead.Future> The issued request IDs of this login, by module.
 local Connection = {}
@@ -31,6 +34,8 @@ Connection.__index = Connection
 local key = frame.key
 local REPORT_ERROR, QUEUED, RECONNECT = key(protocols.REPORT_ERROR), key(protocols.QUEUED), key(protocols.RECONNECT)
 local READ_BYTES, QUEUE_WAIT_MAX_MS = 64 * 1024, 60000
+---The field of a response to Auth that has the assigned account, in a game without sessions.
+local ACCOUNT_FIELD = 4095
 local LEFT = errors.new("broken", "the session has left this connection", "now")
 
 ---@type fun(client: linkstead.Client, address: string): linkstead.Connection
@@ -41,11 +46,20 @@ function Connection.dial(client, address)
     out = {}, out_bytes = 0, waiting = {}, in_flight = 0, last_id = 0, ranges = {},
     login_deadline = client.loop:now() + settings.connect_timeout_ms,
   }, Connection)
+  self.probe = Probe.new(self)
   local ok, socket, problem = pcall(settings.transport.connect, address)
   if ok and socket then self.socket = socket else self:broke(ok and problem or socket) end
   if not settings.transport.websocket then self:write(frame.encode(protocols.HANDSHAKE_DONE, frame.ONE_WAY, 0, "\0")) end
   table.insert(client.connections, self)
   return self
+end
+
+---Dials the same address for a probe.
+---@return linkstead.Connection
+function Connection:dial_test()
+  local test = Connection.dial(self.client, self.address)
+  test.is_test = true
+  return test
 end
 
 ---Calls a method of the replaceable socket, which may raise an error.
@@ -74,6 +88,7 @@ function Connection:close(cause)
   if self.cause then return end
   if self.replaced and cause.retry ~= "never" then cause = errors.of_code("reported", codes.by_name.SESSION_REPLACED) end
   self.cause = cause
+  self.probe:stop()
   if self.socket then self:io("close") end
   self:fail(math.huge, cause)
 end
@@ -86,6 +101,7 @@ function Connection:fail(now, cause)
     if call.deadline <= now then ids[#ids + 1] = id end
   end
   table.sort(ids)
+  if ids[1] and not cause then self.probe:start() end
   for _, id in ipairs(ids) do
     self:complete(id, nil, Connection.unanswered(cause))
   end
@@ -111,6 +127,7 @@ end
 ---@param bytes string
 function Connection:write(bytes)
   self.out[#self.out + 1], self.out_bytes, self.has_sent = bytes, self.out_bytes + #bytes, true
+  self.probe.sent_bytes = self.probe.sent_bytes + #bytes
 end
 
 ---Sends a request. Only a `counted` one is subject to `in_flight_max` and delays a move.
@@ -126,6 +143,12 @@ function Connection:request(id, body, timeout_ms, replied, counted)
   self.waiting[self.last_id] = { key = key(id), deadline = deadline, replied = replied, counted = counted }
   if counted then self.in_flight = self.in_flight + 1 end
   self:write(frame.encode(id, frame.REQUEST, self.last_id, body))
+  self.probe:start()
+end
+
+function Connection:send_keep_alive()
+  self.last_id = self.last_id + 1
+  self:write(frame.encode(protocols.KEEP_ALIVE, frame.REQUEST, self.last_id, "\0"))
 end
 
 ---@type fun(self: linkstead.Connection, id: linkstead.TypeId, body: string)
@@ -150,6 +173,8 @@ function Connection:log_in(token, session, follows)
     local ok, fields = pcall(tagged.decode, body)
     local result = ok and type(fields[1]) == "string" and protobuf.decode(protocols.LOGIN_RESULT, fields[1])
     self.login, self.paused = result or protobuf.decode(protocols.LOGIN_RESULT, ""), true
+    local assigned = ok and type(fields[ACCOUNT_FIELD]) == "string" and fields[ACCOUNT_FIELD]
+    if self.login.account == "" then self.login.account = assigned or account end
   end)
 end
 
@@ -168,7 +193,7 @@ function Connection:on_report(body)
     self.replaced = true
   end
   self.last_report = report
-  self.client.events:emit("report", report)
+  if not self.is_test then self.client.events:emit("report", report) end
 end
 
 ---@param received linkstead.Frame
@@ -226,10 +251,7 @@ function Connection:keep_alive(now)
     return self:close(errors.new("silent", "the server did not respond to a keep-alive", "now"))
   end
   self.probing = not (self.has_received and self.has_sent)
-  if self.probing then
-    self.last_id = self.last_id + 1
-    self:write(frame.encode(protocols.KEEP_ALIVE, frame.REQUEST, self.last_id, "\0"))
-  end
+  if self.probing then self:send_keep_alive() end
   self.check_at, self.has_received, self.has_sent = now + self.settings.keep_alive_ms, false, false
 end
 
@@ -244,6 +266,7 @@ function Connection:read()
     if type(bytes) ~= "string" then return self:broke(problem) end
     if bytes == "" then return self.send_failure and self:broke(self.send_failure) end
     budget, self.has_received = budget - #bytes, true
+    self.probe:stop()
     self.inbox:push(bytes)
   end
 end
@@ -263,6 +286,7 @@ function Connection:poll()
   end
   if next(self.waiting) then self:fail(now) end
   if self.connected then self:keep_alive(now) end
+  self.probe:poll(now)
 end
 
 ---Writes as much as the socket takes.

@@ -1,5 +1,6 @@
 -- The one error type, for failed requests and for the causes of closed connections.
 
+local ban_in = require("linkstead.ban")
 local codes = require("linkstead.codes")
 local tagged = require("linkstead.tagged")
 
@@ -17,6 +18,8 @@ local tagged = require("linkstead.tagged")
 ---@field code integer The framework's number, or a kick's own code; 0 is none.
 ---@field name string The name of the framework's, the game's or the match's code; may be empty.
 ---@field game linkstead.GameCode? Set if the game refused the request.
+---@field reason string? The server's own text, such as an operator's reason for a kick.
+---@field ban linkstead.Ban? Set if the account is banned.
 ---@field cause linkstead.Error?
 ---@field applied boolean? For `ended`, whether the match applied the input.
 local Error = { retry_after_ms = 0, code = 0, name = "" }
@@ -45,6 +48,9 @@ function errors.new(kind, message, retry, fields)
   err.kind, err.message, err.retry = kind, message, retry or "never"
   return setmetatable(err, Error)
 end
+
+---The end of a connection after `Client:reconnect`.
+errors.FORCED = errors.new("broken", "the game requested a new connection", "now")
 
 ---Returns an error for a message that was not sent and may be retried soon.
 ---@type fun(kind: string, cause: string): linkstead.Error
@@ -84,9 +90,16 @@ end
 ---@return linkstead.Error
 function errors.reported(report)
   local row = codes.by_name[report.name]
-  if row then return errors.of_code("reported", row) end
+  local reason = report.text ~= "" and report.text ~= report.name and report.text or nil
+  if row then
+    local err = errors.of_code("reported", row)
+    err.reason = reason
+    err.ban = ban_in(report)
+    if reason then err.message = ("%s (%s)"):format(err.message, reason) end
+    return err
+  end
   local message = ("the server closed the connection with code %d: %s"):format(report.code, report.text)
-  return errors.new("reported", message, "never", { code = report.code })
+  return errors.new("reported", message, "never", { code = report.code, reason = reason })
 end
 
 return errors

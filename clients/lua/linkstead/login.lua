@@ -36,6 +36,7 @@ function login.accept(client, result)
   end
   if client.session then client.session:connected(result) end
   client.follows = nil
+  client.account = result.account
   return true
 end
 

@@ -17,30 +17,49 @@ local socket = require("socket")
 local Tcp = {}
 Tcp.__index = Tcp
 
+---The head start of each of a host's addresses, from RFC 8305.
+local ATTEMPT_DELAY_SECONDS = 0.25
+
+---Dials the host's addresses in overlapping attempts, and keeps the first that connects.
 ---@return boolean?, string?
 function Tcp:connected()
-  -- Repeating `connect` returns the outcome. `select` fails for descriptors above 1023.
-  local ok, problem = self.tcp:connect(self.ip, self.port)
-  if ok or problem == "already connected" then
-    self.tcp:setoption("tcp-nodelay", true)
-    return true
+  if self.tcp then return true end
+  -- The clock may be set back.
+  if self.candidates[1] and math.abs(socket.gettime() - self.dialled_at) >= ATTEMPT_DELAY_SECONDS then self:dial_next() end
+  for tcp, ip in pairs(self.attempts) do
+    -- Repeating `connect` returns the outcome. `select` fails for descriptors above 1023.
+    local ok, problem = tcp:connect(ip, self.port)
+    if ok or problem == "already connected" then
+      self.attempts[tcp] = nil
+      self:close()
+      self.tcp = tcp
+      tcp:setoption("tcp-nodelay", true)
+      return true
+    elseif problem ~= "timeout" and not problem:find("in progress") then
+      tcp:close()
+      self.attempts[tcp] = nil
+      self.problem = problem
+      self.dialled_at = -math.huge
+    end
   end
-  if problem == "timeout" or problem:find("in progress") then return false end
-  self.tcp:close()
-  return self:dial_next(problem)
+  if next(self.attempts) or self.candidates[1] then return false end
+  return nil, self.problem
 end
 
----Switches to the host's next IP address.
----@param problem string The cause to return if there is none.
----@return boolean?, string?
-function Tcp:dial_next(problem)
-  local candidate = table.remove(self.candidates, 1)
-  if not candidate then return nil, problem end
-  local tcp, failure = (candidate.family == "inet6" and socket.tcp6 or socket.tcp4)()
-  if not tcp then return self:dial_next(failure) end
+---Adds an attempt with the next address, of the other family if there is one.
+function Tcp:dial_next()
+  local chosen = 1
+  for index = #self.candidates, 1, -1 do
+    if self.candidates[index].family ~= self.family then chosen = index end
+  end
+  local candidate = table.remove(self.candidates, chosen)
+  local tcp, problem = (candidate.family == "inet6" and socket.tcp6 or socket.tcp4)()
+  self.family = candidate.family
+  self.problem = problem or self.problem
+  if not tcp then return end
   tcp:settimeout(0)
-  self.tcp, self.ip = tcp, candidate.addr
-  return false
+  self.attempts[tcp] = candidate.addr
+  self.dialled_at = socket.gettime()
 end
 
 ---@type fun(self, bytes: string): integer?, string?
@@ -59,7 +78,9 @@ function Tcp:receive(max)
 end
 
 function Tcp:close()
-  self.tcp:close()
+  for tcp in pairs(self.attempts) do tcp:close() end
+  self.attempts = {}
+  if self.tcp then self.tcp:close() end
 end
 
 ---@type linkstead.Transport
@@ -69,9 +90,7 @@ return {
     local host, port = address:gsub("^tcp://", ""):match("^%[?(.-)%]?:(%d+)$")
     if not host or tonumber(port) > 65535 then return nil, "the address is not of the form host:port" end
     local candidates, problem = socket.dns.getaddrinfo(host)
-    local stream = setmetatable({ candidates = candidates or {}, port = port }, Tcp)
-    local pending, failure = stream:dial_next(problem or "the host has no address")
-    if pending == nil then return nil, failure end
-    return stream
+    if not candidates or not candidates[1] then return nil, problem or "the host has no address" end
+    return setmetatable({ candidates = candidates, port = port, attempts = {}, dialled_at = -math.huge }, Tcp)
   end,
 }

@@ -11,6 +11,7 @@ local match_protocols = require("linkstead.match_protocols")
 ---@field reply linkstead.MessageType?
 ---@field entity linkstead.MessageType?
 ---@field summary linkstead.MessageType?
+---@field rejections table<string, integer>? The `code` of a rejected input, by name.
 
 ---@class linkstead.JoinOptions
 ---@field match_id integer? By default the account's current match.

@@ -49,7 +49,7 @@ function once.number(client, rpc, body, timeout_ms)
       local number = range.first
       range.first, range.count = number + 1, range.count - 1
       body = body .. protobuf.encode(protocols.NUMBER, { number = number })
-      return { protocol = rpc, account = client.settings.account, number = number, body = body }
+      return { protocol = rpc, account = client.account, number = number, body = body }
     end
   end
   return nil, errors.unsent("busy", "no request ID is available")
@@ -57,7 +57,7 @@ end
 
 ---@type fun(client: linkstead.Client, numbered: linkstead.Numbered, timeout_ms: number): table?, linkstead.Error?
 function once.send(client, numbered, timeout_ms)
-  if numbered.account ~= client.settings.account then
+  if client.state ~= "connecting" and numbered.account ~= client.account then
     return nil, errors.new("bad_message", "failed to send: the request was numbered for " .. numbered.account)
   end
   local reply, err = client:call(numbered.protocol, numbered.body, timeout_ms):await()

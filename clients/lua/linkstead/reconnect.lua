@@ -1,6 +1,7 @@
 -- Keeps a client connected: dials, resumes and backs off. It runs in a coroutine that each poll resumes.
 
 local Connection = require("linkstead.connection")
+local Probe = require("linkstead.probe")
 local errors = require("linkstead.errors")
 local login = require("linkstead.login")
 local move = require("linkstead.move")
@@ -74,16 +75,20 @@ return function(client)
     if client.closing then break end
     was_open = was_open or open_ms ~= nil
     if cause.retry == "never" or was_open and not settings.reconnect then return cause end
-    if not was_open and tries >= #settings.addresses then return cause end
+    local has_untried = not was_open and tries < #settings.addresses
+    if not (was_open or has_untried or settings.retry_first_login) then return cause end
     -- Only a connection that lasted resets the backoff, so that one that is dropped at once causes no busy loop.
     if open_ms and open_ms >= settings.stable_ms then tries, bound = 0, settings.first_wait_ms end
-    if was_open and settings.tries_max > 0 and tries >= settings.tries_max then return cause end
+    if cause == errors.FORCED or cause == Probe.DEAD then tries, bound = 0, settings.first_wait_ms end
+    if not has_untried and settings.tries_max > 0 and tries >= settings.tries_max then return cause end
     client.index = client.index % #settings.addresses + 1
-    if was_open then
+    if not has_untried then
       local wait_ms = math.max(cause.retry_after_ms, tries == 0 and 0 or bound / 2) + settings.jitter() * bound / 2
       if tries > 0 then bound = math.min(bound * 2, math.max(settings.wait_max_ms, settings.first_wait_ms)) end
-      client:change("reconnecting", { cause = cause, tries = tries, wait_ms = math.floor(wait_ms) })
-      client.loop:wait(wait_ms, function() return client.closing end)
+      local state = was_open and "reconnecting" or "connecting"
+      client:change(state, { cause = cause, tries = tries, wait_ms = math.floor(wait_ms) })
+      client.loop:wait(wait_ms, function() return client.closing or client.skips_backoff end)
+      client.skips_backoff = false
     end
   end
   return BY_US

@@ -2,7 +2,7 @@
 
 local harness = require("test.harness")
 
-for _, name in ipairs({ "codecs", "client", "match" }) do require("test." .. name) end
+for _, name in ipairs({ "codecs", "client", "match", "network" }) do require("test." .. name) end
 
 harness.test("the rockspec lists every module", function()
   local rock = {}

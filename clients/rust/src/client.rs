@@ -1,7 +1,7 @@
 //! The client handle: requests, notifications and events of one player's connection.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use base::{Retry, TypeId};
@@ -21,6 +21,8 @@ use crate::connector::Connector;
 use crate::event::Queue;
 use crate::held::{Held, Sent};
 use crate::link::{Link, Outgoing};
+pub(crate) use crate::stats::Counters;
+pub use crate::stats::Stats;
 use crate::{Cause, Error, Events, Options, Pushes};
 
 /// One player's connection to the cluster. A clone is the same connection; it closes when the last clone is dropped.
@@ -46,6 +48,10 @@ pub(crate) struct Shared {
     /// The id of the cluster-wide session, or 0.
     pub session: AtomicU64,
     state: Mutex<State>,
+    first_account: OnceLock<String>,
+    account: Mutex<String>,
+    /// Ends the backoff between two attempts to reconnect.
+    dial_now: tokio::sync::Notify,
     /// The code and the retry time of the latest temporary refusal, if it had a time.
     retry: Mutex<Option<(i64, Duration)>>,
     events: Queue,
@@ -59,37 +65,19 @@ pub(crate) enum State {
     Closed(Cause),
 }
 
-#[derive(Debug, Default)]
-pub(crate) struct Counters {
-    pub pushes: AtomicU64,
-    pub ignored: AtomicU64,
-    pub stalls: AtomicU64,
-    pub late_replies: AtomicU64,
-    pub unexpected: AtomicU64,
-    pub reconnects: AtomicU64,
-}
-
-/// A client's counters since it was created.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Stats {
-    /// Pushes received.
-    pub pushes: u64,
-    /// Events dropped because events are disabled: see [`Options::events_max`].
-    pub ignored: u64,
-    /// Times the connection was not read because the event queue was full.
-    pub stalls: u64,
-    /// Replies that arrived after their request was abandoned, or that match no request.
-    pub late_replies: u64,
-    /// Framework messages or server requests that this client does not know.
-    pub unexpected: u64,
-    /// Successful reconnects.
-    pub reconnects: u64,
-}
-
 impl Shared {
     pub fn set(&self, state: State) {
         *self.state.lock() = state;
         self.matches.connection_changed();
+    }
+
+    pub fn set_account(&self, account: String) {
+        self.first_account.get_or_init(|| account.clone());
+        *self.account.lock() = account;
+    }
+
+    pub async fn back_off(&self, delay: Duration) {
+        let _ = timeout(delay, self.dial_now.notified()).await;
     }
 
     /// Holds new messages until the next change of the state.
@@ -165,6 +153,9 @@ impl Client {
             ended: CancellationToken::new(),
             session: AtomicU64::new(0),
             state: Mutex::new(State::Reconnecting),
+            first_account: OnceLock::new(),
+            account: Mutex::default(),
+            dial_now: tokio::sync::Notify::new(),
             retry: Mutex::new(None),
             events: Arc::new(tokio::sync::Mutex::new(receiver)),
         });
@@ -237,7 +228,11 @@ impl Client {
             };
             waiting.wait().await.map_err(Error::Lost)
         };
-        match timeout(within, reply).await.map_err(|_| Error::Timeout(within))?? {
+        let Ok(reply) = timeout(within, reply).await else {
+            self.link().iter().for_each(|link| link.activity.expect_data());
+            return Err(Error::Timeout(within));
+        };
+        match reply? {
             (0, body) => Ok(body),
             (code, body) => Err(self.refused(code, &body)),
         }
@@ -333,9 +328,35 @@ impl Client {
         Pushes(self.events())
     }
 
-    /// Returns the account of this connection.
+    /// Returns the account that the authenticator assigned at the first login.
     pub fn account(&self) -> &str {
-        &self.0.shared.options.account
+        self.0.shared.first_account.get().unwrap_or(&self.options().account)
+    }
+
+    /// Returns the account of the latest login. It differs from [`account`](Self::account) only if the
+    /// authenticator assigned another one after a reconnect, as it may for a guest.
+    pub fn latest_account(&self) -> String {
+        self.0.shared.account.lock().clone()
+    }
+
+    /// Checks the connection, and replaces it if it stays silent while a new one works. Between connections, ends
+    /// the backoff. Call it when the platform reports a change of networks. It needs [`Options::reconnect`].
+    pub fn probe(&self) {
+        match self.link() {
+            Ok(link) => link.activity.expect_data(),
+            Err(_) => self.0.shared.dial_now.notify_one(),
+        }
+    }
+
+    /// Replaces the connection without a check, or ends the backoff. Requests in flight fail with [`Error::Lost`].
+    /// Returns false and does nothing if the client is closed or has no [`Options::reconnect`].
+    pub fn reconnect(&self) -> bool {
+        match self.link() {
+            Ok(link) if self.options().reconnect.is_some() => link.abandoned.notify_one(),
+            Err(Error::Reconnecting) => self.0.shared.dial_now.notify_one(),
+            _ => return false,
+        }
+        true
     }
 
     /// Returns the id of the latest cluster-wide session, which a resume preserves; `None` if the game has none.
@@ -366,16 +387,7 @@ impl Client {
 
     /// Returns the client's counters.
     pub fn stats(&self) -> Stats {
-        let counters = &self.0.shared.counters;
-        let get = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
-        Stats {
-            pushes: get(&counters.pushes),
-            ignored: get(&counters.ignored),
-            stalls: get(&counters.stalls),
-            late_replies: get(&counters.late_replies),
-            unexpected: get(&counters.unexpected),
-            reconnects: get(&counters.reconnects),
-        }
+        self.0.shared.counters.read()
     }
 
     /// Closes the connection after sending queued data, within 2 s. In-flight requests fail. A resumable

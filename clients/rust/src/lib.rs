@@ -37,12 +37,16 @@
 //! | `reader` | decodes incoming frames |
 //! | `link` | the lifecycle of one connection |
 //! | `connector` | connects, reconnects, and leaves a draining linkd |
+//! | `probe` | detects a connection that a change of networks has cut |
+//! | `stats` | a client's counters |
+//! | `ban` | the reason and the end of a ban |
 //! | `held` | messages that wait during such a move |
 //! | [`bots`] | scripted players with assertions and percentiles |
 
 #![warn(missing_docs)]
 
 pub mod arena;
+mod ban;
 pub mod bots;
 mod calls;
 pub mod client;
@@ -54,10 +58,13 @@ mod held;
 mod link;
 pub mod once;
 pub mod options;
+mod probe;
 mod reader;
 pub mod session;
+mod stats;
 pub mod token;
 
+pub use ban::Ban;
 pub use client::{Client, Stats};
 pub use error::{Cause, Error};
 pub use event::{Event, Events, Push, Pushes, Report};

@@ -168,7 +168,7 @@ impl Client {
         };
         let mut body = message.encode_to_vec();
         prost::encoding::uint64::encode(NUMBER_TAG, &number, &mut body);
-        let (account, body) = (self.account().to_owned(), Encoded(body));
+        let (account, body) = (self.latest_account(), Encoded(body));
         Ok(Numbered { type_id: rpc.type_id, name: rpc.name, account, number, body, reply: PhantomData })
     }
 
@@ -180,7 +180,7 @@ impl Client {
     /// [`Error::BadOptions`] if it was numbered for another account.
     pub async fn request_numbered<A: Message + Default>(&self, request: &Numbered<A>) -> Result<A, Error> {
         let Numbered { type_id, name, account, body, .. } = request;
-        if account != self.account() {
+        if *account != self.latest_account() {
             let text = format!("failed to send {name}: it was numbered for the account {account:?}");
             return Err(Error::BadOptions(text));
         }

@@ -62,6 +62,8 @@ impl Reader {
 
     /// Decodes all complete frames. Returns the bytes consumed; an error ends the connection.
     pub fn decode(&mut self, bytes: &[u8]) -> (usize, Result<(), Cause>) {
+        // Before a reply wakes its caller, whose next request starts another probe.
+        self.link.activity.received();
         let mut used = 0;
         loop {
             let handled = match frame::decode(&bytes[used..], frame::PAYLOAD_BYTES_CEILING) {
@@ -94,7 +96,7 @@ impl Reader {
     fn response(&mut self, type_id: TypeId, head: Head, body: &[u8]) {
         self.has_session |= type_id == wire::auth::AUTH && wire::session::decode_result(body).is_some();
         self.replaced |= head.code == SESSION_REPLACED.result() && !self.ticket_used();
-        if type_id == handshake::KEEP_ALIVE || self.link.calls.answer(head.session, type_id, head.code, body)
+        if self.link.calls.answer(head.session, type_id, head.code, body) || type_id == handshake::KEEP_ALIVE
         {
             return;
         }

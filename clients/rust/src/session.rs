@@ -69,6 +69,8 @@ pub(crate) struct Login {
     pub resumable: bool,
     pub device: String,
     pub keep_alive: Option<Duration>,
+    pub probe_interval: Option<Duration>,
+    pub first_retries_max: u32,
     pub on_queued: Option<Arc<dyn Fn(Queued) + Send + Sync>>,
     /// Called after a reconnect or a move, with whether the session was resumed and how long requests could
     /// not be sent.
@@ -104,6 +106,20 @@ impl Options {
     pub fn keep_alive(mut self, interval: Duration) -> Self {
         self.token.login.keep_alive =
             Some(interval.clamp(Duration::from_millis(100), Duration::from_secs(3600)));
+        self
+    }
+
+    /// Sets how long a request may meet silence before the client [probes](crate::Client::probe) its connection;
+    /// 1 s by default, and at most an hour. Zero disables probes.
+    pub fn probe_interval(mut self, interval: Duration) -> Self {
+        self.token.login.probe_interval = Some(interval.min(Duration::from_secs(3600)));
+        self
+    }
+
+    /// Repeats a first login that has failed at every address for a temporary cause, such as `NO_PROVIDER`, up to
+    /// `retries_max` times. Each retry waits for the code's delay and the backoff of [`reconnect`](Self::reconnect).
+    pub fn retry_first_login(mut self, retries_max: u32) -> Self {
+        self.token.login.first_retries_max = retries_max;
         self
     }
 

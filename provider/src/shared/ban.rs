@@ -30,7 +30,7 @@ impl Ban {
         Ok(ban.until_ms.is_none_or(|until| unix_millis(tx.now()) < until).then(|| Self::clone(&ban)))
     }
 
-    /// Returns the text for the client. It does not name the operator.
+    /// Returns the text for the client. It does not name the operator. The SDKs parse it, so its form is fixed.
     pub fn notice(&self) -> String {
         match self.until_ms {
             Some(until) => {

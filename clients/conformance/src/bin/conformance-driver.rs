@@ -1,10 +1,10 @@
 //! The driver of the Rust client.
 
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use anyhow::{Context, Result, bail};
 use client::arena::MatchClient;
-use client::{Cause, Client, Error, Event, Options, Reconnect, Rpc};
+use client::{Ban, Cause, Client, Error, Event, Options, Reconnect, Rpc};
 use conformance::game::{Probe, Refusal};
 use conformance::hex;
 use conformance::messages::{Amount, Everything, Note, Piece};
@@ -16,6 +16,9 @@ use prost::Message;
 struct Driver {
     client: Option<Client>,
     seat: Option<MatchClient>,
+    first_retries_max: u32,
+    /// The ban that refused the first login.
+    ban: Option<Ban>,
 }
 
 fn main() -> Result<()> {
@@ -30,17 +33,22 @@ fn main() -> Result<()> {
 impl Driver {
     async fn run(&mut self, words: &[&str]) -> Result<()> {
         match *words {
-            ["connect", ref args @ ..] => match Client::connect(options(args)?).await {
-                Ok(client) => {
-                    println!("connected");
-                    tokio::spawn(print_events(client.events()));
-                    self.client = Some(client);
+            ["connect", ref args @ ..] => {
+                match Client::connect(options(args)?.retry_first_login(self.first_retries_max)).await {
+                    Ok(client) => {
+                        println!("connected");
+                        tokio::spawn(print_events(client.events()));
+                        self.client = Some(client);
+                    }
+                    Err(error) => {
+                        self.ban = error.ban();
+                        match error.code() {
+                            Some(code) => println!("closed code {}", code.name),
+                            None => println!("closed lost -"),
+                        }
+                    }
                 }
-                Err(error) => match error.code() {
-                    Some(code) => println!("closed code {}", code.name),
-                    None => println!("closed lost -"),
-                },
-            },
+            }
             ["request", id, name, timeout, body] => {
                 self.request(id, name, Duration::from_millis(timeout.parse()?), body)?;
             }
@@ -61,13 +69,29 @@ impl Driver {
                 let seat = self.seat.as_ref().context("no match is joined")?;
                 match seat.input::<Amount>(&hex::decode_message::<Amount>(body)?).await.map(|it| it.outcome) {
                     Ok(Ok(reply)) => println!("reply {id} {}", hex::encode_message(&reply)),
+                    Ok(Err(code)) if code == Refusal::NotAllowed as i32 => {
+                        println!("reply {id} rejected NOT_ALLOWED")
+                    }
                     _ => println!("error {id} other - 0"),
                 }
             }
+            ["retry_first_login"] => self.first_retries_max = 20,
+            ["probe"] => self.client()?.probe(),
+            ["reconnect"] => _ = self.client()?.reconnect(),
+            ["account", id] => println!("reply {id} {}", hex::encode(self.client()?.account())),
+            ["ban", id] => println!("reply {id} {}", self.describe_ban()?),
             ["close"] => self.client()?.close().await,
             _ => bail!("unknown command {words:?}"),
         }
         Ok(())
+    }
+
+    fn describe_ban(&self) -> Result<String> {
+        let Some(ban) = self.ban.clone().or_else(|| self.client.as_ref()?.closed()?.ban()) else {
+            return Ok("-".into());
+        };
+        let until = ban.until.unwrap_or(UNIX_EPOCH).duration_since(UNIX_EPOCH)?;
+        Ok(format!("{} {}", until.as_secs(), hex::encode(ban.reason)))
     }
 
     fn client(&self) -> Result<&Client> {

@@ -1,28 +1,33 @@
 //! Each authentication method, and the login queue.
 
-use anyhow::{Result, ensure};
+use anyhow::{Result, anyhow, ensure};
 use jsonwebtoken::{EncodingKey, Header};
 use node::tickets::TicketIssuer;
 use tempfile::NamedTempFile;
 use wire::ticket::Signer;
 
-use crate::Sdk;
-use crate::game::PASSWORD;
+use crate::game::{self, GUEST_PASS, PASSWORD};
 use crate::setup::{ACCOUNT, Login, Setup, file};
+use crate::{Sdk, hex};
 
 const MODULE_AUTH: &str = "linkd.auth = 'module'";
 
 async fn accepted(sdk: &Sdk, config: &str, login: Login<'_>) -> Result<()> {
-    let mut setup = Setup::start(sdk, config).await?;
+    log_in(Setup::start(sdk, config).await?, login).await
+}
+
+async fn log_in(mut setup: Setup, login: Login<'_>) -> Result<()> {
     setup.connect(login)?;
     setup.driver.event("connected").await?;
+    setup.driver.expect_value("account", &hex::encode(ACCOUNT)).await?;
     setup.round_trip().await?;
     setup.finish().await
 }
 
-/// A refusal that cannot succeed later ends even a reconnecting client.
+/// A refusal that cannot succeed later ends even a client that retries.
 async fn refused(sdk: &Sdk, config: &str, token: &str, code: &str) -> Result<()> {
     let mut setup = Setup::start(sdk, config).await?;
+    setup.driver.send("retry_first_login")?;
     setup.connect(Login { token, reconnect: true, ..Login::PLAIN })?;
     setup.driver.expect_event("closed", &format!("code {code}")).await?;
     setup.finish().await
@@ -76,6 +81,31 @@ pub async fn module(sdk: &Sdk) -> Result<()> {
 
 pub async fn wrong_password(sdk: &Sdk) -> Result<()> {
     refused(sdk, MODULE_AUTH, "wrong", "AUTH_REFUSED").await
+}
+
+pub async fn assigned_account(sdk: &Sdk) -> Result<()> {
+    accepted(sdk, MODULE_AUTH, Login { account: "", token: GUEST_PASS, ..Login::PLAIN }).await
+}
+
+pub async fn assigned_account_without_sessions(sdk: &Sdk) -> Result<()> {
+    let setup = Setup::start_game(sdk, MODULE_AUTH, game::without_sessions).await?;
+    log_in(setup, Login { account: "stranger", token: GUEST_PASS, ..Login::PLAIN }).await
+}
+
+/// The client starts while the game has no provider.
+pub async fn first_retry(sdk: &Sdk) -> Result<()> {
+    let mut setup = Setup::start(sdk, MODULE_AUTH).await?;
+    Box::pin(setup.cluster.stop_provider(0)).await.map_err(|error| anyhow!("{error}"))?;
+    setup.driver.send("retry_first_login")?;
+    setup.connect(Login { token: PASSWORD, ..Login::PLAIN })?;
+    setup
+        .proxy
+        .wait_for("a refusal", |it| it.from_server.iter().any(|it| it.head.code != 0).then_some(()))
+        .await?;
+    Box::pin(setup.cluster.restart_provider(0)).await.map_err(|error| anyhow!("{error}"))?;
+    setup.driver.event("connected").await?;
+    setup.round_trip().await?;
+    setup.finish().await
 }
 
 /// Other players keep the queue occupied until the SDK has joined it, however slowly its driver starts.

@@ -86,3 +86,23 @@ pub async fn rejoin(sdk: &Sdk) -> Result<()> {
     expect_sum(&mut setup.driver, 7).await?;
     end(setup, 7).await
 }
+
+/// The game sends nothing, so only the missing states show that the connection is dead.
+pub async fn silent_connection(sdk: &Sdk) -> Result<()> {
+    let mut setup = joined(sdk).await?;
+    expect_sum(&mut setup.driver, 0).await?;
+    setup.proxy.silence();
+    setup.driver.event("connected").await?;
+    let id = input(&mut setup.driver, 2)?;
+    setup.driver.expect_reply(&id, &Amount { value: 2 }).await?;
+    expect_sum(&mut setup.driver, 2).await?;
+    end(setup, 2).await
+}
+
+pub async fn named_rejection(sdk: &Sdk) -> Result<()> {
+    let mut setup = joined(sdk).await?;
+    let id = input(&mut setup.driver, u64::MAX)?;
+    let words = setup.driver.reply(&id).await?;
+    ensure!(words == "rejected NOT_ALLOWED", "expected a rejection, got `{words}`");
+    end(setup, 0).await
+}

@@ -1,9 +1,11 @@
 //! The list of scenarios.
 
+mod bans;
 mod codec;
 mod frames;
 mod login;
 mod matches;
+mod network;
 mod requests;
 mod sessions;
 
@@ -26,10 +28,14 @@ macro_rules! scenarios {
 }
 
 pub const ALL: &[Scenario] = scenarios! {
-    login: open, ticket, jwt, module, wrong_ticket, wrong_password, queue;
+    login: open, ticket, jwt, module, wrong_ticket, wrong_password, queue, assigned_account,
+        assigned_account_without_sessions, first_retry;
+    bans: while_playing, at_login, while_offline, without_sessions, kick;
+    network: silent_request, timeout_after_a_push, reported_change, forced_reconnect, congested, slow_reply,
+        stalled_process;
     requests: concurrent, out_of_order, deadline, typed_errors, busy_retry_time, pushes, close_fails_pending;
     sessions: keep_alive, silent_server, replaced, reconnect, resume, once, drain_hint;
-    matches: state_deltas, rejoin;
+    matches: state_deltas, rejoin, silent_connection, named_rejection;
     frames: fragmented, coalesced, largest, oversized, empty, unknown_family, truncated_head, cut_in_frame,
         undecodable_bodies;
     codec: random_messages, unknown_fields, merged_messages, malformed_messages, numbers_and_unicode;

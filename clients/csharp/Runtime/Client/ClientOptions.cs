@@ -36,6 +36,9 @@ namespace Linkstead
         /// <summary>Whether to connect again after a lost connection.</summary>
         public bool Reconnect { get; set; } = true;
 
+        /// <summary>Whether to repeat a first login that fails for a temporary cause, with backoff and up to <see cref="MaxAttempts"/>.</summary>
+        public bool RetryFirstLogin { get; set; }
+
         /// <summary>Whether to resume the session, receive reliable pushes, and leave a draining gateway early.</summary>
         public bool Resume { get; set; }
 
@@ -56,6 +59,9 @@ namespace Linkstead
 
         /// <summary>The interval after which an idle connection sends a keep-alive.</summary>
         public TimeSpan KeepAliveInterval { get; set; } = TimeSpan.FromSeconds(25);
+
+        /// <summary>How long a request may meet silence before the client probes its connection. Zero disables probes.</summary>
+        public TimeSpan ProbeInterval { get; set; } = TimeSpan.FromSeconds(1);
 
         /// <summary>The requests that may be in flight at once.</summary>
         public int MaxRequestsInFlight { get; set; } = 64;
@@ -94,6 +100,7 @@ namespace Linkstead
             Require(Version.Length == 0 || (parts.Length == 4 && parts.All(part => ushort.TryParse(part, out _))), "Version is not a.b.c.d");
             var times = new[] { FirstBackoff, MaxBackoff, ConnectTimeout, RequestTimeout, KeepAliveInterval };
             Require(times.All(time => time > TimeSpan.Zero), "a time is not positive");
+            Require(ProbeInterval >= TimeSpan.Zero, "ProbeInterval is negative");
             Require(MaxAttempts >= 0 && MaxRequestsInFlight > 0 && MaxPendingBytes > 0 && MaxPayloadBytes > 0, "a limit is not positive");
             var copy = (ClientOptions)MemberwiseClone();
             copy.Gateways = Gateways.ToList();

@@ -17,6 +17,9 @@ namespace Linkstead
         private const int FramesPerPollMax = 1024;
         private const long UnknownProtocolResult = -100 - (long)ErrorCode.UnknownProtocol;
         private const double QueueWaitMaxMs = 60_000;
+
+        /// <summary>The field of a reply to Auth that has the assigned account, in a game without sessions.</summary>
+        private const int AccountField = 4095;
         private static readonly byte[] EmptyTagged = { 0 };
 
         private readonly LinksteadClient _client;
@@ -37,6 +40,7 @@ namespace Linkstead
         public Connection(LinksteadClient client, int gateway)
         {
             (_client, _options, Gateway) = (client, client.Options, gateway);
+            Probe = new ConnectionProbe(client, this);
             var address = new Uri(_options.Gateways[gateway]);
             var isWebSocket = address.Scheme is "ws" or "wss";
             _transport = _options.TransportFactory?.Invoke(address)
@@ -46,6 +50,14 @@ namespace Linkstead
         }
 
         public int Gateway { get; }
+
+        public ConnectionProbe Probe { get; }
+
+        /// <summary>Whether it belongs to a probe, so that the game does not see it.</summary>
+        public bool IsTest { get; set; }
+
+        /// <summary>The account in the reply to Auth, or empty.</summary>
+        public string AssignedAccount { get; private set; } = "";
 
         public bool IsConnected => _transport.IsConnected;
 
@@ -75,6 +87,7 @@ namespace Linkstead
                 return;
             }
             Login = ReadLogin(body);
+            AssignedAccount = HasSession ? Login.Text(6) : Tagged.ReadOrEmpty(body).Text(AccountField);
             (_loginDeadline, _keepAliveAt) = (Clock.Never, Clock.After(_options.KeepAliveInterval));
         });
 
@@ -102,10 +115,13 @@ namespace Linkstead
             _requests.Add(++_lastRequest, (type, deadline, replied));
             if (deadline < Clock.Never) InFlight++;
             Write(Frame.Encode(type, Family.Request, _lastRequest, body));
+            Probe.Start();
             return _lastRequest;
         }
 
         public void RoundTrip(double deadline, Replied replied) => Request(TypeIds.KeepAlive, EmptyTagged, deadline, replied);
+
+        public void SendKeepAlive() => Write(Frame.Encode(TypeIds.KeepAlive, Family.Request, ++_lastRequest, EmptyTagged));
 
         public void Abandon(long id)
         {
@@ -130,7 +146,7 @@ namespace Linkstead
                 for (var i = 0; EndCause == null; i++)
                 {
                     if (i == FramesPerPollMax) break;
-                    if (_frames.Next(_transport) is not { } frame)
+                    if (NextFrame() is not { } frame)
                     {
                         if (failure != null) End(CauseOf(failure));
                         break;
@@ -144,12 +160,14 @@ namespace Linkstead
                 End(BadFrame(error));
             }
             if (EndCause == null) CheckTimeouts(Clock.Now);
+            if (EndCause == null) Probe.Poll();
         }
 
         public void End(LinksteadException cause)
         {
             if (EndCause != null) return;
             EndCause = cause.Retry == Retry.Never ? cause : _replaced ?? cause;
+            Probe.Stop();
             // A provider may drop the requests of a closed connection, so a Logout needs a moment.
             _client.OnClosing(_transport.CloseAsync(TimeSpan.FromSeconds(_isLoggingOut ? 1 : 0)));
             foreach (var id in _requests.Keys.OrderBy(id => id).ToList())
@@ -186,8 +204,17 @@ namespace Linkstead
                 Retry.Now,
                 failure);
 
+        private Frame? NextFrame()
+        {
+            var before = _frames.ReceivedBytes;
+            var frame = _frames.Next(_transport);
+            if (frame != null || _frames.ReceivedBytes != before) Probe.Stop();
+            return frame;
+        }
+
         private void Write(byte[] frame)
         {
+            Probe.SentBytes += frame.Length;
             _hasSent = true;
             _transport.Send(frame);
         }
@@ -243,7 +270,7 @@ namespace Linkstead
                 _replaced = report;
             }
             _lastReport = report;
-            _client.OnReport(report);
+            if (!IsTest) _client.OnReport(report);
         }
 
         private void HandleQueued(Fields notice)
@@ -262,6 +289,7 @@ namespace Linkstead
             {
                 if (request.Value.Deadline <= now) (late ??= new()).Add(request.Key);
             }
+            if (late != null) Probe.Start();
             late?.ForEach(id => Fail(id, new(ErrorKind.Timeout, "the request timed out, so its outcome is unknown", Retry.Unknown)));
             if (_loginDeadline <= now) End(new(ErrorKind.ConnectTimeout, $"timed out logging in at {_options.Gateways[Gateway]}", Retry.Now));
             else if (_keepAliveAt <= now) KeepAlive();
@@ -277,7 +305,7 @@ namespace Linkstead
                 return;
             }
             _awaitsKeepAlive = !_frames.HasReceived || !_hasSent;
-            if (_awaitsKeepAlive) Write(Frame.Encode(TypeIds.KeepAlive, Family.Request, ++_lastRequest, EmptyTagged));
+            if (_awaitsKeepAlive) SendKeepAlive();
             (_frames.HasReceived, _hasSent, _keepAliveAt) = (false, false, Clock.After(_options.KeepAliveInterval));
         }
     }

@@ -15,6 +15,7 @@ namespace Linkstead
         private GatewayMove? _move;
         private int _gateway;
         private int _attempts;
+        private int _networkEvents = NetworkEvents.Count;
         private double _connectAt;
         private double _backoffMs;
         private double _openedAt;
@@ -25,6 +26,27 @@ namespace Linkstead
         internal Session? Session { get; private set; }
 
         internal Connection? OpenConnection => State == ClientState.Open ? _connection : null;
+
+        /// <summary>
+        /// Checks the connection, and replaces it if it stays silent while a new one works. Between connections, ends the backoff.
+        /// Call it when the engine reports a change of networks, or the game returns from the background.
+        /// </summary>
+        public void Probe()
+        {
+            OpenConnection?.Probe.Start();
+            _connectAt = 0;
+        }
+
+        /// <summary>Replaces the connection without a check, or ends the backoff. Requests in flight fail as lost.</summary>
+        /// <returns>False if the client is closed or <see cref="ClientOptions.Reconnect"/> is off; nothing happens then.</returns>
+        public bool Reconnect()
+        {
+            if (State == ClientState.Closed || !Options.Reconnect) return false;
+            OpenConnection?.End(new(ErrorKind.Broken, "the game requested a new connection", Retry.Now));
+            _connectAt = 0;
+            _backoffMs = Options.FirstBackoff.TotalMilliseconds;
+            return true;
+        }
 
         internal byte[] EncodeAuth(byte[] token)
         {
@@ -49,6 +71,9 @@ namespace Linkstead
 
         private void PollConnection()
         {
+            var networkEvents = NetworkEvents.Count;
+            if (networkEvents != _networkEvents) Probe();
+            _networkEvents = networkEvents;
             if (_connection == null) Connect();
             if (_connection is not { } connection) return;
             connection.Poll();
@@ -92,6 +117,7 @@ namespace Linkstead
         {
             var reconnected = State != ClientState.Connecting;
             (_connection, _move, _gateway, _openedAt) = (connection, null, connection.Gateway, Clock.Now);
+            if (!resumed) Account = connection.AssignedAccount.Length > 0 ? connection.AssignedAccount : Options.Account;
             _requestIds.Clear();
             Change(ClientState.Open, null, reconnected, resumed);
             Dispatcher.Complete(_firstLogin, true);
@@ -106,20 +132,22 @@ namespace Linkstead
                 if (!Session.OnRefused()) (_follows, Session) = (Session.Id, null);
                 return;
             }
-            if (State == ClientState.Open && Clock.Now - _openedAt >= StableMs) (_attempts, _backoffMs) = (0, Options.FirstBackoff.TotalMilliseconds);
+            var hasLasted = Clock.Now - _openedAt >= StableMs || cause.Kind == ErrorKind.Unresponsive;
+            if (State == ClientState.Open && hasLasted) (_attempts, _backoffMs) = (0, Options.FirstBackoff.TotalMilliseconds);
             else if (State == ClientState.Open) _attempts = 0;
             var isFirst = State == ClientState.Connecting;
-            var limit = isFirst ? Options.Gateways.Count : Options.MaxAttempts;
-            if (cause.Retry == Retry.Never || (!isFirst && !Options.Reconnect) || (limit > 0 && _attempts >= limit))
+            var hasUntried = isFirst && _attempts < Options.Gateways.Count;
+            var limit = isFirst && !Options.RetryFirstLogin ? Options.Gateways.Count : Options.MaxAttempts;
+            if (cause.Retry == Retry.Never || (!isFirst && !Options.Reconnect) || (!hasUntried && limit > 0 && _attempts >= limit))
             {
                 Close(cause);
                 return;
             }
             _gateway = (_gateway + 1) % Options.Gateways.Count;
-            if (isFirst) return;
+            if (hasUntried) return;
             _connectAt = Clock.After(cause.RetryAfter) + Entropy.Between(_backoffMs / 2, _backoffMs);
             _backoffMs = Math.Min(_backoffMs * 2, Options.MaxBackoff.TotalMilliseconds);
-            Change(ClientState.Reconnecting, cause);
+            Change(isFirst ? ClientState.Connecting : ClientState.Reconnecting, cause);
         }
 
         private void Close(LinksteadException cause)

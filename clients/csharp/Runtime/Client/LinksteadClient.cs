@@ -27,6 +27,7 @@ namespace Linkstead
         public LinksteadClient(ClientOptions options)
         {
             Options = (options ?? throw new ArgumentNullException(nameof(options))).ValidatedCopy();
+            Account = Options.Account;
             _gateway = Options.FirstGateway ?? (int)Entropy.Between(0, Options.Gateways.Count);
             _backoffMs = Options.FirstBackoff.TotalMilliseconds;
         }
@@ -50,6 +51,9 @@ namespace Linkstead
             remove => Dispatcher.Faulted -= value;
         }
 
+        /// <summary>The account that the authenticator assigned; before the first login, that of the options.</summary>
+        public string Account { get; private set; }
+
         /// <summary>The current state.</summary>
         public ClientState State { get; private set; }
 
@@ -63,7 +67,7 @@ namespace Linkstead
 
         internal Dispatcher Dispatcher { get; } = new();
 
-        /// <summary>Tries each gateway once, and completes after the login. If it fails, the client is closed.</summary>
+        /// <summary>Completes after the login. Without <see cref="ClientOptions.RetryFirstLogin"/>, tries each gateway once. If it fails, the client is closed.</summary>
         public Task ConnectAsync()
         {
             _isStarted = true;

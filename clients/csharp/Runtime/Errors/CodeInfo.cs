@@ -25,9 +25,10 @@ namespace Linkstead
 
         public static CodeInfo? OfResult(long result) => Array.Find(All, row => row.Result == result);
 
-        public LinksteadException ToException(ErrorKind kind, long retryAfterMs = 0) =>
-            new(kind, $"{_name} ({(int)Code}): {_text}", _retry)
+        public LinksteadException ToException(ErrorKind kind, long retryAfterMs = 0, string reason = "") =>
+            new(kind, $"{_name} ({(int)Code}): {_text}" + (reason.Length == 0 || reason == _name ? "" : $" ({reason})"), _retry)
             {
+                Reason = reason == _name ? "" : reason,
                 Code = Code,
                 CodeName = _name,
                 RetryAfter = TimeSpan.FromMilliseconds(_retry == Retry.After && retryAfterMs > 0 ? retryAfterMs : _retryAfterMs),

@@ -53,6 +53,12 @@ namespace Linkstead
         /// <summary>The game's code, if the game refused.</summary>
         public GameCode? Game { get; internal set; }
 
+        /// <summary>The server's own text, such as an operator's reason for a kick, or empty.</summary>
+        public string Reason { get; internal set; } = "";
+
+        /// <summary>The ban that refused the login or closed the connection, or null.</summary>
+        public AccountBan? Ban => Code == ErrorCode.Kicked ? AccountBan.Parse(Reason) : null;
+
         /// <summary>For <see cref="ErrorKind.MatchEnded"/>, whether the match applied the input.</summary>
         public bool Applied { get; internal set; }
 
@@ -98,15 +104,16 @@ namespace Linkstead
             var (source, number) = (fields.Number(1), unchecked((int)fields.Number(2)));
             var endsSession = hasSession && source == 1 && (ErrorCode)number is ErrorCode.SessionReplaced or ErrorCode.SessionEnded;
             var isFramework = source == 0 || endsSession || (ErrorCode)number == ErrorCode.Kicked;
-            return (isFramework ? CodeInfo.OfNumber(number)?.ToException(ErrorKind.Reported) : null)
+            return (isFramework ? CodeInfo.OfNumber(number)?.ToException(ErrorKind.Reported, reason: fields.Text(3)) : null)
                 ?? new(ErrorKind.Reported, $"the server reported the code {number}: {fields.Text(3)}")
                 {
                     Game = isFramework ? null : new GameCode(0, number, ""),
+                    Reason = fields.Text(3),
                 };
         }
 
         /// <summary>Returns another failure that this one has caused.</summary>
         internal LinksteadException Causing(ErrorKind kind, string message, Retry retry) =>
-            new(kind, $"{message}: {Message}", retry, this) { Code = Code, CodeName = CodeName };
+            new(kind, $"{message}: {Message}", retry, this) { Code = Code, CodeName = CodeName, Reason = Reason };
     }
 }

@@ -78,6 +78,7 @@ namespace Linkstead
 
         private async Task RunAsync()
         {
+            NetworkEvents.Subscribe();
             var connected = ConnectAsync();
             var (reading, writing) = (ReadAllAsync(connected), WriteAllAsync(connected));
             var linger = await _closed.Task.ConfigureAwait(false);

@@ -10,6 +10,7 @@ using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using System.Threading;
 using System.Threading.Tasks;
 
 namespace Linkstead
@@ -24,8 +25,8 @@ namespace Linkstead
         private readonly Uri _address;
         private readonly X509Certificate2? _trustedRoot;
         private readonly object _gate = new();
+        private readonly CancellationTokenSource _aborted = new();
         private Socket? _socket;
-        private bool _isAborted;
         private Stream _stream = Stream.Null;
         private string? _rejection;
 
@@ -34,19 +35,13 @@ namespace Linkstead
         protected override async Task ConnectAsync()
         {
             var addresses = await Dns.GetHostAddressesAsync(_address.DnsSafeHost).ConfigureAwait(false);
-            for (var i = 0; _stream == Stream.Null; i++)
+            var socket = await AddressRace.ConnectAsync(addresses, _address.Port, _aborted.Token).ConfigureAwait(false);
+            lock (_gate)
             {
-                try
-                {
-                    var socket = NewSocket(addresses[i].AddressFamily);
-                    await socket.ConnectAsync(addresses[i], _address.Port).ConfigureAwait(false);
-                    _stream = new NetworkStream(socket);
-                }
-                catch (SocketException) when (i + 1 < addresses.Length)
-                {
-                    // The host has another address, such as IPv4 after IPv6.
-                }
+                _socket = socket;
+                if (_aborted.IsCancellationRequested) socket.Dispose();
             }
+            _stream = new NetworkStream(socket);
             if (_address.Scheme != "tls") return;
             var tls = _trustedRoot == null ? new SslStream(_stream) : new SslStream(_stream, false, IsTrusted);
             _stream = tls;
@@ -73,9 +68,9 @@ namespace Linkstead
 
         protected override void Abort()
         {
+            _aborted.Cancel();
             lock (_gate)
             {
-                _isAborted = true;
                 _socket?.Dispose();
             }
             _stream.Dispose();
@@ -97,16 +92,6 @@ namespace Linkstead
         private static bool IsForServers(X509Certificate2 leaf) =>
             leaf.Extensions[ExtendedKeyUsage] is not { } usage
             || new X509EnhancedKeyUsageExtension(usage, usage.Critical).EnhancedKeyUsages.Cast<Oid>().Any(it => it.Value == ServerAuthentication);
-
-        private Socket NewSocket(AddressFamily family)
-        {
-            lock (_gate)
-            {
-                if (_isAborted) throw new OperationCanceledException();
-                _socket?.Dispose();
-                return _socket = new Socket(family, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
-            }
-        }
 
         private bool IsTrusted(object sender, X509Certificate? certificate, X509Chain? presented, SslPolicyErrors errors) =>
             (_rejection = RejectionOf(certificate, presented, errors)) == null;

@@ -3,6 +3,7 @@
 using System;
 using System.Diagnostics.CodeAnalysis;
 using System.IO;
+using System.Net;
 using System.Net.WebSockets;
 using System.Threading;
 using System.Threading.Tasks;
@@ -13,12 +14,35 @@ namespace Linkstead
     [SuppressMessage("Design", "CA1001", Justification = "Abort disposes the socket.")]
     internal sealed class WebSocketTransport : BackgroundTransport
     {
-        private readonly ClientWebSocket _socket = new();
+        private readonly ClientWebSocket _byName = new();
+        private readonly ClientWebSocket _byAddress = new();
+        private readonly CancellationTokenSource _connecting = new();
         private readonly Uri _address;
+        private ClientWebSocket _socket;
 
-        public WebSocketTransport(Uri address) => _address = address;
+        public WebSocketTransport(Uri address)
+        {
+            _address = address;
+            _socket = _byName;
+        }
 
-        protected override async Task ConnectAsync() => await _socket.ConnectAsync(_address, CancellationToken.None).ConfigureAwait(false);
+        /// <summary>The runtime applies the system's proxy, but tries a host's addresses one by one. A second attempt races them.</summary>
+        protected override async Task ConnectAsync()
+        {
+            var byName = _byName.ConnectAsync(_address, CancellationToken.None);
+            var byAddress = TryOtherAddressesAsync();
+            var first = await Task.WhenAny(byName, byAddress).ConfigureAwait(false);
+            if (first == byAddress && await byAddress.ConfigureAwait(false))
+            {
+                _socket = _byAddress;
+                AddressRace.IgnoreFailure(byName);
+                Release(_byName);
+                return;
+            }
+            _connecting.Cancel();
+            Release(_byAddress);
+            await byName.ConfigureAwait(false);
+        }
 
         protected override async Task<int> ReadAsync(byte[] buffer)
         {
@@ -38,9 +62,42 @@ namespace Linkstead
 
         protected override void Abort()
         {
+            _connecting.Cancel();
+            Release(_byName);
+            Release(_byAddress);
+        }
+
+        private static void Release(ClientWebSocket socket)
+        {
             // Dispose alone leaves a handshake in progress, and its socket open.
-            _socket.Abort();
-            _socket.Dispose();
+            socket.Abort();
+            socket.Dispose();
+        }
+
+        private async Task<bool> TryOtherAddressesAsync()
+        {
+            // Mono would check the certificate against the IP address instead of the Host header.
+            if (_address.Scheme == "wss" && Environment.Version.Major < 5) return false;
+            try
+            {
+                await Task.Delay(AddressRace.AttemptDelay, _connecting.Token).ConfigureAwait(false);
+                var addresses = await Dns.GetHostAddressesAsync(_address.DnsSafeHost).ConfigureAwait(false);
+                if (addresses.Length < 2) return false;
+                IPAddress fastest;
+                using (var socket = await AddressRace.ConnectAsync(addresses, _address.Port, _connecting.Token).ConfigureAwait(false))
+                {
+                    fastest = ((IPEndPoint)socket.RemoteEndPoint!).Address;
+                }
+                if (fastest.Equals(addresses[0])) return false;
+                _byAddress.Options.SetRequestHeader("Host", _address.IsDefaultPort ? _address.IdnHost : $"{_address.IdnHost}:{_address.Port}");
+                await _byAddress.ConnectAsync(new UriBuilder(_address) { Host = fastest.ToString() }.Uri, CancellationToken.None).ConfigureAwait(false);
+                return true;
+            }
+            catch (Exception)
+            {
+                // The attempt by name continues, and reports its own error.
+                return false;
+            }
         }
     }
 }

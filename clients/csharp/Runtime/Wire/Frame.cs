@@ -82,6 +82,9 @@ namespace Linkstead
         /// <summary>Whether bytes have arrived since the caller reset this.</summary>
         public bool HasReceived { get; set; }
 
+        /// <summary>The number of bytes received so far.</summary>
+        public long ReceivedBytes { get; private set; }
+
         public Frame? Next(ITransport transport)
         {
             if (_payload == null)
@@ -110,6 +113,7 @@ namespace Linkstead
                 {
                     if (transport.Receive() is not { } chunk) return false;
                     (_chunk, _consumed, HasReceived) = (chunk, 0, true);
+                    ReceivedBytes += chunk.Length;
                 }
                 var count = Math.Min(target.Length - _filled, _chunk.Length - _consumed);
                 Buffer.BlockCopy(_chunk, _consumed, target, _filled, count);

@@ -17,6 +17,7 @@ namespace Tests
     internal static class Driver
     {
         private static int _mainThread;
+        private static bool _retryFirstLogin;
         private static DirectoryInfo? _store;
         private static LinksteadClient? _client;
         private static Match<Amount, Amount, Piece, Amount>? _match;
@@ -50,7 +51,12 @@ namespace Tests
                 case "recode": Complete(words[1], () => Task.FromResult(Hex(Everything.Codec.Decode(Bytes(words[2]))))); break;
                 case "fields": Complete(words[1], () => Task.FromResult(Fields(Everything.Codec.Decode(Bytes(words[2]))))); break;
                 case "join": Complete(words[1], Join); break;
-                case "input": Complete(words[1], async () => Hex((await _match!.SendInputAsync(Amount.Codec.Decode(Bytes(words[2])))).Reply!)); break;
+                case "input": Complete(words[1], () => Input(Bytes(words[2]))); break;
+                case "retry_first_login": _retryFirstLogin = true; break;
+                case "probe": _client!.Probe(); break;
+                case "reconnect": _client!.Reconnect(); break;
+                case "account": Print($"reply {words[1]} {Hex(Encoding.UTF8.GetBytes(_client!.Account))}"); break;
+                case "ban": Print($"reply {words[1]} {Describe(_client!.CloseCause!.Ban)}"); break;
                 default: throw new ArgumentException($"unknown command {words[0]}");
             }
         }
@@ -65,6 +71,7 @@ namespace Tests
                 Token = Encoding.UTF8.GetString(Bytes(words[3])),
                 Resume = words[4] == "1",
                 Reconnect = words[5] == "1",
+                RetryFirstLogin = _retryFirstLogin,
                 KeepAliveInterval = Milliseconds(words[6]),
                 TrustedRoot = words[7] == "-" ? null : Trust(words[7]),
             });
@@ -118,6 +125,15 @@ namespace Tests
                 TaskScheduler.Default);
             return "-";
         }
+
+        private static async Task<string> Input(byte[] body)
+        {
+            var applied = await _match!.SendInputAsync(Amount.Codec.Decode(body));
+            return applied.Code == Matches.TallyRejections.NotAllowed ? "rejected NOT_ALLOWED" : Hex(applied.Reply!);
+        }
+
+        private static string Describe(AccountBan? ban) =>
+            ban == null ? "-" : $"{ban.Until?.ToUnixTimeSeconds() ?? 0} {Hex(Encoding.UTF8.GetBytes(ban.Reason))}";
 
         private static void PrintState(MatchState<Piece> state) =>
             Print("state" + string.Concat(state.Entities.OrderBy(it => it.Key).Select(it => $" {it.Key}:{Hex(it.Value)}")));

@@ -53,6 +53,23 @@ namespace Tests
             Array.ForEach(TlsSchemes, scheme => Equal(ErrorKind.Unreachable, Connect($"{scheme}://127.0.0.1", "public.pfx")?.Kind));
         }
 
+        /// <summary>The first listener has a full backlog, so it drops further connections silently.</summary>
+        public static void SilentAndRefusingAddressesDoNotHideALaterOne()
+        {
+            var addresses = new[] { IPAddress.Parse("127.0.0.2"), IPAddress.Parse("127.0.0.3"), IPAddress.Loopback };
+            static Socket NewSocket() => new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
+            using Socket working = NewSocket(), silent = NewSocket(), backlog = NewSocket();
+            working.Bind(new IPEndPoint(IPAddress.Loopback, 0));
+            working.Listen(1);
+            var port = ((IPEndPoint)working.LocalEndPoint).Port;
+            silent.Bind(new IPEndPoint(addresses[0], port));
+            silent.Listen(0);
+            backlog.Connect(silent.LocalEndPoint);
+            using var deadline = new CancellationTokenSource(Patience);
+            using var winner = AddressRace.ConnectAsync(addresses, port, deadline.Token).Result;
+            Equal(working.LocalEndPoint, winner.RemoteEndPoint);
+        }
+
         /// <summary>The server reads late, so the messages are still in the client's kernel buffer when it closes.</summary>
         public static void ClosingDeliversTheLastMessages() => Array.ForEach(Schemes, scheme =>
         {

@@ -7,10 +7,11 @@ import type { Cause, Client, Input, MessageType, Rpc } from "linkstead";
 import { joinMatch } from "linkstead/match.js";
 import type { Match } from "linkstead/match.js";
 
-import { Probe, errors, matches, messages } from "./conformance.js";
+import { Probe, errors, matches, messages, rejections } from "./conformance.js";
 import type { Amount, Piece } from "./conformance.js";
 
 let client: Client;
+let retryFirstLogin = false;
 let match: Match<Amount, Amount, Piece, Amount>;
 
 const print = (...words: unknown[]) => console.log(words.join(" "));
@@ -41,6 +42,7 @@ function open([url, account, token, resume, reconnect, keepAliveMs]: string[]) {
     reconnect: reconnect === "1",
     keepAliveMs: Number(keepAliveMs),
     queueNotices: true,
+    retryFirstLogin,
   });
   client.on("state", ({ state }) => state === "open" && print("connected"));
   client.on("queued", ({ position }) => print("queued", position));
@@ -75,6 +77,11 @@ async function join(): Promise<string> {
 const withOutcome: Record<string, (args: string[]) => Promise<string>> = {
   request,
   join,
+  account: async () => hex(client.account),
+  async ban() {
+    const ban = client.closed?.ban;
+    return ban ? `${(ban.until?.getTime() ?? 0) / 1000} ${hex(ban.reason)}` : "-";
+  },
   recode: async ([body]) => encode(messages.Everything, decodeMessage(messages.Everything, bytes(body))),
   async fields([body]) {
     const it = decodeMessage(messages.Everything, bytes(body));
@@ -82,7 +89,8 @@ const withOutcome: Record<string, (args: string[]) => Promise<string>> = {
     return [...numbers, hex(it.text)].join(" ");
   },
   async input([body]) {
-    const { reply } = await match.input(decodeMessage(messages.Amount, bytes(body)));
+    const { code, reply } = await match.input(decodeMessage(messages.Amount, bytes(body)));
+    if (code === rejections.Tally.NOT_ALLOWED) return "rejected NOT_ALLOWED";
     if (!reply) throw new Error("the match rejected the input");
     return encode(messages.Amount, reply);
   },
@@ -91,7 +99,8 @@ const withOutcome: Record<string, (args: string[]) => Promise<string>> = {
 for await (const line of createInterface({ input: process.stdin })) {
   const [command, ...args] = line.split(" ");
   if (command === "connect") open(args);
-  else if (command === "close") client!.close();
+  else if (command === "retry_first_login") retryFirstLogin = true;
+  else if (command === "close" || command === "probe" || command === "reconnect") client![command]();
   else {
     withOutcome[command](args.slice(1)).then(
       (words) => print("reply", args[0], words),

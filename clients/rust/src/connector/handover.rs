@@ -7,7 +7,7 @@ use std::time::Duration;
 use net::{NetIo, Secured};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{Connector, greet};
+use super::{Connector, greet, until_dead};
 use crate::link::Connection;
 use crate::session::Session;
 use crate::{Cause, Error, Reconnect};
@@ -26,7 +26,18 @@ impl<N: NetIo> Connector<N> {
                     Err(_) => pending().await,
                 }
             };
-            if let Err(cause) = connection.serve(&self.events, self.session.as_mut(), due).await {
+            let link = connection.link.clone();
+            let dead = until_dead(&self.io, &self.shared, self.addr, &link);
+            let work = async {
+                tokio::select! {
+                    biased;
+                    () = due => Ok(()),
+                    silence = dead => Err(Cause::Silent(silence)),
+                }
+            };
+            if let Err(cause) | Ok(Err(cause)) =
+                connection.serve(&self.events, self.session.as_mut(), work).await
+            {
                 return cause;
             }
             // Boxed, because most clients never move.
@@ -97,7 +108,7 @@ impl<N: NetIo> Connector<N> {
             login.await.unwrap_or_else(|_| Err(Error::ConnectTimeout { addr: name.clone(), within }))
         };
         let result = old.serve_during(&self.events, self.session.as_mut(), login).await;
-        match result.and_then(|result| self.logged_in(&next, addr, result.as_ref())) {
+        match result.and_then(|result| self.logged_in(&next, addr, result)) {
             Ok(()) => Ok(Ok((next, began.elapsed()))),
             Err(error) => {
                 old.check_open()?;

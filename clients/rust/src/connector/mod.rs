@@ -12,12 +12,11 @@ use net::{NetIo, Secured};
 use tokio::time::{Instant, sleep, timeout_at};
 use tokio_util::sync::CancellationToken;
 use wire::code;
-use wire::session::message::LoginResult;
 
 use crate::client::{Shared, State};
-use crate::link::{Connection, Outgoing};
+use crate::link::{Accepted, Connection, Link, Outgoing};
 use crate::session::Session;
-use crate::{Cause, Error, Event, Reconnect};
+use crate::{Cause, Error, Event, Reconnect, probe};
 
 /// The background task of a client.
 pub(crate) struct Connector<N: NetIo> {
@@ -39,20 +38,29 @@ impl<N: NetIo> Connector<N> {
         Self { io, shared, events, cancel, addr, session: None, follows: 0 }
     }
 
-    /// Opens the first connection, trying each address once in order. Returns the last error, or the first
-    /// that makes other addresses pointless.
+    /// Opens the first connection, trying each address once in order, and then with backoff if the options allow
+    /// it. Returns the last error, or the first that makes further attempts pointless.
     pub async fn first(&mut self) -> Result<Connection<Secured<N::Stream>>, Error> {
-        let mut tries = self.shared.options.addrs.len();
+        let options = &self.shared.options;
+        let mut backoff = self.backoff(&options.reconnect.clone().unwrap_or_default());
+        let mut other_addrs = options.addrs.len() - 1;
+        let mut retries = options.token.login.first_retries_max;
         loop {
-            tries -= 1;
-            match self.resolve_and_dial().await {
+            let error = match self.resolve_and_dial().await {
                 Ok(connection) => return Ok(connection),
-                Err(error) if tries == 0 || is_final(&error) => return Err(error),
-                Err(error) => {
-                    tracing::debug!(target: "client", %error, "trying the next address");
-                    self.next_addr();
-                }
+                Err(error) if is_final(&error) => return Err(error),
+                Err(error) => error,
+            };
+            if other_addrs > 0 {
+                other_addrs -= 1;
+            } else if let Some(delay) = login_delay(&error).filter(|_| retries > 0) {
+                retries -= 1;
+                sleep(delay + backoff.wait()).await;
+            } else {
+                return Err(error);
             }
+            tracing::debug!(target: "client", %error, "trying the next address");
+            self.next_addr();
         }
     }
 
@@ -114,7 +122,7 @@ impl<N: NetIo> Connector<N> {
         let (mut tries, lost_session) = (0u32, self.session_id());
         if lost_session.is_some() {
             // Spreads the resumes of all clients of a failed linkd.
-            sleep(backoff.wait()).await;
+            self.shared.back_off(backoff.wait()).await;
         }
         loop {
             self.next_addr();
@@ -133,7 +141,7 @@ impl<N: NetIo> Connector<N> {
                 Err(error) => {
                     let wait = backoff.wait();
                     tracing::debug!(target: "client", %error, ?wait, "failed to reconnect; retrying");
-                    sleep(wait).await;
+                    self.shared.back_off(wait).await;
                 }
             }
         }
@@ -199,7 +207,7 @@ impl<N: NetIo> Connector<N> {
         let ticket = self.session.as_mut().map(Session::ticket).transpose()?;
         let account = self.session.as_ref().map(|session| session.account.as_str());
         let result = connection.log_in(addr, options, give_up, account.zip(ticket), self.follows).await?;
-        self.logged_in(&connection, self.addr, result.as_ref())?;
+        self.logged_in(&connection, self.addr, result)?;
         Ok(connection)
     }
 
@@ -208,8 +216,9 @@ impl<N: NetIo> Connector<N> {
         &mut self,
         connection: &Connection<Secured<N::Stream>>,
         addr: usize,
-        result: Option<&LoginResult>,
+        accepted: Accepted,
     ) -> Result<(), Error> {
+        let result = accepted.session.as_ref();
         let (options, now) = (&self.shared.options, Instant::now());
         match (&mut self.session, result) {
             (Some(session), Some(result)) if result.resumed => session.connected(result, now),
@@ -220,6 +229,7 @@ impl<N: NetIo> Connector<N> {
         }
         (self.addr, self.follows) = (addr, 0);
         self.shared.session.store(result.map_or(0, |result| result.session), Ordering::Relaxed);
+        self.shared.set_account(accepted.account);
         self.shared.open(&connection.link, &options.addrs[addr]);
         Ok(())
     }
@@ -248,6 +258,33 @@ async fn greet<N: NetIo>(
         }
     };
     Connection::greeted(stream, addr, shared, give_up).await
+}
+
+/// Probes `link`, and returns the length of its silence once it is dead. A client that cannot reconnect gains
+/// nothing from that, and keeps its connection.
+async fn until_dead<N: NetIo>(io: &N, shared: &Shared, addr: usize, link: &Link) -> Duration {
+    let options = &shared.options;
+    let interval = options.token.login.probe_interval.unwrap_or(probe::INTERVAL);
+    if options.reconnect.is_none() || interval.is_zero() {
+        return std::future::pending().await;
+    }
+    let test = move || async move {
+        match greet(io, shared, &options.addrs[addr], Instant::now() + options.connect_timeout).await {
+            Ok(connection) => connection.responds().await,
+            Err(_) => false,
+        }
+    };
+    probe::until_dead(link, interval, test).await
+}
+
+/// Returns the least delay before a failed login is repeated, or `None` if that cannot help.
+fn login_delay(error: &Error) -> Option<Duration> {
+    let retry = if let Error::Closed(cause) = error { cause.retry() } else { error.retry() };
+    match retry {
+        Retry::Never => None,
+        Retry::After(delay) => Some(delay.into()),
+        Retry::Now | Retry::Unknown => Some(Duration::ZERO),
+    }
 }
 
 /// Returns whether a retry or another address would fail the same way.

@@ -10,11 +10,29 @@ use wire::handshake;
 use wire::payload::{self, Head};
 use wire::session::message::{self, LoginOptions, LoginResult, Resume};
 use wire::session::{LOGOUT, decode_result, encode_auth};
+use wire::tagged;
 
 use super::{CLOSE_TIMEOUT, Connection, SILENCE_MAX};
 use crate::calls::{Answer, Waiting};
 use crate::client::Shared;
 use crate::{Cause, Error, Event, Options, Queued};
+
+/// The field of a reply to Auth that has the assigned account, in a game without sessions.
+const ACCOUNT_FIELD: u32 = 4095;
+
+/// An accepted Auth.
+pub(crate) struct Accepted {
+    pub account: String,
+    pub session: Option<LoginResult>,
+}
+
+impl Accepted {
+    fn decode(body: &[u8], claimed: &str) -> Self {
+        let session = decode_result(body);
+        let assigned = session.as_ref().map_or_else(|| account_in(body), |it| Some(&it.account));
+        Self { account: assigned.filter(|it| !it.is_empty()).unwrap_or(claimed).to_owned(), session }
+    }
+}
 
 impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection<S> {
     /// Waits for the server's greeting on a fresh stream, until `give_up`.
@@ -27,6 +45,19 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection<S> {
         Ok(connection)
     }
 
+    /// Returns whether the server responds to a keep-alive, which needs no login.
+    pub async fn responds(mut self) -> bool {
+        let Ok(mut reply) = self.link.calls.begin(handshake::KEEP_ALIVE, 1) else { return false };
+        // An empty send buffer accepts any size.
+        let _ = self.link.outbox.push(0, |out| handshake::keep_alive(out, reply.session));
+        self.link.outbox.wake();
+        tokio::select! {
+            biased;
+            reply = reply.wait() => reply.is_ok(),
+            () = async { while self.receive().await.is_ok() {} } => false,
+        }
+    }
+
     /// Logs in or resumes, until `give_up`. A resume needs its account and ticket, and no credential.
     /// `follows` is the session that could not be resumed, or 0.
     pub async fn log_in(
@@ -36,7 +67,7 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection<S> {
         give_up: Instant,
         session: Option<(&str, Resume)>,
         follows: u64,
-    ) -> Result<Option<LoginResult>, Error> {
+    ) -> Result<Accepted, Error> {
         let (late, ended) = (|| late(addr, options), |cause| ended(addr, cause));
         let (account, resume) = session.unzip();
         let account = account.filter(|account| !account.is_empty()).unwrap_or(&options.account);
@@ -50,7 +81,7 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection<S> {
             .send_auth(options, account, &token, options.login_options(resume, follows))
             .map_err(ended)?;
         match self.auth_reply(auth, options, give_up).await.ok_or_else(late)?.map_err(ended)? {
-            (0, body) => Ok(decode_result(&body)),
+            (0, body) => Ok(Accepted::decode(&body, account)),
             (code, body) => Err(Error::refused(code).named(&body)),
         }
     }
@@ -138,6 +169,15 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection<S> {
             {}
         };
         let _ = timeout(CLOSE_TIMEOUT, replied).await;
+    }
+}
+
+fn account_in(body: &[u8]) -> Option<&str> {
+    let mut reader = tagged::Reader::new(body);
+    loop {
+        if let (ACCOUNT_FIELD, tagged::Value::Bytes(account)) = reader.field().ok()?? {
+            return std::str::from_utf8(account).ok();
+        }
     }
 }
 

@@ -13,15 +13,17 @@ use net::inbox::Inbox;
 use net::outbox::{self, NotQueued, Outbox};
 use prost::Message;
 use tokio::io::{AsyncRead, AsyncWrite, ReadHalf};
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep_until, timeout};
 use wire::handshake;
-use wire::payload::{self, Head};
+use wire::payload::{self, Family, Head};
 
+pub(crate) use self::login::Accepted;
 use crate::calls::Calls;
 use crate::client::{Counters, Shared};
 use crate::once::Ranges;
+use crate::probe::Activity;
 use crate::reader::Reader;
 use crate::session::Session;
 use crate::{Cause, Error, Event};
@@ -47,6 +49,9 @@ pub(crate) struct Link {
     pub outbox: Outbox,
     pub calls: Calls,
     pub ranges: Ranges,
+    pub activity: Activity,
+    /// The game has requested a new connection.
+    pub abandoned: Notify,
     /// The client has tried to resume elsewhere, so `SESSION_REPLACED` here may be the result of that.
     pub ticket_used: AtomicBool,
     has_notified: AtomicBool,
@@ -66,6 +71,10 @@ impl Link {
         payload_bytes_max: u32,
     ) -> Result<(), Error> {
         let whole = checked_len(message, payload_bytes_max)?;
+        self.activity.sent(whole);
+        if head.family == Family::Request {
+            self.activity.expect_data();
+        }
         let write = |out: &mut BytesMut| {
             payload::encode_frame(out, type_id, head, |out| {
                 // `BytesMut` grows as needed, so encoding cannot fail.
@@ -95,7 +104,7 @@ impl Link {
         self.since + Duration::from_micros(self.last_sent.load(Ordering::Relaxed))
     }
 
-    fn keep_alive(&self) {
+    pub fn keep_alive(&self) {
         let session = self.calls.number();
         // A full send buffer needs no keep-alive: its data shows that the client is alive.
         if self.outbox.push(64, |out| handshake::keep_alive(out, session)).is_ok() {
@@ -147,6 +156,8 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection<S> {
             outbox,
             calls: Calls::default(),
             ranges: Ranges::default(),
+            activity: Activity::default(),
+            abandoned: Notify::new(),
             ticket_used: AtomicBool::new(false),
             has_notified: AtomicBool::new(false),
             since: now,
@@ -220,6 +231,8 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection<S> {
         work: impl Future<Output = T>,
     ) -> Result<T, Cause> {
         let mut work = std::pin::pin!(work);
+        let link = self.link.clone();
+        let mut abandoned = std::pin::pin!(link.abandoned.notified());
         let mut timer = std::pin::pin!(sleep_until(self.next_keep_alive()));
         loop {
             self.deliver(events, session.as_deref_mut()).await;
@@ -228,6 +241,7 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection<S> {
             tokio::select! {
                 biased;
                 done = &mut work => return Ok(done),
+                () = &mut abandoned => return Err(Cause::Broken("the game requested a new connection".into())),
                 () = &mut timer => {
                     if self.last_received.elapsed() >= self.silence_max() {
                         return Err(Cause::Silent(self.silence_max()));

@@ -48,8 +48,10 @@ async fn move_keeps_requests_and_pushes_in_order() {
     let slow = say(&client, "slow").await;
     let (slow_request, _) = old.said().await;
     let serve_old = async {
-        // Sleep: the hint's delay; time is paused.
-        sleep(4 * SECOND).await;
+        let probe = old.next().await.unwrap();
+        old.send(|out| wire::handshake::keep_alive_answer(out, probe.head.session)).await;
+        // Sleep: beyond the hint's delay; time is paused.
+        sleep(3 * SECOND).await;
         let first = say(&client, "first").await;
         client.notify(NOTE, text("note")).unwrap();
         let second = say(&client, "second").await;

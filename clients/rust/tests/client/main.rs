@@ -12,6 +12,7 @@ mod handover;
 mod match_recovery;
 mod match_server;
 mod matches;
+mod probe;
 mod reconnect;
 mod requests;
 mod resume;

@@ -9,6 +9,7 @@ use linkstead_client::arena::{MatchClient, PendingInput, Refusal, delta};
 use linkstead_client::{Client, Options, Rpc};
 use prost::Message;
 use tokio::time::timeout;
+use wire::handshake;
 use wire::payload::{self, Head};
 
 use crate::fake_network::{Dials, Server, Text, network, text};
@@ -25,7 +26,12 @@ pub struct Request<Q> {
 
 impl Server {
     pub async fn expect<Q: Message + Default, A>(&mut self, rpc: Rpc<Q, A>) -> Request<Q> {
-        let received = self.next().await.unwrap();
+        let mut received = self.next().await.unwrap();
+        // The gateway responds to probes, even while the owner is frozen.
+        while received.type_id == handshake::KEEP_ALIVE {
+            self.send(|out| handshake::keep_alive_answer(out, received.head.session)).await;
+            received = self.next().await.unwrap();
+        }
         assert_eq!(received.type_id, rpc.type_id, "expected {}", rpc.name);
         Request {
             type_id: rpc.type_id,

@@ -1,0 +1,81 @@
+//! The reason and the end of a ban in the cause with which a client closes.
+
+use std::time::UNIX_EPOCH;
+
+use anyhow::{Context, Result, anyhow, ensure};
+use serde_json::{Value, json};
+
+use crate::setup::{ACCOUNT, Login, Setup};
+use crate::{Sdk, game, hex};
+
+/// It has the separator of the report's text.
+const REASON: &str = "rule 7: 卖号\nappeal: by mail";
+const SECONDS: u64 = 90 * 365 * 86_400;
+
+async fn call(setup: &Setup, function: &str, arguments: Value) -> Result<()> {
+    let call = setup.cluster.call_function(function, arguments).map_err(|error| anyhow!("{error}"))?;
+    call.await.map(drop).map_err(|failure| anyhow!("failed to call {function}: {}", failure.message))
+}
+
+async fn ban_permanently(setup: &Setup) -> Result<()> {
+    call(setup, "player.ban", json!({ "account": ACCOUNT, "reason": REASON })).await
+}
+
+async fn expect_permanent_ban(mut setup: Setup) -> Result<()> {
+    setup.driver.expect_event("closed", "code KICKED").await?;
+    setup.driver.expect_value("ban", &format!("0 {}", hex::encode(REASON))).await?;
+    setup.finish().await
+}
+
+pub async fn while_playing(sdk: &Sdk) -> Result<()> {
+    let mut setup = Setup::logged_in(sdk, Login::RESUMABLE).await?;
+    let earliest = setup.cluster.now().duration_since(UNIX_EPOCH)?.as_secs() + SECONDS;
+    call(&setup, "player.ban", json!({ "account": ACCOUNT, "reason": REASON, "seconds": SECONDS })).await?;
+    let latest = setup.cluster.now().duration_since(UNIX_EPOCH)?.as_secs() + SECONDS;
+    setup.driver.expect_event("closed", "code KICKED").await?;
+    let id = setup.driver.begin("ban", "")?;
+    let words = setup.driver.reply(&id).await?;
+    let (until, reason) = words.split_once(' ').context("the cause has no ban")?;
+    ensure!(
+        (earliest..=latest).contains(&until.parse::<u64>()?),
+        "the ban ends at {until} instead of {earliest}"
+    );
+    ensure!(reason == hex::encode(REASON), "the reason is {reason}");
+    setup.finish().await
+}
+
+pub async fn at_login(sdk: &Sdk) -> Result<()> {
+    let mut setup = Setup::start(sdk, "").await?;
+    let _earlier = setup.cluster.player(ACCOUNT).await?;
+    ban_permanently(&setup).await?;
+    setup.connect(Login::RESUMABLE)?;
+    expect_permanent_ban(setup).await
+}
+
+/// The resume is refused, and the login that follows it meets the ban.
+pub async fn while_offline(sdk: &Sdk) -> Result<()> {
+    let setup = Setup::logged_in(sdk, Login::RESUMABLE).await?;
+    setup.proxy.state().is_offline = true;
+    setup.proxy.cut();
+    ban_permanently(&setup).await?;
+    setup.proxy.state().is_offline = false;
+    expect_permanent_ban(setup).await
+}
+
+pub async fn without_sessions(sdk: &Sdk) -> Result<()> {
+    let mut setup = Setup::start_game(sdk, "", game::without_sessions).await?;
+    setup.connect(Login::PLAIN)?;
+    setup.driver.event("connected").await?;
+    setup.round_trip().await?;
+    ban_permanently(&setup).await?;
+    expect_permanent_ban(setup).await
+}
+
+/// A kick is no ban, even if its reason resembles one.
+pub async fn kick(sdk: &Sdk) -> Result<()> {
+    let mut setup = Setup::logged_in(sdk, Login::RESUMABLE).await?;
+    call(&setup, "player.kick", json!({ "account": ACCOUNT, "reason": "banned until 5: no" })).await?;
+    setup.driver.expect_event("closed", "code KICKED").await?;
+    setup.driver.expect_value("ban", "-").await?;
+    setup.finish().await
+}
