@@ -123,6 +123,11 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} failed to recover a {{ $labels.type }} match: {{ $labels.cause }}. Its log names the match, whose data is retained. Run linkstead match replay."
+      - alert: LinksteadMatchRestoreFailed
+        expr: increase(linkstead_match_failed_restores_total[10m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} failed to restore a {{ $labels.type }} match, and leaves it to other hosts. Its log gives the cause; change BUILD whenever the state or the rules change."
       - alert: LinksteadMatchAborted
         expr: increase(linkstead_match_ended_total{cause!~"finished|abandoned|damaged|hash_mismatch"}[10m]) > 0
         labels: { severity: warning }

@@ -320,3 +320,13 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, job: linkstead, instance: bad, timer: ripe }
             exp_annotations: { summary: "bad cannot read the due ripe timers, so they do not fire. Its log gives the cause; check the database." }
+  - interval: 1m
+    input_series:
+      - { series: 'linkstead_match_failed_restores_total{job="linkstead",instance="bad",type="Race"}', values: 0x15 1x15 }
+      - { series: 'linkstead_match_failed_restores_total{job="linkstead",instance="good",type="Race"}', values: 0x30 }
+    alert_rule_test:
+      - alertname: LinksteadMatchRestoreFailed
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: linkstead, instance: bad, type: Race }
+            exp_annotations: { summary: "bad failed to restore a Race match, and leaves it to other hosts. Its log gives the cause; change BUILD whenever the state or the rules change." }

@@ -1,7 +1,7 @@
 //! One provider's part in one match type. Not for games: `linkstead` connects it to gateways and other providers.
 
-mod cut_off;
 mod absence;
+mod cut_off;
 mod environment;
 mod handover;
 pub(crate) mod membership;

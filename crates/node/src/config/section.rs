@@ -78,7 +78,7 @@ pub struct Tracing {
     /// The URL of an OTLP/HTTP collector, such as `http://127.0.0.1:4318`; `/v1/traces` is added if it has no path.
     /// Empty: this process exports no spans and starts no traces.
     pub endpoint: String,
-    /// The share of requests for which a gateway or a control instance starts a trace, 0 to 1.
+    /// The share of requests, logins, timers and match ticks for which this node starts a trace, 0 to 1.
     pub sample_ratio: f64,
     /// The CA certificates of an `https` endpoint. Empty: those of the operating system.
     pub ca: PathBuf,

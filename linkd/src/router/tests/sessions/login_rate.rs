@@ -36,7 +36,8 @@ fn delayed_attaches_follow_the_rate_and_then_get_busy() {
         > wait 1
         failed BUSY
         refuse d call 1 BUSY
-    "#]].assert_eq(&Game::after(&before).script(
+    "#]]
+    .assert_eq(&Game::after(&before).script(
         "wait 1000
          load game-1 maxnew 1
          attached b

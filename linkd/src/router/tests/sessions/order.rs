@@ -32,7 +32,8 @@ fn static_binds_leave_after_the_earlier_requests() {
         dispatch game-2 a 6:1
         > req a 8:1
         dispatch game-1 a 8:1
-    "#]].assert_eq(&Game::after(before).script(
+    "#]]
+    .assert_eq(&Game::after(before).script(
         "records game-1 unavailable
          wait 1999
          req a 7:1
