@@ -28,6 +28,8 @@ impl Hall {
         self.0.put(tx, &item, Gear {})?;
         EQUIPPING.notify_one();
         CONTINUE.notified().await;
+        // A retry must not wait again.
+        CONTINUE.notify_one();
         Ok(())
     }
 }
@@ -85,7 +87,7 @@ async fn transaction_does_not_commit_after_its_link_closed() -> testing::Result 
     stopped?;
     assert!(equipped.is_err());
     let running = cluster.provider(0)?;
-    eventually("the link is closed", async || Ok(!running.is_ready())).await?;
+    eventually("the link is closed", async || Ok(running.status()["links"][0].is_null())).await?;
     CONTINUE.notify_one();
     eventually("the session has ended", async || Ok(running.status()["online"] == 0)).await?;
     assert_eq!(cluster.record::<Gear>(7u32).await?, None);

@@ -256,26 +256,32 @@ async fn readers_do_not_starve_a_writer() {
     let (a, b) = pair(&backend);
     let (of_a, of_b) = (a.table::<u64, Purse>().unwrap(), b.table::<u64, Purse>().unwrap());
     let stop = tokio_util::sync::CancellationToken::new();
+    // The writes could otherwise end before a reader has started.
+    let started = std::sync::Arc::new(tokio::sync::Barrier::new(5));
     let reading = (0..4).map(|_| {
         let (b, of_b, stop) = (b.clone(), of_b.clone(), stop.clone());
+        let started = started.clone();
         tokio::spawn(async move {
-            let mut read = 0_u64;
-            while !stop.is_cancelled() {
-                b.run(|tx| of_b.get(tx, &1)).await.unwrap();
-                read += 1;
+            started.wait().await;
+            loop {
+                let is_last = stop.is_cancelled();
+                let read = b.run(|tx| of_b.get(tx, &1)).await.unwrap();
+                if is_last {
+                    return read;
+                }
                 tokio::task::yield_now().await;
             }
-            read
         })
     });
     let reading: Vec<_> = reading.collect();
+    started.wait().await;
     for n in 0..50 {
         let options = Options { timeout: Span::secs(1), ..Options::default() };
         a.run_with(options, |tx| of_a.put(tx, &1, purse(n))).await.unwrap();
     }
     stop.cancel();
     for one in reading {
-        assert!(one.await.unwrap() > 0);
+        assert_eq!(one.await.unwrap().as_deref(), Some(&purse(49)));
     }
 }
 

@@ -169,7 +169,11 @@ async fn running_provider_raises_a_restarted_global_cache() {
     assert!(cluster.open("ann").await);
     cache.stop();
     let mut cache = cluster.global_cache(&[]);
-    cache.process.wait_for("restarting with a higher epoch");
+    // The provider may connect before or after the ready line.
+    let raised = "restarting with a higher epoch";
+    if !cache.process.seen.iter().any(|line| line.contains(raised)) {
+        cache.process.wait_for(raised);
+    }
     open_with_retry(&cluster.login("bob").await).await;
     assert!(!cluster.open("ann").await);
 }
