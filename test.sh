@@ -259,7 +259,8 @@ long_lane() {
     for setting in leads reclaims moves; do
         stage "$setting" "$target/debug/sim" --records="$setting" --seeds 0..200
     done
-    stage control env LINKSTEAD_CONTROL_SEEDS=0..500 ./test.sh control calls_run_once
+    # Not through nextest, which ends a test after five minutes.
+    LINKSTEAD_CONTROL_SEEDS=0..500 stage control rounds 1 calls_run_once_and_ownership
     stage failover cargo run -q --release -- bench failover --rounds 50
     stage soak soak
     stage fuzz "$target/debug/fuzz" --seconds 20
