@@ -9,6 +9,9 @@ use crate::disk::Disk;
 use crate::program::{command, end, find, give, run, start};
 use crate::{install, variant};
 
+/// Limits the wait for killed processes, which may be blocked in the kernel. A round takes milliseconds.
+const KILL_ROUNDS_MAX: u32 = 1_000;
+
 /// A kind of server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
@@ -332,9 +335,17 @@ impl Server {
 
     /// `kill -9` of all of it.
     pub fn kill(&mut self) {
+        // Frozen, it cannot replace its children. It may have exited already.
+        let _ = self.signal("STOP");
         let Some(child) = self.child.take() else { return };
-        // Its children first, as far as there are any; they would end by themselves a little later.
-        let _ = Command::new("pkill").args(["-KILL", "-P", &child.id().to_string()]).status();
+        // PostgreSQL refuses to start while an old child has its shared memory, so repeat until only zombies remain.
+        let mut kill = Command::new("pkill");
+        kill.args(["-KILL", "--runstates", "R,S,D,T", "-P", &child.id().to_string()]);
+        for _ in 0..KILL_ROUNDS_MAX {
+            if !kill.status().is_ok_and(|status| status.success()) {
+                break;
+            }
+        }
         end(child);
     }
 
