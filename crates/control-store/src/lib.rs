@@ -4,7 +4,7 @@
 //! | module | purpose |
 //! |---|---|
 //! | `write` | one atomic change |
-//! | `records` | memory, redb, PostgreSQL, MariaDB and MySQL, through the storage backends of `tables` |
+//! | `records` | memory, redb, PostgreSQL, MariaDB and MySQL, through the backends of `storage` |
 //! | `redis` | Redis, with its replicas and Sentinels |
 //!
 //! All pass the same suite, `tests/contract.rs`.
@@ -22,8 +22,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-pub use tables::backend::DatabaseSettings;
-use tables::backend::{Backend, Database, LocalKind};
+pub use storage::DatabaseSettings;
+use storage::{Backend, Database, LocalKind};
 
 pub use write::{KEY_BYTES_MAX, VALUE_BYTES_MAX, Write, ascending, descending};
 
@@ -200,7 +200,7 @@ impl Store {
         count: usize,
     ) -> Result<Vec<Row<T>>, Error> {
         let mut rows: Vec<Row<T>> = Vec::new();
-        // The backends of `tables` read past the prefix, so the first page is small.
+        // The backends of `storage` read past the prefix, so the first page is small.
         let mut page_rows = if count <= PAGE_ROWS_MAX { count } else { 16 };
         while rows.len() < count {
             let after = rows.last().map(|row| row.key.as_str()).or(after).filter(|after| *after >= prefix);
@@ -295,7 +295,7 @@ impl Store {
     }
 
     fn local(kind: LocalKind, dir: &Path) -> Result<Self, Error> {
-        tables::backend::open(kind, dir).map(Self::over).map_err(|error| Error::Setting(error.to_string()))
+        storage::open(kind, dir).map(Self::over).map_err(|error| Error::Setting(error.to_string()))
     }
 
     /// Records the format in a new store, and rejects a later one.

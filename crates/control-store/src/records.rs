@@ -3,7 +3,7 @@
 use std::ops::Bound;
 
 use bytes::Bytes;
-use tables::backend::{Backend, BackendError, ConditionalWrite, FailureKind, RecordWrite, TableId};
+use storage::{Backend, BackendError, ConditionalWrite, FailureKind, RecordWrite, TableId};
 
 use crate::write::{Change, Write};
 use crate::{Error, Row};

@@ -10,13 +10,13 @@ use std::time::Duration;
 use base::{Epoch, Mono, NodeId};
 use node::Clock;
 use parking_lot::Mutex;
+use storage::{Backend, TableId};
 use tokio::sync::{Notify, oneshot};
 
 pub use self::status::Status;
 use crate::arbiter::embedded::{Embedded, EmbeddedSession};
 use crate::arbiter::{Arbiter, ArbiterListener};
 use crate::auto_key::{AutoKey, Given};
-use crate::backend::{Backend, TableId};
 use crate::cache::Cache;
 use crate::delayed::Delayed;
 use crate::error::Error;

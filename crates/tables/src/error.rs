@@ -1,9 +1,8 @@
 //! Transaction errors.
 
 use base::{Blame, Retry, Span};
+use storage::{BackendError, RECORD_BYTES_MAX};
 use wire::code::{self, Code};
-
-use crate::backend::{BackendError, RECORD_BYTES_MAX};
 
 /// Why a transaction did not commit, or may not have. See [`retry`](Self::retry) and [`blame`](Self::blame)
 /// for how to handle it.

@@ -28,7 +28,7 @@ use bytes::Bytes;
             NodeId, and tuples of one to four of these"
 )]
 pub trait Key: Clone + Eq + Ord + Hash + Debug + Send + Sync + 'static {
-    /// Appends the encoding. A whole key must have 1 to [`KEY_BYTES_MAX`](crate::backend::KEY_BYTES_MAX)
+    /// Appends the encoding. A whole key must have 1 to [`KEY_BYTES_MAX`](storage::KEY_BYTES_MAX)
     /// bytes; longer keys are rejected on use.
     fn encode(&self, out: &mut Vec<u8>);
 

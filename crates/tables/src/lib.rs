@@ -19,7 +19,6 @@
 
 pub mod arbiter;
 mod auto_key;
-pub mod backend;
 pub mod cache;
 mod db;
 pub mod delayed;
@@ -43,7 +42,6 @@ pub mod tx;
 
 pub use arbiter::{Arbiter, ArbiterListener, FromArbiter, Mode, ToArbiter};
 pub use auto_key::AutoKey;
-pub use backend::{Backend, BackendError, Local, TableId};
 pub use cache::Hold;
 pub use db::{Db, OpenError, Opening, Settings, Status};
 pub use error::Error;
@@ -56,6 +54,9 @@ pub use rank::{Leaderboard, LeaderboardConfig};
 pub use record::{Durability, Record};
 pub use redirect_macros::{Record, Shape};
 pub use schema::Shape;
+#[doc(inline)]
+pub use storage as backend;
+pub use storage::{Backend, BackendError, Local, TableId};
 pub use table::{Changed, Table};
 pub use tx::{Level, Options, Tx};
 

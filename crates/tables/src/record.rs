@@ -1,6 +1,7 @@
 //! The [`Record`] trait and durability levels.
 
-use crate::backend::TableId;
+use storage::TableId;
+
 use crate::key::Key;
 use crate::schema::Shape;
 

@@ -6,9 +6,9 @@ use std::ops::{Bound, RangeBounds};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use storage::{BackendError, KEY_BYTES_MAX, Stored, TableId};
 use tokio::sync::oneshot;
 
-use crate::backend::{BackendError, KEY_BYTES_MAX, Stored, TableId};
 use crate::cache::Cache;
 use crate::error::Error;
 use crate::key::Key;

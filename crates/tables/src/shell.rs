@@ -8,12 +8,11 @@ use std::time::Duration;
 use base::{Mono, NodeId, Span};
 use futures_util::FutureExt;
 use parking_lot::Mutex;
-use store::StoreError;
+use storage::{Backend, BackendError, StoreError};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use crate::arbiter::{Arbiter, Evicted};
-use crate::backend::{Backend, BackendError};
 use crate::cache::{Cache, CacheIo, Load};
 use crate::flush::pipeline::SealedBatch;
 use crate::scan::Page;

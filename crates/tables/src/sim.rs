@@ -6,9 +6,9 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
 use base::Mono;
+use storage::TableId;
 
 use crate::arbiter::Mode;
-use crate::backend::TableId;
 use crate::cache::cell::CellRef;
 use crate::cache::waiter::Waiter;
 use crate::cache::{Cache, Counts, Load};

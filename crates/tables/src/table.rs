@@ -6,9 +6,9 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
 use arc_swap::ArcSwap;
 use papaya::Guard;
+use storage::KEY_BYTES_MAX;
 
 use crate::arbiter::Mode;
-use crate::backend::KEY_BYTES_MAX;
 use crate::cache::cell::{CellRef, Held, Value, address};
 use crate::cache::{Cache, ErasedTable, Meta};
 use crate::delayed::Delayed;

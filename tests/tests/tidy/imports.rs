@@ -23,8 +23,8 @@ const TABLE: &[(&str, Option<&[&str]>)] = &[
     ("linkd", Some(SERVICE)),
     ("agent", Some(&["base", "wire", "net", "node"])),
     ("otlp", Some(&["net", "node"])),
-    // It uses the storage backends of `tables`, not its record cache.
-    ("control-store", Some(&["node", "tables", "servers"])),
+    ("storage", Some(&["base", "net", "node", "store"])),
+    ("control-store", Some(&["storage", "servers"])),
     (
         "control",
         Some(&[
@@ -33,6 +33,7 @@ const TABLE: &[(&str, Option<&[&str]>)] = &[
             "net",
             "node",
             "mesh",
+            "storage",
             "tables",
             "agent",
             "control-store",
@@ -41,7 +42,20 @@ const TABLE: &[(&str, Option<&[&str]>)] = &[
         ]),
     ),
     // It embeds the global cache core for standalone providers.
-    ("tables", Some(&["base", "wire", "net", "node", "store", "global-cache", "redirect-macros", "servers"])),
+    (
+        "tables",
+        Some(&[
+            "base",
+            "wire",
+            "net",
+            "node",
+            "store",
+            "storage",
+            "global-cache",
+            "redirect-macros",
+            "servers",
+        ]),
+    ),
     (
         "linkstead",
         Some(&[
@@ -92,8 +106,8 @@ const RESTRICTED: &[(&str, &[&str])] = &[
     ("openraft", &["consensus"]),
     ("sled", &["store", "tests", "bench"]),
     ("redb", &["store", "tests", "bench"]),
-    ("tokio-postgres", &["tables", "tests", "bench"]),
-    ("mysql_async", &["tables", "tests", "bench"]),
+    ("tokio-postgres", &["storage", "tests", "bench"]),
+    ("mysql_async", &["storage", "tests", "bench"]),
     ("redis", &["control-store"]),
     ("socket2", &["net", "tests", "bench"]),
     (

@@ -8,6 +8,7 @@ mod features;
 mod imports;
 mod libraries;
 mod links;
+mod log_targets;
 mod markdown;
 mod metrics;
 mod pages;

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use control::Store;
 use control::audit::{AuditLog, Entry, verify};
 use parking_lot::Mutex;
-use tables::backend::{
+use storage::{
     self, Answer, Applied, Backend, BackendError, Batch, ConditionalWrite, Csn, LocalKind, StoreId, Stored,
     TableId,
 };

@@ -6,12 +6,12 @@ use std::sync::Arc;
 use base::Epoch;
 use bytes::Bytes;
 use parking_lot::Mutex;
+use storage::Granted;
 
 use super::ErasedTable;
 use super::permit::{self, Facts, Permit};
 use super::waiter::Waiter;
 use crate::arbiter::Mode;
-use crate::backend::Granted;
 use crate::record::{Durability, Record};
 
 /// A value of any table.

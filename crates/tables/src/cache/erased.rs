@@ -1,7 +1,8 @@
 //! A table as the cache sees it, without its key and value types.
 
+use storage::TableId;
+
 use super::cell::{CellRef, Held};
-use crate::backend::TableId;
 use crate::record::Durability;
 use crate::schema::Graph;
 

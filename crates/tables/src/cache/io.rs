@@ -2,10 +2,10 @@
 
 use base::Mono;
 use bytes::Bytes;
+use storage::TableId;
 
 use super::cell::CellRef;
 use crate::arbiter::Evicted;
-use crate::backend::TableId;
 use crate::scan::Page;
 
 /// A record that is to be read from the storage.

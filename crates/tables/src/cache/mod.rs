@@ -34,11 +34,10 @@ use std::sync::{Arc, OnceLock};
 use base::{Mono, NodeId};
 use bytes::Bytes;
 use parking_lot::Mutex;
-use store::StoreError;
+use storage::{BackendError, StoreError, Stored, TableId};
 use tokio::sync::{Notify, Semaphore};
 
 use crate::arbiter::{Arbiter, Evicted, ToArbiter};
-use crate::backend::{BackendError, Stored, TableId};
 use crate::error::Error;
 use crate::flush::pipeline::{Pipeline, SealedBatch};
 use crate::game_clock::GameClock;

@@ -22,10 +22,10 @@ use std::time::Duration;
 use base::{NodeId, Span};
 use parking_lot::Mutex;
 use redirect_macros::Record;
+use storage::TableId;
 use tokio::sync::{Notify, watch};
 
 use crate::auto_key::{AutoKey, Given};
-use crate::backend::TableId;
 use crate::cache::ErasedTable;
 use crate::error::Error;
 use crate::game_clock::GameClock;

@@ -6,10 +6,10 @@ use std::sync::atomic::Ordering;
 use base::{Mono, Span};
 use futures_util::stream::{self, FuturesUnordered};
 use futures_util::{FutureExt, StreamExt};
+use storage::TableId;
 
 use super::sweeper::{Action, Counted, Event, Row, Sweeper};
 use super::{Counter, Delayed, DueRow};
-use crate::backend::TableId;
 use crate::cache::cell::CellRef;
 use crate::error::Error;
 use crate::tx::{Attempt, Options, Tx};

@@ -14,8 +14,7 @@
 
 use base::{Mono, Span};
 use bytes::Bytes;
-
-use crate::backend::TableId;
+use storage::TableId;
 
 /// Intervals without a tick after which another provider takes over.
 const SILENT: u64 = 3;

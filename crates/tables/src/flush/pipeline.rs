@@ -4,10 +4,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use base::{Epoch, Fence, NodeId};
 use parking_lot::Mutex;
+use storage::{Batch, Change, Csn, Granted, TableId};
 use tokio::sync::watch;
 
 use super::open::{Open, Taken};
-use crate::backend::{Batch, Change, Csn, Granted, TableId};
 use crate::cache::cell::Written;
 use crate::error::Error;
 use crate::history::line::PendingRow;

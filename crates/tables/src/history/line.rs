@@ -3,9 +3,9 @@
 
 use base::{Fence, NodeId};
 use prost::Message;
+use storage::{Change, Granted, RECORD_BYTES_MAX, TableId};
 
 use super::{By, Row, RowChange, RowKey};
-use crate::backend::{Change, Granted, RECORD_BYTES_MAX, TableId};
 use crate::cache::cell::{Cell, Written};
 use crate::key::Key;
 use crate::record::Record;

@@ -14,8 +14,7 @@ pub mod replay;
 
 use base::{Epoch, Fence, NodeId};
 use redirect_macros::{Record, Shape};
-
-use crate::backend::{Granted, TableId};
+use storage::{Granted, TableId};
 
 pub use replay::Replay;
 

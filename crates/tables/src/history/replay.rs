@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use storage::TableId;
 
 use super::{Position, Row, RowKey};
-use crate::backend::TableId;
 
 /// The table contents after all added rows. The latest change to each record wins, regardless of row order
 /// and duplicates. Adding only the rows up to some time gives each single record's state at that time.

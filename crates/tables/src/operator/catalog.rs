@@ -5,11 +5,11 @@ use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 use serde_json::Value;
+use storage::TableId;
 
 use super::json::ValueCodec;
 use super::key::{KeyCodec, hex};
 use super::{RecordFailure, RecordRequest};
-use crate::backend::TableId;
 use crate::cache::ErasedTable;
 use crate::cache::cell::{CellRef, Held};
 use crate::error::Error;

@@ -7,11 +7,11 @@ use std::time::{Duration, SystemTime};
 use base::Span;
 use prost::Message;
 use serde_json::{Value, json};
+use storage::{KEY_BYTES_MAX, TableId};
 
 use super::key::{bytes_of, hex};
 use super::write::operator_and_reason;
 use super::{CatalogEntry, KeyCodec, RecordFailure, RecordRequest};
-use crate::backend::{KEY_BYTES_MAX, TableId};
 use crate::cache::Cache;
 use crate::db::Db;
 use crate::error::Error;

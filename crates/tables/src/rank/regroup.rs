@@ -10,10 +10,10 @@ use std::ops::Bound;
 use base::{Fence, NodeId};
 use bytes::Bytes;
 use prost::Message;
+use storage::{Backend, BackendError, Batch, Change, Csn, Granted, TableId};
 
 use super::spread::{Period, check, spread};
 use super::{Group, GroupKey};
-use crate::backend::{Backend, BackendError, Batch, Change, Csn, Granted, TableId};
 use crate::cache::arbiter_key;
 use crate::delayed::{Due, Scheduled};
 use crate::key::Key;

@@ -7,9 +7,10 @@
 
 use std::collections::BTreeMap;
 
+use storage::TableId;
+
 use super::shape::{Field, Graph, Kind, Schema, TableShape, Value};
 use super::stored;
-use crate::backend::TableId;
 
 /// Maximum number of message types in a record.
 pub const MESSAGES_MAX: usize = 1_000;

@@ -7,13 +7,12 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use parking_lot::Mutex;
-use store::StoreError;
+use storage::{Backend, BackendError, StoreError, UNFINISHED};
 
 use super::groups::{self, GroupMismatch, Grouping};
 use super::registration::Registration;
 use super::shape::TableShape;
 use super::{check, stored};
-use crate::backend::{Backend, BackendError, UNFINISHED};
 use crate::cache::Cache;
 use crate::error::Error;
 use crate::key::Key;

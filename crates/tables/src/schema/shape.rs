@@ -4,7 +4,8 @@ use std::any::TypeId;
 use std::collections::{BTreeMap, HashMap};
 use std::fmt;
 
-use crate::backend::TableId;
+use storage::TableId;
+
 use crate::key::Key;
 use crate::record::Record;
 

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use prost::Message;
+use storage::TableId;
 
 use super::shape::{Field, Graph, Kind, Scalar, Schema, TableShape, Value};
-use crate::backend::TableId;
 
 /// Format 1 is written while there are no groups, so that earlier releases can read it. They would drop the
 /// groups on a rewrite, hence format 2.

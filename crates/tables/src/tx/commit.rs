@@ -4,12 +4,12 @@
 //! writing attempt first locks all its records in address order.
 
 use parking_lot::{ArcMutexGuard, RawMutex};
+use storage::RECORD_BYTES_MAX;
 
 use super::calls::Call;
 use super::set::{Entry, Set};
 use super::{Level, Tx};
 use crate::arbiter::Mode;
-use crate::backend::RECORD_BYTES_MAX;
 use crate::cache::cell::{Cell, CellRef, Held, address};
 use crate::error::Error;
 use crate::flush::open::Joined;

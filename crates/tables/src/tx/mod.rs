@@ -32,9 +32,9 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use crossbeam::utils::CachePadded;
+use storage::KEY_BYTES_MAX;
 
 use crate::arbiter::Mode;
-use crate::backend::KEY_BYTES_MAX;
 use crate::cache::cell::{CellRef, Held};
 use crate::cache::{Cache, Meta};
 use crate::error::Error;

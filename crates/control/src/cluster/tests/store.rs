@@ -8,7 +8,7 @@ use std::time::Duration;
 use base::{Fence, NodeId};
 use bytes::Bytes;
 use parking_lot::Mutex;
-use tables::backend::{
+use storage::{
     Answer, Applied, Backend, BackendError, Batch, ConditionalWrite, Csn, Granted, StoreId, Stored, TableId,
 };
 

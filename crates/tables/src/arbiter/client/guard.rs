@@ -9,12 +9,10 @@ use base::{Epoch, Fence, NodeId};
 use bytes::Bytes;
 use node::Directory;
 use parking_lot::Mutex;
-use store::StoreId;
-use tokio::sync::{Notify, watch};
-
-use crate::backend::{
-    Answer, Applied, Backend, BackendError, Batch, ConditionalWrite, Csn, Stored, TableId, Then,
+use storage::{
+    Answer, Applied, Backend, BackendError, Batch, ConditionalWrite, Csn, StoreId, Stored, TableId, Then,
 };
+use tokio::sync::{Notify, watch};
 
 /// A durable write: its writer, and that writer's position.
 pub(super) type Mark = (NodeId, (Fence, Csn));

@@ -22,13 +22,12 @@ use net::link::Link;
 use net::{NetIo, Security, Tcp};
 use node::{Clock, Directory, Placement};
 use parking_lot::{Mutex, RwLock};
-use store::StoreId;
+use storage::{Backend, StoreId};
 use tokio::sync::{Notify, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 use wire::cache::KEY_BYTES_MAX;
 
 use super::{Arbiter, ArbiterListener, ToArbiter};
-use crate::backend::Backend;
 pub use discovery::groups;
 pub use groups::Groups;
 use groups::Shards;

@@ -10,7 +10,7 @@ use net::calls::CallError;
 use net::hello::LocalIdentity;
 use net::link::Link;
 use net::{NetIo, Security};
-use store::StoreId;
+use storage::{Csn, StoreId};
 use tokio::sync::watch;
 use tokio::task::spawn_local;
 use tokio_util::sync::CancellationToken;
@@ -22,7 +22,6 @@ use wire::node::Meta;
 use super::{Addresses, Groups, Shared, codec, storage_check};
 use crate::arbiter::session::{Action, Event, RedialReason, Session};
 use crate::arbiter::{ArbiterListener, FromArbiter, ToArbiter};
-use crate::backend::Csn;
 
 /// A later response to a renewal is of little use, since the lease counts from the send time.
 const RENEW_TIMEOUT: Duration = Duration::from_secs(4);

@@ -9,13 +9,13 @@ use std::time::Duration;
 
 use base::{Epoch, Fence, NodeId};
 use net::link::Link;
+use storage::{Backend, BackendError, Batch, Csn};
 use wire::cache::{self, message};
 use wire::code;
 
 use super::guard::{Guard, Mark};
 use super::session_task::SessionTask;
 use crate::arbiter::session::Event;
-use crate::backend::{Backend, BackendError, Batch, Csn};
 
 /// Delay between attempts, and between polls during the grace period.
 const RETRY_DELAY: Duration = Duration::from_millis(100);

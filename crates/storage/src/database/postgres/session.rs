@@ -15,8 +15,8 @@ use super::super::apply::Outcome;
 use super::super::driver::{Answers, Fault, Session, Writer, confirmed, signed, stored, table_of, within};
 use super::apply::Prepared;
 use super::conditional;
-use crate::backend::error::FailureKind;
-use crate::backend::{BackendError, Batch, ConditionalWrite, Stored, TableId};
+use crate::error::FailureKind;
+use crate::{BackendError, Batch, ConditionalWrite, Stored, TableId};
 
 const LOAD: &str = "select c.n, r.epoch, r.seq, r.version, r.value
     from unnest($1::bigint[], $2::bytea[]) with ordinality as c (tbl, key, n)

@@ -11,8 +11,8 @@ use super::super::apply::TRIES;
 use super::super::driver::{Answers, Fault, within};
 use super::rows::{check_fits, chunks, grants, joined, list, payload, records, typed};
 use super::session::MysqlSession;
-use crate::backend::conditional::lock_order;
-use crate::backend::{Change, ConditionalWrite, FailureKind, Granted, RecordWrite};
+use crate::conditional::lock_order;
+use crate::{Change, ConditionalWrite, FailureKind, Granted, RecordWrite};
 
 const INSERT: &str = "into linkstead_record (tbl, `key`, epoch, seq, version, value) values";
 const ROW: &str = "(?, ?, ?, ?, ?, ?)";

@@ -5,7 +5,7 @@ use std::time::Duration;
 use node::config::mask_passwords;
 
 use super::super::error::FailureKind;
-use crate::backend::BackendError;
+use crate::BackendError;
 
 /// A kind of server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]

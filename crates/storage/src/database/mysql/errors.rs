@@ -4,8 +4,8 @@ use mysql_async::{DriverError, Error, IoError, ServerError};
 
 use super::super::driver::Fault;
 use super::super::tls;
-use crate::backend::BackendError;
-use crate::backend::error::FailureKind;
+use crate::BackendError;
+use crate::error::FailureKind;
 
 /// Server error code for an out-of-range column value.
 pub(super) const OUT_OF_RANGE: u16 = 1264;

@@ -49,6 +49,7 @@ use super::error::FailureKind;
 use super::{
     Answer, Applied, Backend, BackendError, Batch, ConditionalWrite, Csn, Stored, TableId, Then, conditional,
 };
+use crate::LOG_TARGET;
 use driver::{Driver, Writer};
 use settings::{DatabaseKind, DatabaseSettings};
 use work::{Request, Write};
@@ -110,7 +111,9 @@ impl Database {
                 all.block_on(&runtime, work::run(driver, connections, asked, written, opened));
             }
             // The caller sees the closed channel.
-            Err(error) => tracing::error!(%error, "failed to create the database runtime"),
+            Err(error) => {
+                tracing::error!(target: LOG_TARGET, %error, "failed to create the database runtime")
+            }
         };
         let no_thread =
             |error: std::io::Error| other(format!("failed to spawn the database thread: {error}"));
@@ -119,7 +122,7 @@ impl Database {
         let database = Self { name: D::NAME, id, reads, writes, write_connections };
         // A server that hides its variables is still usable.
         for warning in database.warnings().await.unwrap_or_default() {
-            tracing::warn!("{warning}");
+            tracing::warn!(target: LOG_TARGET, "{warning}");
         }
         Ok(database)
     }

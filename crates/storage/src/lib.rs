@@ -7,7 +7,8 @@
 //! | [`Local`] over sled or redb | on this machine's disk | no |
 //! | [`Database`] PostgreSQL, MariaDB or MySQL | on a server | yes |
 //!
-//! All pass the same suite, `tables/tests/backends/`.
+//! This crate has no cache, transactions or record types. Those are in `tables`, which re-exports it as
+//! `tables::backend`. All backends pass one suite, alone and under transactions: `crates/tables/tests/backends/`.
 
 mod conditional;
 #[cfg_attr(
@@ -55,7 +56,11 @@ pub const BATCH_RECORDS_MAX: usize = 200_000;
 pub const BATCH_BYTES_MAX: usize = 256 * 1024 * 1024;
 
 /// Placeholder for the schema during an import. Providers cannot parse it, so they do not start.
-pub(crate) const UNFINISHED: &[u8] = b"\xff an import that has not ended";
+#[doc(hidden)]
+pub const UNFINISHED: &[u8] = b"\xff an import that has not ended";
+
+/// The target of every log line, so that the filter `tables` includes the backends.
+const LOG_TARGET: &str = "tables::backend";
 
 /// A table, by its number in the game's schema.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -69,6 +69,7 @@ pub enum BackendError {
 }
 
 impl From<StoreError> for BackendError {
+    #[inline]
     fn from(error: StoreError) -> Self {
         match error {
             StoreError::Busy { waiting } => Self::Busy { waiting },
@@ -78,6 +79,7 @@ impl From<StoreError> for BackendError {
 }
 
 impl BackendError {
+    #[inline]
     pub fn blame(&self) -> Blame {
         match self {
             Self::Fenced { .. } | Self::Superseded { .. } | Self::Order { .. } | Self::Bounds { .. } => {
@@ -87,6 +89,7 @@ impl BackendError {
         }
     }
 
+    #[inline]
     pub fn retry(&self) -> Retry {
         match self {
             Self::Busy { .. } => Retry::Now,

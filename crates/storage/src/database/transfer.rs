@@ -9,8 +9,8 @@ use bytes::Bytes;
 use super::Database;
 use super::driver::Writer;
 use super::work::Request;
-use crate::backend::error::FailureKind;
-use crate::backend::{Backend, BackendError, Batch, Change, Csn, TableId, UNFINISHED, layout};
+use crate::error::FailureKind;
+use crate::{Backend, BackendError, Batch, Change, Csn, TableId, UNFINISHED, layout};
 
 /// Records per read page and per write batch, and the size at which a batch is written.
 const PAGE: usize = 1_000;

@@ -4,8 +4,8 @@ use mysql_async::prelude::FromRow;
 use mysql_async::{Row, Value};
 
 use super::super::driver::{Fault, signed};
-use crate::backend::error::FailureKind;
-use crate::backend::{BackendError, Change, KEY_BYTES_MAX, VALUE_BYTES_MAX};
+use crate::error::FailureKind;
+use crate::{BackendError, Change, KEY_BYTES_MAX, VALUE_BYTES_MAX};
 
 /// The allowed row counts. Other counts are split into several statements.
 const SIZES: [usize; 5] = [256, 64, 16, 4, 1];
@@ -115,7 +115,7 @@ mod tests {
     use bytes::Bytes;
 
     use super::*;
-    use crate::backend::{Granted, TableId};
+    use crate::{Granted, TableId};
 
     fn change(bytes: usize) -> Change {
         let (key, value) = (Bytes::from_static(b"k"), Some(Bytes::from(vec![0; bytes])));

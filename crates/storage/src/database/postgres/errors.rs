@@ -6,8 +6,8 @@ use tokio_postgres::error::{DbError, SqlState};
 
 use super::super::driver::Fault;
 use super::super::tls;
-use crate::backend::BackendError;
-use crate::backend::error::FailureKind;
+use crate::BackendError;
+use crate::error::FailureKind;
 
 /// The driver's message for any failure of the TLS negotiation.
 const TLS_STEP: &str = "error performing TLS handshake";

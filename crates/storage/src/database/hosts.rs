@@ -9,8 +9,8 @@ use tokio::time::Instant;
 
 use super::driver::{Fault, within};
 use super::url::Host;
-use crate::backend::BackendError;
-use crate::backend::error::FailureKind;
+use crate::BackendError;
+use crate::error::FailureKind;
 
 /// For this long after a timeout a host is tried last, so that only one connection waits for a frozen host.
 const DEMOTED_FOR: Duration = Duration::from_secs(30);

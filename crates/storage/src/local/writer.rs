@@ -9,8 +9,8 @@ use crossbeam::channel::Receiver;
 use store::{Durability, Store};
 use tokio::sync::oneshot;
 
-use crate::backend::writer_check::check_writer;
-use crate::backend::{Applied, BackendError, Batch, ConditionalWrite, Csn, Granted, layout};
+use crate::writer_check::check_writer;
+use crate::{Applied, BackendError, Batch, ConditionalWrite, Csn, Granted, layout};
 
 /// Maximum number of batches per flush.
 const GROUP_MAX: usize = 64;

@@ -8,8 +8,8 @@ use bytes::Bytes;
 use store::StoreId;
 
 use super::apply::Outcome;
-use crate::backend::error::FailureKind;
-use crate::backend::{BackendError, Batch, ConditionalWrite, Csn, Granted, Stored, TableId};
+use crate::error::FailureKind;
+use crate::{BackendError, Batch, ConditionalWrite, Csn, Granted, Stored, TableId};
 
 /// Format version of the SQL tables.
 pub(super) const FORMAT: i32 = 1;

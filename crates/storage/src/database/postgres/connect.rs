@@ -21,8 +21,8 @@ use super::errors::{is_tls_failure, is_unreplicated, of_setup};
 use super::options::Options;
 use super::session::{PostgresSession, Statements};
 use super::verifier::connector;
-use crate::backend::BackendError;
-use crate::backend::error::FailureKind;
+use crate::error::FailureKind;
+use crate::{BackendError, LOG_TARGET};
 
 /// Advisory lock that serializes table creation. The server releases it when the transaction ends, even if
 /// the client dies.
@@ -140,9 +140,13 @@ impl Postgres {
             while let Some(message) = poll_fn(|context| connection.poll_message(context)).await {
                 match message {
                     Ok(AsyncMessage::Notice(notice)) if is_unreplicated(&notice) => flag.set(true),
-                    Ok(AsyncMessage::Notice(notice)) => tracing::debug!(%notice, "database notice"),
+                    Ok(AsyncMessage::Notice(notice)) => {
+                        tracing::debug!(target: LOG_TARGET, %notice, "database notice")
+                    }
                     Ok(_) => {}
-                    Err(error) => return tracing::debug!(%error, "database connection closed"),
+                    Err(error) => {
+                        return tracing::debug!(target: LOG_TARGET, %error, "database connection closed");
+                    }
                 }
             }
         });

@@ -2,8 +2,8 @@
 
 use super::super::driver::{Answers, signed};
 use super::session::{Params, PostgresSession};
-use crate::backend::conditional::lock_order;
-use crate::backend::{ConditionalWrite, RecordWrite};
+use crate::conditional::lock_order;
+use crate::{ConditionalWrite, RecordWrite};
 
 /// `n` is the position of a write in the call. A null value removes its record. `is true` makes the planner hash
 /// the winners; the session has disabled hash joins.

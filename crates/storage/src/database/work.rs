@@ -17,8 +17,8 @@ use tokio::time::Instant;
 
 use super::apply::{self, apply};
 use super::driver::{Answers, Driver, Fault, Session, Writer};
-use crate::backend::error::FailureKind;
-use crate::backend::{Applied, BackendError, Batch, ConditionalWrite, Stored, TableId, Then};
+use crate::error::FailureKind;
+use crate::{Applied, BackendError, Batch, ConditionalWrite, LOG_TARGET, Stored, TableId, Then};
 
 /// Maximum number of records loaded by one query.
 const LOADS_MAX: usize = 256;
@@ -37,7 +37,7 @@ impl Loading {
         if let Some(then) = self.0.take()
             && catch_unwind(AssertUnwindSafe(|| then(loaded))).is_err()
         {
-            tracing::error!("record load callback panicked");
+            tracing::error!(target: LOG_TARGET, "record load callback panicked");
         }
     }
 }
@@ -184,12 +184,12 @@ impl<D: Driver> Connection<D> {
             Ok(_) => {
                 self.opened += 1;
                 if self.failed.take().is_some() {
-                    tracing::info!("reconnected to the database");
+                    tracing::info!(target: LOG_TARGET, "reconnected to the database");
                 }
             }
             Err(fault) => {
                 if self.failed.is_none() {
-                    tracing::warn!(error = %fault.error, "failed to connect to the database; retrying");
+                    tracing::warn!(target: LOG_TARGET, error = %fault.error, "failed to connect to the database; retrying");
                 }
                 self.failed = Some((Instant::now(), fault.error.clone()));
             }

@@ -15,7 +15,7 @@ use super::super::apply::{Outcome, parted};
 use super::super::driver::{Answers, Fault, Session, Writer, confirmed, signed, stored, table_of, within};
 use super::conditional;
 use super::rows::{check_fits, keys_per_load, list, padded, typed};
-use crate::backend::{BackendError, Batch, Change, ConditionalWrite, Stored, TableId};
+use crate::{BackendError, Batch, Change, ConditionalWrite, Stored, TableId};
 
 /// Server-side idle timeout outside a transaction, in seconds.
 const QUIET_MAX_S: u32 = 28_800;

@@ -10,8 +10,8 @@ use super::super::driver::{Fault, signed, within};
 use super::errors::OUT_OF_RANGE;
 use super::rows::{check_fits, chunks, grants, joined, list, payload, records, typed};
 use super::session::MysqlSession;
-use crate::backend::error::FailureKind;
-use crate::backend::{BackendError, Batch, Change, Granted, TableId};
+use crate::error::FailureKind;
+use crate::{BackendError, Batch, Change, Granted, TableId};
 
 /// Advances the writer's CSN if it is not fenced and the batch directly follows the previous one.
 const GUARD: &str = "update linkstead_writer set epoch = ?, session = ?, csn = ?

@@ -6,7 +6,7 @@ use base::Fence;
 use super::super::apply::{Outcome, parted};
 use super::super::driver::{Fault, signed};
 use super::session::{Params, PostgresSession};
-use crate::backend::{BackendError, Batch, Change, Granted, TableId};
+use crate::{BackendError, Batch, Change, Granted, TableId};
 
 /// Record count and size at which a statement is full.
 const STATEMENT_RECORDS: usize = 8_192;

@@ -18,6 +18,7 @@ use super::{
     Answer, Applied, Backend, BackendError, Batch, ConditionalWrite, Csn, Stored, TableId, conditional,
     layout,
 };
+use crate::LOG_TARGET;
 use writer::{Job, Writer};
 
 /// Maximum number of queued batches; further ones fail with [`BackendError::Busy`].
@@ -111,7 +112,7 @@ impl Drop for Local {
         if let Some(thread) = self.thread.take()
             && thread.join().is_err()
         {
-            tracing::error!("backend writer thread panicked");
+            tracing::error!(target: LOG_TARGET, "backend writer thread panicked");
         }
     }
 }

@@ -18,8 +18,8 @@ use super::errors::{NO_TABLE, is_rejected_login, is_tls_failure};
 use super::options::{Options, PACKET_BYTES_MAX, ssl_opts};
 use super::rows::{PACKET_BYTES_NEEDED, typed};
 use super::session::MysqlSession;
-use crate::backend::BackendError;
-use crate::backend::error::FailureKind;
+use crate::error::FailureKind;
+use crate::{BackendError, LOG_TARGET};
 
 /// Unlike `select @@name`, this omits a variable that the server does not have, and returns only text. An
 /// Aurora reader sets `innodb_read_only` alone.
@@ -73,6 +73,7 @@ impl Mysql {
             static WARNING: Once = Once::new();
             WARNING.call_once(|| {
                 tracing::warn!(
+                    target: LOG_TARGET,
                     max_allowed_packet = packet_bytes_max,
                     "max_allowed_packet is too small for the largest records; raise it to at least 2M"
                 );

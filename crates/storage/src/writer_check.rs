@@ -4,6 +4,7 @@ use base::Fence;
 
 use super::Writer;
 use super::{Applied, BackendError, Batch, Csn};
+use crate::LOG_TARGET;
 
 /// Checks a batch against its node's minimum fence `below` and last durable commit `durable`. Returns whether
 /// the batch is new.
@@ -28,7 +29,7 @@ pub(super) fn check_writer(
         }
         if batch.first != Csn(durable.0 + 1) {
             let Batch { first, last, .. } = *batch;
-            tracing::error!(%fence, first = first.0, durable = durable.0, "rejected a batch that is out of order");
+            tracing::error!(target: LOG_TARGET, %fence, first = first.0, durable = durable.0, "rejected a batch that is out of order");
             return Err(BackendError::Order { first, last, durable });
         }
     }

@@ -8,9 +8,9 @@ use base::{Fence, NodeId};
 use bytes::Bytes;
 
 use super::driver::{Fault, Session};
-use crate::backend::error::FailureKind;
-use crate::backend::writer_check::check_writer_rows;
-use crate::backend::{Applied, BackendError, Batch, Change, ConditionalWrite};
+use crate::error::FailureKind;
+use crate::writer_check::check_writer_rows;
+use crate::{Applied, BackendError, Batch, Change, ConditionalWrite};
 
 /// Maximum attempts per batch.
 pub(super) const TRIES: usize = 4;
