@@ -21,7 +21,7 @@ const TICKET = { matchId: 42n, token: Uint8Array.of(1, 2, 3) };
 const PLAYER = { seat: 3, session: 5n, account: "ann" };
 
 const bytes = (/** @type {string} */ text) => Uint8Array.from(text, (char) => char.charCodeAt(0));
-const rust = (/** @type {string} */ file) => readFileSync(new URL(`../../rust/src/arena/${file}`, import.meta.url), "utf8");
+const rust = (/** @type {string} */ file) => readFileSync(new URL(`../../../crates/wire/src/arena/${file}`, import.meta.url), "utf8");
 const settle = () => new Promise((resolve) => setImmediate(resolve));
 
 let now = 0;

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use parking_lot::Mutex;
+pub use wire::game_code::{ErrorCode, GameCode};
 use wire::tagged::{Reader, Value, Writer};
 
 /// The body of a refusal is a tagged bean, and the name is its only field. The id is Zeze's largest, so a client
@@ -11,41 +12,6 @@ const NAME_FIELD: u32 = 4_095;
 const NAME_BYTES_MAX: usize = 64;
 /// Distinct names that a process stores. Further codes are displayed without their names.
 const NAMES_MAX: usize = 4_096;
-
-/// One error code of a game.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct GameCode {
-    /// The number that clients receive; never 0.
-    pub code: i32,
-    /// The name, such as `NO_GOLD`.
-    pub name: &'static str,
-    /// The description.
-    pub text: &'static str,
-}
-
-impl GameCode {
-    /// Describes a code. Clients receive a name of up to 64 ASCII letters, digits and `_`.
-    pub const fn new(code: i32, name: &'static str, text: &'static str) -> Self {
-        Self { code, name, text }
-    }
-}
-
-/// An enum of a game's error codes. Implemented by `#[derive(linkstead::ErrorCode)]`.
-#[diagnostic::on_unimplemented(
-    message = "`{Self}` is not an enum of error codes",
-    note = "add `#[derive(linkstead::ErrorCode)]` to it"
-)]
-pub trait ErrorCode: Sized {
-    /// All codes, in the order of the variants.
-    const CODES: &'static [GameCode];
-
-    /// Returns this variant's number, name and text.
-    fn describe(&self) -> GameCode;
-
-    /// Returns the variant with this number.
-    fn from_code(code: i32) -> Option<Self>;
-}
 
 /// Returns the body of a refusal that names its code, or `None` if clients would not accept the name.
 #[doc(hidden)]

@@ -3,10 +3,10 @@
 use std::marker::PhantomData;
 use std::sync::Arc;
 
-use client::arena::Refusal;
-use client::arena::message::{INPUT_BYTES_MAX, Ticket};
 use prost::Message;
 use tables::Tx;
+use wire::arena::Refusal;
+use wire::arena::message::{INPUT_BYTES_MAX, Ticket};
 
 use crate::allocation::request::{Allocation, MatchRequest};
 use crate::error::Error;

@@ -1,7 +1,7 @@
 //! The error of operations on matches.
 
-use client::arena::Refusal;
 use tables::BackendError;
+use wire::arena::Refusal;
 
 /// Why an operation on a match failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use client::arena::Refusal;
-use client::{ErrorCode, GameCode};
 use prost::Message;
+use wire::arena::Refusal;
+use wire::game_code::{ErrorCode, GameCode};
 
 use crate::view::View;
 

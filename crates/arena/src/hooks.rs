@@ -3,9 +3,9 @@
 use std::fmt::{self, Display};
 use std::marker::PhantomData;
 
-use client::arena::message::MatchResult;
 use prost::Message;
 use tables::Tx;
+use wire::arena::message::MatchResult;
 
 use crate::error::Error;
 use crate::game::Match;

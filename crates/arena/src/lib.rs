@@ -37,7 +37,6 @@ mod view;
 
 pub use allocation::request::{Allocation, AllocationState, MatchRequest};
 pub use api::Arena;
-pub use client::arena::Refusal;
 pub use config::{CommitMode, Config, Launcher};
 pub use error::Error;
 pub use game::{Context, Match, MatchMessage, Rejection, SEATS_MAX, Seat, SeatChange};
@@ -45,3 +44,4 @@ pub use hooks::{AbortCause, Delivery, Hooks, Outcome, Player};
 pub use matchmaking::{Dequeued, Party, Queue};
 pub use tester::{MatchTester, TestError};
 pub use view::{View, Viewer};
+pub use wire::arena::Refusal;

@@ -2,8 +2,8 @@
 
 use std::marker::PhantomData;
 
-use client::arena::delta::{ENTITIES_MAX, ENTITY_BYTES_MAX};
 use prost::Message;
+use wire::arena::delta::{ENTITIES_MAX, ENTITY_BYTES_MAX};
 
 /// The most bytes of all entities of one tick.
 const BYTES_MAX: usize = 256 * 1024;

@@ -10,6 +10,7 @@
 //! | provider | linkd | Announce, Bind, Subscribe, UnBind, Load, Disable, Send, Broadcast, Kick, UserState | [`link`] |
 //! | linkd | provider | Opened, Dispatch, UserState, LinkBroken | [`link`] |
 //! | client, linkd, provider | each other | resume, reliable pushes, channels, the login queue | [`session`] |
+//! | client, match | each other | tickets, joins, inputs, state deltas, results, refusals | [`arena`], [`game_code`] |
 //! | provider | provider | calls of a module's methods | [`redirect`] |
 //! | provider | global cache | Login, Renew, Acquire, Reduced, Refused, Reassert, Bye | [`cache`] |
 //! | global cache | provider | Grant, Deny, Reduce, Reasserted | [`cache`] |
@@ -18,12 +19,14 @@
 //! | node | service manager | register, lease, watch | [`directory`] |
 //! | operator | node | status, kick, stop | [`admin`] |
 
+pub mod arena;
 pub mod auth;
 pub mod busy;
 pub mod cache;
 pub mod call;
 pub mod code;
 pub mod frame;
+pub mod game_code;
 pub mod handshake;
 pub mod level;
 pub mod link;

@@ -77,7 +77,8 @@ const TABLE: &[(&str, Option<&[&str]>)] = &[
         ]),
     ),
     ("dev", Some(&["base", "wire", "net", "node", "service-manager", "global-cache", "linkd", "control"])),
-    ("arena", Some(&["base", "node", "tables", "client"])),
+    // Only its tests use `client`.
+    ("arena", Some(&["base", "wire", "node", "tables", "client"])),
     ("client", Some(&["base", "wire", "net"])),
     ("cli", None),
     ("hello", None),

@@ -1,11 +1,8 @@
 //! The client side of authoritative matches. [`MatchClient`] plays or watches one.
 
-pub mod delta;
 mod error;
 mod handle;
 mod inputs;
-pub mod message;
-mod refusal;
 mod routes;
 mod session;
 mod states;
@@ -13,6 +10,7 @@ mod states;
 pub use error::MatchError;
 pub use handle::{MatchClient, MatchOptions, MatchStats, PendingInput};
 pub use inputs::InputReply;
-pub use refusal::Refusal;
 pub(crate) use routes::Routes;
 pub use states::MatchState;
+#[doc(inline)]
+pub use wire::arena::{Refusal, delta, message};

@@ -17,9 +17,9 @@ pub(crate) mod seats;
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::arena::Refusal;
 use ring::rand::{SystemRandom, generate};
 use tables::{AutoKey, Db, OpenError, Table, Tx};
+use wire::arena::Refusal;
 
 use crate::config::Config;
 use crate::error::Error;

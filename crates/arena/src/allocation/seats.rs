@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use client::arena::Refusal;
-use client::arena::message::Ticket;
 use tables::Tx;
+use wire::arena::Refusal;
+use wire::arena::message::Ticket;
 
 use super::Allocator;
 use super::records::{AllocationRecord, PlayerRecord};

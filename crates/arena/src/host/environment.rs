@@ -3,8 +3,8 @@
 use std::pin::Pin;
 
 use base::{Epoch, LinkSid, NodeId};
-use client::arena::message::{MatchResult, Moved, State};
 use serde::{Deserialize, Serialize};
+use wire::arena::message::{MatchResult, Moved, State};
 
 use crate::storage::records::Admission;
 

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use client::arena::Refusal;
 use prost::Message;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
+use wire::arena::Refusal;
 
 use super::environment::PeerAction;
 use super::takeover::{can_run, preference};

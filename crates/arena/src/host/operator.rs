@@ -1,8 +1,8 @@
 //! The operations of `linkstead match`, with results in JSON. Any host of the match type can serve them.
 
-use client::arena::Refusal;
 use prost::Message;
 use serde_json::{Value, json};
+use wire::arena::Refusal;
 
 use super::environment::PeerAction;
 use super::{Host, Shared};

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use client::ErrorCode;
-use client::arena::Refusal;
-use client::arena::message::{Ack, Applied, Input, Join, Joined, Leave, MatchResult, Ticket};
 use prost::Message;
 use tables::Tx;
+use wire::arena::Refusal;
+use wire::arena::message::{Ack, Applied, Input, Join, Joined, Leave, MatchResult, Ticket};
+use wire::game_code::ErrorCode;
 
 use super::environment::PeerAction;
 use super::{Connection, Host, PeerReply, PeerRequest, Shared};

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use client::arena::Refusal;
 use tables::Tx;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
+use wire::arena::Refusal;
 
 use super::Shared;
 use super::absence::Absences;

@@ -222,7 +222,7 @@ impl Allocator {
         let id = format!("_party-{}", parties.first().copied().unwrap_or_default());
         let mut request = Request { id, spec: spec.clone(), matchmade: true, ..Request::default() };
         for party in parties {
-            let accounts = self.remove_party(tx, *party)?.ok_or(client::arena::Refusal::NoMatch)?;
+            let accounts = self.remove_party(tx, *party)?.ok_or(wire::arena::Refusal::NoMatch)?;
             request.add_party(accounts.into_iter());
         }
         self.allocate(tx, &request, placement).map(drop)

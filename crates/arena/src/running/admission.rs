@@ -7,9 +7,9 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use client::arena::Refusal;
-use client::arena::message::{Applied, INPUT_WINDOW, Joined};
 use tokio::time::Instant;
+use wire::arena::Refusal;
+use wire::arena::message::{Applied, INPUT_WINDOW, Joined};
 
 use super::inbox::{Applicant, Command, Inbox, InputReply, Member, PendingInput, Reply};
 use super::viewers::Viewers;

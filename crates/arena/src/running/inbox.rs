@@ -6,11 +6,11 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::arena::Refusal;
-use client::arena::message::{Applied, INPUT_BYTES_MAX, INPUT_WINDOW, Input, Joined};
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::Instant;
+use wire::arena::Refusal;
+use wire::arena::message::{Applied, INPUT_BYTES_MAX, INPUT_WINDOW, Input, Joined};
 
 use crate::error::Error;
 use crate::host::Connection;

@@ -11,10 +11,10 @@ mod viewers;
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::arena::Refusal;
-use client::arena::message::Moved;
 use node::trace::Scope;
 use tokio_util::sync::CancellationToken;
+use wire::arena::Refusal;
+use wire::arena::message::Moved;
 
 use crate::hooks::{Abort, AbortCause};
 use crate::host::{Connection, Push, Shared};

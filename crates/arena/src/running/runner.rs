@@ -6,11 +6,11 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use client::arena::message::{Applied, State};
 use node::trace::{self, Kind, Sampler, Span};
 use prost::Message;
 use tokio::sync::watch;
 use tokio::time::Instant;
+use wire::arena::message::{Applied, State};
 
 use super::admission::{Held, Limits, Selection, Selector};
 use super::inbox::{Handover, Inbox};

@@ -5,9 +5,9 @@
 
 use std::time::Duration;
 
-use client::arena::message::{MatchResult, Participant};
 use tables::Tx;
 use tokio::sync::watch;
+use wire::arena::message::{MatchResult, Participant};
 
 use crate::config::{duration, millis};
 use crate::error::Error;

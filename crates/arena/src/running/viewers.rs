@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
-use client::arena::delta;
-use client::arena::message::{BASELINE_AGE_MAX, State};
+use wire::arena::delta;
+use wire::arena::message::{BASELINE_AGE_MAX, State};
 
 use super::inbox::{Inbox, Member};
 use crate::host::Connection;

@@ -3,9 +3,9 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Instant;
 
-use client::arena::Refusal;
-use client::arena::message::INPUT_BYTES_MAX;
 use prost::Message;
+use wire::arena::Refusal;
+use wire::arena::message::INPUT_BYTES_MAX;
 
 use super::{Call, Output, Simulate};
 use crate::game::{Context, Counters, Match, Rejection, Seat, SeatChange};

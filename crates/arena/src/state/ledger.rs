@@ -2,9 +2,9 @@
 //! entries, so a replay rebuilds it.
 
 use bytes::Bytes;
-use client::arena::Refusal;
-use client::arena::message::{Applied, INPUT_WINDOW};
 use prost::Message;
+use wire::arena::Refusal;
+use wire::arena::message::{Applied, INPUT_WINDOW};
 
 use crate::storage::checksum;
 use crate::storage::records::{Admission, Entry, EntryKind, Spec};

@@ -1,9 +1,9 @@
 //! The stored messages of running and ended matches. Their tags are part of the storage format.
 
 use bytes::Bytes;
-use client::arena::message::MatchResult;
 use prost::Message;
 use tables::Shape;
+use wire::arena::message::MatchResult;
 
 /// The immutable parameters of a match.
 #[derive(Clone, PartialEq, Message, Shape)]

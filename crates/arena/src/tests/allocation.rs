@@ -1,7 +1,7 @@
 //! Allocation, capacity, seats and exact cancellation.
 
-use client::arena::Refusal;
 use tables::Tx;
+use wire::arena::Refusal;
 
 use super::game::Range;
 use super::world::{World, arena, eventually, record, request};

@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
-use client::arena::Refusal;
 use tables::backend::ConditionalWrite;
+use wire::arena::Refusal;
 
 use super::game::{FINISH, NO_AMMUNITION, PRIZE, SHOOT};
 use super::manual::shown;

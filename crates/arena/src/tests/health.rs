@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use client::arena::Refusal;
 use node::config::Time;
+use wire::arena::Refusal;
 
 use super::crashes::{play, running};
 use super::game::{FINISH, PANIC, PRIZE, Range, SHOOT, WAIT};

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use client::arena::Refusal;
-use client::arena::delta::{self, Entities};
-use client::arena::message::{Ack, INPUT_BYTES_MAX, INPUT_WINDOW, Input, Join, Leave};
+use wire::arena::Refusal;
+use wire::arena::delta::{self, Entities};
+use wire::arena::message::{Ack, INPUT_BYTES_MAX, INPUT_WINDOW, Input, Join, Leave};
 
 use super::game::{SHOOT, WAIT};
 use super::manual::{Owner, shown};

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use client::arena::Refusal;
-use client::arena::message::{Applied, Joined};
 use prost::Message;
 use tokio::time::Instant;
+use wire::arena::Refusal;
+use wire::arena::message::{Applied, Joined};
 
 use super::world::{Player, World};
 use crate::Error;

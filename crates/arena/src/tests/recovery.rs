@@ -1,8 +1,8 @@
 //! Recovery from a snapshot and the log, with exact ticks and epochs.
 
-use client::arena::Refusal;
 use tables::TableId;
 use tables::backend::{ConditionalWrite, RecordWrite};
+use wire::arena::Refusal;
 
 use super::game::{CHEAT, FINISH, NO_AMMUNITION, PRIZE, SHOOT, WAIT};
 use super::manual::{Owner, head, shown};

@@ -6,13 +6,13 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use base::{Epoch, LinkSid, NodeId};
-use client::arena::message::{Input, Join, MatchResult, State};
 use parking_lot::Mutex;
 use prost::Message;
 use tables::backend::{Answer, Applied, Batch, ConditionalWrite, Over, StoreId};
 use tables::{Backend, BackendError, Db, GameClock, Local, Record, Settings, Table, Tx};
 use tokio::runtime::Handle;
 use tokio::sync::watch;
+use wire::arena::message::{Input, Join, MatchResult, State};
 
 use super::game::Range;
 use crate::host::{

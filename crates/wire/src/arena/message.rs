@@ -2,7 +2,8 @@
 //! with `..Default::default()`.
 
 use bytes::Bytes;
-use wire::{Notify, Rpc};
+
+use crate::{Notify, Rpc};
 
 /// The largest input, reply to an input, or external event, in bytes.
 pub const INPUT_BYTES_MAX: usize = 1_024;

@@ -45,6 +45,7 @@ impl Entities {
     }
 
     /// Returns the encoded entity with this id.
+    #[inline]
     pub fn get(&self, id: u32) -> Option<&[u8]> {
         self.ends.binary_search_by_key(&id, |(id, _)| *id).ok().map(|at| self.at(at))
     }
@@ -54,10 +55,12 @@ impl Entities {
         self.ends.iter().enumerate().map(|(at, (id, _))| (*id, self.at(at)))
     }
 
+    #[inline]
     fn start(&self, at: usize) -> u32 {
         at.checked_sub(1).map_or(0, |before| self.ends[before].1)
     }
 
+    #[inline]
     fn at(&self, at: usize) -> &[u8] {
         &self.bytes[self.start(at) as usize..self.ends[at].1 as usize]
     }
@@ -205,8 +208,10 @@ fn sized<'a>(delta: &mut &'a [u8]) -> Option<&'a [u8]> {
 
 #[cfg(test)]
 mod tests {
+    use proptest::prelude::*;
+    use proptest::sample::{Index, select};
+
     use super::*;
-    use crate::bots::Random;
 
     fn between(old: &Entities, new: &Entities) -> Vec<u8> {
         let mut delta = Vec::new();
@@ -233,24 +238,25 @@ mod tests {
         assert_eq!(between(&old, &new), b"\x04\x02\x02\x02BJ\x0b\x06\x06\x03+++\x89\x01\x03new");
     }
 
-    #[test]
-    fn random_states_round_trip_and_damage_never_panics() {
-        for seed in 0..2_000 {
-            let mut random = Random::new(seed, 0);
-            let mut random_state = || -> Entities {
-                let entity = |_| {
-                    let id = [0, 1, 2, 3, 70, u32::MAX][random.below(6) as usize];
-                    (id, (0..8 + random.below(3)).map(|_| u8::from(random.below(5) == 0)).collect::<Vec<_>>())
-                };
-                state(&(0..seed % 7).map(entity).collect::<Vec<_>>())
-            };
-            let (old, new) = (random_state(), random_state());
+    /// Few ids and similar values, so that every operation occurs.
+    fn any_state() -> impl Strategy<Value = Entities> {
+        let id = select(vec![0, 1, 2, 3, 70, u32::MAX]);
+        let value = prop::collection::vec(select(vec![0u8, 0, 0, 0, 1]), 8..11);
+        prop::collection::vec((id, value), 0..7).prop_map(|entities| state(&entities))
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(2_000))]
+
+        #[test]
+        fn random_states_round_trip_and_damage_never_panics(
+            old in any_state(), new in any_state(), at: Index, byte: u8,
+        ) {
             let mut delta = between(&old, &new);
-            assert_eq!(apply(&old, &delta).as_ref(), Ok(&new), "seed {seed}");
+            prop_assert_eq!(apply(&old, &delta), Ok(new.clone()));
             if let Some((_, truncated)) = delta.split_last() {
-                assert_ne!(apply(&old, truncated), Ok(new), "seed {seed}");
-                let at = random.below(delta.len() as u64) as usize;
-                delta[at] = random.number() as u8;
+                prop_assert_ne!(apply(&old, truncated), Ok(new));
+                *at.get_mut(&mut delta) = byte;
                 let _ = apply(&old, &delta);
             }
         }

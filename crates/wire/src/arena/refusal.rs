@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::{ErrorCode, GameCode};
+use crate::game_code::{ErrorCode, GameCode};
 
 macro_rules! refusals {
     ($($variant:ident = $number:literal, $name:literal, $text:literal;)*) => {

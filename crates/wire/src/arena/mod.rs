@@ -1,0 +1,7 @@
+//! The protocol between a client and a match. The stored forms of a match are in the crate `arena`.
+
+pub mod delta;
+pub mod message;
+mod refusal;
+
+pub use refusal::Refusal;
