@@ -1,6 +1,5 @@
 //! Cluster-wide unique IDs for the keys of new records.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -11,7 +10,7 @@ use redirect_macros::Record;
 use crate::error::Error;
 use crate::record::Durability;
 use crate::table::Table;
-use crate::tx::{Attempt, CacheHandle, Options, Tx};
+use crate::tx::{Attempt, CacheHandle, Options, SpareIds, Taken, Tx};
 
 /// Minimum (and initial) and maximum size of a reserved range.
 const STEP_MIN: u64 = 16;
@@ -42,8 +41,7 @@ struct Shared {
     table: Table<String, Given>,
     cache_handle: CacheHandle,
     range: Mutex<Range>,
-    /// IDs of transactions that did not commit.
-    spare: Mutex<BTreeSet<u64>>,
+    spare: SpareIds,
     /// Serializes range reservations.
     taking: tokio::sync::Mutex<()>,
 }
@@ -65,9 +63,15 @@ impl std::fmt::Debug for AutoKey {
 
 impl AutoKey {
     pub(crate) fn new(name: &str, table: Table<String, Given>, cache_handle: CacheHandle) -> Self {
-        let (name, range) = (name.to_owned(), Mutex::new(Range { step: STEP_MIN, ..Range::default() }));
-        let (spare, taking) = (Mutex::default(), tokio::sync::Mutex::new(()));
-        Self { shared: Arc::new(Shared { name, table, cache_handle, range, spare, taking }) }
+        let shared = Shared {
+            name: name.to_owned(),
+            table,
+            cache_handle,
+            range: Mutex::new(Range { step: STEP_MIN, ..Range::default() }),
+            spare: SpareIds::default(),
+            taking: tokio::sync::Mutex::new(()),
+        };
+        Self { shared: Arc::new(shared) }
     }
 
     /// Returns the next ID. A retry of the transaction gets the same one, so that its key stays cached. The ID of a
@@ -85,13 +89,13 @@ impl AutoKey {
     /// Takes the ID of an earlier attempt, a spare one, or else that of `fresh`.
     fn take(&self, tx: &mut Tx, fresh: impl FnOnce(&mut Tx) -> Result<u64, Error>) -> Result<u64, Error> {
         let carried = &mut tx.inputs().carried;
-        let earlier = carried.iter().position(|taken| Arc::ptr_eq(&taken.shared, &self.shared));
+        let earlier = carried.iter().position(|taken| Arc::ptr_eq(&taken.spare, &self.shared.spare));
         let taken = match earlier.and_then(|at| carried.remove(at)) {
             Some(taken) => taken,
             None => {
                 let spare = self.shared.spare.lock().pop_first();
                 let number = spare.map_or_else(|| fresh(tx), Ok)?;
-                Arc::new(Taken { shared: self.shared.clone(), number, is_used: AtomicBool::new(false) })
+                Arc::new(Taken { spare: self.shared.spare.clone(), number, is_used: AtomicBool::new(false) })
             }
         };
         let number = taken.number;
@@ -107,21 +111,6 @@ impl AutoKey {
         }
         let shared = self.shared.clone();
         Err(tx.wait_for(Box::pin(async move { shared.take_range().await })))
-    }
-}
-
-/// Guard that returns an ID to the spare pool unless its transaction commits.
-pub(crate) struct Taken {
-    shared: Arc<Shared>,
-    number: u64,
-    is_used: AtomicBool,
-}
-
-impl Drop for Taken {
-    fn drop(&mut self) {
-        if !*self.is_used.get_mut() {
-            self.shared.spare.lock().insert(self.number);
-        }
     }
 }
 

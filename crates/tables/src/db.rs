@@ -1,5 +1,8 @@
 //! A provider's database: its tables, record cache, storage backend and global-cache session.
 
+mod groups;
+mod operator;
+mod outboxes;
 mod release;
 mod status;
 
@@ -13,22 +16,21 @@ use parking_lot::Mutex;
 use storage::{Backend, TableId};
 use tokio::sync::{Notify, oneshot};
 
+use self::groups::Partitionings;
 pub use self::status::Status;
 use crate::arbiter::embedded::{Embedded, EmbeddedSession};
 use crate::arbiter::{Arbiter, ArbiterListener};
 use crate::auto_key::{AutoKey, Given};
 use crate::cache::Cache;
 use crate::delayed::Delayed;
-use crate::error::Error;
+use crate::error::{Error, OpenError};
 use crate::flush::open::{PLACES, place};
 use crate::game_clock::GameClock;
-use crate::groups::Partitionings;
 use crate::key::Key;
 use crate::outbox::Outboxes;
 use crate::record::Record;
-use crate::schema::registry::Registrar;
 use crate::shell;
-use crate::table::Table;
+use crate::table::{Registrar, Table};
 use crate::tx::{Attempt, CacheHandle, Committed, First, Options, Tx, first};
 
 /// Database settings.
@@ -49,7 +51,8 @@ pub struct Settings {
 impl Settings {
     /// Default settings: a 256 MiB cache and a 20 ms flush interval.
     pub fn new(node: NodeId) -> Self {
-        let (flush_interval, background_interval) = (Duration::from_millis(20), Duration::from_secs(10));
+        let flush_interval = Duration::from_millis(20);
+        let background_interval = Duration::from_secs(10);
         Self { node, cache_bytes_max: 256 * 1024 * 1024, flush_interval, background_interval }
     }
 }
@@ -97,7 +100,7 @@ struct Shared {
     keys: Mutex<BTreeMap<String, AutoKey>>,
     delayed: Arc<Delayed>,
     outboxes: Arc<Outboxes>,
-    divided: Partitionings,
+    partitionings: Partitionings,
     work: Arc<shell::Shared>,
     stop: Arc<Notify>,
     ended: Mutex<Option<oneshot::Receiver<()>>>,
@@ -108,26 +111,6 @@ impl std::fmt::Debug for Db {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Db").field("storage", &self.shared.cache.storage()).finish_non_exhaustive()
     }
-}
-
-/// Failure to start a database or to open a table, outbox, group set or leaderboard.
-#[derive(Debug, thiserror::Error)]
-pub enum OpenError {
-    /// The database thread could not be started.
-    #[error("failed to start the database thread: {0}")]
-    Thread(std::io::Error),
-    /// Two tables have the same id.
-    #[error("table {name} has the same id ({}) as table {other}; each table needs its own", id.0)]
-    Table { id: TableId, name: &'static str, other: &'static str },
-    /// An outbox is declared incorrectly.
-    #[error("failed to open outbox {name:?}: {what}")]
-    Outbox { name: String, what: &'static str },
-    /// A group set is declared incorrectly.
-    #[error("failed to partition {name:?} into groups: {what}")]
-    Groups { name: String, what: &'static str },
-    /// A leaderboard is declared incorrectly.
-    #[error("failed to open leaderboard {name:?}: {what}")]
-    Leaderboard { name: String, what: &'static str },
 }
 
 /// A database that is not yet connected to its global-cache session.
@@ -213,7 +196,8 @@ impl Db {
         let cache = Cache::new(node.clone(), backend.name(), cache_bytes_max, clock, arbiter, io.clone());
         let cache = Arc::new(cache);
         io.of(&cache);
-        let (shared, stop) = (work.shared.clone(), Arc::new(Notify::new()));
+        let shared = work.shared.clone();
+        let stop = Arc::new(Notify::new());
         let (done, ended) = oneshot::channel();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         let runtime = runtime.map_err(OpenError::Thread)?;
@@ -223,7 +207,9 @@ impl Db {
         let delayed =
             Delayed::new(cache_handle.clone(), node.clone(), background_interval, &registrar, given.clone());
         let outboxes = Outboxes::new(cache_handle, node, background_interval, &registrar, given.clone());
-        let (cache_there, stop_there, sweeping) = (cache.clone(), stop.clone(), delayed.clone().run());
+        let cache_there = cache.clone();
+        let stop_there = stop.clone();
+        let sweeping = delayed.clone().run();
         let following = delayed.clone().follow_game_clock();
         let run = move || {
             // Both end with the runtime.
@@ -236,7 +222,8 @@ impl Db {
             let _ = done.send(());
         };
         std::thread::Builder::new().name("tables".into()).spawn(run).map_err(OpenError::Thread)?;
-        let (tables, ended) = (Mutex::default(), Mutex::new(Some(ended)));
+        let tables = Mutex::default();
+        let ended = Mutex::new(Some(ended));
         let cache_handles = (0..PLACES).map(|_| CacheHandle::new(cache.clone())).collect();
         let keys = Mutex::default();
         let shared = Shared {
@@ -248,7 +235,7 @@ impl Db {
             keys,
             delayed,
             outboxes,
-            divided: Partitionings::default(),
+            partitionings: Partitionings::default(),
             work: shared,
             stop,
             ended,
@@ -269,7 +256,7 @@ impl Db {
             tables.insert(V::ID, other);
             return Err(OpenError::Table { id: V::ID, name: V::TABLE, other });
         }
-        Ok(self.shared.registrar.table().with_removals(&self.shared.delayed))
+        Ok(self.shared.registrar.table().with_removals(self.shared.delayed.clone()))
     }
 
     /// Waits until all opened tables are registered in the storage, even through a storage outage.
@@ -329,19 +316,7 @@ impl Db {
         }
     }
 
-    pub(crate) fn outboxes(&self) -> &Arc<Outboxes> {
-        &self.shared.outboxes
-    }
-
-    pub(crate) fn registrar(&self) -> &Registrar {
-        &self.shared.registrar
-    }
-
-    pub(crate) fn divided(&self) -> (&Partitionings, &Arc<Delayed>) {
-        (&self.shared.divided, &self.shared.delayed)
-    }
-
-    pub(crate) fn cache_handle(&self) -> &CacheHandle {
+    fn cache_handle(&self) -> &CacheHandle {
         &self.shared.cache_handles[place()]
     }
 

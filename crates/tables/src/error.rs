@@ -1,7 +1,7 @@
-//! Transaction errors.
+//! The errors of transactions, and of opening a database or its parts.
 
 use base::{Blame, Retry, Span};
-use storage::{BackendError, RECORD_BYTES_MAX};
+use storage::{BackendError, RECORD_BYTES_MAX, TableId};
 use wire::code::{self, Code};
 
 /// Why a transaction did not commit, or may not have. See [`retry`](Self::retry) and [`blame`](Self::blame)
@@ -106,4 +106,24 @@ impl Error {
             _ => Retry::Never,
         }
     }
+}
+
+/// Failure to start a database or to open a table, outbox, group set or leaderboard.
+#[derive(Debug, thiserror::Error)]
+pub enum OpenError {
+    /// The database thread could not be started.
+    #[error("failed to start the database thread: {0}")]
+    Thread(std::io::Error),
+    /// Two tables have the same id.
+    #[error("table {name} has the same id ({}) as table {other}; each table needs its own", id.0)]
+    Table { id: TableId, name: &'static str, other: &'static str },
+    /// An outbox is declared incorrectly.
+    #[error("failed to open outbox {name:?}: {what}")]
+    Outbox { name: String, what: &'static str },
+    /// A group set is declared incorrectly.
+    #[error("failed to partition {name:?} into groups: {what}")]
+    Groups { name: String, what: &'static str },
+    /// A leaderboard is declared incorrectly.
+    #[error("failed to open leaderboard {name:?}: {what}")]
+    Leaderboard { name: String, what: &'static str },
 }

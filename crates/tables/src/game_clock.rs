@@ -7,8 +7,6 @@ use std::time::{Duration, SystemTime};
 use tokio::sync::Notify;
 use tokio::sync::futures::Notified;
 
-use crate::cache::Cache;
-
 /// The system's wall clock plus an offset, which a test advances. Clones share the offset. Leases, timeouts
 /// and ownership never depend on it.
 #[derive(Debug, Clone, Default)]
@@ -42,12 +40,5 @@ impl GameClock {
 
     pub(crate) fn unix_micros(&self) -> u64 {
         node::clock::unix_micros().saturating_add(self.offset_micros.load(Ordering::SeqCst))
-    }
-}
-
-impl Cache {
-    /// Returns the game time, which is the wall clock if the database has no game clock.
-    pub(crate) fn game_unix_micros(&self) -> u64 {
-        self.game_clock.get().map_or_else(node::clock::unix_micros, GameClock::unix_micros)
     }
 }

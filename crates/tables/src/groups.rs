@@ -3,15 +3,9 @@
 //! The group count is stored with the schema. The first provider sets it. A provider with a different count
 //! is rejected, since it would look for every key in the wrong group.
 
-use std::collections::BTreeMap;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
-use parking_lot::Mutex;
-
-use crate::db::{Db, OpenError};
 use crate::error::Error;
-use crate::rank;
-use crate::schema::Grouping;
 use crate::schema::registration::Registration;
 use crate::tx::Tx;
 
@@ -23,6 +17,10 @@ pub struct Groups {
 }
 
 impl Groups {
+    pub(crate) fn new(count: u32, registration: Arc<Registration>) -> Self {
+        Self { count, registration }
+    }
+
     /// Returns the number of groups.
     pub fn count(&self) -> u32 {
         self.count
@@ -40,7 +38,7 @@ impl Groups {
     ///
     /// [`Error::Schema`] if the stored count differs. Propagate errors with `?`.
     pub fn check(&self, tx: &mut Tx) -> Result<(), Error> {
-        if self.registration.is_open() { Ok(()) } else { Err(self.registration.hold(tx)) }
+        if self.registration.is_open() { Ok(()) } else { Err(tx.wait_for_registration(&self.registration)) }
     }
 
     /// Waits until the count is confirmed against the storage.
@@ -53,40 +51,8 @@ impl Groups {
     }
 }
 
-/// The partitionings of a database.
-#[derive(Default)]
-pub(crate) struct Partitionings {
-    groups: Mutex<BTreeMap<String, Groups>>,
-    /// The leaderboard tables, opened with the first leaderboard.
-    pub ranks: OnceLock<rank::Tables>,
-}
-
 /// Returns the group of a hash among `count` groups.
 pub(crate) fn of(hash: u64, count: u32) -> u32 {
     // The remainder is smaller than a u32.
     u32::try_from(hash % u64::from(count.max(1))).unwrap_or_default()
-}
-
-impl Db {
-    /// Declares that `name` is partitioned into `count` groups. The first declaration fixes the count for all
-    /// users of the storage. [`registered`](Self::registered) fails if the stored count differs; `linkstead
-    /// regroup` changes it.
-    ///
-    /// # Errors
-    ///
-    /// [`OpenError::Groups`].
-    pub fn groups(&self, name: &str, count: u32) -> Result<Groups, OpenError> {
-        let bad = |what| OpenError::Groups { name: name.to_owned(), what };
-        let grouping = Grouping::new(name, count).map_err(bad)?;
-        let mut known = self.divided().0.groups.lock();
-        match known.get(name) {
-            Some(groups) if groups.count == count => Ok(groups.clone()),
-            Some(_) => Err(bad("this process already declared it with a different group count")),
-            None => {
-                let groups = Groups { count, registration: self.registrar().groups(grouping) };
-                known.insert(name.to_owned(), groups.clone());
-                Ok(groups)
-            }
-        }
-    }
 }

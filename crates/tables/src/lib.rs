@@ -1,25 +1,32 @@
 //! Typed, cached game records with optimistic transactions and pluggable storage.
 //!
-//! | module | purpose |
-//! |---|---|
-//! | [`Db`] | a provider's database: [`Table`]s, and transactions by [`Db::run`] |
-//! | [`tx`] | transactions |
-//! | [`cache`] | the record cache and its grants |
-//! | [`flush`] | group commit to the storage |
-//! | [`history`] | the change history |
-//! | [`arbiter`] | the client side of the global cache (distributed lock manager) |
-//! | [`scan`] | range scans |
-//! | [`delayed`] | delayed removal |
-//! | [`outbox`] | the transactional outbox |
-//! | [`groups`] | hash partitioning |
-//! | [`rank`] | leaderboards |
-//! | [`operator`] | operators' access to records, as JSON |
-//! | [`backend`] | storage backends |
-//! | [`schema`] | schema evolution across game versions |
+//! Start with [`Db`], which opens [`Table`]s and runs transactions. A module imports only those listed before it.
+//!
+//! | layer | module | purpose |
+//! |---|---|---|
+//! | storage | [`backend`] | the crate `linkstead-storage` |
+//! | keys and schema | `error`, `key`, `game_clock` | [`Error`], [`Key`] and [`GameClock`] |
+//! | | [`schema`] | schema evolution across game versions |
+//! | | `record` | the trait [`Record`](trait@Record) |
+//! | global cache client | [`arbiter`] | the session with the distributed lock manager |
+//! | engine | [`cell`] | one cached record and its grant |
+//! | | [`history`] | the change history |
+//! | | [`flush`] | group commit to the storage |
+//! | | [`cache`] | the record cache |
+//! | | [`tx`] | transactions |
+//! | | `shell` | the thread that reads and writes the storage |
+//! | typed tables | `table`, [`scan`] | [`Table`] and range scans |
+//! | | `auto_key`, [`groups`] | ID sequences and hash partitioning |
+//! | features | [`delayed`] | delayed removal |
+//! | | [`outbox`] | the transactional outbox |
+//! | | [`rank`] | leaderboards |
+//! | | [`operator`] | operators' access to records, as JSON |
+//! | assembly | `db` | [`Db`], which connects all of these |
 
 pub mod arbiter;
 mod auto_key;
 pub mod cache;
+pub mod cell;
 mod db;
 pub mod delayed;
 mod error;
@@ -43,8 +50,8 @@ pub mod tx;
 pub use arbiter::{Arbiter, ArbiterListener, FromArbiter, Mode, ToArbiter};
 pub use auto_key::AutoKey;
 pub use cache::Hold;
-pub use db::{Db, OpenError, Opening, Settings, Status};
-pub use error::Error;
+pub use db::{Db, Opening, Settings, Status};
+pub use error::{Error, OpenError};
 pub use game_clock::GameClock;
 pub use global_cache::slots;
 pub use groups::Groups;

@@ -3,7 +3,7 @@
 use storage::TableId;
 
 use crate::key::Key;
-use crate::schema::Shape;
+use crate::schema::shape::{Shape, TableShape, graph};
 
 /// When a commit is acknowledged, and how much a provider crash can lose. A transaction uses the strongest
 /// level of the tables that it writes.
@@ -62,4 +62,12 @@ pub trait Record: Shape + prost::Message + Default + Clone + PartialEq + Send + 
     const HISTORY: bool = false;
     /// The table's former names.
     const WAS: &'static [&'static str] = &[];
+}
+
+impl TableShape {
+    /// Returns the shape of a record's table.
+    pub fn of<V: Record>() -> Self {
+        let names = std::iter::once(&V::TABLE).chain(V::WAS).map(|name| (*name).to_owned()).collect();
+        Self { id: V::ID, names, key: V::Key::shape(), graph: graph::<V>() }
+    }
 }

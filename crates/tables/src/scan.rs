@@ -5,11 +5,11 @@
 use std::ops::{Bound, RangeBounds};
 use std::sync::Arc;
 
-use bytes::Bytes;
-use storage::{BackendError, KEY_BYTES_MAX, Stored, TableId};
+use storage::{BackendError, KEY_BYTES_MAX, TableId};
 use tokio::sync::oneshot;
 
 use crate::cache::Cache;
+pub use crate::cache::io::{Page, Rows};
 use crate::error::Error;
 use crate::key::Key;
 use crate::record::{Durability, Record};
@@ -20,24 +20,9 @@ use crate::tx::RUN_TIMEOUT;
 pub const SCAN_RECORDS_MAX: usize = 10_000;
 /// Bytes after which a scan ends early.
 pub const SCAN_BYTES_MAX: usize = 16 * 1024 * 1024;
-/// Scans of one database at a time; others wait.
-pub(crate) const SCANS_MAX: usize = 16;
 /// Size of the first page, before record sizes are known, and the maximum page size.
 const FIRST: usize = 64;
 const NEXT_MAX: usize = 1_024;
-
-/// Records as the storage has them.
-pub type Rows = Vec<(Bytes, Stored)>;
-
-/// A part of a table that is to be read from the storage.
-#[derive(Debug)]
-pub struct Page {
-    pub table: TableId,
-    pub from: Bound<Vec<u8>>,
-    pub count: usize,
-    /// The response channel. It is dropped if the page will not be read.
-    pub answer: oneshot::Sender<Result<Rows, BackendError>>,
-}
 
 /// The first parts of a key that is a tuple: `(A,)` of `(A, B)`, and so on. See [`Table::scan_prefix`].
 pub trait Prefix<K>: Key {}

@@ -13,9 +13,9 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use crate::arbiter::{Arbiter, Evicted};
+use crate::cache::io::Page;
 use crate::cache::{Cache, CacheIo, Load};
 use crate::flush::pipeline::SealedBatch;
-use crate::scan::Page;
 use crate::schema::Registered;
 use crate::schema::registry::{Waiting, register};
 
@@ -273,7 +273,7 @@ fn begin(job: Job, cache: &Arc<Cache>, backend: &Arc<dyn Backend>, shared: &Arc<
                         *registered = now;
                     }
                 };
-                register(&*backend, waiting, (BACKOFF_FIRST, BACKOFF_MAX), told).await;
+                register(&*backend, waiting, BACKOFF_FIRST, BACKOFF_MAX, told).await;
             }));
         }
     }

@@ -9,9 +9,8 @@ use base::Mono;
 use storage::TableId;
 
 use crate::arbiter::Mode;
-use crate::cache::cell::CellRef;
-use crate::cache::waiter::Waiter;
 use crate::cache::{Cache, Counts, Load};
+use crate::cell::{CellRef, Waiter};
 use crate::error::Error;
 use crate::key::Key;
 use crate::record::Record;

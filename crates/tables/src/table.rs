@@ -1,5 +1,10 @@
 //! The typed table API.
 
+pub(crate) mod catalog;
+mod hold;
+mod registrar;
+mod removal;
+
 use std::marker::PhantomData;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
@@ -8,10 +13,11 @@ use arc_swap::ArcSwap;
 use papaya::Guard;
 use storage::KEY_BYTES_MAX;
 
+pub(crate) use self::registrar::Registrar;
+pub(crate) use self::removal::RemovalSchedule;
 use crate::arbiter::Mode;
-use crate::cache::cell::{CellRef, Held, Value, address};
-use crate::cache::{Cache, ErasedTable, Meta};
-use crate::delayed::Delayed;
+use crate::cache::Cache;
+use crate::cell::{CellRef, ErasedTable, Held, Meta, Value, address};
 use crate::error::Error;
 use crate::key::Key;
 use crate::record::Record;
@@ -30,13 +36,15 @@ pub struct Table<K, V> {
     erased: Arc<dyn ErasedTable>,
     cache: Arc<Cache>,
     /// The delayed-removal service. `None` for the framework's internal tables.
-    pub(crate) later: Option<Arc<Delayed>>,
+    later: Option<Arc<dyn RemovalSchedule>>,
     value: PhantomData<fn() -> V>,
 }
 
 impl<K, V> Clone for Table<K, V> {
     fn clone(&self) -> Self {
-        let (inner, erased, cache) = (self.inner.clone(), self.erased.clone(), self.cache.clone());
+        let inner = self.inner.clone();
+        let erased = self.erased.clone();
+        let cache = self.cache.clone();
         Self { inner, erased, cache, later: self.later.clone(), value: PhantomData }
     }
 }
@@ -137,9 +145,9 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
     }
 
     /// Its records can be removed later.
-    pub(crate) fn with_removals(mut self, delayed: &Arc<Delayed>) -> Self {
+    pub(crate) fn with_removals(mut self, delayed: Arc<dyn RemovalSchedule>) -> Self {
         delayed.register(self.erased.clone());
-        self.later = Some(delayed.clone());
+        self.later = Some(delayed);
         self
     }
 
@@ -161,7 +169,7 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
     pub(crate) fn cell(&self, tx: &mut Tx, key: &K) -> Result<CellRef, Error> {
         tx.check_cache(&self.cache)?;
         if !self.inner.registration.is_open() {
-            return Err(self.inner.registration.hold(tx));
+            return Err(tx.wait_for_registration(&self.inner.registration));
         }
         self.look_up(key).map_err(|error| tx.refuse(error))
     }
@@ -172,7 +180,8 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
     }
 
     fn look_up(&self, key: &K) -> Result<CellRef, Error> {
-        let (map, guard) = (&self.inner.map, self.inner.map.guard());
+        let map = &self.inner.map;
+        let guard = self.inner.map.guard();
         if let Some(cell) = map.get(key, &guard) {
             return Ok(cell.clone());
         }

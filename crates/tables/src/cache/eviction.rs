@@ -2,9 +2,9 @@
 
 use std::collections::VecDeque;
 
-use super::cell::{Cell, CellRef};
-use super::permit::Event;
 use super::{Cache, Index};
+use crate::cell::permit::Event;
+use crate::cell::{Cell, CellRef};
 
 /// Maximum number of records examined per call.
 const STEPS: usize = 64;

@@ -4,7 +4,7 @@
 use hashbrown::HashTable;
 use parking_lot::Mutex;
 
-use super::cell::CellRef;
+use crate::cell::CellRef;
 
 /// Number of shards, each with its own lock.
 const PARTS: usize = 64;

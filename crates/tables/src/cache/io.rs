@@ -1,12 +1,14 @@
 //! The I/O that the record cache requests from its shell.
 
+use std::ops::Bound;
+
 use base::Mono;
 use bytes::Bytes;
-use storage::TableId;
+use storage::{BackendError, Stored, TableId};
+use tokio::sync::oneshot;
 
-use super::cell::CellRef;
 use crate::arbiter::Evicted;
-use crate::scan::Page;
+use crate::cell::CellRef;
 
 /// A record that is to be read from the storage.
 #[derive(Clone)]
@@ -22,13 +24,26 @@ pub struct Load {
     pub stale: u32,
 }
 
+/// Records as the storage has them.
+pub type Rows = Vec<(Bytes, Stored)>;
+
+/// A part of a table that is to be read from the storage.
+#[derive(Debug)]
+pub struct Page {
+    pub table: TableId,
+    pub from: Bound<Vec<u8>>,
+    pub count: usize,
+    /// The response channel. It is dropped if the page will not be read.
+    pub answer: oneshot::Sender<Result<Rows, BackendError>>,
+}
+
 /// I/O on behalf of the cache. No method calls back into the cache before it returns.
 pub trait CacheIo: Send + Sync {
-    /// Loads the record and calls [`Cache::loaded`]. After a stale read it waits first.
+    /// Loads the record and calls [`Cache::loaded`](super::Cache::loaded). After a stale read it waits first.
     fn load(&self, load: Load);
-    /// Raises these fences, retrying as long as necessary, then calls [`Cache::raised`].
+    /// Raises these fences, retrying as long as necessary, then calls [`Cache::raised`](super::Cache::raised).
     fn raise(&self, evicted: Vec<Evicted>);
-    /// Calls [`Cache::look`] at the given time.
+    /// Calls [`Cache::look`](super::Cache::look) at the given time.
     fn look_at(&self, at: Mono);
     /// Requests a flush. `soon` means that a caller is waiting for it.
     fn flush(&self, soon: bool);

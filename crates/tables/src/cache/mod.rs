@@ -3,28 +3,28 @@
 //!
 //! | module | purpose |
 //! |---|---|
-//! | [`permit`] | the state machine of one record's grant |
-//! | [`cell`] | a cached record |
-//! | [`erased`] | a table without its types |
-//! | [`index`] | the map from record id to cell |
+//! | `index` | the map from record id to cell |
 //! | [`lease`] | the lease deadline |
-//! | [`io`] | the I/O that the cache requests |
-//! | [`hold`] | records as distributed locks |
-//! | [`fence_barrier`] | delays loads until evicted providers are fenced |
-//! | [`eviction`] | evicts unused records |
-//! | [`session`] | handles global-cache messages and session events |
+//! | `io` | the I/O that the cache requests |
+//! | `hold` | records as distributed locks |
+//! | `fence_barrier` | delays loads until evicted providers are fenced |
+//! | `eviction` | evicts unused records |
+//! | `session` | handles global-cache messages and session events |
 //! | [`waiter`] | waiting for records and pinning them |
+//! | `calls` | commit and abort callbacks |
+//! | `effects` | the effects of commits that are not durable yet |
+//! | `queue` | serializes transactions that conflict repeatedly |
 
-pub mod cell;
+pub(crate) mod calls;
 mod counts;
-mod erased;
+mod effects;
 mod eviction;
 mod fence_barrier;
 mod hold;
 mod index;
-mod io;
+pub(crate) mod io;
 pub mod lease;
-pub mod permit;
+pub(crate) mod queue;
 mod session;
 pub mod waiter;
 
@@ -38,27 +38,31 @@ use storage::{BackendError, StoreError, Stored, TableId};
 use tokio::sync::{Notify, Semaphore};
 
 use crate::arbiter::{Arbiter, Evicted, ToArbiter};
+use crate::cell::permit::{Action, Event, Facts};
+use crate::cell::{Cell, CellRef, Held, Kept};
 use crate::error::Error;
 use crate::flush::pipeline::{Pipeline, SealedBatch};
 use crate::game_clock::GameClock;
 use crate::record::Durability;
-use crate::scan::SCANS_MAX;
 use crate::schema::keep;
-use crate::tx::{Calls, PendingEffects, Queue};
-use cell::{Cell, CellRef, Held, Kept};
+use calls::Calls;
+use effects::PendingEffects;
 use eviction::Evictor;
 use fence_barrier::FenceBarrier;
 use index::Index;
 use lease::AtomicLease;
-use permit::{Action, Event, Facts};
+use queue::Queue;
 
+#[doc(hidden)]
+pub use crate::cell::{self, ErasedTable, Meta, permit};
 pub use counts::Counts;
-pub use erased::{ErasedTable, Meta};
 pub use hold::Hold;
 pub use io::{CacheIo, Load};
 
 /// Number of stale reads after which a load fails.
 const STALE_MAX: u32 = 100;
+/// Scans of one database at a time; others wait.
+const SCANS_MAX: usize = 16;
 
 /// A provider's record cache.
 pub struct Cache {
@@ -144,6 +148,11 @@ impl Cache {
 
     pub fn now(&self) -> Mono {
         (self.clock)()
+    }
+
+    /// Returns the game time, which is the wall clock if the database has no game clock.
+    pub(crate) fn game_unix_micros(&self) -> u64 {
+        self.game_clock.get().map_or_else(node::clock::unix_micros, GameClock::unix_micros)
     }
 
     /// Returns the record's cell, creating it if necessary.

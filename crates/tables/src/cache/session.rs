@@ -2,9 +2,9 @@
 
 use base::{Epoch, Fence, Mono};
 
-use super::permit::Event;
 use super::{Cache, CellRef};
 use crate::arbiter::{ArbiterListener, Evicted, FromArbiter, Mode, ToArbiter};
+use crate::cell::permit::Event;
 use crate::error::Error;
 
 impl Cache {

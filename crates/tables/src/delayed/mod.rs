@@ -26,13 +26,10 @@ use storage::TableId;
 use tokio::sync::{Notify, watch};
 
 use crate::auto_key::{AutoKey, Given};
-use crate::cache::ErasedTable;
+use crate::cell::ErasedTable;
 use crate::error::Error;
 use crate::game_clock::GameClock;
-use crate::key::Key;
-use crate::record::{Durability, Record};
-use crate::schema::registry::Registrar;
-use crate::table::Table;
+use crate::table::{Registrar, RemovalSchedule, Table};
 use crate::tx::{CacheHandle, Tx};
 use sweeper::{Known, Totals, due};
 
@@ -138,12 +135,6 @@ impl Delayed {
         })
     }
 
-    /// Enables removals of this table's records on this provider.
-    pub fn register(&self, erased: Arc<dyn ErasedTable>) {
-        let id = erased.meta().id;
-        self.tables.lock().insert(id, erased);
-    }
-
     pub fn totals(&self) -> Totals {
         let totals = *self.totals.lock();
         Totals { removed: totals.removed + self.removed_by_game_clock.load(Ordering::Relaxed), ..totals }
@@ -167,15 +158,24 @@ impl Delayed {
             known.wait_for(Option::is_some).await.map(drop).map_err(|_| Error::Stopping)
         })))
     }
+}
 
-    /// Schedules the removal, replacing any earlier schedule.
+impl RemovalSchedule for Delayed {
+    fn register(&self, erased: Arc<dyn ErasedTable>) {
+        let id = erased.meta().id;
+        self.tables.lock().insert(id, erased);
+    }
+
     fn schedule(
-        self: &Arc<Self>,
+        self: Arc<Self>,
         tx: &mut Tx,
         record: u128,
-        what: DueRow,
+        table: TableId,
+        key: Vec<u8>,
         delay: Duration,
     ) -> Result<(), Error> {
+        let delay_micros = u64::try_from(delay.as_micros()).unwrap_or(u64::MAX);
+        let game_unix_micros = tx.now_unix_micros().saturating_add(delay_micros);
         let known = self.time(tx)?;
         let delay_ms = u64::try_from(delay.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX);
         let due = due(known, self.cache_handle.now(), self.interval, delay_ms);
@@ -184,72 +184,12 @@ impl Delayed {
         if before > 0 && before != due {
             self.due.remove(tx, &(before, record))?;
         }
-        self.due.put(tx, &(due, record), what)
+        self.due.put(tx, &(due, record), DueRow { table: table.0, key, game_unix_micros })
     }
 
-    /// Cancels the removal. Returns whether one was scheduled.
     fn cancel(&self, tx: &mut Tx, record: u128) -> Result<bool, Error> {
         let Some(scheduled) = self.scheduled.get(tx, &record)? else { return Ok(false) };
         self.due.remove(tx, &(scheduled.due, record))?;
         self.scheduled.remove(tx, &record)
-    }
-}
-
-impl<K: Key, V: Record<Key = K>> Table<K, V> {
-    /// Schedules the record's removal after `delay`, as part of the transaction. The schedule survives this
-    /// provider, and a second call replaces it. Writing or removing the record does not cancel it: the record
-    /// under that key is removed when the time comes.
-    ///
-    /// Removal is never early, and is late by about two ten-second intervals. Time during which no provider
-    /// ran does not count. A delay of centuries means never. When a test advances the
-    /// [`GameClock`] past the deadline, the record is removed at once.
-    ///
-    /// ```
-    /// # use std::time::Duration;
-    /// # use tables::{Error, Record, Table, Tx};
-    /// # #[derive(Clone, PartialEq, prost::Message, Record)]
-    /// # #[record(crate = "tables", table = "mail", id = 1, key = u64)]
-    /// # pub struct Mail { #[prost(string, tag = "1")] pub text: String }
-    /// fn send(mails: &Table<u64, Mail>, tx: &mut Tx, number: u64, mail: Mail) -> Result<(), Error> {
-    ///     mails.put(tx, &number, mail)?;
-    ///     mails.remove_later(tx, &number, Duration::from_secs(30 * 24 * 3_600))
-    /// }
-    /// ```
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Unfit`] for a memory-only table; otherwise as for [`put`](Self::put).
-    pub fn remove_later(&self, tx: &mut Tx, key: &K, delay: Duration) -> Result<(), Error> {
-        let delayed = self.delayed(tx)?;
-        let (record, bytes) = self.named(tx, key)?;
-        let delay_micros = u64::try_from(delay.as_micros()).unwrap_or(u64::MAX);
-        let game_unix_micros = tx.now_unix_micros().saturating_add(delay_micros);
-        delayed.schedule(tx, record, DueRow { table: V::ID.0, key: bytes, game_unix_micros }, delay)
-    }
-
-    /// Cancels a delayed removal. Returns whether one was scheduled.
-    ///
-    /// # Errors
-    ///
-    /// As for [`remove_later`](Self::remove_later).
-    pub fn cancel_removal(&self, tx: &mut Tx, key: &K) -> Result<bool, Error> {
-        let delayed = self.delayed(tx)?;
-        let (record, _) = self.named(tx, key)?;
-        delayed.cancel(tx, record)
-    }
-
-    #[deprecated(note = "renamed to `cancel_removal`")]
-    #[doc(hidden)]
-    pub fn keep(&self, tx: &mut Tx, key: &K) -> Result<bool, Error> {
-        self.cancel_removal(tx, key)
-    }
-
-    fn delayed(&self, tx: &mut Tx) -> Result<Arc<Delayed>, Error> {
-        let unfit = |what| Error::Unfit { table: V::TABLE, what };
-        match &self.later {
-            _ if V::DURABILITY == Durability::Memory => Err(tx.refuse(unfit("it is in memory only"))),
-            Some(delayed) => Ok(delayed.clone()),
-            None => Err(tx.refuse(unfit("it is internal to the framework"))),
-        }
     }
 }

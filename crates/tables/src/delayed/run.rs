@@ -10,7 +10,7 @@ use storage::TableId;
 
 use super::sweeper::{Action, Counted, Event, Row, Sweeper};
 use super::{Counter, Delayed, DueRow};
-use crate::cache::cell::CellRef;
+use crate::cell::CellRef;
 use crate::error::Error;
 use crate::tx::{Attempt, Options, Tx};
 

@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use crossbeam::utils::CachePadded;
 use parking_lot::{Mutex, MutexGuard};
 
-use crate::cache::cell::CellRef;
+use crate::cell::CellRef;
 use crate::history::By;
 use crate::history::line::{PendingChange, PendingRow};
 
@@ -76,12 +76,6 @@ pub struct Taken {
     pub commits: u64,
     /// By how many bytes the records have grown in memory.
     pub grown: isize,
-}
-
-impl std::fmt::Debug for crate::cache::cell::Cell {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Cell").field("record", &self.record).finish_non_exhaustive()
-    }
 }
 
 impl Default for Open {

@@ -8,9 +8,20 @@ use storage::{Batch, Change, Csn, Granted, TableId};
 use tokio::sync::watch;
 
 use super::open::{Open, Taken};
-use crate::cache::cell::Written;
+use crate::cell::Written;
 use crate::error::Error;
 use crate::history::line::PendingRow;
+
+/// A commit.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Committed {
+    /// The batch that makes its reads and writes durable, provided that no more than `losses` sessions are
+    /// lost.
+    pub cut: u64,
+    pub losses: u64,
+    /// Whether the result must wait for durability.
+    pub waits: bool,
+}
 
 /// How far commits are durable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -104,7 +115,8 @@ impl SealedBatch {
 
 impl Pipeline {
     pub fn new(node: NodeId) -> Self {
-        let (open, state) = (Open::default(), Mutex::default());
+        let open = Open::default();
+        let state = Mutex::default();
         let durable = watch::channel(Durable::default()).0;
         Self { open, node, state, durable, cut: AtomicU64::new(0), losses: AtomicU64::new(0) }
     }
@@ -181,7 +193,8 @@ impl Pipeline {
         let first = Csn(state.csn.0 + 1);
         let last = Csn(state.csn.0 + commits.max(1));
         state.csn = last;
-        let (node, losses) = (self.node.clone(), self.losses());
+        let node = self.node.clone();
+        let losses = self.losses();
         Some(SealedBatch { cut, commits, node, fence, first, last, changes, lines, grown, losses })
     }
 

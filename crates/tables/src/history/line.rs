@@ -6,7 +6,7 @@ use prost::Message;
 use storage::{Change, Granted, RECORD_BYTES_MAX, TableId};
 
 use super::{By, Row, RowChange, RowKey};
-use crate::cache::cell::{Cell, Written};
+use crate::cell::{Cell, Written};
 use crate::key::Key;
 use crate::record::Record;
 

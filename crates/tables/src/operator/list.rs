@@ -11,9 +11,8 @@ use storage::{KEY_BYTES_MAX, TableId};
 
 use super::key::{bytes_of, hex};
 use super::write::operator_and_reason;
-use super::{CatalogEntry, KeyCodec, RecordFailure, RecordRequest};
+use super::{JsonTable, KeyCodec, RecordFailure, RecordRequest};
 use crate::cache::Cache;
-use crate::db::Db;
 use crate::error::Error;
 use crate::history::{Position, Row, RowChange, RowKey};
 use crate::key::Key;
@@ -42,8 +41,8 @@ struct Cursor<'a> {
 }
 
 impl<'a> Cursor<'a> {
-    fn new(db: &'a Db, table: TableId, from: Bound<Vec<u8>>) -> Self {
-        Self { cache: db.cache_handle().cache(), table, from: Some(from), count: READ_FIRST }
+    fn new(cache: &'a Cache, table: TableId, from: Bound<Vec<u8>>) -> Self {
+        Self { cache, table, from: Some(from), count: READ_FIRST }
     }
 
     async fn next(&mut self) -> Result<Option<Rows>, Error> {
@@ -57,11 +56,11 @@ impl<'a> Cursor<'a> {
     }
 }
 
-fn check_stored(table: &CatalogEntry) -> Result<(), RecordFailure> {
-    if table.info.durability != Durability::Memory {
+fn check_stored(table: &JsonTable) -> Result<(), RecordFailure> {
+    if table.entry.info.durability != Durability::Memory {
         return Ok(());
     }
-    let name = table.info.name;
+    let name = table.entry.info.name;
     Err(RecordFailure::Invalid(format!(
         "failed to list table {name}: it is in memory only; read single records"
     )))
@@ -69,8 +68,8 @@ fn check_stored(table: &CatalogEntry) -> Result<(), RecordFailure> {
 
 /// Returns the next records of a table.
 pub(super) async fn scan(
-    db: &Db,
-    table: &CatalogEntry,
+    cache: &Cache,
+    table: &JsonTable,
     request: &RecordRequest,
 ) -> Result<Value, RecordFailure> {
     check_stored(table)?;
@@ -84,7 +83,7 @@ pub(super) async fn scan(
         .transpose()
     {
         Ok(Some(key)) if key.len() > KEY_BYTES_MAX => {
-            Err(Error::Key { table: table.info.name, bytes: key.len() }.into())
+            Err(Error::Key { table: table.entry.info.name, bytes: key.len() }.into())
         }
         encoded => encoded.map_err(|why| table.bad_key(&why)),
     };
@@ -95,7 +94,9 @@ pub(super) async fn scan(
         _ if start.is_empty() => Bound::Unbounded,
         _ => Bound::Included(start),
     };
-    let (mut cursor, mut records, mut bytes) = (Cursor::new(db, table.info.id, from), Vec::<Value>::new(), 0);
+    let mut cursor = Cursor::new(cache, table.entry.info.id, from);
+    let mut records = Vec::<Value>::new();
+    let mut bytes = 0;
     while let Some(rows) = cursor.next().await? {
         for (key, stored) in rows {
             let is_within = key.starts_with(&prefix);
@@ -113,8 +114,8 @@ pub(super) async fn scan(
 /// Returns the changes of one record in the next rows of the history. The history has no index by record, so
 /// a page may be empty and still have a `next`.
 pub(super) async fn history(
-    db: &Db,
-    table: &CatalogEntry,
+    cache: &Cache,
+    table: &JsonTable,
     request: &RecordRequest,
 ) -> Result<Value, RecordFailure> {
     check_stored(table)?;
@@ -126,7 +127,7 @@ pub(super) async fn history(
             return Err(RecordFailure::Invalid("`after` must be the `next` of an earlier reply".to_owned()));
         }
     };
-    let mut cursor = Cursor::new(db, Row::ID, from);
+    let mut cursor = Cursor::new(cache, Row::ID, from);
     let until = cursor.cache.now() + HISTORY_TIME_MAX;
     let (mut changes, mut bytes, mut next) = (Vec::new(), 0, None);
     'rows: while let Some(rows) = cursor.next().await? {
@@ -134,7 +135,7 @@ pub(super) async fn history(
             let damaged = || RecordFailure::Failed(format!("failed to decode history row {}", hex(&id)));
             let row = Row::decode(stored.value).map_err(|_| damaged())?;
             for change in
-                row.changes.iter().filter(|change| change.table() == table.info.id && change.key == key)
+                row.changes.iter().filter(|change| change.table() == table.entry.info.id && change.key == key)
             {
                 let row_key = RowKey::decode(&mut &id[..]).ok_or_else(damaged)?;
                 bytes += id.len() + row.handler.len() + change.value.as_ref().map_or(0, Vec::len);
@@ -148,12 +149,12 @@ pub(super) async fn history(
     }
     changes.sort_by(|a, b| a["position"].as_str().cmp(&b["position"].as_str()));
     Ok(
-        json!({ "key": table.key_json(&key), "complete": table.info.history, "changes": changes, "next": next }),
+        json!({ "key": table.key_json(&key), "complete": table.entry.info.history, "changes": changes, "next": next }),
     )
 }
 
 fn change_json(
-    table: &CatalogEntry,
+    table: &JsonTable,
     key: &RowKey,
     row: &Row,
     change: &RowChange,

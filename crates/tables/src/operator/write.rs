@@ -4,14 +4,13 @@
 use serde_json::{Value, json};
 
 use super::json::Parsed;
-use super::{CatalogEntry, KeyCodec, RecordFailure, RecordOperation, RecordRequest};
-use crate::cache::cell::{CellRef, Held};
-use crate::db::Db;
+use super::{JsonTable, KeyCodec, RecordFailure, RecordOperation, RecordRequest};
+use crate::cell::{CellRef, Held};
 use crate::history::By;
 use crate::record::Durability;
 use crate::schema::keep;
 use crate::schema::pieces::pieces;
-use crate::tx::Tx;
+use crate::tx::{Attempt, CacheHandle, Options, Tx};
 
 const REASON_BYTES_MAX: usize = 1_024;
 /// Starts the handler field of an operator's history row. A handler's name has no space.
@@ -19,8 +18,8 @@ const OPERATOR: &str = "operator ";
 
 /// Executes `set` or `delete`.
 pub(super) async fn write(
-    db: &Db,
-    table: &CatalogEntry,
+    cache: &CacheHandle,
+    table: &JsonTable,
     request: &RecordRequest,
 ) -> Result<Value, RecordFailure> {
     check(table, request)?;
@@ -28,8 +27,9 @@ pub(super) async fn write(
     let parse = || table.values().parse(&request.value).map_err(|why| bad_value(table, &why));
     let given = (request.operation == RecordOperation::Set).then(parse).transpose()?;
     let shown = table.key_json(&key);
-    let written = db.run(|tx| {
-        let cell = table.cell(tx, &key)?;
+    let mut attempt = Attempt::new(cache.clone(), Options::default());
+    let written = attempt.run(|tx| {
+        let cell = table.entry.cell(tx, &key)?;
         // Unlike a blind `put`, a write after a read preserves the fields of newer game versions.
         let at = tx.read_to_write(cell.clone())?;
         let before = tx.value(at).clone();
@@ -38,7 +38,7 @@ pub(super) async fn write(
         let reply =
             json!({ "key": shown, "before": table.value_json(&before)?, "value": table.value_json(&after)? });
         if before.is_some() || after.is_some() {
-            tx.begin_write(at, *table.erased.meta())?;
+            tx.begin_write(at, *table.entry.erased.meta())?;
             *tx.value_mut(at) = after;
             record(tx, table, request, KeyCodec::display(&shown));
         }
@@ -47,38 +47,33 @@ pub(super) async fn write(
     written.await
 }
 
-fn check(table: &CatalogEntry, request: &RecordRequest) -> Result<(), RecordFailure> {
-    let why = if table.info.internal {
+fn check(table: &JsonTable, request: &RecordRequest) -> Result<(), RecordFailure> {
+    let why = if table.entry.info.internal {
         "it belongs to the framework and is read-only".to_owned()
-    } else if table.info.durability == Durability::Memory {
+    } else if table.entry.info.durability == Durability::Memory {
         "it is in memory only, so the write could be neither durable nor recorded".to_owned()
     } else if request.reason.trim().is_empty() || request.reason.len() > REASON_BYTES_MAX {
         format!("a write needs a reason of 1 to {REASON_BYTES_MAX} bytes")
     } else {
         return Ok(());
     };
-    Err(RecordFailure::Invalid(format!("failed to write table {}: {why}", table.info.name)))
+    Err(RecordFailure::Invalid(format!("failed to write table {}: {why}", table.entry.info.name)))
 }
 
-fn bad_value(table: &CatalogEntry, why: &str) -> RecordFailure {
-    RecordFailure::Invalid(format!("invalid value for table {}: {why}", table.info.name))
+fn bad_value(table: &JsonTable, why: &str) -> RecordFailure {
+    RecordFailure::Invalid(format!("invalid value for table {}: {why}", table.entry.info.name))
 }
 
 /// Returns `base` with the given fields replaced.
-fn new_value(
-    table: &CatalogEntry,
-    cell: &CellRef,
-    base: &Held,
-    given: &Parsed,
-) -> Result<Held, RecordFailure> {
+fn new_value(table: &JsonTable, cell: &CellRef, base: &Held, given: &Parsed) -> Result<Held, RecordFailure> {
     let base = base.as_ref().map(|base| base.encode()).unwrap_or_default();
     let base = pieces(&base).map_err(|_| bad_value(table, "the stored record is malformed"))?;
     let others = base.iter().filter(|piece| !given.tags.contains(&piece.tag)).map(|piece| piece.whole);
     let bytes = others.chain([&given.bytes[..]]).collect::<Vec<_>>().concat();
-    let value = table.erased.decode(&bytes).map_err(|error| bad_value(table, &error.to_string()))?;
+    let value = table.entry.erased.decode(&bytes).map_err(|error| bad_value(table, &error.to_string()))?;
     let kept = cell.lock().kept.clone();
     if let (Some(kept), Some(value)) = (kept, &value)
-        && keep::merged(table.erased.shape(), &kept, &value.encode()).dropped > 0
+        && keep::merged(table.entry.erased.shape(), &kept, &value.encode()).dropped > 0
     {
         let why = "it would drop list elements that have fields of a newer game version; write it at a provider \
                    of that version";
@@ -88,9 +83,11 @@ fn new_value(
 }
 
 /// Adds the history row and the log line to the transaction.
-fn record(tx: &mut Tx, table: &CatalogEntry, request: &RecordRequest, key: String) {
-    let (table, operation) = (table.info.name, request.operation.name());
-    let (operator, reason) = (request.operator.replace(' ', "_"), request.reason.clone());
+fn record(tx: &mut Tx, table: &JsonTable, request: &RecordRequest, key: String) {
+    let table = table.entry.info.name;
+    let operation = request.operation.name();
+    let operator = request.operator.replace(' ', "_");
+    let reason = request.reason.clone();
     tx.require(Durability::Sync);
     tx.force_history(By {
         account: String::new(),

@@ -5,12 +5,10 @@
 //! |---|---|
 //! | [`scheduler`] | the delivery scheduler (a core) |
 //! | [`deliver`] | one delivery |
-//! | [`open`] | opening an outbox |
 //! | [`pump`] | the task of one outbox |
 //! | [`watch`] | scans the storage for orphaned entries |
 
 mod deliver;
-mod open;
 mod pump;
 pub mod scheduler;
 mod watch;
@@ -32,10 +30,8 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use crate::auto_key::{AutoKey, Given};
-use crate::db::OpenError;
-use crate::error::Error;
-use crate::schema::registry::Registrar;
-use crate::table::Table;
+use crate::error::{Error, OpenError};
+use crate::table::{Registrar, Table};
 use crate::tx::{CacheHandle, Tx};
 use deliver::Deliver;
 use scheduler::{Name, WAITING_MAX};

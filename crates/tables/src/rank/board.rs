@@ -10,7 +10,6 @@ use super::{
     EXTRA_BYTES_MAX, Entry, GroupKey, KEPT_MAX, MEMBER_BYTES_MAX, PERIOD_BYTES_MAX, Remembered, TOTAL,
 };
 use super::{Tables, view::View};
-use crate::db::{Db, OpenError};
 use crate::error::Error;
 use crate::groups::Groups;
 use crate::key::Key;
@@ -60,7 +59,7 @@ impl Default for LeaderboardConfig {
 
 impl LeaderboardConfig {
     /// Validates the settings.
-    fn rules(&self) -> Result<Rules, &'static str> {
+    pub(crate) fn rules(&self) -> Result<Rules, &'static str> {
         if self.size == 0 {
             return Err("`size` must be at least 1");
         }
@@ -166,41 +165,22 @@ impl<K> std::fmt::Debug for Leaderboard<K> {
     }
 }
 
-impl Db {
-    /// Opens a leaderboard in the period `total`. Handles opened separately under one name need the same
-    /// `groups` and have separate caches.
-    ///
-    /// # Errors
-    ///
-    /// [`OpenError::Leaderboard`], [`OpenError::Groups`].
-    pub fn leaderboard<K: Key>(
-        &self,
+impl<K: Key> Leaderboard<K> {
+    /// Returns a leaderboard in the period `total`. `rules` are those of `config`.
+    pub(crate) fn new(
         name: &str,
         config: LeaderboardConfig,
-    ) -> Result<Leaderboard<K>, OpenError> {
-        let bad = |what| OpenError::Leaderboard { name: name.to_owned(), what };
-        let rules = config.rules().map_err(bad)?;
-        let groups = self.groups(name, config.groups)?;
-        let (tables, cache_handle) = (self.rank_tables(), self.cache_handle().clone());
+        rules: Rules,
+        groups: Groups,
+        tables: Tables,
+        cache_handle: CacheHandle,
+    ) -> Self {
         let views = Views::default();
         let shared = Shared { name: name.to_owned(), config, rules, groups, tables, cache_handle, views };
         let view = shared.views.of(TOTAL);
-        Ok(Leaderboard { shared: Arc::new(shared), period: TOTAL.into(), view, member: PhantomData })
+        Self { shared: Arc::new(shared), period: TOTAL.into(), view, member: PhantomData }
     }
-}
 
-impl Db {
-    fn rank_tables(&self) -> Tables {
-        let (divided, delayed) = self.divided();
-        let new = || Tables {
-            groups: self.registrar().table().with_removals(delayed),
-            scores: self.registrar().table().with_removals(delayed),
-        };
-        divided.ranks.get_or_init(new).clone()
-    }
-}
-
-impl<K: Key> Leaderboard<K> {
     /// Returns this leaderboard in another period, such as `2026-49` or `season-3`. Each period starts empty.
     ///
     /// # Errors

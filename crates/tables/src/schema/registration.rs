@@ -6,7 +6,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::sync::watch;
 
 use crate::error::Error;
-use crate::tx::Tx;
 
 /// The registration state of a table or partitioning.
 #[derive(Debug)]
@@ -46,12 +45,8 @@ impl Registration {
         known.ok().flatten().unwrap_or(Err(Error::Stopping))
     }
 
-    /// Makes a transaction wait for the registration, or fails it if that was rejected.
-    pub fn hold(self: &Arc<Self>, tx: &mut Tx) -> Error {
-        if let Some(Err(error)) = &*self.result.borrow() {
-            return tx.refuse(error.clone());
-        }
-        let registration = self.clone();
-        tx.wait_for(Box::pin(async move { registration.wait().await }))
+    /// Returns the error if the registration was rejected.
+    pub fn rejection(&self) -> Option<Error> {
+        self.result.borrow().clone()?.err()
     }
 }

@@ -6,20 +6,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use parking_lot::Mutex;
 use storage::{Backend, BackendError, StoreError, UNFINISHED};
 
 use super::groups::{self, GroupMismatch, Grouping};
 use super::registration::Registration;
 use super::shape::TableShape;
 use super::{check, stored};
-use crate::cache::Cache;
 use crate::error::Error;
-use crate::key::Key;
-use crate::operator::Catalog;
-use crate::record::{Durability, Record};
-use crate::shell;
-use crate::table::Table;
 
 /// A pending registration and the handle that receives its result.
 #[derive(Debug)]
@@ -43,73 +36,6 @@ pub struct Registered {
     pub tables: usize,
 }
 
-/// Creates the tables of one database and has each registered.
-#[derive(Clone)]
-pub(crate) struct Registrar {
-    cache: Arc<Cache>,
-    work: Arc<shell::Shared>,
-    /// The registrations of all persistent tables and partitionings.
-    registrations: Arc<Mutex<Vec<Arc<Registration>>>>,
-    catalog: Arc<Catalog>,
-}
-
-impl Registrar {
-    pub fn new(cache: Arc<Cache>, work: Arc<shell::Shared>) -> Self {
-        Self { cache, work, registrations: Arc::default(), catalog: Arc::default() }
-    }
-
-    /// Returns every table that was created.
-    pub fn catalog(&self) -> &Catalog {
-        &self.catalog
-    }
-
-    /// Creates a table, which is unusable until it is registered.
-    pub fn table<K: Key, V: Record<Key = K>>(&self) -> Table<K, V> {
-        let registration = match V::DURABILITY {
-            // Memory tables are not stored, so they need no registration.
-            Durability::Memory => Registration::open(),
-            _ => Registration::pending(),
-        };
-        if !registration.is_open() {
-            self.registrations.lock().push(registration.clone());
-            let subject = Subject::Table(TableShape::of::<V>());
-            self.work.register(Waiting { subject, registration: registration.clone() });
-        }
-        let table = Table::new(self.cache.clone(), registration);
-        self.catalog.add(table.clone());
-        table
-    }
-
-    /// Registers a partitioning, which is unusable until the storage confirms its count.
-    pub fn groups(&self, grouping: Grouping) -> Arc<Registration> {
-        let registration = Registration::pending();
-        self.registrations.lock().push(registration.clone());
-        self.work
-            .register(Waiting { subject: Subject::Groups(grouping), registration: registration.clone() });
-        registration
-    }
-
-    /// Waits until each is registered.
-    pub async fn registered(&self) -> Result<(), Error> {
-        let all = self.registrations.lock().clone();
-        let mut refused = Vec::new();
-        for registration in all {
-            let result = tokio::select! {
-                biased;
-                result = registration.wait() => result,
-                () = self.cache.stopped() => Err(Error::Stopping),
-            };
-            match result {
-                Ok(()) => {}
-                Err(Error::Schema(words)) if refused.contains(&words) => {}
-                Err(Error::Schema(words)) => refused.push(words),
-                Err(error) => return Err(error),
-            }
-        }
-        if refused.is_empty() { Ok(()) } else { Err(Error::Schema(refused.join("\n"))) }
-    }
-}
-
 /// The result of one registration attempt.
 enum Outcome {
     All(Registered),
@@ -124,7 +50,8 @@ enum Outcome {
 pub(crate) async fn register(
     backend: &dyn Backend,
     mut waiting: Vec<Waiting>,
-    (first, most): (Duration, Duration),
+    first: Duration,
+    most: Duration,
     on_registered: impl Fn(Registered),
 ) {
     let (mut wait, mut warned) = (first, false);

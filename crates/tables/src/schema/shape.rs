@@ -6,9 +6,6 @@ use std::fmt;
 
 use storage::TableId;
 
-use crate::key::Key;
-use crate::record::Record;
-
 /// A protobuf scalar type. An enumeration is an `Int32`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Scalar {
@@ -149,12 +146,6 @@ pub struct TableShape {
 }
 
 impl TableShape {
-    /// Of a record.
-    pub fn of<V: Record>() -> Self {
-        let names = std::iter::once(&V::TABLE).chain(V::WAS).map(|name| (*name).to_owned()).collect();
-        Self { id: V::ID, names, key: V::Key::shape(), graph: graph::<V>() }
-    }
-
     /// The table's current name.
     pub fn name(&self) -> &str {
         self.names.first().map_or("", String::as_str)

@@ -6,13 +6,14 @@
 use parking_lot::{ArcMutexGuard, RawMutex};
 use storage::RECORD_BYTES_MAX;
 
-use super::calls::Call;
 use super::set::{Entry, Set};
 use super::{Level, Tx};
 use crate::arbiter::Mode;
-use crate::cache::cell::{Cell, CellRef, Held, address};
+use crate::cache::calls::Call;
+use crate::cell::{Cell, CellRef, Held, address};
 use crate::error::Error;
 use crate::flush::open::Joined;
+use crate::flush::pipeline::Committed;
 use crate::history::By;
 use crate::history::line::PendingChange;
 use crate::record::Durability;
@@ -32,17 +33,6 @@ pub enum Finish {
     NoLease,
     /// It can't be committed.
     Refused(Error),
-}
-
-/// A commit.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Committed {
-    /// The batch that makes its reads and writes durable, provided that no more than `losses` sessions are
-    /// lost.
-    pub cut: u64,
-    pub losses: u64,
-    /// Whether the result must wait for durability.
-    pub waits: bool,
 }
 
 /// Why a record fails validation.

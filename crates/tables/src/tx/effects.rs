@@ -1,32 +1,7 @@
 //! Effects: closures that run once a commit may be acknowledged, which for some commits is only when they are
 //! durable.
 
-use std::sync::atomic::{AtomicU64, Ordering};
-
-use parking_lot::Mutex;
-
-use super::calls::Call;
 use super::{Committed, Tx};
-use crate::cache::Cache;
-
-/// Commits whose effects may wait for durability at one time. The effects of further commits are dropped.
-const WAITING_MAX: usize = 65_536;
-
-/// The effects of commits that are not durable yet. They run even if the transaction's caller stops waiting,
-/// because the commit remains.
-#[derive(Default)]
-pub(crate) struct PendingEffects {
-    waiting: Mutex<Vec<(Committed, Vec<Call>)>>,
-    /// The last durable batch. It changes under the lock, so that no commit waits for a batch that has passed.
-    durable: AtomicU64,
-}
-
-impl PendingEffects {
-    /// Drops the effects that can no longer run.
-    pub fn clear(&self) {
-        self.waiting.lock().clear();
-    }
-}
 
 impl Tx {
     /// Runs `effect` once after the commit. Unlike [`on_commit`](Self::on_commit), it waits until the commit is
@@ -50,36 +25,7 @@ impl Tx {
 
     /// Runs the effects of a commit, or keeps them until it is durable. Call it without record locks.
     pub(super) fn release_effects(&mut self, committed: Committed) {
-        let (effects, cache) = (self.take_effects(), &self.cache);
-        if committed.waits {
-            let mut waiting = cache.effects.waiting.lock();
-            if committed.cut > cache.effects.durable.load(Ordering::Relaxed) {
-                if waiting.len() < WAITING_MAX {
-                    return waiting.push((committed, effects));
-                }
-                return tracing::warn!("too many commits wait for the storage; dropping the effects of one");
-            }
-        }
-        cache.run_effects(committed, effects);
-    }
-}
-
-impl Cache {
-    /// Runs the effects of the commits up to the durable batch `cut`.
-    pub(crate) fn release_effects(&self, cut: u64) {
-        let mut waiting = self.effects.waiting.lock();
-        self.effects.durable.fetch_max(cut, Ordering::Relaxed);
-        let ready: Vec<_> = waiting.extract_if(.., |(committed, _)| committed.cut <= cut).collect();
-        drop(waiting);
-        for (committed, effects) in ready {
-            self.run_effects(committed, effects);
-        }
-    }
-
-    fn run_effects(&self, committed: Committed, effects: Vec<Call>) {
-        if committed.waits && committed.losses != self.pipeline.losses() {
-            return tracing::warn!("a commit was lost before it became durable; dropping its effects");
-        }
-        effects.into_iter().for_each(|effect| self.calls.call(effect));
+        let effects = self.take_effects();
+        self.cache.submit_effects(committed, effects);
     }
 }

@@ -2,10 +2,11 @@
 //! otherwise change, and miss the cache in every attempt.
 
 use std::cell::OnceCell;
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
-use crate::auto_key::Taken;
+use parking_lot::Mutex;
 
 #[derive(Default)]
 pub(crate) struct Inputs {
@@ -22,5 +23,23 @@ impl Inputs {
     pub fn for_retry(self) -> Self {
         let carried = self.drawn.into_iter().chain(self.carried).collect();
         Self { now: self.now, drawn: Vec::new(), carried }
+    }
+}
+
+/// The IDs of one sequence that were drawn by transactions that did not commit.
+pub(crate) type SpareIds = Arc<Mutex<BTreeSet<u64>>>;
+
+/// Guard that returns an ID to the spare pool unless its transaction commits.
+pub(crate) struct Taken {
+    pub spare: SpareIds,
+    pub number: u64,
+    pub is_used: AtomicBool,
+}
+
+impl Drop for Taken {
+    fn drop(&mut self) {
+        if !*self.is_used.get_mut() {
+            self.spare.lock().insert(self.number);
+        }
     }
 }

@@ -2,25 +2,21 @@
 //!
 //! | module | purpose |
 //! |---|---|
-//! | [`set`] | the read and write set |
-//! | [`savepoint`] | partial rollback |
-//! | [`commit`] | validation and atomic commit |
-//! | [`calls`] | commit and abort callbacks |
-//! | [`inputs`] | the time and the IDs that retries share |
-//! | [`effects`] | closures that run once a commit may be acknowledged |
-//! | [`first`] | the synchronous first attempt |
-//! | [`run`] | the retry loop |
-//! | [`pins`] | acquiring records in order, and pinning them for the next attempt |
-//! | [`waits`] | waiting for the lease, backpressure and durability |
-//! | [`queue`] | serializes transactions that conflict repeatedly |
+//! | `set` | the read and write set |
+//! | `savepoint` | partial rollback |
+//! | `commit` | validation and atomic commit |
+//! | `inputs` | the time and the IDs that retries share |
+//! | `effects` | closures that run once a commit may be acknowledged |
+//! | `fast_path` | the synchronous first attempt |
+//! | `run` | the retry loop |
+//! | `pins` | acquiring records in order, and pinning them for the next attempt |
+//! | `waits` | waiting for the lease, backpressure and durability |
 
-mod calls;
 mod commit;
 mod effects;
 mod fast_path;
 mod inputs;
 mod pins;
-mod queue;
 mod run;
 mod savepoint;
 mod set;
@@ -35,19 +31,20 @@ use crossbeam::utils::CachePadded;
 use storage::KEY_BYTES_MAX;
 
 use crate::arbiter::Mode;
-use crate::cache::cell::{CellRef, Held};
-use crate::cache::{Cache, Meta};
+use crate::cache::{Cache, calls};
+use crate::cell::{CellRef, Held, Meta};
 use crate::error::Error;
 use crate::history::By;
 use crate::record::Durability;
 
-pub use calls::Calls;
-pub use commit::{Committed, Finish};
-pub(crate) use effects::PendingEffects;
+pub use crate::cache::calls::Calls;
+pub(crate) use crate::cache::queue::in_order;
+pub use crate::cache::queue::{Queue, Queued};
+pub use crate::flush::pipeline::Committed;
+pub use commit::Finish;
 pub(crate) use fast_path::{First, first};
 use inputs::Inputs;
-pub(crate) use queue::in_order;
-pub use queue::{Queue, Queued};
+pub(crate) use inputs::{SpareIds, Taken};
 pub use run::{Attempt, End, OVERTAKEN_MAX, Options, RUN_TIMEOUT};
 pub use savepoint::Savepoint;
 use set::Set;

@@ -11,8 +11,7 @@ use node::trace;
 
 use crate::arbiter::Mode;
 use crate::cache::Cache;
-use crate::cache::cell::{Cell, CellRef, address};
-use crate::cache::waiter::Waiter;
+use crate::cell::{Cell, CellRef, Waiter, address};
 use crate::error::Error;
 
 /// The pins of one wait, released on drop.

@@ -7,15 +7,15 @@ use std::sync::Arc;
 use base::{Mono, Span};
 use parking_lot::Mutex;
 
-use super::calls::Call;
 use super::fast_path::abort;
 use super::inputs::Inputs;
 use super::pins::Pins;
-use super::queue::Queued;
 use super::{CacheHandle, Committed, Finish, Level, Prerequisite, Tx};
 use crate::arbiter::Mode;
 use crate::cache::Cache;
-use crate::cache::cell::{CellRef, address};
+use crate::cache::calls::Call;
+use crate::cache::queue::Queued;
+use crate::cell::{CellRef, address};
 use crate::error::Error;
 use crate::record::Durability;
 

@@ -2,7 +2,7 @@
 
 use hashbrown::HashMap;
 
-use crate::cache::cell::{CellRef, Held, Kept, address};
+use crate::cell::{CellRef, Held, Kept, address};
 
 /// Up to this many records, a linear search is faster than the index.
 const SMALL: usize = 12;

@@ -1,13 +1,26 @@
-//! Waits other than for records: the lease, flush backpressure and durability.
+//! Waits other than for records: registration, the lease, flush backpressure and durability.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use node::trace::{Kind, Span};
 use tokio::time::Instant;
 
-use super::{Committed, RUN_TIMEOUT};
+use super::{Committed, RUN_TIMEOUT, Tx};
 use crate::cache::Cache;
 use crate::error::Error;
+use crate::schema::registration::Registration;
+
+impl Tx {
+    /// Makes the transaction wait for a registration, or fails it if that was rejected.
+    pub(crate) fn wait_for_registration(&mut self, registration: &Arc<Registration>) -> Error {
+        if let Some(error) = registration.rejection() {
+            return self.refuse(error);
+        }
+        let registration = registration.clone();
+        self.wait_for(Box::pin(async move { registration.wait().await }))
+    }
+}
 
 impl Cache {
     /// Whether commits may be made.

@@ -63,7 +63,7 @@ fn commit(cache: &Arc<Cache>, seq: u64) {
     assert!(table.get_or_default(&mut tx, &7).is_err());
     assert!(matches!(tx.finish(false), Finish::NotYet));
     let mut wants = std::mem::take(&mut tx.wants);
-    let waiter = Arc::new(crate::cache::waiter::Waiter::new(1));
+    let waiter = Arc::new(crate::cell::Waiter::new(1));
     cache.want(&mut wants, &waiter);
     let cell = wants[0].0.clone();
     let request = cell.lock().permit.asked().unwrap();

@@ -2,7 +2,7 @@
 
 use storage::TableId;
 
-use super::cell::{CellRef, Held};
+use super::{CellRef, Held};
 use crate::record::Durability;
 use crate::schema::Graph;
 

@@ -12,7 +12,7 @@ pub type Call = Box<dyn FnOnce() + Send>;
 
 /// The callbacks of one attempt.
 #[derive(Default)]
-pub(super) struct Registered {
+pub(crate) struct Registered {
     commit: Vec<Call>,
     abort: Vec<Call>,
     /// Abort callbacks of rolled-back savepoints, which run regardless of the outcome.
@@ -67,7 +67,7 @@ pub struct Calls {
 
 impl Calls {
     /// Queues callbacks. The caller still holds its record locks, which preserves commit order.
-    pub(super) fn push(&self, calls: impl IntoIterator<Item = Call>) {
+    pub(crate) fn push(&self, calls: impl IntoIterator<Item = Call>) {
         let mut queue = self.queue.lock();
         queue.extend(calls);
         self.waiting.store(queue.len(), Ordering::Release);
@@ -94,7 +94,7 @@ impl Calls {
         call
     }
 
-    pub(super) fn call(&self, call: Call) {
+    pub(crate) fn call(&self, call: Call) {
         if let Err(panic) = catch_unwind(AssertUnwindSafe(call)) {
             self.panics.fetch_add(1, Ordering::Relaxed);
             let text = panic_text(&*panic).unwrap_or("no message");

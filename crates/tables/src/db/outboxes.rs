@@ -2,9 +2,9 @@
 
 use std::fmt::Display;
 
-use super::{EntryId, Outbox};
-use crate::db::{Db, OpenError};
-use crate::error::Error;
+use super::Db;
+use crate::error::{Error, OpenError};
+use crate::outbox::{EntryId, Outbox};
 use crate::tx::Tx;
 
 impl Db {
@@ -27,7 +27,7 @@ impl Db {
         T: prost::Message + Default + 'static,
         E: From<Error> + Display + Send + 'static,
     {
-        self.outboxes().within(name, handler)
+        self.shared.outboxes.within(name, handler)
     }
 
     /// Opens an outbox whose `handler` may have external effects. Delivery is at least once: a crash can
@@ -47,6 +47,6 @@ impl Db {
         E: Display + Send + 'static,
         F: Future<Output = Result<(), E>> + Send + 'static,
     {
-        self.outboxes().to(name, handler)
+        self.shared.outboxes.to(name, handler)
     }
 }

@@ -1,5 +1,9 @@
 //! One cached record: its value, its permit and its waiters.
 
+mod erased;
+pub mod permit;
+mod waiter;
+
 use std::any::Any;
 use std::sync::Arc;
 
@@ -8,9 +12,9 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use storage::Granted;
 
-use super::ErasedTable;
-use super::permit::{self, Facts, Permit};
-use super::waiter::Waiter;
+pub use self::erased::{ErasedTable, Meta};
+use self::permit::{Facts, Permit};
+pub use self::waiter::Waiter;
 use crate::arbiter::Mode;
 use crate::record::{Durability, Record};
 
@@ -125,6 +129,12 @@ pub struct Cell {
     pub gone: bool,
     /// Its accounted memory size.
     pub bytes: usize,
+}
+
+impl std::fmt::Debug for Cell {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Cell").field("record", &self.record).finish_non_exhaustive()
+    }
 }
 
 impl Cell {

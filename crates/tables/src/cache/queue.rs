@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tokio::sync::{Mutex, OwnedMutexGuard};
 
 use crate::arbiter::Mode;
-use crate::cache::cell::{CellRef, address};
+use crate::cell::{CellRef, address};
 
 /// Sorts records into the global acquisition order, without duplicates.
 pub(crate) fn in_order(mut all: Vec<(CellRef, Mode)>) -> Vec<(CellRef, Mode)> {
@@ -38,7 +38,7 @@ impl Default for Queue {
 impl Queue {
     /// Locks the stripes of all records in a global order. The locks are fair and are released when the
     /// result is dropped.
-    pub(super) async fn turn(&self, records: impl Iterator<Item = usize>) -> Queued {
+    pub(crate) async fn turn(&self, records: impl Iterator<Item = usize>) -> Queued {
         let mut stripes: Vec<usize> = records.map(|address| (address >> 6) % STRIPES).collect();
         stripes.sort_unstable();
         stripes.dedup();

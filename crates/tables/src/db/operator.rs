@@ -1,0 +1,31 @@
+//! The methods of [`Db`] for operators.
+
+use serde_json::Value;
+
+use super::Db;
+use crate::operator::{self, RecordFailure, RecordRequest, TableInfo};
+
+impl Db {
+    /// Returns the open tables in the order of their ids, including the framework's.
+    pub fn tables(&self) -> Vec<TableInfo> {
+        self.shared.registrar.catalog().all().iter().map(|entry| entry.info.clone()).collect()
+    }
+
+    /// Executes an operator's request. Every reply has the field `table`.
+    ///
+    /// | operation | other fields of the reply |
+    /// |---|---|
+    /// | get | `key`, and `value`, which is null if the record does not exist |
+    /// | set, delete | `key`, `value`, `before`; the write is durable |
+    /// | scan | `records`, each with `key` and `value`; `next` |
+    /// | history | `key`, `complete`, `changes`, `next` |
+    ///
+    /// If `next` is not null, repeat the request with it as `after`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the table is unknown, if the key or the value does not fit it, or if the transaction fails.
+    pub async fn operate(&self, request: &RecordRequest) -> Result<Value, RecordFailure> {
+        operator::execute(self.cache_handle(), self.shared.registrar.catalog(), request).await
+    }
+}

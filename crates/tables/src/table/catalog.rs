@@ -1,0 +1,85 @@
+//! The open tables of a database, with their key and value types erased.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use storage::TableId;
+
+use super::Table;
+use crate::cell::{CellRef, ErasedTable};
+use crate::error::Error;
+use crate::key::Key;
+use crate::record::{Durability, Record};
+use crate::tx::Tx;
+
+/// The lowest id of the framework's own tables.
+const INTERNAL_ID_MIN: u32 = 0xF000_0000;
+
+/// The description of an open table.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct TableInfo {
+    pub name: &'static str,
+    pub id: TableId,
+    /// The key's encoding, as [`Key::shape`] names it.
+    pub key: String,
+    pub durability: Durability,
+    /// Whether the history has every change, and not only those of operators.
+    pub history: bool,
+    /// Whether it belongs to the framework. Operators can only read it.
+    pub internal: bool,
+}
+
+type FindCell = Box<dyn Fn(&mut Tx, &[u8]) -> Result<CellRef, Error> + Send + Sync>;
+
+/// One open table.
+pub(crate) struct CatalogEntry {
+    pub info: TableInfo,
+    pub erased: Arc<dyn ErasedTable>,
+    /// A key type may accept fewer values than its encoding has, as `Account` does.
+    pub is_key: fn(&[u8]) -> bool,
+    find_cell: FindCell,
+}
+
+/// The open tables by id.
+#[derive(Default)]
+pub(crate) struct Catalog(Mutex<BTreeMap<TableId, Arc<CatalogEntry>>>);
+
+impl Catalog {
+    pub fn add<K: Key, V: Record<Key = K>>(&self, table: Table<K, V>) {
+        let info = TableInfo {
+            name: V::TABLE,
+            id: V::ID,
+            key: K::shape(),
+            durability: V::DURABILITY,
+            history: V::HISTORY,
+            internal: V::ID.0 >= INTERNAL_ID_MIN,
+        };
+        let erased = table.erased().clone();
+        let find_cell = Box::new(move |tx: &mut Tx, key: &[u8]| {
+            let key = decode(key).ok_or(Error::Unfit { table: V::TABLE, what: "the key is invalid" })?;
+            table.cell(tx, &key)
+        });
+        self.insert(CatalogEntry { info, erased, is_key: |key| decode::<K>(key).is_some(), find_cell });
+    }
+
+    /// The part of `add` that is compiled once for all tables.
+    fn insert(&self, entry: CatalogEntry) {
+        self.0.lock().entry(entry.info.id).or_insert(Arc::new(entry));
+    }
+
+    pub fn all(&self) -> Vec<Arc<CatalogEntry>> {
+        self.0.lock().values().cloned().collect()
+    }
+}
+
+fn decode<K: Key>(mut bytes: &[u8]) -> Option<K> {
+    K::decode(&mut bytes).filter(|_| bytes.is_empty())
+}
+
+impl CatalogEntry {
+    pub fn cell(&self, tx: &mut Tx, key: &[u8]) -> Result<CellRef, Error> {
+        (self.find_cell)(tx, key)
+    }
+}
