@@ -12,8 +12,9 @@ use crate::allocation::request::{Allocation, MatchRequest};
 use crate::error::Error;
 use crate::game::Match;
 use crate::hooks::Outcome;
-use crate::host::Shared;
+use crate::host::Host;
 use crate::matchmaking::{Dequeued, Party};
+use crate::shared::Shared;
 
 /// The most results of one page.
 const RESULTS_MAX: usize = 1_000;
@@ -33,8 +34,15 @@ impl<M> Clone for Arena<M> {
     }
 }
 
+impl Host {
+    /// Returns the handle for the game's modules, if `M` is this host's match type.
+    pub fn arena<M: Match>(&self) -> Option<Arena<M>> {
+        (self.0.game.module == M::MODULE && self.0.game.name == M::NAME).then(|| Arena::new(self.0.clone()))
+    }
+}
+
 impl<M: Match> Arena<M> {
-    pub(crate) fn new(shared: Arc<Shared>) -> Self {
+    fn new(shared: Arc<Shared>) -> Self {
         Self { shared, game: PhantomData }
     }
 

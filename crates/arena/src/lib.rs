@@ -1,23 +1,30 @@
 //! Authoritative matches with durable ticks. Games use this crate as `linkstead::arena`.
 //!
+//! A module imports only those listed before it.
+//!
 //! | module | purpose |
 //! |---|---|
-//! | `game`, `view` | the trait that a game implements |
-//! | `api`, `hooks` | allocation, matchmaking and rewards, as the game's modules see them |
-//! | `allocation`, `ticket` | allocation records, capacity and join tickets |
-//! | `matchmaking` | queues |
+//! | `config`, `error`, `abort`, `stats` | settings, errors and metrics |
+//! | `view`, `game` | the trait that a game implements |
+//! | `storage` | ownership, the log, snapshots, events and results |
+//! | `environment` | the services that the provider supplies |
 //! | `simulation` | runs the game's code, in the provider or in a child process |
 //! | `state` | the replayable state: the simulation, the seats and their dedup windows |
-//! | `storage` | ownership, the log, snapshots, events and results |
+//! | `ticket`, `allocation` | join tickets, allocation records and capacity |
+//! | `matchmaking`, `hooks` | queues and rewards |
+//! | `shared` | the state of one host: heartbeats, the other hosts and the inboxes of its matches |
 //! | `running` | the task of one match: start or recovery, ticks, settlement |
-//! | `host` | one provider's matches: heartbeats, takeover, routing and operator commands |
+//! | `host` | one provider's matches: takeover, handover, routing and operator commands |
+//! | `api` | allocation and matchmaking, as the game's modules see them |
 //! | `tester` | runs a match without a cluster |
 
 #![warn(missing_docs)]
 
+mod abort;
 mod allocation;
 mod api;
 mod config;
+mod environment;
 mod error;
 mod game;
 mod hooks;
@@ -25,6 +32,7 @@ mod hooks;
 pub mod host;
 mod matchmaking;
 mod running;
+mod shared;
 mod simulation;
 mod state;
 mod stats;
@@ -35,12 +43,13 @@ mod tests;
 mod ticket;
 mod view;
 
+pub use abort::AbortCause;
 pub use allocation::request::{Allocation, AllocationState, MatchRequest};
 pub use api::Arena;
 pub use config::{CommitMode, Config, Launcher};
 pub use error::Error;
 pub use game::{Context, Match, MatchMessage, Rejection, SEATS_MAX, Seat, SeatChange};
-pub use hooks::{AbortCause, Delivery, Hooks, Outcome, Player};
+pub use hooks::{Delivery, Hooks, Outcome, Player};
 pub use matchmaking::{Dequeued, Party, Queue};
 pub use tester::{MatchTester, TestError};
 pub use view::{View, Viewer};

@@ -7,7 +7,7 @@ use metrics::{Counter, Gauge, counter, gauge, histogram};
 use parking_lot::Mutex;
 use serde_json::{Map, Value, json};
 
-use crate::hooks::AbortCause;
+use crate::abort::AbortCause;
 
 const PHASES: [&str; 7] = ["wait", "queue", "simulate", "serialise", "commit", "send", "total"];
 const MICROS_MAX: u64 = 600_000_000;

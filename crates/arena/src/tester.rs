@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use prost::Message;
 
+use crate::abort::Abort;
 use crate::allocation::request::MatchRequest;
 use crate::game::Match;
-use crate::hooks::Abort;
 use crate::running::admission::connect;
 use crate::simulation::engine::Engine;
 use crate::simulation::{Call, Output, Simulate};

@@ -19,11 +19,14 @@ mod console;
 pub mod http;
 mod instance;
 mod secret;
+mod start_error;
+mod url_path;
 
-pub use cluster::{StartError, fresh_id};
+pub use cluster::fresh_id;
 pub use config::Config;
 pub use control_store::Store;
 pub use instance::{Instance, Operator};
+pub use start_error::StartError;
 
 /// Returns the wall-clock time. Instances compare expiry times with it, since they share no monotonic clock.
 fn now_ms() -> u64 {

@@ -12,12 +12,12 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 use wire::arena::Refusal;
 
-use super::environment::PeerAction;
 use super::takeover::{can_run, preference};
-use super::{Condition, Host, PeerRequest, Shared};
+use super::{Condition, Host, Shared};
+use crate::environment::PeerAction;
 use crate::error::Error;
-use crate::running::inbox::{FailedTrial, Handover, Inbox, received};
 use crate::running::{self, Beginning, opening};
+use crate::shared::inbox::{FailedTrial, Handover, Inbox, received};
 use crate::storage::StoredHead;
 use crate::storage::records::{Head, HostRecord};
 
@@ -123,13 +123,6 @@ impl Shared {
             return inbox.hand_over(String::new()).await;
         }
         Err(refusal)
-    }
-
-    /// Asks `successor` to restore a frozen match that this host still owns.
-    pub async fn request_trial(&self, successor: &str, match_id: u64, head: &Head) -> Result<(), Error> {
-        let request =
-            PeerRequest { match_id, action: PeerAction::Prepare, trial: Some(head.encode_to_vec()) };
-        self.send(successor, request).await.map(drop)
     }
 
     /// Restores another host's match and discards the result. It writes nothing.

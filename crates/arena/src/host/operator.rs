@@ -4,8 +4,8 @@ use prost::Message;
 use serde_json::{Value, json};
 use wire::arena::Refusal;
 
-use super::environment::PeerAction;
 use super::{Host, Shared};
+use crate::environment::PeerAction;
 use crate::error::Error;
 use crate::state::MatchState;
 use crate::storage::records::{Head, HostRecord, StoredResult};

@@ -7,14 +7,13 @@ use prost::Message;
 use tables::Tx;
 use wire::arena::Refusal;
 use wire::arena::message::{Ack, Applied, Input, Join, Joined, Leave, MatchResult, Ticket};
-use wire::game_code::ErrorCode;
 
-use super::environment::PeerAction;
 use super::{Connection, Host, PeerReply, PeerRequest, Shared};
 use crate::allocation::seats::TicketLives;
 use crate::config::duration;
+use crate::environment::PeerAction;
 use crate::error::Error;
-use crate::running::inbox::{Applicant, Command, Inbox, received};
+use crate::shared::inbox::{Applicant, Command, Inbox, received};
 use crate::storage::records::Admission;
 
 /// Above the length of any valid token.
@@ -141,20 +140,6 @@ impl Shared {
             None if self.store.result(id).await?.is_some() => Err(Refusal::Ended.into()),
             None => Err(Refusal::NoMatch.into()),
         }
-    }
-
-    pub(super) async fn call(&self, node: &str, match_id: u64, action: PeerAction) -> Result<Vec<u8>, Error> {
-        self.send(node, PeerRequest { match_id, action, trial: None }).await
-    }
-
-    pub(super) async fn send(&self, node: &str, request: PeerRequest) -> Result<Vec<u8>, Error> {
-        let reply = self.env.call(node, request).await;
-        let reply =
-            reply.map_err(|why| Error::Unavailable(format!("failed to reach match host {node}: {why}")))?;
-        reply.map_err(|(code, text)| match Refusal::from_code(code) {
-            Some(refusal) => Error::Refused(refusal, text),
-            None => Error::Unavailable(text),
-        })
     }
 
     /// Performs an action on a match of this host.

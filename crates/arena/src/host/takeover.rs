@@ -12,11 +12,11 @@ use tables::backend::{ConditionalWrite, RecordWrite};
 use tokio::time::Instant;
 
 use super::Shared;
-use super::membership::{self, HostId};
+use crate::abort::AbortCause;
 use crate::config::duration;
-use crate::hooks::{Abort, AbortCause};
 use crate::running::opening::unrecoverable;
 use crate::running::{self, Beginning};
+use crate::shared::membership::{self, HostId};
 use crate::storage::records::{Head, HostRecord};
 use crate::storage::{HOSTS, StoredHead};
 
@@ -25,43 +25,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const RANK_DELAY: Duration = Duration::from_millis(400);
 /// Longer than the wait of the last rank.
 const OVERDUE: Duration = Duration::from_secs(4);
-/// Delay before a restore is repeated after its child process failed. Longer than the interval of the scans.
-const RESTORE_BACKOFF: Duration = Duration::from_secs(3);
 
 /// When each orphan was first seen, by match and epoch.
 type Orphans = BTreeMap<(u64, u64), Instant>;
-
-/// This host's last attempt to restore an orphan.
-#[derive(Clone)]
-pub(super) struct FailedRestore {
-    /// The version of the head.
-    version: u64,
-    at: Instant,
-    abort: Abort,
-}
-
-impl Shared {
-    /// Stops the scans from repeating a restore that has failed.
-    pub fn record_failed_restore(&self, old: &StoredHead, abort: Abort) {
-        self.stats.failed_restores.increment(1);
-        let failed = FailedRestore { version: old.version, at: Instant::now(), abort: abort.clone() };
-        if self.failed_restores.lock().insert(old.id, failed).is_none() {
-            tracing::warn!(
-                match_id = old.id, cause = %abort.cause, details = abort.details,
-                "failed to restore a match; leaving it to another host; start one of the release that ran it before \
-                 provider.matches.orphan_timeout aborts it"
-            );
-        }
-    }
-}
-
-impl FailedRestore {
-    /// Returns whether another attempt is useless for now. Only the failure of a child process may be temporary.
-    fn applies_to(&self, stored: &StoredHead) -> bool {
-        self.version == stored.version
-            && (self.abort.cause != AbortCause::Crash || self.at.elapsed() < RESTORE_BACKOFF)
-    }
-}
 
 /// Scans the heads when a host is lost or cut off, while there are orphans, and otherwise rarely.
 pub(super) async fn watch(shared: Arc<Shared>) {

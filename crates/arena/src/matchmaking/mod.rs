@@ -14,9 +14,9 @@ use crate::allocation::Allocator;
 use crate::allocation::records::{PartyRecord, PlayerRecord};
 use crate::allocation::request::{Request, check_names};
 use crate::config::{Config, unix_millis};
+use crate::environment::Connection;
 use crate::error::Error;
 use crate::game::{Match, SEATS_MAX};
-use crate::host::Connection;
 use crate::storage::records::{HostRecord, Spec};
 
 /// The rules of a matchmaking queue. Add it with [`Hooks::queue`](crate::Hooks::queue).

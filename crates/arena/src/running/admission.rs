@@ -11,8 +11,8 @@ use tokio::time::Instant;
 use wire::arena::Refusal;
 use wire::arena::message::{Applied, INPUT_WINDOW, Joined};
 
-use super::inbox::{Applicant, Command, Inbox, InputReply, Member, PendingInput, Reply};
 use super::viewers::Viewers;
+use crate::shared::inbox::{Applicant, Command, Inbox, InputReply, Member, PendingInput, Reply};
 use crate::state::ledger::Ledger;
 use crate::storage::records::{Admission, Entry, EntryKind};
 use crate::ticket::SPECTATOR;

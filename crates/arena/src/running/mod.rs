@@ -1,7 +1,6 @@
 //! The task of one match on this host: it opens the match, runs its ticks, and settles or releases it.
 
 pub(crate) mod admission;
-pub(crate) mod inbox;
 pub(crate) mod opening;
 pub(crate) mod runner;
 pub(crate) mod settle;
@@ -16,12 +15,13 @@ use tokio_util::sync::CancellationToken;
 use wire::arena::Refusal;
 use wire::arena::message::Moved;
 
-use crate::hooks::{Abort, AbortCause};
-use crate::host::{Connection, Push, Shared};
+use crate::abort::{Abort, AbortCause};
+use crate::environment::{Connection, Push};
+use crate::shared::Shared;
+use crate::shared::inbox::{Handover, Inbox, Reply};
 use crate::storage::StoredHead;
 use crate::storage::journal::Journal;
 use crate::storage::records::StoredResult;
-use inbox::{Handover, Inbox, Reply};
 use opening::Opening;
 use runner::{Runner, Stop};
 

@@ -7,14 +7,14 @@ use std::sync::Arc;
 
 use tables::Tx;
 
-use super::inbox::{Inbox, Opened};
 use super::runner::Runner;
 use super::settle::result_of;
+use crate::abort::{Abort, AbortCause};
 use crate::allocation::records::AllocationRecord;
 use crate::allocation::request::AllocationState;
 use crate::config::duration;
-use crate::hooks::{Abort, AbortCause};
-use crate::host::Shared;
+use crate::shared::Shared;
+use crate::shared::inbox::{Inbox, Opened};
 use crate::simulation::{Identity, Instance};
 use crate::state::MatchState;
 use crate::storage::journal::Journal;

@@ -13,11 +13,12 @@ use tokio::time::Instant;
 use wire::arena::message::{Applied, State};
 
 use super::admission::{Held, Limits, Selection, Selector};
-use super::inbox::{Handover, Inbox};
 use super::snapshots::Snapshots;
+use crate::abort::{Abort, AbortCause};
 use crate::config::duration;
-use crate::hooks::{Abort, AbortCause};
-use crate::host::{Push, Shared};
+use crate::environment::Push;
+use crate::shared::Shared;
+use crate::shared::inbox::{Handover, Inbox};
 use crate::simulation::{Call, Output};
 use crate::state::MatchState;
 use crate::stats::TickTimes;

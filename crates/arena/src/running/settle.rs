@@ -9,10 +9,11 @@ use tables::Tx;
 use tokio::sync::watch;
 use wire::arena::message::{MatchResult, Participant};
 
+use crate::abort::AbortCause;
 use crate::config::{duration, millis};
+use crate::environment::{Connection, Push};
 use crate::error::Error;
-use crate::hooks::AbortCause;
-use crate::host::{Connection, Push, Shared};
+use crate::shared::Shared;
 use crate::storage::journal::Journal;
 use crate::storage::records::{Head, StoredResult};
 use crate::storage::{DATA, Part, last_number, unseal};

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use tokio::sync::oneshot;
 use tokio::sync::oneshot::error::TryRecvError;
 
-use crate::hooks::Abort;
-use crate::host::Shared;
+use crate::abort::Abort;
+use crate::shared::Shared;
 use crate::state::MatchState;
 use crate::storage::journal::Journal;
 use crate::storage::records::{Head, SnapshotRef};

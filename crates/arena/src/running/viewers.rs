@@ -8,8 +8,8 @@ use bytes::Bytes;
 use wire::arena::delta;
 use wire::arena::message::{BASELINE_AGE_MAX, State};
 
-use super::inbox::{Inbox, Member};
-use crate::host::Connection;
+use crate::environment::Connection;
+use crate::shared::inbox::{Inbox, Member};
 use crate::view::{Frame, Viewer};
 
 struct Attached {

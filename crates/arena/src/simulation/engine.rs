@@ -8,8 +8,8 @@ use wire::arena::Refusal;
 use wire::arena::message::INPUT_BYTES_MAX;
 
 use super::{Call, Output, Simulate};
+use crate::abort::{Abort, AbortCause};
 use crate::game::{Context, Counters, Match, Rejection, Seat, SeatChange};
-use crate::hooks::{Abort, AbortCause};
 use crate::storage::records::{Entry, EntryKind, Spec};
 use crate::view::View;
 

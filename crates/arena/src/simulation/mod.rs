@@ -8,9 +8,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use prost::Message;
 
+use crate::abort::{Abort, AbortCause};
 use crate::config::{Config, Launcher};
 use crate::game::Match;
-use crate::hooks::{Abort, AbortCause};
 use crate::storage::records::{Entry, Spec};
 use crate::view::Frame;
 use engine::Engine;

@@ -15,8 +15,8 @@ use prost::Message;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::{Call, Identity, MatchType, Output};
+use crate::abort::{Abort, AbortCause};
 use crate::config::{Config, duration};
-use crate::hooks::{Abort, AbortCause};
 
 /// Above the largest snapshot.
 const MESSAGE_BYTES_MAX: usize = 32 * 1024 * 1024;

@@ -5,7 +5,7 @@ pub(crate) mod ledger;
 use bytes::Bytes;
 use prost::Message;
 
-use crate::hooks::{Abort, AbortCause};
+use crate::abort::{Abort, AbortCause};
 use crate::simulation::{Call, Instance, Output};
 use crate::storage::records::{Entry, Head, LogSegment, SnapshotRef, Spec};
 use crate::storage::{DATA, MatchStore, Part, ReadError, damaged, last_number, unseal};

@@ -23,7 +23,7 @@ use prost::Message;
 use tables::backend::{ConditionalWrite, RecordWrite, Stored};
 use tables::{BackendError, TableId};
 
-use crate::hooks::{Abort, AbortCause};
+use crate::abort::{Abort, AbortCause};
 pub use committer::Storage;
 use records::{Head, SnapshotRef, StoredResult};
 

@@ -10,9 +10,9 @@ use wire::arena::message::{Applied, Joined};
 use super::world::{Player, World};
 use crate::Error;
 use crate::host::Host;
-use crate::running::inbox::Inbox;
 use crate::running::opening::{self, Opening};
 use crate::running::runner::{Runner, Stop};
+use crate::shared::inbox::Inbox;
 use crate::storage::records::Head;
 
 pub struct Owner {

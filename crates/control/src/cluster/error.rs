@@ -1,28 +1,8 @@
 //! The errors of starting an instance and of calling an agent.
 
 use agent::{Cause, Failure};
-use node::config::BadSetting;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-
-/// The reason that an instance failed to start.
-#[derive(Debug, Clone, thiserror::Error)]
-#[non_exhaustive]
-pub enum StartError {
-    #[error(transparent)]
-    Setting(#[from] BadSetting),
-    #[error(transparent)]
-    Store(#[from] control_store::Error),
-    #[error("failed to start the control instance: {0}")]
-    System(String),
-}
-
-impl StartError {
-    /// Returns whether a restart with the same settings would fail again.
-    pub fn is_misconfiguration(&self) -> bool {
-        matches!(self, Self::Setting(_) | Self::Store(control_store::Error::Setting(_)))
-    }
-}
 
 /// The kind of a [`CallError`]. The function has not run unless it is `Failed` or `OutcomeUnknown`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

@@ -48,8 +48,9 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use crate::config::Config;
+pub use crate::start_error::StartError;
 pub use calls::{AgentFailure, Broadcast, Invocation, Offered, Reply};
-pub use error::{CallError, ErrorKind, StartError};
+pub use error::{CallError, ErrorKind};
 pub use forward::Delivery;
 use forward::Peers;
 use membership::Member;

@@ -13,12 +13,13 @@ use tokio::time::timeout;
 
 use super::context::{Context, text};
 use super::credentials::authenticate;
-use super::route::{Needs, Route, SEGMENT_BYTES_MAX, is_valid_segment};
+use super::route::{Needs, Route};
 use super::{API_PREFIX, App};
 use crate::access::roles::{Permission, Principal};
 use crate::api_error::{ApiError, Result};
 use crate::audit::Outcome;
 use crate::secret::sha256_hex;
+use crate::url_path::{SEGMENT_BYTES_MAX, is_valid_segment};
 
 const URL_BYTES_MAX: usize = 4_096;
 const BODY_BYTES_MAX: usize = 1024 * 1024;

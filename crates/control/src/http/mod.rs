@@ -2,7 +2,6 @@
 //!
 //! | module | purpose |
 //! |---|---|
-//! | `config` | the `[control.http]` section |
 //! | `server` | connections, their limits and the graceful stop |
 //! | `dispatch` | validates, authenticates and routes a request |
 //! | `credentials` | API tokens and session cookies in headers |
@@ -12,7 +11,6 @@
 //! | `openapi` | the OpenAPI document of that table |
 
 mod api;
-mod config;
 mod context;
 mod credentials;
 mod dispatch;
@@ -38,7 +36,7 @@ use crate::access::Access;
 use crate::audit::AuditLog;
 use crate::cluster::Cluster;
 
-pub use config::HttpConfig;
+pub use crate::config::HttpConfig;
 pub use openapi::openapi;
 pub(crate) use server::accept;
 

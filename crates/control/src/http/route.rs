@@ -107,14 +107,6 @@ impl Route {
     }
 }
 
-pub(super) const SEGMENT_BYTES_MAX: usize = 128;
-
-/// Returns whether a path may have this text between two slashes.
-pub(super) fn is_valid_segment(part: &str) -> bool {
-    let allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"._-@".contains(&byte);
-    part.len() <= SEGMENT_BYTES_MAX && !part.starts_with('.') && part.bytes().all(allowed)
-}
-
 fn parse_query<I: DeserializeOwned>(context: &Context) -> Result<I> {
     let parsed = Query::try_from_uri(&context.head.uri);
     parsed.map(|Query(input)| input).map_err(|error| ApiError::invalid(error.body_text()))

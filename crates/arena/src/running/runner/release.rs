@@ -2,7 +2,7 @@
 
 use super::{Runner, Stop};
 use crate::error::Error;
-use crate::running::inbox::Handover;
+use crate::shared::inbox::Handover;
 
 impl Runner {
     /// Freezes the match, and releases it once the successor has restored it. Returns `Ok` if that fails and

@@ -12,8 +12,9 @@ use tables::BackendError;
 use tables::backend::{ConditionalWrite, RecordWrite};
 use tokio::time::Instant;
 
-use super::{Condition, Shared};
+use super::Shared;
 use crate::config::{duration, millis};
+use crate::environment::Condition;
 use crate::storage::records::HostRecord;
 use crate::storage::{HOSTS, MatchStore, seal, unseal};
 
@@ -66,7 +67,7 @@ impl Membership {
         has_gap
     }
 
-    pub fn observe(&mut self, (began, now): (Instant, Instant), rows: Vec<(HostRecord, u64)>) {
+    pub fn observe(&mut self, began: Instant, now: Instant, rows: Vec<(HostRecord, u64)>) {
         if self.scanned_at.is_some_and(|later| later > began) {
             return;
         }
@@ -128,13 +129,13 @@ impl Membership {
     }
 }
 
-pub(super) fn key(store: &MatchStore, (node, incarnation): &HostId) -> Vec<u8> {
+pub(crate) fn key(store: &MatchStore, (node, incarnation): &HostId) -> Vec<u8> {
     [&store.key(&[*incarnation]), node.as_bytes()].concat()
 }
 
 impl Shared {
     /// Returns this host's current record.
-    pub(super) fn record(&self) -> HostRecord {
+    pub fn record(&self) -> HostRecord {
         let (now, limit) = (Instant::now(), duration(self.config.tick_delay_max));
         let delays: Vec<_> = self.inboxes().iter().filter_map(|(_, inbox)| inbox.tick_delay(now)).collect();
         let late = delays.iter().filter(|delay| **delay > limit).count();
@@ -155,17 +156,17 @@ impl Shared {
         }
     }
 
-    pub(super) async fn scan_hosts(&self) -> Result<(), BackendError> {
+    pub async fn scan_hosts(&self) -> Result<(), BackendError> {
         let began = Instant::now();
         let rows = self.store.all(HOSTS).await?;
         // Its owner rewrites a damaged record with the next heartbeat.
         let rows = rows.iter().filter_map(|(_, stored)| Some((unseal(&stored.value)?, stored.version)));
-        self.membership.lock().observe((began, Instant::now()), rows.collect());
+        self.membership.lock().observe(began, Instant::now(), rows.collect());
         Ok(())
     }
 }
 
-pub(super) async fn heartbeats(shared: Arc<Shared>) {
+pub(crate) async fn heartbeats(shared: Arc<Shared>) {
     let (mut version, mut is_failing, mut was_late) = (0, false, false);
     loop {
         let (began, record) = (Instant::now(), shared.record());
@@ -216,7 +217,7 @@ async fn write(store: &MatchStore, record: &HostRecord, version: &mut u64) -> Re
     }
 }
 
-pub(super) async fn mark_stopped(shared: &Shared, store: &MatchStore) -> Result<(), BackendError> {
+pub(crate) async fn mark_stopped(shared: &Shared, store: &MatchStore) -> Result<(), BackendError> {
     write(store, &HostRecord { stopped: true, available: false, ..shared.record() }, &mut 0).await
 }
 
@@ -241,7 +242,7 @@ mod tests {
         for second in seconds {
             let now = start + Duration::from_secs(second);
             membership.written(now);
-            membership.observe((now, now), vec![(host("a"), second), (host("b"), version)]);
+            membership.observe(now, now, vec![(host("a"), second), (host("b"), version)]);
         }
     }
 

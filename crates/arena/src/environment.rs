@@ -125,6 +125,6 @@ pub trait Environment: Send + Sync {
         Box::pin(async { Vec::new() })
     }
 
-    /// Calls [`Host::serve`](super::Host::serve) on another provider.
+    /// Calls [`Host::serve`](crate::host::Host::serve) on another provider.
     fn call<'a>(&'a self, node: &'a str, request: PeerRequest) -> Pending<'a, Result<PeerReply, String>>;
 }

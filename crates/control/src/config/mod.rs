@@ -1,5 +1,8 @@
 //! The `[control]` section.
 
+mod access;
+mod http;
+
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
@@ -9,7 +12,9 @@ use node::config::{BadSetting, Time, mask_passwords};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize, Serializer};
 
-use crate::cluster::StartError;
+pub use self::access::AccessConfig;
+pub use self::http::HttpConfig;
+use crate::start_error::StartError;
 
 /// Maximum size of the password file and of the CA file.
 const FILE_BYTES_MAX: usize = 1024 * 1024;
@@ -37,9 +42,9 @@ pub struct Config {
     /// Forwarding between several instances.
     pub cluster: ClusterConfig,
     /// The port of the API and the console.
-    pub http: crate::http::HttpConfig,
+    pub http: HttpConfig,
     /// Sessions, approvals and rate limits.
-    pub access: crate::access::AccessConfig,
+    pub access: AccessConfig,
 }
 
 /// The kind of the shared store.

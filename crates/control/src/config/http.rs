@@ -8,7 +8,7 @@ use node::config::{BadSetting, NodeConfig, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::route::is_valid_segment;
+use crate::url_path::is_valid_segment;
 
 const CONNECTIONS_LIMIT: usize = 1_000_000;
 const TIMEOUT_MAX: Duration = Duration::from_secs(3_600);
@@ -103,7 +103,7 @@ impl HttpConfig {
         found.filter(|(applies, _)| self.behind_proxy && *applies).map(|(_, text)| text.to_owned()).collect()
     }
 
-    pub(super) fn is_https(&self) -> bool {
+    pub(crate) fn is_https(&self) -> bool {
         self.public_origin().is_some_and(|origin| origin.starts_with("https:"))
     }
 
@@ -120,12 +120,12 @@ impl HttpConfig {
     }
 
     /// Returns the path of the public URL without a trailing slash, such as `/gm`.
-    pub(super) fn path_prefix(&self) -> &str {
+    pub(crate) fn path_prefix(&self) -> &str {
         let path = self.public_url.match_indices('/').nth(2).map_or("", |(at, _)| &self.public_url[at..]);
         path.trim_end_matches('/')
     }
 
-    pub(super) fn origin(&self, mut bound: SocketAddr) -> String {
+    pub(crate) fn origin(&self, mut bound: SocketAddr) -> String {
         if bound.ip().is_unspecified() {
             bound.set_ip(Ipv4Addr::LOCALHOST.into());
         }
@@ -133,7 +133,7 @@ impl HttpConfig {
     }
 
     /// Returns the nearest address that is not a trusted proxy. A client can forge those before it.
-    pub(super) fn client_address(&self, peer: IpAddr, headers: &HeaderMap) -> IpAddr {
+    pub(crate) fn client_address(&self, peer: IpAddr, headers: &HeaderMap) -> IpAddr {
         let is_trusted = |address: IpAddr| {
             let mut networks = self.trusted_proxies.iter().filter_map(|text| parse_network(text));
             networks.any(|(network, prefix)| (network ^ bits(address)).leading_zeros() >= prefix)

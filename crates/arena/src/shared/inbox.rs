@@ -12,9 +12,9 @@ use tokio::time::Instant;
 use wire::arena::Refusal;
 use wire::arena::message::{Applied, INPUT_BYTES_MAX, INPUT_WINDOW, Input, Joined};
 
+use crate::environment::Connection;
 use crate::error::Error;
-use crate::host::Connection;
-use crate::host::membership::HostId;
+use crate::shared::membership::HostId;
 use crate::ticket::{Claims, TicketKey};
 use crate::view::Viewer;
 

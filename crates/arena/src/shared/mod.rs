@@ -1,0 +1,258 @@
+//! The state that a host and the tasks of its matches share. It starts no match: `host` decides which matches run
+//! here, and `running` runs each.
+
+mod failed_restore;
+pub(crate) mod inbox;
+pub(crate) mod membership;
+mod peers;
+
+use std::collections::BTreeMap;
+use std::fmt::Display;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
+
+use base::NodeId;
+use node::trace::Scope;
+use parking_lot::Mutex;
+use tables::{Db, GameClock, Tx};
+use tokio::runtime::Handle;
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+use crate::abort::{Abort, AbortCause};
+use crate::allocation::{Allocator, Tables};
+use crate::config::{Config, duration, unix_millis};
+use crate::environment::{Condition, Environment};
+use crate::error::Error;
+use crate::hooks::ErasedHooks;
+use crate::simulation::{Identity, Instance, MatchType};
+use crate::stats::Stats;
+use crate::storage::records::{Head, HostRecord};
+use crate::storage::{MatchStore, ReadError, Storage};
+use failed_restore::FailedRestore;
+use inbox::Inbox;
+use membership::Membership;
+
+/// Matches tick at this many instants per period. Those of one slot share a commit, and the slots spread the load of
+/// the storage and the gateways.
+const TICK_SLOTS: u32 = 4;
+/// Bounds of the backoff between attempts of an operation that must succeed.
+const RETRY_FIRST: Duration = Duration::from_millis(20);
+const RETRY_MAX: Duration = Duration::from_secs(2);
+/// Failed attempts between two log lines.
+const ATTEMPTS_PER_WARNING: u32 = 32;
+
+/// The parts of a provider that its match types share.
+#[derive(Clone)]
+pub struct Resources {
+    /// The provider's name.
+    pub node: NodeId,
+    /// Its epoch at the service manager.
+    pub incarnation: u64,
+    /// Its region.
+    pub region: String,
+    /// Its settings.
+    pub config: Config,
+    /// The transactional tables.
+    pub tables: Tables,
+    /// The group commit.
+    pub storage: Arc<Storage>,
+    /// The runtime of the matches. Busy request handlers must not delay it.
+    pub runtime: Handle,
+    /// The game clock, for tickets and retention.
+    pub clock: GameClock,
+}
+
+pub(crate) struct Shared {
+    pub game: MatchType,
+    pub content: u64,
+    pub node: NodeId,
+    pub incarnation: u64,
+    region: String,
+    pub config: Config,
+    pub env: Box<dyn Environment>,
+    pub store: MatchStore,
+    pub allocator: Allocator,
+    pub stats: Stats,
+    /// The matches that have a task here.
+    pub matches: Mutex<BTreeMap<u64, Arc<Inbox>>>,
+    pub membership: Mutex<Membership>,
+    /// The orphans that this host has failed to restore.
+    pub failed_restores: Mutex<BTreeMap<u64, FailedRestore>>,
+    /// Counts the gaps in this host's heartbeats, during which others may have taken its matches.
+    pub pauses: AtomicU64,
+    /// Cleared at the stop, because a hook may hold a handle to this host.
+    pub hooks: Mutex<Option<Arc<ErasedHooks>>>,
+    /// The provider is stopping, and takes no match any more.
+    pub suspended: AtomicBool,
+    /// The start of the first tick slot.
+    origin: Instant,
+    pub runtime: Handle,
+    clock: GameClock,
+    pub cancel: CancellationToken,
+}
+
+impl Shared {
+    pub fn new(game: MatchType, resources: Resources, env: Box<dyn Environment>) -> Self {
+        let Resources { node, incarnation, region, config, tables, storage, runtime, clock } = resources;
+        let module = game.module;
+        let retention = duration(config.allocation_retention);
+        Self {
+            game,
+            content: (game.content_hash)(),
+            membership: Mutex::new(Membership::new((node.to_string(), incarnation), duration(config.lease))),
+            node,
+            incarnation,
+            region,
+            config,
+            env,
+            store: MatchStore { storage, module },
+            allocator: Allocator { tables, module, retention },
+            stats: Stats::new(game.name),
+            matches: Mutex::default(),
+            failed_restores: Mutex::default(),
+            pauses: AtomicU64::new(0),
+            hooks: Mutex::default(),
+            suspended: AtomicBool::new(false),
+            origin: Instant::now(),
+            runtime,
+            clock,
+            cancel: CancellationToken::new(),
+        }
+    }
+
+    pub fn db(&self) -> &Db {
+        &self.allocator.tables.db
+    }
+
+    pub fn hooks(&self) -> Result<Arc<ErasedHooks>, Error> {
+        self.hooks
+            .lock()
+            .clone()
+            .ok_or_else(|| Error::Unavailable("this provider is starting or stopping".to_owned()))
+    }
+
+    pub fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
+        // The tasks of a match log its id too.
+        let scope = Scope { match_id: Scope::current().match_id, ..Scope::NONE };
+        self.runtime.spawn(self.cancel.clone().run_until_cancelled_owned(scope.around(Box::pin(task))));
+    }
+
+    pub fn now_ms(&self) -> u64 {
+        unix_millis(self.clock.now())
+    }
+
+    pub fn is_suspended(&self) -> bool {
+        self.suspended.load(Ordering::Relaxed)
+    }
+
+    pub fn condition(&self) -> Condition {
+        if self.is_suspended() { Condition::Draining } else { self.env.condition() }
+    }
+
+    pub fn inbox(&self, id: u64) -> Option<Arc<Inbox>> {
+        self.matches.lock().get(&id).cloned()
+    }
+
+    pub fn inboxes(&self) -> Vec<(u64, Arc<Inbox>)> {
+        self.matches.lock().iter().map(|(id, inbox)| (*id, inbox.clone())).collect()
+    }
+
+    pub fn hosted(&self) -> u32 {
+        self.inboxes().iter().filter(|(_, inbox)| !inbox.is_closed()).count() as u32
+    }
+
+    /// Returns the time of a match's next tick.
+    pub fn next_tick(&self, id: u64) -> Instant {
+        let (now, period) = (Instant::now(), self.game.period());
+        let offset = period * (id % u64::from(TICK_SLOTS)) as u32 / TICK_SLOTS;
+        let into_period =
+            (now.saturating_duration_since(self.origin) + offset).as_nanos() % period.as_nanos();
+        now + period - Duration::from_nanos(into_period as u64)
+    }
+
+    pub fn identity(&self, instance: u64) -> Identity {
+        Identity { instance, build: self.game.build.to_owned(), content: self.content }
+    }
+
+    /// Launches a simulation that can replay a match.
+    pub async fn launch_for(&self, head: &Head) -> Result<Instance, Abort> {
+        let (instance, identity) =
+            Instance::launch(&self.game, &self.config, self.identity(head.epoch)).await?;
+        if (&identity.build, identity.content) != (&head.build, head.content) {
+            let details = format!(
+                "the match needs build {:?} with content {:016x}, not {identity:?}",
+                head.build, head.content
+            );
+            return Err(AbortCause::Crash.because(details));
+        }
+        Ok(instance)
+    }
+
+    /// Returns the hosts of this build that take new matches.
+    pub fn placeable_hosts(&self) -> Vec<HostRecord> {
+        let membership = self.membership.lock();
+        membership.responsive(Instant::now()).filter(|host| self.can_place_on(host)).cloned().collect()
+    }
+
+    pub fn can_place_on(&self, host: &HostRecord) -> bool {
+        host.available && !host.slow && host.has_build(self.game.build, self.content)
+    }
+
+    /// Repeats an operation until it succeeds.
+    pub async fn persist<T, E: Display, F>(
+        &self,
+        match_id: u64,
+        what: &str,
+        mut attempt: impl FnMut() -> F,
+    ) -> T
+    where
+        F: Future<Output = Result<T, E>>,
+    {
+        let (mut delay, mut failures) = (RETRY_FIRST, 0u32);
+        loop {
+            match attempt().await {
+                Ok(done) => return done,
+                Err(error) if failures % ATTEMPTS_PER_WARNING == 1 => {
+                    tracing::warn!(match_id, %error, "failed to {what}; retrying");
+                }
+                Err(_) => {}
+            }
+            failures = failures.wrapping_add(1);
+            tokio::time::sleep(delay).await;
+            delay = RETRY_MAX.min(delay * 2);
+        }
+    }
+
+    /// Repeats a transaction until it commits.
+    pub async fn transact<T>(
+        &self,
+        match_id: u64,
+        what: &str,
+        code: impl Fn(&mut Tx) -> Result<T, Error>,
+    ) -> T {
+        self.persist(match_id, what, || Box::pin(self.db().run(&code))).await
+    }
+
+    /// Repeats a read of a match's data until the storage responds.
+    pub async fn read<T, F>(&self, match_id: u64, read: impl Fn() -> F) -> Result<T, Abort>
+    where
+        F: Future<Output = Result<T, ReadError>>,
+    {
+        let attempt = || async {
+            match read().await {
+                Ok(value) => Ok(Ok(value)),
+                Err(ReadError::Fatal(abort)) => Ok(Err(abort)),
+                Err(ReadError::Storage(error)) => Err(error),
+            }
+        };
+        self.persist(match_id, "read the data of a match", attempt).await
+    }
+
+    /// Frees these players for another match.
+    pub async fn vacate(&self, id: u64, accounts: &[String]) {
+        self.transact(id, "release a player from a match", |tx| self.allocator.vacate(tx, accounts, id))
+            .await;
+    }
+}
