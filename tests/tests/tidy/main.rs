@@ -5,6 +5,7 @@
 mod codes;
 mod complaint;
 mod features;
+mod folder_order;
 mod imports;
 mod libraries;
 mod links;
@@ -13,7 +14,6 @@ mod markdown;
 mod metrics;
 mod pages;
 mod promises;
-mod provider_folders;
 mod purity;
 mod required_crates;
 mod rust;

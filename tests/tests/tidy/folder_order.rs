@@ -1,5 +1,6 @@
-//! No import cycle crosses the folders of `provider/src`. An item that `lib.rs` re-exports counts as an import
-//! of the folder that defines it.
+//! Imports between the top-level modules of a crate go one way. `tables`, `arena` and `control` follow a listed
+//! order, and `provider` has no cycle. An item that `lib.rs` re-exports counts as an import of the folder that
+//! defines it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,14 +8,44 @@ use crate::complaint::{Complaint, demand_none, lines};
 use crate::rust::{Rust, Token};
 use crate::tree::{parsed, sample};
 
-const ROOT: &str = "provider/src/";
+const PROVIDER: &str = "provider/src/";
+
+/// The modules of a crate by layer, lowest first. A module imports only those before it.
+type Layers = &'static [&'static [&'static str]];
+
+const TABLES: Layers = &[
+    // Keys and schema.
+    &["error", "key", "game_clock", "schema", "record"],
+    &["arbiter"],
+    // The engine.
+    &["cell", "history", "flush", "cache", "tx", "shell"],
+    // Typed tables.
+    &["table", "scan", "auto_key", "groups"],
+    // Features.
+    &["delayed", "outbox", "rank", "operator"],
+    &["db", "sim"],
+];
+
+const ARENA: Layers = &[
+    &["config", "error", "abort", "stats", "view", "game"],
+    &["storage", "environment", "simulation", "state"],
+    &["ticket", "allocation", "matchmaking", "hooks"],
+    &["shared", "running", "host"],
+    &["api", "tester"],
+];
+
+const CONTROL: Layers = &[
+    &["secret", "url_path", "start_error", "config"],
+    &["cluster", "audit", "api_error", "access"],
+    &["console", "http", "instance"],
+];
 
 /// Maps each (importer, imported) pair of folders to the path and line of one such import.
 type Edges<'a> = BTreeMap<(&'a str, &'a str), (&'a str, usize)>;
 
 /// Returns the modules from the crate root down to `file`, or `None` if it is outside the crate.
-fn module_path(file: &Rust) -> Option<Vec<&str>> {
-    let path = file.path.strip_prefix(ROOT)?.strip_suffix(".rs")?;
+fn module_path<'a>(root: &str, file: &'a Rust) -> Option<Vec<&'a str>> {
+    let path = file.path.strip_prefix(root)?.strip_suffix(".rs")?;
     Some(path.trim_end_matches("/mod").split('/').collect())
 }
 
@@ -37,10 +68,11 @@ fn first_segments(tokens: &[Token]) -> Vec<&Token> {
 }
 
 /// Maps each folder, and each name that `lib.rs` imports from a folder, to that folder.
-fn root_names(files: &[Rust]) -> BTreeMap<&str, &str> {
-    let folders: BTreeSet<&str> = files.iter().filter_map(module_path).map(|path| path[0]).collect();
+fn root_names<'a>(root: &str, files: &'a [Rust]) -> BTreeMap<&'a str, &'a str> {
+    let folders: BTreeSet<&str> =
+        files.iter().filter_map(|file| module_path(root, file)).map(|path| path[0]).collect();
     let mut names = BTreeMap::new();
-    for lib in files.iter().filter(|file| file.path == format!("{ROOT}lib.rs")) {
+    for lib in files.iter().filter(|file| file.path == format!("{root}lib.rs")) {
         for statement in lib.tokens.split(|token| token.text == ";") {
             let mut words =
                 statement.iter().map(|token| token.text.as_str()).skip_while(|word| *word != "use");
@@ -53,11 +85,11 @@ fn root_names(files: &[Rust]) -> BTreeMap<&str, &str> {
     names
 }
 
-fn edges(files: &[Rust]) -> Edges<'_> {
-    let names = root_names(files);
+fn edges<'a>(root: &str, files: &'a [Rust]) -> Edges<'a> {
+    let names = root_names(root, files);
     let mut edges = Edges::new();
     for file in files {
-        let Some(path) = module_path(file).filter(|path| path[0] != "lib") else { continue };
+        let Some(path) = module_path(root, file).filter(|path| path[0] != "lib") else { continue };
         for prefix in [["crate", ":", ":"].to_vec(), ["super", ":", ":"].repeat(path.len())] {
             for (at, window) in file.tokens.windows(prefix.len()).enumerate() {
                 if !window.iter().zip(&prefix).all(|(token, word)| token.text == *word) {
@@ -85,8 +117,8 @@ fn reaches(edges: &Edges<'_>, from: &str, to: &str) -> bool {
     seen.contains(to)
 }
 
-fn rule(files: &[Rust]) -> Vec<Complaint> {
-    let edges = edges(files);
+fn cycles(files: &[Rust]) -> Vec<Complaint> {
+    let edges = edges(PROVIDER, files);
     let mut complaints = Vec::new();
     for (&(from, to), &(path, line)) in &edges {
         if reaches(&edges, to, from) {
@@ -97,17 +129,54 @@ fn rule(files: &[Rust]) -> Vec<Complaint> {
     complaints
 }
 
+fn upward_imports(root: &str, layers: Layers, files: &[Rust]) -> Vec<Complaint> {
+    let order = layers.concat();
+    let rank = |folder: &str| order.iter().position(|listed| *listed == folder);
+    let mut complaints = Vec::new();
+    for ((from, to), (path, line)) in edges(root, files) {
+        if let Some(unlisted) = [from, to].into_iter().find(|folder| rank(folder).is_none()) {
+            let wrong = format!("`{unlisted}` is in no layer");
+            complaints.push(Complaint::new(path, line, wrong, "add it to tests/tests/tidy/folder_order.rs"));
+        } else if rank(to) > rank(from) {
+            let wrong = format!("`{from}` imports `{to}`, which is above it");
+            complaints.push(Complaint::new(path, line, wrong, "move the shared type down, or the caller up"));
+        }
+    }
+    complaints
+}
+
+#[test]
+fn layered_crates_import_only_downwards() {
+    let files = parsed();
+    for (name, layers) in [("tables", TABLES), ("arena", ARENA), ("control", CONTROL)] {
+        let root = format!("crates/{name}/src/");
+        assert!(!edges(&root, &files).is_empty(), "the rule finds no imports in {root}");
+        demand_none(upward_imports(&root, layers, &files));
+    }
+}
+
+#[test]
+fn reports_upward_imports_and_unlisted_modules() {
+    let files = [
+        sample("src/a.rs", "use crate::b::B;\n"),
+        sample("src/b.rs", "\nuse crate::c::C;\n"),
+        sample("src/c.rs", "\n\nuse crate::{a::A, b::B};\nuse crate::d::D;\n"),
+        sample("src/d.rs", ""),
+    ];
+    assert_eq!(lines(&upward_imports("src/", &[&["a", "b"], &["c"]], &files)), [1, 2, 4]);
+}
+
 #[test]
 fn provider_folders_have_no_import_cycle() {
     let files = parsed();
-    assert!(edges(&files).contains_key(&("runtime", "gateway")), "the rule finds no imports");
-    demand_none(rule(&files));
+    assert!(edges(PROVIDER, &files).contains_key(&("runtime", "gateway")), "the rule finds no imports");
+    demand_none(cycles(&files));
 }
 
 #[test]
 fn reports_each_import_of_a_cycle() {
     let with = |last: &str| {
-        lines(&rule(&[
+        lines(&cycles(&[
             sample("provider/src/lib.rs", "pub use a::x::{First, Second};\n"),
             sample("provider/src/a/x.rs", "use crate::{b::{Y, Z}, d};\n"),
             sample("provider/src/b/mod.rs", "\nuse super::c::Z;\n"),
