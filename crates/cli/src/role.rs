@@ -336,15 +336,6 @@ pub fn join(
     security: Security,
     cancel: CancellationToken,
 ) -> Directory {
-    let join = Join {
-        cluster: config.cluster.clone(),
-        node: node.clone(),
-        role: role.as_str().into(),
-        host: config.host.clone(),
-        directory: config.directory.clone(),
-        ops_address: ops,
-        reconnect: config.backoff(node),
-        security,
-    };
+    let join = Join::new(config, node.clone(), role.as_str(), ops, security);
     node::directory::join(join, cancel)
 }

@@ -5,11 +5,11 @@ use std::time::Duration;
 use base::{Epoch, Generation, ModuleId, NodeId, ProtocolId, TypeId};
 use bytes::{Buf, BytesMut};
 use net::admission::HandshakeLimit;
-use net::dial::Backoff;
 use net::hello::{self, LocalIdentity, Proof, Role};
 use net::link::{Closed, Handler, Link};
 use net::{NetIo, Security, Tcp};
 use node::Placement;
+use node::config::NodeConfig;
 use node::directory::{Directory, Join};
 use prost::Message;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -50,16 +50,15 @@ impl Gateway {
     fn start(extra: &Extra, mode: AuthMode) -> Self {
         let config = Config { workers: 2, unauthed_max: 1, handshake: Handshake::None, ..Config::default() };
         let node = NodeId::new("linkd-1").unwrap();
-        let directory = Directory::alone(Join {
-            cluster: "dev".into(),
-            node: node.clone(),
-            role: "linkd".into(),
-            host: "here".into(),
-            directory: Vec::new(),
-            ops_address: String::new(),
-            reconnect: Backoff::new(TIMEOUT, TIMEOUT, 1),
-            security: Security::Insecure,
-        });
+        let node_config =
+            NodeConfig { cluster: "dev".into(), directory: Vec::new(), ..NodeConfig::default() };
+        let directory = Directory::alone(Join::new(
+            &node_config,
+            node.clone(),
+            "linkd",
+            String::new(),
+            Security::Insecure,
+        ));
         let gate = Authenticator::new(mode, Attempts::new(1, 1), 1);
         let (env, shared) = (Env::insecure("dev", node, directory.clone()), Shared::new(2, gate));
         let (pool, _) = start_workers_with(&Tcp, Placement::Threads, &config, extra, &env, &shared).unwrap();

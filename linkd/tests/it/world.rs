@@ -12,10 +12,10 @@ use linkd::mailbox::Mailbox;
 use linkd::router::{Bounds, Rate, Rules, Verifier};
 use linkd::worker::{self, Command, Layers, PendingProvider, Settings, Shared, Transport};
 use net::admission::HandshakeLimit;
-use net::dial::Backoff;
 use net::hello::{self, LocalIdentity, Proof, Role};
 use net::link::{Closed, Handler, Link};
 use net::{NetIo, Peer, Security, Tcp, outbox};
+use node::config::NodeConfig;
 use node::directory::{Directory, Join};
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
@@ -319,14 +319,6 @@ impl Provider {
 
 /// A membership with no service manager.
 fn alone(node: &NodeId) -> Directory {
-    Directory::alone(Join {
-        cluster: "dev".into(),
-        node: node.clone(),
-        role: "linkd".into(),
-        host: "here".into(),
-        directory: Vec::new(),
-        ops_address: String::new(),
-        reconnect: Backoff::new(Duration::from_millis(100), Duration::from_secs(2), 1),
-        security: Security::Insecure,
-    })
+    let node_config = NodeConfig { cluster: "dev".into(), directory: Vec::new(), ..NodeConfig::default() };
+    Directory::alone(Join::new(&node_config, node.clone(), "linkd", String::new(), Security::Insecure))
 }

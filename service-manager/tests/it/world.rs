@@ -77,15 +77,12 @@ pub fn join_at(directory: Vec<String>, node: &str, host: &str, cluster: &str) ->
     let cancel = CancellationToken::new();
     let node = NodeId::new(node).unwrap();
     let seed = base::hash::bytes(node.as_str().as_bytes());
+    let node_config =
+        NodeConfig { cluster: cluster.to_owned(), host: host.to_owned(), directory, ..NodeConfig::default() };
+    let reconnect = Backoff::new(Duration::from_millis(5), Duration::from_millis(50), seed);
     let joining = Join {
-        cluster: cluster.to_owned(),
-        node,
-        role: "provider".to_owned(),
-        host: host.to_owned(),
-        directory,
-        ops_address: format!("{host}:7703"),
-        reconnect: Backoff::new(Duration::from_millis(5), Duration::from_millis(50), seed),
-        security: net::Security::Insecure,
+        reconnect,
+        ..Join::new(&node_config, node, "provider", format!("{host}:7703"), net::Security::Insecure)
     };
     Node { directory: join(joining, cancel.clone()), cancel }
 }

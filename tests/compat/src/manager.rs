@@ -79,15 +79,16 @@ impl Manager {
 
     /// Joins as a provider. The client stops together with the service, without deregistering.
     pub fn join(&self, node: &str) -> Result<Directory> {
-        let join = Join {
+        let node_config = NodeConfig {
             cluster: CLUSTER.to_owned(),
-            node: NodeId::new(node)?,
-            role: "provider".to_owned(),
             host: "host".to_owned(),
             directory: vec![self.addr.to_string()],
-            ops_address: String::new(),
-            reconnect: Backoff::new(Duration::from_millis(5), Duration::from_millis(50), 1),
-            security: net::Security::Insecure,
+            ..NodeConfig::default()
+        };
+        let reconnect = Backoff::new(Duration::from_millis(5), Duration::from_millis(50), 1);
+        let join = Join {
+            reconnect,
+            ..Join::new(&node_config, NodeId::new(node)?, "provider", String::new(), net::Security::Insecure)
         };
         Ok(node::directory::join(join, self.cancel.child_token()))
     }

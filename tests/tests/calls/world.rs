@@ -269,15 +269,14 @@ async fn arbiter(directory: &str, cancel: &CancellationToken) -> Arc<global_cach
 
 fn join(directory: &str, name: &str, role: Role, cancel: &CancellationToken) -> Directory {
     let (millis, node) = (Duration::from_millis, NodeId::new(name).unwrap());
-    let join = Join {
+    let node_config = NodeConfig {
         cluster: CLUSTER.into(),
-        node,
-        role: role.as_str().into(),
         host: name.into(),
         directory: vec![directory.to_owned()],
-        ops_address: String::new(),
-        reconnect: Backoff::new(millis(10), millis(100), base::hash::bytes(name.as_bytes())),
-        security: Security::Insecure,
+        ..NodeConfig::default()
     };
+    let reconnect = Backoff::new(millis(10), millis(100), base::hash::bytes(name.as_bytes()));
+    let join =
+        Join { reconnect, ..Join::new(&node_config, node, role.as_str(), String::new(), Security::Insecure) };
     node::directory::join(join, cancel.clone())
 }

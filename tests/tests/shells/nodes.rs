@@ -144,15 +144,16 @@ fn join(
 ) -> Result<(NodeId, Directory, CancellationToken), Box<dyn std::error::Error>> {
     let (node, cancel) = (NodeId::new(name)?, CancellationToken::new());
     let millis = Duration::from_millis;
-    let join = Join {
+    let node_config = NodeConfig {
         cluster: CLUSTER.into(),
-        node: node.clone(),
-        role: role.as_str().into(),
         host: name.into(),
         directory: vec![format!("{DIRECTORY}:7720")],
-        ops_address: String::new(),
-        reconnect: Backoff::new(millis(50), millis(1_000), hash::bytes(name.as_bytes())),
-        security: Security::Simulated,
+        ..NodeConfig::default()
+    };
+    let reconnect = Backoff::new(millis(50), millis(1_000), hash::bytes(name.as_bytes()));
+    let join = Join {
+        reconnect,
+        ..Join::new(&node_config, node.clone(), role.as_str(), String::new(), Security::Simulated)
     };
     Ok((node, node::directory::join_over(net.clone(), join, cancel.clone()), cancel))
 }

@@ -73,15 +73,16 @@ pub fn join_with_ops(
 ) -> (NodeId, node::Directory, CancellationToken) {
     let node = NodeId::new(name).unwrap();
     let (cancel, seed) = (CancellationToken::new(), base::hash::bytes(name.as_bytes()));
-    let join = node::Join {
+    let node_config = NodeConfig {
         cluster: "test".into(),
-        node: node.clone(),
-        role: role.into(),
         host: "here".into(),
         directory: vec![directory.to_string()],
-        ops_address,
-        reconnect: net::dial::Backoff::new(Duration::from_millis(10), Duration::from_millis(100), seed),
-        security: net::Security::Insecure,
+        ..NodeConfig::default()
+    };
+    let reconnect = net::dial::Backoff::new(Duration::from_millis(10), Duration::from_millis(100), seed);
+    let join = node::Join {
+        reconnect,
+        ..node::Join::new(&node_config, node.clone(), role, ops_address, net::Security::Insecure)
     };
     (node, node::directory::join(join, cancel.clone()), cancel)
 }

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use base::{Epoch, NodeId};
+use node::config::NodeConfig;
 use node::directory::{Claim, ClaimError, Directory, IdsError};
 use tokio_util::sync::CancellationToken;
 
@@ -38,15 +39,16 @@ impl Node {
     fn join(addr: &str, name: &str) -> Self {
         let (cancel, node) = (CancellationToken::new(), NodeId::new(name).unwrap());
         let seed = base::hash::bytes(name.as_bytes());
-        let join = node::Join {
+        let node_config = NodeConfig {
             cluster: "linkstead".into(),
-            node,
-            role: "provider".into(),
             host: "here".into(),
             directory: vec![addr.to_string()],
-            ops_address: String::new(),
-            reconnect: net::dial::Backoff::new(Duration::from_millis(10), Duration::from_millis(100), seed),
-            security: net::Security::Insecure,
+            ..NodeConfig::default()
+        };
+        let reconnect = net::dial::Backoff::new(Duration::from_millis(10), Duration::from_millis(100), seed);
+        let join = node::Join {
+            reconnect,
+            ..node::Join::new(&node_config, node, "provider", String::new(), net::Security::Insecure)
         };
         Self { directory: node::directory::join(join, cancel.clone()), cancel, name: name.to_owned() }
     }

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use node::config::NodeConfig;
 use node::config::Time;
 use serde_json::Value;
 
@@ -86,15 +87,22 @@ async fn shows(member: &Member, line: &str) {
 async fn epoch_by(members: &[Member]) -> u64 {
     let config = node::config::NodeConfig::default();
     let cancel = tokio_util::sync::CancellationToken::new();
-    let join = node::Join {
+    let node_config = NodeConfig {
         cluster: config.cluster.clone(),
-        node: base::NodeId::new("game-1").unwrap(),
-        role: "provider".to_owned(),
         host: "here".to_owned(),
         directory: members.iter().map(|member| member.at[0].clone()).collect(),
-        ops_address: String::new(),
-        reconnect: net::dial::Backoff::new(Time::millis(10).0, Time::millis(200).0, 1),
-        security: net::Security::Insecure,
+        ..NodeConfig::default()
+    };
+    let reconnect = net::dial::Backoff::new(Time::millis(10).0, Time::millis(200).0, 1);
+    let join = node::Join {
+        reconnect,
+        ..node::Join::new(
+            &node_config,
+            base::NodeId::new("game-1").unwrap(),
+            "provider",
+            String::new(),
+            net::Security::Insecure,
+        )
     };
     let directory = node::directory::join(join, cancel);
     let epoch =

@@ -86,16 +86,8 @@ impl Services {
         let (listener, ops_addr) = listen(ops)?;
         let (cancel, readiness) = (CancellationToken::new(), Readiness::new(&[]));
         let security = self.security(&self.config, role, &node, &readiness)?;
-        let join = Join {
-            cluster: self.config.cluster.clone(),
-            node: node.clone(),
-            role: role.as_str().into(),
-            host: self.config.host.clone(),
-            directory: self.config.directory.clone(),
-            ops_address: ops_addr.to_string(),
-            reconnect: self.config.backoff(&node),
-            security: security.clone(),
-        };
+        let join =
+            Join::new(&self.config, node.clone(), role.as_str(), ops_addr.to_string(), security.clone());
         let directory = node::directory::join(join, cancel.clone());
         let (metrics, ops_listener) = (self.metrics.clone(), Some(listener));
         let stopped = CancellationToken::new();

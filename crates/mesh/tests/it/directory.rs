@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use base::Epoch;
 use mesh::{Env, Error, Mesh, State};
-use net::dial::Backoff;
 use net::{NetIo, Security};
+use node::config::NodeConfig;
 use node::directory::{End, PROTO, session};
 use node::{Directory, Join, Placement};
 use tokio::sync::mpsc;
@@ -30,16 +30,14 @@ struct Session {
 }
 
 async fn join(node: &str, epoch: u64) -> (Directory, Session) {
-    let directory = Directory::alone(Join {
+    let node_config = NodeConfig {
         cluster: "dev".into(),
-        node: id(node),
-        role: "provider".into(),
         host: "host".into(),
         directory: Vec::new(),
-        ops_address: String::new(),
-        reconnect: Backoff::new(SECOND, SECOND, 0),
-        security: Security::Simulated,
-    });
+        ..NodeConfig::default()
+    };
+    let directory =
+        Directory::alone(Join::new(&node_config, id(node), "provider", String::new(), Security::Simulated));
     let ((to, answers), (outbox, from)) = (mpsc::channel(64), mpsc::channel(64));
     let joined = directory.clone();
     let end = tokio::spawn(async move { session(&joined, ReceiverStream::new(answers), outbox).await });

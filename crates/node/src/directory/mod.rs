@@ -40,6 +40,7 @@ pub use service::{EXTRA_HOST, EXTRA_ROLE, Instance, NODE_SERVICE, NodeInfo, Serv
 pub use session::{End, PROTO, session};
 
 use crate::clock::Clock;
+use crate::config::NodeConfig;
 use view::View;
 
 /// How long [`Directory::nodes`] waits for its first list, and [`Directory::leave`] for its Bye to be sent.
@@ -63,6 +64,28 @@ pub struct Join {
     pub reconnect: Backoff,
     /// How this node and the service manager authenticate each other.
     pub security: Security,
+}
+
+impl Join {
+    /// Takes the cluster, the host, the service managers and the backoff from `config`.
+    pub fn new(
+        config: &NodeConfig,
+        node: NodeId,
+        role: &str,
+        ops_address: String,
+        security: Security,
+    ) -> Self {
+        Self {
+            cluster: config.cluster.clone(),
+            role: role.to_owned(),
+            host: config.host.clone(),
+            directory: config.directory.clone(),
+            reconnect: config.backoff(&node),
+            node,
+            ops_address,
+            security,
+        }
+    }
 }
 
 /// A handle to this node's session with the service manager. Clones share the session.

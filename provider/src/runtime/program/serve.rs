@@ -44,16 +44,7 @@ impl Builder {
         let hangups = Reload::trigger();
         let cancel = CancellationToken::new();
         let directory = node::directory::join(
-            Join {
-                cluster: settings.cluster.clone(),
-                node: node.clone(),
-                role: "provider".into(),
-                host: settings.host.clone(),
-                directory: settings.directory.clone(),
-                ops_address,
-                reconnect: settings.backoff(&node),
-                security: security.clone(),
-            },
+            Join::new(&settings, node.clone(), "provider", ops_address, security.clone()),
             cancel.clone(),
         );
         let mut env = Env::new(&settings.cluster, node.clone(), Linkds::Directory(directory.clone()));

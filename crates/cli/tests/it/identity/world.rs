@@ -104,15 +104,16 @@ impl World {
 }
 
 pub fn join(directory: SocketAddr, name: &str, role: Role, security: Security) -> node::Directory {
-    let joining = node::Join {
+    let node_config = NodeConfig {
         cluster: "test".into(),
-        node: id(name),
-        role: role.as_str().into(),
         host: "here".into(),
         directory: vec![directory.to_string()],
-        ops_address: String::new(),
-        reconnect: net::dial::Backoff::new(Duration::from_millis(10), Duration::from_millis(100), 1),
-        security,
+        ..NodeConfig::default()
+    };
+    let reconnect = net::dial::Backoff::new(Duration::from_millis(10), Duration::from_millis(100), 1);
+    let joining = node::Join {
+        reconnect,
+        ..node::Join::new(&node_config, id(name), role.as_str(), String::new(), security)
     };
     node::directory::join(joining, CancellationToken::new())
 }

@@ -2,12 +2,12 @@
 
 use std::convert::Infallible;
 
-use net::dial::Backoff;
 use tokio::task::JoinHandle;
 use tokio_stream::wrappers::ReceiverStream;
 use wire::code;
 
 use super::*;
+use crate::config::NodeConfig;
 use crate::directory::{Claim, ClaimError, Join, Service};
 
 /// The service manager's side of one session.
@@ -18,16 +18,19 @@ struct Peer {
 }
 
 fn handle() -> Directory {
-    Directory::alone(Join {
+    let node_config = NodeConfig {
         cluster: "c".to_owned(),
-        node: NodeId::new("game-1").unwrap(),
-        role: "provider".to_owned(),
         host: "hostA".to_owned(),
         directory: Vec::new(),
-        ops_address: String::new(),
-        reconnect: Backoff::new(Duration::from_millis(1), Duration::from_millis(1), 0),
-        security: net::Security::Insecure,
-    })
+        ..NodeConfig::default()
+    };
+    Directory::alone(Join::new(
+        &node_config,
+        NodeId::new("game-1").unwrap(),
+        "provider",
+        String::new(),
+        net::Security::Insecure,
+    ))
 }
 
 impl Peer {
