@@ -10,8 +10,7 @@ use control::Store;
 use control::audit::{AuditLog, Entry, verify};
 use parking_lot::Mutex;
 use storage::{
-    self, Answer, Applied, Backend, BackendError, Batch, ConditionalWrite, Csn, LocalKind, StoreId, Stored,
-    TableId,
+    Answer, Applied, Backend, BackendError, Batch, ConditionalWrite, Csn, LocalKind, StoreId, Stored, TableId,
 };
 
 #[derive(Debug)]
@@ -84,7 +83,7 @@ impl Backend for Faulty {
 }
 
 fn open() -> (Arc<Faulty>, Store, AuditLog) {
-    let inner = backend::open(LocalKind::Memory, "".as_ref()).unwrap();
+    let inner = storage::open(LocalKind::Memory, "".as_ref()).unwrap();
     let faulty = Arc::new(Faulty { inner, loses_reply: false.into(), damaged: Mutex::default() });
     let store = Store::over(faulty.clone());
     (faulty, store.clone(), AuditLog::start(store, "a"))
