@@ -8,7 +8,7 @@ use node::config::{BadSetting, Preset, RaftConfig, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::arbiter::{Saves, Settings};
+use crate::lock_manager::{Saves, Settings};
 use crate::slots::FIRST;
 
 /// The default port for providers.

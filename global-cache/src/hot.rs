@@ -17,7 +17,7 @@ const SLICES: usize = 6;
 pub struct Hot {
     counters: Vec<Counter>,
     /// The counter index of each record id.
-    places: BTreeMap<u128, usize>,
+    positions: BTreeMap<u128, usize>,
     /// Each counter with a weight that it has had. Counting does not update it; the search for the smallest does.
     order: BTreeSet<(u64, usize)>,
     began: Mono,
@@ -55,15 +55,15 @@ pub struct Hottest {
 
 impl Hot {
     pub fn new(now: Mono) -> Self {
-        let (counters, places, order) = (Vec::new(), BTreeMap::new(), BTreeSet::new());
-        Self { counters, places, order, began: now, slice: slice_of(now) }
+        let (counters, positions, order) = (Vec::new(), BTreeMap::new(), BTreeSet::new());
+        Self { counters, positions, order, began: now, slice: slice_of(now) }
     }
 
     /// Counts an acquire that had to wait.
     pub fn contended(&mut self, now: Mono, key: &[u8]) {
         self.forget(now);
         let slice = (self.slice % SLICES as u64) as usize;
-        let at = match self.places.get(&record(key)) {
+        let at = match self.positions.get(&record(key)) {
             Some(at) => *at,
             None => self.enter(key, slice),
         };
@@ -90,7 +90,7 @@ impl Hot {
         let least = if full { self.pop_smallest() } else { None };
         let at = match least {
             Some((weight, at)) => {
-                self.places.remove(&record(&self.counters[at].key));
+                self.positions.remove(&record(&self.counters[at].key));
                 new.others[slice] = u32::try_from(weight).unwrap_or(u32::MAX);
                 self.counters[at] = new;
                 at
@@ -100,7 +100,7 @@ impl Hot {
                 self.counters.len() - 1
             }
         };
-        self.places.insert(record(key), at);
+        self.positions.insert(record(key), at);
         self.order.insert((self.counters[at].weight(), at));
         at
     }
@@ -143,17 +143,17 @@ impl Hot {
         // Drop counters without a wait in the last minute.
         self.counters.retain(|counter| counter.seen() > 0);
         let counters = || self.counters.iter().enumerate();
-        self.places = counters().map(|(at, counter)| (record(&counter.key), at)).collect();
+        self.positions = counters().map(|(at, counter)| (record(&counter.key), at)).collect();
         self.order = counters().map(|(at, counter)| (counter.weight(), at)).collect();
     }
 
     /// Asserts the invariants.
     pub fn check(&self) {
         assert!(self.counters.len() <= COUNTERS, "counters are bounded");
-        assert_eq!((self.places.len(), self.order.len()), (self.counters.len(), self.counters.len()));
+        assert_eq!((self.positions.len(), self.order.len()), (self.counters.len(), self.counters.len()));
         for &(listed, at) in &self.order {
             let counter = &self.counters[at];
-            assert_eq!(self.places.get(&record(&counter.key)), Some(&at), "a counter is found by its key");
+            assert_eq!(self.positions.get(&record(&counter.key)), Some(&at), "a counter is found by its key");
             assert!(listed <= counter.weight(), "a listed weight is a lower bound");
         }
     }

@@ -3,18 +3,18 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | [`arbiter`] | the sans-I/O core, which tracks time, sessions and keys, but no record values |
+//! | [`lock_manager`] | the sans-I/O core, which tracks time, sessions and keys, but no record values |
 //! | [`server`] | the I/O shell: provider connections and replication |
 //! | [`hot`] | the most contended records |
 //! | [`operator`], [`show`] | operator commands and their output |
 //! | [`slots`] | the mapping of records to shards |
 //! | [`config`] | the `[global_cache]` section |
 
-pub mod arbiter;
 #[cfg(feature = "server")]
 pub mod config;
 #[cfg(feature = "server")]
 pub mod hot;
+pub mod lock_manager;
 #[cfg(feature = "server")]
 pub mod operator;
 #[cfg(feature = "server")]
@@ -23,10 +23,13 @@ pub mod server;
 pub mod show;
 pub mod slots;
 
-pub use arbiter::Arbiter;
+pub use lock_manager::Arbiter;
 #[cfg(feature = "server")]
 pub use {
     config::{Config, PRESETS},
     operator::Operator,
     server::{Env, SERVICE, Server, StartError, start},
 };
+
+#[doc(hidden)]
+pub use self::lock_manager as arbiter;

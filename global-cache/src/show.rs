@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::arbiter::Mode;
+use crate::lock_manager::Mode;
 use crate::server::{Lock, Record};
 
 /// Bytes of a table's id before a record's key.

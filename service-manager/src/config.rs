@@ -8,7 +8,7 @@ use node::config::{BadSetting, Preset, RaftConfig, Size, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::directory::{Limits, Settings, Terms};
+use crate::registry::{Limits, Settings, Terms};
 
 /// The default port for nodes.
 pub const PORT: u16 = 7720;

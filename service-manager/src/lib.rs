@@ -4,9 +4,12 @@
 //! disk or in a Raft group.
 
 pub mod config;
-pub mod directory;
+pub mod registry;
 pub mod server;
 
 pub use config::{PRESETS, ServiceManagerConfig};
-pub use directory::Directory;
+pub use registry::Directory;
 pub use server::{ServeError, restore, run};
+
+#[doc(hidden)]
+pub use self::registry as directory;

@@ -123,8 +123,8 @@ impl InboundCalls {
             end.with(outcome.unwrap_or_else(|_| late()));
         });
         // It may have ended meanwhile.
-        if let Some(place) = self.running.lock().tasks.get_mut(&key) {
-            *place = Some(task.abort_handle());
+        if let Some(entry) = self.running.lock().tasks.get_mut(&key) {
+            *entry = Some(task.abort_handle());
         }
         Ok(())
     }

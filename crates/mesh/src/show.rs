@@ -37,7 +37,8 @@ impl Mesh {
             })
         };
         let removed: Vec<&str> = peers.removed().map(|node| node.as_str()).collect();
-        let unknown = endpoints.iter().filter(|place| !place.ourselves).map(|place| place.address.as_str());
+        let unknown =
+            endpoints.iter().filter(|endpoint| !endpoint.ourselves).map(|endpoint| endpoint.address.as_str());
         let (version, names) = hub.services.names();
         json!({
             "node": hub.env.node.as_str(),

@@ -17,7 +17,7 @@ type Read = Box<dyn FnOnce() + Send>;
 #[derive(Clone)]
 pub(super) struct Readers {
     queue: Sender<Read>,
-    places: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
 }
 
 impl Readers {
@@ -28,14 +28,14 @@ impl Readers {
             let serve = move || reads.iter().for_each(|read| read());
             std::thread::Builder::new().name("backend-reader".into()).spawn(serve)?;
         }
-        Ok(Self { queue, places: Arc::new(Semaphore::new(QUEUED_MAX)) })
+        Ok(Self { queue, permits: Arc::new(Semaphore::new(QUEUED_MAX)) })
     }
 
     /// Returns the result of `read`, or `None` if it panicked.
     pub async fn run<T: Send + 'static>(self, read: impl FnOnce() -> T + Send + 'static) -> Option<T> {
-        let (place, (sender, result)) = (self.places.acquire_owned().await.ok()?, oneshot::channel());
+        let (permit, (sender, result)) = (self.permits.acquire_owned().await.ok()?, oneshot::channel());
         let read = move || {
-            drop(place);
+            drop(permit);
             // The caller may have stopped waiting.
             let _ = sender.send(catch_unwind(AssertUnwindSafe(read)).ok());
         };

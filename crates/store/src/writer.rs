@@ -168,25 +168,25 @@ mod tests {
         /// Dropped before the writer, which waits on it, so that a failing test terminates.
         go: Sender<()>,
         writer: Writer,
-        told: Receiver<(u8, Result<(), StoreError>)>,
-        tell: Sender<(u8, Result<(), StoreError>)>,
+        results: Receiver<(u8, Result<(), StoreError>)>,
+        result_sender: Sender<(u8, Result<(), StoreError>)>,
     }
 
     fn world(full_after: usize) -> World {
         let (go, gone) = bounded(100);
-        let (tell, told) = bounded(100);
+        let (result_sender, results) = bounded(100);
         let disk =
             Arc::new(Disk { memory: Memory::default(), go: gone, writes: Mutex::default(), full_after });
         let writer = Writer::start(disk.clone(), 4).unwrap();
-        World { disk, go, writer, told, tell }
+        World { disk, go, writer, results, result_sender }
     }
 
     impl World {
         fn submit(&self, n: u8) -> Result<(), StoreError> {
-            let tell = self.tell.clone();
+            let result_sender = self.result_sender.clone();
             let mut batch = Batch::default();
             batch.put([n], [n]);
-            self.writer.submit(batch, move |done| tell.send((n, done)).unwrap())
+            self.writer.submit(batch, move |done| result_sender.send((n, done)).unwrap())
         }
     }
 
@@ -203,8 +203,8 @@ mod tests {
         assert_eq!(world.submit(5), Err(StoreError::Busy { waiting: 4 }));
         world.go.send(()).unwrap();
         world.go.send(()).unwrap();
-        let told: Vec<_> = world.told.iter().take(5).collect();
-        assert_eq!(told, (0..=4).map(|n| (n, Ok(()))).collect::<Vec<_>>());
+        let results: Vec<_> = world.results.iter().take(5).collect();
+        assert_eq!(results, (0..=4).map(|n| (n, Ok(()))).collect::<Vec<_>>());
         assert_eq!(*world.disk.writes.lock(), [1, 4]);
     }
 
@@ -213,10 +213,10 @@ mod tests {
         let world = world(1);
         world.submit(1).unwrap();
         world.go.send(()).unwrap();
-        assert_eq!(world.told.recv().unwrap(), (1, Ok(())));
+        assert_eq!(world.results.recv().unwrap(), (1, Ok(())));
         world.submit(2).unwrap();
         world.go.send(()).unwrap();
-        assert_eq!(world.told.recv().unwrap(), (2, Err(StoreError::Full { path: "/d".into() })));
+        assert_eq!(world.results.recv().unwrap(), (2, Err(StoreError::Full { path: "/d".into() })));
         assert!(matches!(world.submit(3), Err(StoreError::Failed(_))));
         assert_eq!(world.disk.writes.lock().len(), 2);
     }
@@ -230,7 +230,7 @@ mod tests {
             world.go.send(()).unwrap();
         }
         drop(world.writer);
-        assert_eq!(world.told.try_iter().count(), 3);
+        assert_eq!(world.results.try_iter().count(), 3);
         assert!(disk.get(&[2]).unwrap().is_some());
     }
 }

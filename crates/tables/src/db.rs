@@ -18,14 +18,14 @@ use tokio::sync::{Notify, oneshot};
 
 use self::groups::Partitionings;
 pub use self::status::Status;
-use crate::arbiter::embedded::{Embedded, EmbeddedSession};
-use crate::arbiter::{Arbiter, ArbiterListener};
 use crate::auto_key::{AutoKey, Given};
 use crate::cache::Cache;
 use crate::delayed::Delayed;
 use crate::error::{Error, OpenError};
 use crate::flush::open::{PLACES, place};
 use crate::game_clock::GameClock;
+use crate::global_cache_client::embedded::{Embedded, EmbeddedSession};
+use crate::global_cache_client::{Arbiter, ArbiterListener};
 use crate::key::Key;
 use crate::outbox::Outboxes;
 use crate::record::Record;
@@ -144,8 +144,8 @@ impl Db {
     /// Fails if the database thread cannot be spawned.
     pub fn embedded(settings: Settings, backend: Arc<dyn Backend>, epoch: Epoch) -> Result<Self, OpenError> {
         let clock = Clock::start();
-        let arbiter = Embedded::new(epoch, Box::new(move || clock.now()));
-        Self::beside(settings, backend, &arbiter, epoch)
+        let global_cache = Embedded::new(epoch, Box::new(move || clock.now()));
+        Self::beside(settings, backend, &global_cache, epoch)
     }
 
     /// Opens a database with an in-process global cache that other databases share.
@@ -156,19 +156,19 @@ impl Db {
     pub fn beside(
         settings: Settings,
         backend: Arc<dyn Backend>,
-        arbiter: &Arc<Embedded>,
+        global_cache: &Arc<Embedded>,
         epoch: Epoch,
     ) -> Result<Self, OpenError> {
-        let session = arbiter.register(settings.node.clone(), epoch);
+        let session = global_cache.register(settings.node.clone(), epoch);
         let clock = Clock::start();
-        let embedded = Some((arbiter.clone(), session.clone()));
+        let embedded = Some((global_cache.clone(), session.clone()));
         let opening =
             Self::open(settings, backend, session.clone(), Box::new(move || clock.now()), embedded)?;
         session.open(&opening.listener());
         Ok(opening.done())
     }
 
-    /// Opens a database with a remote global cache. The session of `arbiter` must call [`Opening::listener`] and
+    /// Opens a database with a remote global cache. The session of `global_cache` must call [`Opening::listener`] and
     /// use the same `clock`.
     ///
     /// # Errors
@@ -177,23 +177,24 @@ impl Db {
     pub fn with(
         settings: Settings,
         backend: Arc<dyn Backend>,
-        arbiter: Arc<dyn Arbiter>,
+        global_cache: Arc<dyn Arbiter>,
         clock: Clock,
     ) -> Result<Opening, OpenError> {
-        Self::open(settings, backend, arbiter, Box::new(move || clock.now()), None)
+        Self::open(settings, backend, global_cache, Box::new(move || clock.now()), None)
     }
 
     fn open(
         settings: Settings,
         backend: Arc<dyn Backend>,
-        arbiter: Arc<dyn Arbiter>,
+        global_cache: Arc<dyn Arbiter>,
         clock: Box<dyn Fn() -> Mono + Send + Sync>,
         embedded: Option<(Arc<Embedded>, Arc<EmbeddedSession>)>,
     ) -> Result<Opening, OpenError> {
         let Settings { node, cache_bytes_max, flush_interval, background_interval } = settings;
-        let (io, work) = shell::pair(arbiter.clone(), &backend);
+        let (io, work) = shell::pair(global_cache.clone(), &backend);
         let io = Arc::new(io);
-        let cache = Cache::new(node.clone(), backend.name(), cache_bytes_max, clock, arbiter, io.clone());
+        let cache =
+            Cache::new(node.clone(), backend.name(), cache_bytes_max, clock, global_cache, io.clone());
         let cache = Arc::new(cache);
         io.of(&cache);
         let shared = work.shared.clone();

@@ -311,8 +311,8 @@ mod tests {
         let read = K::decode(&mut rest);
         prop_assert_eq!(read.as_ref(), Some(a));
         prop_assert_eq!(rest, others.as_slice());
-        let cut = K::decode(&mut &bytes[..bytes.len() - 1]);
-        prop_assert_eq!(cut, None, "the end of {:?} is not known", a);
+        let truncated = K::decode(&mut &bytes[..bytes.len() - 1]);
+        prop_assert_eq!(truncated, None, "the end of {:?} is not known", a);
         Ok(())
     }
 

@@ -8,7 +8,7 @@
 //! | keys and schema | `error`, `key`, `game_clock` | [`Error`], [`Key`] and [`GameClock`] |
 //! | | [`schema`] | schema evolution across game versions |
 //! | | `record` | the trait [`Record`](trait@Record) |
-//! | global cache client | [`arbiter`] | the session with the distributed lock manager |
+//! | global cache client | [`global_cache_client`] | the session with the distributed lock manager |
 //! | engine | [`cell`] | one cached record and its grant |
 //! | | [`history`] | the change history |
 //! | | [`flush`] | group commit to the storage |
@@ -23,7 +23,6 @@
 //! | | [`operator`] | operators' access to records, as JSON |
 //! | assembly | `db` | [`Db`], which connects all of these |
 
-pub mod arbiter;
 mod auto_key;
 pub mod cache;
 pub mod cell;
@@ -32,6 +31,7 @@ pub mod delayed;
 mod error;
 pub mod flush;
 mod game_clock;
+pub mod global_cache_client;
 pub mod groups;
 pub mod history;
 mod key;
@@ -47,13 +47,13 @@ pub mod sim;
 mod table;
 pub mod tx;
 
-pub use arbiter::{Arbiter, ArbiterListener, FromArbiter, Mode, ToArbiter};
 pub use auto_key::AutoKey;
 pub use cache::Hold;
 pub use db::{Db, Opening, Settings, Status};
 pub use error::{Error, OpenError};
 pub use game_clock::GameClock;
 pub use global_cache::slots;
+pub use global_cache_client::{Arbiter, ArbiterListener, FromArbiter, Mode, ToArbiter};
 pub use groups::Groups;
 pub use key::Key;
 pub use outbox::{EntryId, Outbox};
@@ -85,3 +85,6 @@ pub use self::FromArbiter as Heard;
 #[deprecated(note = "renamed to `ArbiterListener`")]
 #[doc(hidden)]
 pub use self::ArbiterListener as Hear;
+
+#[doc(hidden)]
+pub use self::global_cache_client as arbiter;

@@ -203,13 +203,13 @@ async fn read_page(cache: &Cache, table: TableId, from: Bound<Vec<u8>>, count: u
 /// Waits until all current commits are durable or lost.
 async fn settled(cache: &Cache) {
     loop {
-        let (cut, losses) = cache.pipeline.latest();
-        if cut <= cache.pipeline.durable() {
+        let (batch, losses) = cache.pipeline.latest();
+        if batch <= cache.pipeline.durable() {
             return;
         }
         cache.flush(true);
         // A lost session discards its unflushed commits; check again for later ones.
-        if cache.pipeline.wait(cut, losses).await.is_ok() {
+        if cache.pipeline.wait(batch, losses).await.is_ok() {
             return;
         }
     }

@@ -12,10 +12,10 @@ use storage::{Backend, BackendError, StoreError};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use crate::arbiter::{Arbiter, Evicted};
 use crate::cache::io::Page;
 use crate::cache::{Cache, CacheIo, Load};
 use crate::flush::pipeline::SealedBatch;
+use crate::global_cache_client::{Arbiter, Evicted};
 use crate::schema::Registered;
 use crate::schema::registry::{Waiting, register};
 
@@ -34,7 +34,7 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The cache's handle for requesting I/O.
 pub(crate) struct IoHandle {
     shared: Arc<Shared>,
-    arbiter: Arc<dyn Arbiter>,
+    global_cache: Arc<dyn Arbiter>,
     /// Weak, so that a stopped database releases the storage.
     backend: Weak<dyn Backend>,
     /// The cache, set once it has been created.
@@ -47,7 +47,7 @@ pub(crate) struct Shared {
     /// Bounded by one load per cached record, plus the scan limit.
     jobs: Mutex<Vec<Job>>,
     /// Notified for new jobs or an earlier recheck time.
-    told: Notify,
+    wakeup: Notify,
     /// The next recheck time by the cache's clock, or `u64::MAX` for none.
     look_at: AtomicU64,
     flush: Notify,
@@ -82,7 +82,7 @@ impl Shared {
     pub fn register(&self, waiting: Waiting) {
         self.waiting.lock().push(waiting);
         self.jobs.lock().push(Job::Register);
-        self.told.notify_one();
+        self.wakeup.notify_one();
     }
 
     /// The schema at the time this provider registered its tables.
@@ -108,7 +108,7 @@ impl IoHandle {
 
     fn job(&self, job: Job) {
         self.shared.jobs.lock().push(job);
-        self.shared.told.notify_one();
+        self.shared.wakeup.notify_one();
     }
 }
 
@@ -141,7 +141,7 @@ impl CacheIo for IoHandle {
 
     fn look_at(&self, at: Mono) {
         if self.shared.look_at.fetch_min(at.0, Ordering::AcqRel) > at.0 {
-            self.shared.told.notify_one();
+            self.shared.wakeup.notify_one();
         }
     }
 
@@ -153,7 +153,7 @@ impl CacheIo for IoHandle {
     }
 
     fn abandon(&self) {
-        self.arbiter.abandon();
+        self.global_cache.abandon();
     }
 }
 
@@ -163,12 +163,12 @@ pub(crate) struct Work {
 }
 
 /// Creates both sides.
-pub(crate) fn pair(arbiter: Arc<dyn Arbiter>, backend: &Arc<dyn Backend>) -> (IoHandle, Work) {
+pub(crate) fn pair(global_cache: Arc<dyn Arbiter>, backend: &Arc<dyn Backend>) -> (IoHandle, Work) {
     let shared = Arc::new(Shared { look_at: AtomicU64::new(u64::MAX), ..Shared::default() });
     (
         IoHandle {
             shared: shared.clone(),
-            arbiter,
+            global_cache,
             backend: Arc::downgrade(backend),
             cache: OnceLock::new(),
         },
@@ -196,7 +196,7 @@ impl Work {
             tokio::select! {
                 biased;
                 () = &mut flusher => return,
-                () = shared.told.notified() => {
+                () = shared.wakeup.notified() => {
                     let jobs = std::mem::take(&mut *shared.jobs.lock());
                     jobs.into_iter().for_each(|job| begin(job, &cache, &backend, &shared));
                 }
@@ -267,13 +267,13 @@ fn begin(job: Job, cache: &Arc<Cache>, backend: &Arc<dyn Backend>, shared: &Arc<
         Job::Register => {
             let (waiting, shared) = (std::mem::take(&mut *shared.waiting.lock()), shared.clone());
             drop(tokio::spawn(async move {
-                let told = |now: Registered| {
+                let on_registered = |now: Registered| {
                     let mut registered = shared.registered.lock();
                     if now.revision > registered.revision {
                         *registered = now;
                     }
                 };
-                register(&*backend, waiting, BACKOFF_FIRST, BACKOFF_MAX, told).await;
+                register(&*backend, waiting, BACKOFF_FIRST, BACKOFF_MAX, on_registered).await;
             }));
         }
     }
@@ -323,13 +323,13 @@ async fn flush(
                 () = shared.flush.notified() => {}
             }
         }
-        let Some(cut) = cache.take() else {
+        let Some(sealed) = cache.take() else {
             if stopping {
                 return;
             }
             continue;
         };
-        write(&cache, &*backend, &shared, cut).await;
+        write(&cache, &*backend, &shared, sealed).await;
         let lag = u64::try_from(began.elapsed().as_micros()).unwrap_or(u64::MAX);
         shared.lag_us.store(lag, Ordering::Relaxed);
         if cache.pipeline.open.records() > 0 {
@@ -340,14 +340,14 @@ async fn flush(
 }
 
 /// Writes a batch, retrying until it is durable or permanently rejected.
-async fn write(cache: &Cache, backend: &dyn Backend, shared: &Shared, cut: SealedBatch) {
-    let batch = cut.batch(node::clock::unix_micros() / 1_000);
+async fn write(cache: &Cache, backend: &dyn Backend, shared: &Shared, sealed: SealedBatch) {
+    let batch = sealed.batch(node::clock::unix_micros() / 1_000);
     let mut wait = BACKOFF_FIRST;
     loop {
         let error = match backend.apply(batch.clone()).await {
             Ok(_) => {
                 shared.failing.lock().take();
-                return cache.applied(cut.cut);
+                return cache.applied(sealed.cut);
             }
             Err(error) => error,
         };
@@ -362,7 +362,7 @@ async fn write(cache: &Cache, backend: &dyn Backend, shared: &Shared, cut: Seale
             _ => {
                 // The storage has responded, and this batch is not retried.
                 shared.failing.lock().take();
-                return cache.refused(&cut, &error);
+                return cache.refused(&sealed, &error);
             }
         }
         tokio::time::sleep(wait).await;

@@ -8,10 +8,10 @@ use std::task::{Context, Poll, Waker};
 use base::Mono;
 use storage::TableId;
 
-use crate::arbiter::Mode;
 use crate::cache::{Cache, Counts, Load};
 use crate::cell::{CellRef, Waiter};
 use crate::error::Error;
+use crate::global_cache_client::Mode;
 use crate::key::Key;
 use crate::record::Record;
 use crate::schema::registration::Registration;

@@ -15,10 +15,10 @@ use storage::KEY_BYTES_MAX;
 
 pub(crate) use self::registrar::Registrar;
 pub(crate) use self::removal::RemovalSchedule;
-use crate::arbiter::Mode;
 use crate::cache::Cache;
 use crate::cell::{CellRef, ErasedTable, Held, Meta, Value, address};
 use crate::error::Error;
+use crate::global_cache_client::Mode;
 use crate::key::Key;
 use crate::record::Record;
 use crate::schema::registration::Registration;

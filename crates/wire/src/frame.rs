@@ -120,9 +120,9 @@ mod tests {
         #[test]
         fn a_frame_is_incomplete_until_it_is_whole(module: i32, protocol: i32, payload in prop::collection::vec(any::<u8>(), 1..200)) {
             let bytes = frame(module, protocol, &payload);
-            for cut in 0..bytes.len() {
-                let Ok(Decoded::Incomplete { need }) = decode(&bytes[..cut], 65_536) else { panic!("{cut}") };
-                prop_assert!(need > cut && need <= bytes.len());
+            for length in 0..bytes.len() {
+                let Ok(Decoded::Incomplete { need }) = decode(&bytes[..length], 65_536) else { panic!("{length}") };
+                prop_assert!(need > length && need <= bytes.len());
             }
             let Ok(Decoded::Frame(f)) = decode(&bytes, 65_536) else { panic!() };
             prop_assert_eq!((f.type_id.module().0, f.type_id.protocol().0, f.payload), (module, protocol, &payload[..]));

@@ -47,8 +47,8 @@ macro_rules! head {
             pub fn encode(self) -> [u8; Self::BYTES] {
                 let mut head = [0; Self::BYTES];
                 let fields = [$(self.$field),*];
-                for (place, field) in head.chunks_exact_mut(8).zip(fields) {
-                    place.copy_from_slice(&field.to_le_bytes());
+                for (target, field) in head.chunks_exact_mut(8).zip(fields) {
+                    target.copy_from_slice(&field.to_le_bytes());
                 }
                 head
             }

@@ -239,8 +239,8 @@ mod tests {
             let mut out = BytesMut::new();
             encode(&mut out, &meta, &head, &body);
             let size = out.len();
-            for cut in 0..size {
-                let incomplete = matches!(decode(&out[..cut], 4096), Ok(Decoded::Incomplete { need }) if need > cut && need <= size);
+            for length in 0..size {
+                let incomplete = matches!(decode(&out[..length], 4096), Ok(Decoded::Incomplete { need }) if need > length && need <= size);
                 prop_assert!(incomplete);
             }
             out.put_u8(0);

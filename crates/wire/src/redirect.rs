@@ -68,8 +68,8 @@ pub struct Head<'a> {
 
 /// Writes the request number into an already encoded head.
 pub fn stamp(head: &mut [u8], request: u64) {
-    if let Some(place) = head.get_mut(8..16) {
-        place.copy_from_slice(&request.to_le_bytes());
+    if let Some(target) = head.get_mut(8..16) {
+        target.copy_from_slice(&request.to_le_bytes());
     }
 }
 
@@ -87,8 +87,8 @@ impl Chain {
 
     /// Appends a hash. A full chain is left unchanged, but the depth limit rules that case out.
     pub fn with(mut self, held: Held) -> Self {
-        if let Some(place) = self.held.get_mut(usize::from(self.len)) {
-            *place = held;
+        if let Some(target) = self.held.get_mut(usize::from(self.len)) {
+            *target = held;
             self.len += 1;
         }
         self
@@ -277,8 +277,8 @@ mod tests {
             assert_eq!((read.method, read.request, read.place), (head.method, head.request, head.place));
             assert_eq!((read.version, read.version_min, read.once, read.depth), (2, 1, 3, 1));
             assert_eq!((read.chain, read.on_behalf.as_ref()), (head.chain, on_behalf));
-            for cut in 0..out.len() {
-                assert_eq!(decode(&out[..cut]), Err(BadHead), "{cut} bytes");
+            for length in 0..out.len() {
+                assert_eq!(decode(&out[..length]), Err(BadHead), "{length} bytes");
             }
             out.push(0);
             assert_eq!(decode(&out), Err(BadHead));

@@ -19,7 +19,7 @@ use wire::node::Frame;
 use super::groups::ShardConnection;
 use super::hub::Hub;
 use super::storage_check::{self, MARKS_MAX, Provider};
-use crate::arbiter::{AcquireRequest, Event, Key, Mode, Seq, SessionId, Storage};
+use crate::lock_manager::{AcquireRequest, Event, Key, Mode, Seq, SessionId, Storage};
 
 /// Admission settings for incoming connections.
 #[derive(Debug, Clone)]
@@ -66,8 +66,8 @@ where
         let (conn, role) = (hub.generation(), peer.role);
         let link = Link::new(peer, conn, write);
         if role == Role::Arbiter {
-            let heard = ShardConnection { hub: hub.clone(), conn, link: link.clone(), group, begun: None };
-            return serve(hub, link, read, heard).await;
+            let handler = ShardConnection { hub: hub.clone(), conn, link: link.clone(), group, begun: None };
+            return serve(hub, link, read, handler).await;
         }
         link.probe_path();
         let (asked, storages, checking) = Default::default();
@@ -107,8 +107,8 @@ where
     S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
     F: AsyncFnOnce(Secured<S>, Peer) + 'static,
 {
-    let place = match admission.strangers.enter(addr.ip()) {
-        Ok(place) => place,
+    let slot = match admission.strangers.enter(addr.ip()) {
+        Ok(slot) => slot,
         Err(full) => {
             turned_away(full.label());
             return tracing::debug!(%addr, %full, "rejected a connection before its handshake");
@@ -131,7 +131,7 @@ where
                 return;
             }
         };
-        drop(place);
+        drop(slot);
         then(stream, peer).await;
     });
 }

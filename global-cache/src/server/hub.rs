@@ -22,10 +22,10 @@ use wire::node::Meta;
 
 use super::pending::{PENDING_MAX, PendingBatch, PendingItem};
 use super::storage_check::StorageChecks;
-use crate::arbiter::{
+use crate::hot::Hot;
+use crate::lock_manager::{
     AcquireRequest, Action, Arbiter, Denied, Event, Evicted, Grant, Key, SessionId, SlotTransfer, Status,
 };
-use crate::hot::Hot;
 pub(super) use evictions::Eviction;
 use evictions::{Cause, Evictions};
 use moving::Moving;
@@ -48,7 +48,7 @@ pub(super) struct Hub {
 }
 
 struct Inner {
-    arbiter: Arbiter,
+    core: Arbiter,
     /// Stores record keys for operators; the core has only their hashes.
     hot: Hot,
     terms: Terms,
@@ -74,13 +74,12 @@ struct Open {
 
 impl Hub {
     /// With `replicated`, actions wait in a [`PendingBatch`] until they are committed.
-    pub fn new(arbiter: Arbiter, clock: Clock, terms: Terms, replicated: bool) -> Self {
+    pub fn new(core: Arbiter, clock: Clock, terms: Terms, replicated: bool) -> Self {
         let (open, slots, dirty, actions) = (BTreeMap::new(), Vec::new(), Vec::new(), Vec::new());
         let hot = Hot::new(clock.now());
         let turn = replicated.then(PendingBatch::default);
-        let (asking, parcel, evictions) = (None, None, Evictions::new(&arbiter));
-        let inner =
-            Inner { arbiter, hot, terms, open, slots, dirty, asking, actions, turn, parcel, evictions };
+        let (asking, parcel, evictions) = (None, None, Evictions::new(&core));
+        let inner = Inner { core, hot, terms, open, slots, dirty, asking, actions, turn, parcel, evictions };
         let (gone, decided) = (Notify::new(), Notify::new());
         Self {
             inner: RefCell::new(inner),
@@ -121,7 +120,7 @@ impl Hub {
 
     pub fn status(&self) -> Status {
         let inner = self.inner.borrow();
-        let mut status = inner.arbiter.status();
+        let mut status = inner.core.status();
         status.counts.evicted = inner.evictions.count();
         status
     }
@@ -164,7 +163,7 @@ impl Hub {
 
     /// Prefetches the records of one message.
     pub fn expect(&self, keys: &[Key]) {
-        self.inner.borrow().arbiter.expect(keys);
+        self.inner.borrow().core.expect(keys);
     }
 
     /// Handles an acquire, and counts the record as contended if it has to wait.
@@ -227,7 +226,7 @@ impl Inner {
     /// Returns true if the request was queued or denied as busy.
     fn step(&mut self, now: Mono, event: Event) -> bool {
         let cause = Cause::of(&event);
-        self.apply(now, cause, |arbiter, actions| arbiter.step(now, event, actions))
+        self.apply(now, cause, |core, actions| core.step(now, event, actions))
     }
 
     /// Changes the core and performs or queues its actions. `cause` explains any eviction that results.
@@ -238,9 +237,9 @@ impl Inner {
         change: impl FnOnce(&mut Arbiter, &mut Vec<Action>),
     ) -> bool {
         let mut actions = std::mem::take(&mut self.actions);
-        change(&mut self.arbiter, &mut actions);
+        change(&mut self.core, &mut actions);
         if actions.iter().any(|action| matches!(action, Action::Lost { .. })) {
-            let evictions = self.evictions.collect(&self.arbiter, cause);
+            let evictions = self.evictions.collect(&self.core, cause);
             match &mut self.turn {
                 Some(turn) => turn.evictions.extend(evictions),
                 None => self.evictions.report(evictions),

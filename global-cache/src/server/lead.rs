@@ -18,8 +18,8 @@ use super::groups::{self, ShardClients};
 use super::hub::Hub;
 use super::query::Query;
 use super::saved_state;
-use crate::arbiter::{Arbiter, Save, Status};
 use crate::config::Config;
+use crate::lock_manager::{Arbiter, Save, Status};
 use crate::slots::Slots;
 
 /// This member's hub, present while it is the leader.
@@ -72,8 +72,8 @@ impl LeaderState {
 /// Memory mode: restarts the core whenever its epoch turns out to be too low.
 pub(super) async fn serve_alone(state: &LeaderState, config: &Config, clock: Clock) -> Infallible {
     while let Some(hub) = state.hub() {
-        let arbiter = Arbiter::new(config.settings(hub.retired().await), clock.now());
-        state.hub.replace(Some(Rc::new(Hub::new(arbiter, clock, config.terms(), false))));
+        let core = Arbiter::new(config.settings(hub.retired().await), clock.now());
+        state.hub.replace(Some(Rc::new(Hub::new(core, clock, config.terms(), false))));
         hub.goodbye(&code::NOT_LEADER, "").await;
     }
     std::future::pending().await
@@ -94,14 +94,14 @@ pub(super) async fn lead<N: NetIo>(
             Ok(lead) => lead,
             Err(error) => return error.to_string(),
         };
-        let arbiter = match begin(&lead, config, clock) {
-            Ok(arbiter) => arbiter,
+        let core = match begin(&lead, config, clock) {
+            Ok(core) => core,
             Err(unreadable) => return unreadable.to_string(),
         };
-        let status = arbiter.status();
+        let status = core.status();
         tracing::info!(epoch = %lead.epoch(), sessions = status.sessions, records = status.keys, "this node is now the global cache leader");
         metrics::counter!("linkstead_arbiter_leads_total").increment(1);
-        let hub = Rc::new(Hub::new(arbiter, clock, config.terms(), true));
+        let hub = Rc::new(Hub::new(core, clock, config.terms(), true));
         state.hub.replace(Some(hub.clone()));
         let lost = tokio::select! {
             biased;
@@ -134,7 +134,7 @@ pub(super) async fn lead<N: NetIo>(
 /// Restores the core from the state that earlier leaders saved.
 fn begin(lead: &Leadership, config: &Config, clock: Clock) -> Result<Arbiter, saved_state::Unreadable> {
     let now = clock.now();
-    let mut arbiter = Arbiter::new(config.settings(lead.epoch()), now);
+    let mut core = Arbiter::new(config.settings(lead.epoch()), now);
     let (mut saved, mut invalid) = (Vec::new(), None);
     lead.facts(&[], &mut |key, value| match saved_state::read(key, value) {
         Ok(save) => {
@@ -149,8 +149,8 @@ fn begin(lead: &Leadership, config: &Config, clock: Clock) -> Result<Arbiter, sa
     match invalid {
         Some(error) => Err(error),
         None => {
-            arbiter.restore(now, saved);
-            Ok(arbiter)
+            core.restore(now, saved);
+            Ok(core)
         }
     }
 }

@@ -30,10 +30,10 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
-use crate::arbiter::{Arbiter, Status};
 use crate::config::{Config, Mode, RAFT_PORT};
+use crate::lock_manager::{Arbiter, Status};
 use crate::slots::{EXTRA_GROUP, Slots};
-use groups::{MoveRequest, Places, ShardClients};
+use groups::{MoveRequest, ShardAddresses, ShardClients};
 pub use groups::{Moved, NotMoved};
 use hub::Hub;
 use lead::LeaderState;
@@ -84,7 +84,7 @@ pub struct Server {
     opens: (Clock, Mono),
     queries: mpsc::Sender<Query>,
     /// The member addresses of all shards, supplied from outside.
-    places: watch::Sender<Places>,
+    addresses: watch::Sender<ShardAddresses>,
     slots: watch::Receiver<Option<Slots>>,
     /// `None` in memory mode.
     group: Option<Group<KvState>>,
@@ -136,11 +136,11 @@ async fn begin<N: NetIo + std::fmt::Debug>(
     let ((shown, status), stop) = (watch::channel(Status::default()), CancellationToken::new());
     let ((bound, at), (done, ended)) = (oneshot::channel(), oneshot::channel());
     let (queries, asked) = mpsc::channel(QUERIES_MAX);
-    let ((places, known), (has, slots)) = (watch::channel(Places::new()), watch::channel(None));
+    let ((addresses, known), (has, slots)) = (watch::channel(ShardAddresses::new()), watch::channel(None));
     let (node, epoch, config) = (env.node.clone(), env.epoch, config.clone());
     let (clock, over) = (Clock::start(), CancellationToken::new());
     let parts =
-        Parts { clock, bound, shown, asked, places: known, has, group: group.clone(), stop: stop.clone() };
+        Parts { clock, bound, shown, asked, addresses: known, has, group: group.clone(), stop: stop.clone() };
     let ending = over.clone().drop_guard();
     let work = move || run(net, config, env, parts);
     let after = move |()| {
@@ -154,7 +154,7 @@ async fn begin<N: NetIo + std::fmt::Debug>(
     tracing::info!(%node, %epoch, %addr, "global cache listening");
     let ended = Mutex::new(Some(ended));
     let opens = (clock, opens);
-    Ok(Server { addr, epoch, status, opens, queries, places, slots, group, stop, over, ended })
+    Ok(Server { addr, epoch, status, opens, queries, addresses, slots, group, stop, over, ended })
 }
 
 /// Starts this node's Raft member.
@@ -189,14 +189,19 @@ impl Server {
 
     /// Registers with the service manager, so that providers find this node, and discovers other shards.
     /// Every Raft member registers; followers redirect to the leader. Needs a runtime.
-    pub fn announce(&self, directory: &Directory) {
-        let address = directory.reachable(self.addr);
+    pub fn announce(&self, service_manager: &Directory) {
+        let address = service_manager.reachable(self.addr);
         let group = self.group.as_ref().map(|group| group.status().group);
         let extra = group.iter().map(|group| (EXTRA_GROUP.to_owned(), group.clone())).collect();
-        directory.register(vec![Service { name: SERVICE.into(), address, extra, ..Service::default() }]);
+        service_manager.register(vec![Service {
+            name: SERVICE.into(),
+            address,
+            extra,
+            ..Service::default()
+        }]);
         if let Some(group) = group {
-            let (places, slots) = (self.places.clone(), self.slots.clone());
-            tokio::spawn(groups::meet(directory.clone(), group, places, slots));
+            let (addresses, slots) = (self.addresses.clone(), self.slots.clone());
+            tokio::spawn(groups::meet(service_manager.clone(), group, addresses, slots));
         }
     }
 
@@ -208,8 +213,8 @@ impl Server {
     }
 
     /// Sets the other shards' addresses, for use without a service manager.
-    pub fn meet(&self, places: Places) {
-        self.places.send_replace(places);
+    pub fn meet(&self, addresses: ShardAddresses) {
+        self.addresses.send_replace(addresses);
     }
 
     /// Subscribes to this shard's slots, which are `None` on a follower.
@@ -294,14 +299,14 @@ struct Parts {
     bound: oneshot::Sender<io::Result<(SocketAddr, Mono)>>,
     shown: watch::Sender<Status>,
     asked: mpsc::Receiver<Query>,
-    places: watch::Receiver<Places>,
+    addresses: watch::Receiver<ShardAddresses>,
     has: watch::Sender<Option<Slots>>,
     group: Option<Group<KvState>>,
     stop: CancellationToken,
 }
 
 async fn run<N: NetIo>(net: N, config: Config, env: Env, parts: Parts) {
-    let Parts { clock, bound, shown, mut asked, places, has, group, stop } = parts;
+    let Parts { clock, bound, shown, mut asked, addresses, has, group, stop } = parts;
     let listen = async {
         let listener = net.bind(config.listen).await?;
         let addr = net.local_addr(&listener)?;
@@ -315,16 +320,16 @@ async fn run<N: NetIo>(net: N, config: Config, env: Env, parts: Parts) {
     let Env { cluster, node, epoch, security } = env;
     let (opens, state) = match &group {
         None => {
-            let arbiter = Arbiter::new(config.settings(epoch), clock.now());
-            let opens = arbiter.opens();
-            (opens, LeaderState::serving(Rc::new(Hub::new(arbiter, clock, config.terms(), false))))
+            let core = Arbiter::new(config.settings(epoch), clock.now());
+            let opens = core.opens();
+            (opens, LeaderState::serving(Rc::new(Hub::new(core, clock, config.terms(), false))))
         }
         Some(_) => (clock.now(), LeaderState::default()),
     };
     let ours = LocalIdentity { cluster, node, role: Role::Arbiter, epoch, worker: 0 };
     let strangers = HandshakeLimit::new(config.strangers_max, config.strangers_per_address_max);
     let admission = conn::Admission::new(ours, security, strangers, group.is_some().then_some(&config.group));
-    let shards = ShardClients::new(net.clone(), &admission, places);
+    let shards = ShardClients::new(net.clone(), &admission, addresses);
     if bound.send(Ok((addr, opens))).is_err() {
         return;
     }

@@ -3,7 +3,7 @@
 use base::Generation;
 
 use super::hub::Eviction;
-use crate::arbiter::{Action, Save};
+use crate::lock_manager::{Action, Save};
 
 /// Maximum pending actions. Further acquires are denied at once.
 pub(super) const PENDING_MAX: usize = 1 << 18;
@@ -48,7 +48,7 @@ mod tests {
     use base::{Generation, RequestId, Span};
 
     use super::*;
-    use crate::arbiter::{Denied, SessionId};
+    use crate::lock_manager::{Denied, SessionId};
 
     /// The simulator applies this rule to a partitioned leader that runs alongside its successor.
     ///

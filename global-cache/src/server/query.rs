@@ -5,7 +5,7 @@ use tokio::sync::oneshot;
 
 use super::groups::{MoveRequest, NotMoved};
 use super::hub::Hub;
-use crate::arbiter::{Arbiter, Key, Mode, Seq};
+use crate::lock_manager::{Arbiter, Key, Mode, Seq};
 
 /// Maximum queued queries; more are rejected.
 pub(super) const QUERIES_MAX: usize = 64;
@@ -78,8 +78,8 @@ impl Record {
     /// Maximum holders and waiters listed for a single record.
     pub const NAMES_MAX: usize = 1_000;
 
-    pub(super) fn of(arbiter: &Arbiter, key: Key, most: usize) -> Self {
-        let (holders, waiting) = (arbiter.lookup(key), arbiter.waiting(key));
+    pub(super) fn of(core: &Arbiter, key: Key, most: usize) -> Self {
+        let (holders, waiting) = (core.lookup(key), core.waiting(key));
         let (holders_count, waiting_count) = (holders.len(), waiting.len());
         let holders = holders.into_iter().take(most).map(|(node, mode, seq)| (node.clone(), mode, seq));
         let waiting = waiting.into_iter().take(most).map(|(node, mode)| (node.clone(), mode));

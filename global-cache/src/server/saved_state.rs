@@ -4,7 +4,7 @@ use base::{Epoch, Fence, NodeId};
 use prost::Message;
 use store::Batch;
 
-use crate::arbiter::{Evicted, Key, Mode, Save, Seq, SessionInfo, SlotState, Storage};
+use crate::lock_manager::{Evicted, Key, Mode, Save, Seq, SessionInfo, SlotState, Storage};
 
 /// Key prefixes, in restore order. A newer release may add more.
 mod key {
@@ -17,7 +17,7 @@ mod key {
 }
 
 /// The first byte of a slot's value.
-mod place {
+mod slot_state {
     pub const ELSEWHERE: u8 = 0;
     pub const HERE: u8 = 1;
     pub const LEAVING: u8 = 2;
@@ -96,11 +96,11 @@ fn write(batch: &mut Batch, save: &Save) {
                 mode => batch.put(key, [&[mode.byte()][..], &pair(seq.0, *flushed)].concat()),
             }
         }
-        Save::Slot { slot, moves, place } => {
-            let (tag, to) = match place {
-                SlotState::Elsewhere => (place::ELSEWHERE, ""),
-                SlotState::Here => (place::HERE, ""),
-                SlotState::Leaving(to) => (place::LEAVING, to.as_str()),
+        Save::Slot { slot, moves, place: state } => {
+            let (tag, to) = match state {
+                SlotState::Elsewhere => (slot_state::ELSEWHERE, ""),
+                SlotState::Here => (slot_state::HERE, ""),
+                SlotState::Leaving(to) => (slot_state::LEAVING, to.as_str()),
             };
             batch.put([key::SLOT, *slot], [&[tag][..], &moves.to_le_bytes(), to.as_bytes()].concat())
         }
@@ -185,15 +185,15 @@ fn read_slot(name: &[u8], value: &[u8]) -> Result<Save, &'static str> {
     let &[slot] = name else { return Err("invalid slot") };
     let (&tag, rest) = value.split_first().ok_or("empty value")?;
     let (moves, to) = rest.split_first_chunk().ok_or("missing move count")?;
-    let place = match tag {
-        place::ELSEWHERE => SlotState::Elsewhere,
-        place::HERE => SlotState::Here,
-        place::LEAVING => {
+    let state = match tag {
+        slot_state::ELSEWHERE => SlotState::Elsewhere,
+        slot_state::HERE => SlotState::Here,
+        slot_state::LEAVING => {
             SlotState::Leaving(std::str::from_utf8(to).map_err(|_| "invalid shard name")?.to_owned())
         }
         _ => return Err("unknown slot state"),
     };
-    Ok(Save::Slot { slot, moves: u32::from_le_bytes(*moves), place })
+    Ok(Save::Slot { slot, moves: u32::from_le_bytes(*moves), place: state })
 }
 
 #[cfg(test)]
@@ -221,12 +221,12 @@ mod tests {
                 .prop_map(|(node, below)| Save::Evicted(Evicted { node, below })),
             (any::<u8>(), any::<u32>(), prop::option::of("[a-z]{0,9}"), any::<bool>()).prop_map(
                 |(slot, moves, to, here)| {
-                    let place = match to {
+                    let state = match to {
                         Some(to) => SlotState::Leaving(to),
                         None if here => SlotState::Here,
                         None => SlotState::Elsewhere,
                     };
-                    Save::Slot { slot, moves, place }
+                    Save::Slot { slot, moves, place: state }
                 }
             ),
             (any::<u128>(), any::<u64>(), modes, any::<u64>(), any::<u64>()).prop_map(

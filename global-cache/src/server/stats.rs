@@ -2,7 +2,7 @@
 
 use metrics::{counter, gauge};
 
-use crate::arbiter::Status;
+use crate::lock_manager::Status;
 
 /// The last exported status. Only differences are added, since nodes in one process share each series.
 #[derive(Debug, Default)]

@@ -15,7 +15,7 @@ use tokio::task::JoinSet;
 use wire::cache::{FIND_MARKS, message};
 
 use super::hub::Hub;
-use crate::arbiter::Storage;
+use crate::lock_manager::Storage;
 
 /// Maximum witnesses of one check. The first response decides.
 const WITNESSES_MAX: usize = 3;

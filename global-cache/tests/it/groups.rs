@@ -39,9 +39,9 @@ impl Groups {
             server::start(&config, env).await.unwrap()
         };
         let (first, b) = (member(FIRST).await, member("b").await);
-        let place = |server: &Server| vec![server.addr.to_string()];
-        let places = BTreeMap::from([(FIRST.to_owned(), place(&first)), ("b".to_owned(), place(&b))]);
-        [&first, &b].into_iter().for_each(|server| server.meet(places.clone()));
+        let address = |server: &Server| vec![server.addr.to_string()];
+        let addresses = BTreeMap::from([(FIRST.to_owned(), address(&first)), ("b".to_owned(), address(&b))]);
+        [&first, &b].into_iter().for_each(|server| server.meet(addresses.clone()));
         for server in [&first, &b] {
             within(server.slots().wait_for(Option::is_some)).await.unwrap();
         }
@@ -87,7 +87,7 @@ async fn move_to_an_invalid_target_changes_nothing() {
     assert_eq!(first.move_slots(&Slots::all(), FIRST).await, Err(NotMoved::Here));
     assert_eq!(b.move_slots(&Slots::all(), FIRST).await.unwrap().slots, 0, "it has none");
     assert_eq!(*first.slots().borrow(), Some(Slots::all()));
-    let alone = crate::world::arbiter(&config()).await;
+    let alone = crate::world::global_cache(&config()).await;
     assert_eq!(alone.move_slots(&Slots::all(), "b").await, Err(NotMoved::Alone));
 }
 

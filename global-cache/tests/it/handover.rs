@@ -2,14 +2,14 @@
 
 use wire::cache::{self, message, mode};
 
-use crate::world::{Provider, Received, TIMEOUT, arbiter, config, within};
+use crate::world::{Provider, Received, TIMEOUT, config, global_cache, within};
 
 /// Holds: Z-48, Z-50, Z-51.
 #[tokio::test]
 async fn record_is_granted_after_reduce() {
-    let arbiter = arbiter(&config()).await;
-    let mut a = Provider::join(&arbiter, "game-1", 1).await;
-    let mut b = Provider::join(&arbiter, "game-2", 2).await;
+    let global_cache = global_cache(&config()).await;
+    let mut a = Provider::join(&global_cache, "game-1", 1).await;
+    let mut b = Provider::join(&global_cache, "game-2", 2).await;
     let first = a.modify(1, b"role/1").await;
     assert_eq!((first.request, first.mode, first.must_reload), (1, mode::MODIFY, 1));
     b.ask(9, mode::SHARE, 0, b"role/1");
@@ -21,7 +21,9 @@ async fn record_is_granted_after_reduce() {
     assert!(second.seq > first.seq);
     // Other records are unaffected.
     assert_eq!(b.modify(10, b"role/2").await.mode, mode::MODIFY);
-    within(arbiter.statuses().wait_for(|status| (status.sessions, status.keys) == (2, 2))).await.unwrap();
+    within(global_cache.statuses().wait_for(|status| (status.sessions, status.keys) == (2, 2)))
+        .await
+        .unwrap();
 }
 
 /// It keeps its session and grants, and receives the Reduces that it missed.
@@ -29,14 +31,14 @@ async fn record_is_granted_after_reduce() {
 /// Holds: Z-53.
 #[tokio::test]
 async fn reconnecting_provider_loses_nothing() {
-    let arbiter = arbiter(&config()).await;
-    let mut a = Provider::join(&arbiter, "game-1", 1).await;
-    let mut b = Provider::join(&arbiter, "game-2", 2).await;
+    let global_cache = global_cache(&config()).await;
+    let mut a = Provider::join(&global_cache, "game-1", 1).await;
+    let mut b = Provider::join(&global_cache, "game-2", 2).await;
     let first = a.modify(1, b"role/1").await;
     a.link.outbox.close();
     within(&mut a.ended).await.unwrap();
     b.ask(9, mode::MODIFY, 0, b"role/1");
-    let mut a = Provider::dial(&arbiter, "game-1", 1).await;
+    let mut a = Provider::dial(&global_cache, "game-1", 1).await;
     let welcome = a.login(Vec::new()).await.unwrap();
     assert_eq!((welcome.fresh, welcome.epoch), (false, 7));
     // The Reduce arrives whether the acquire came before or after the reconnect.
@@ -50,14 +52,14 @@ async fn reconnecting_provider_loses_nothing() {
 /// Holds: Z-61, I9.
 #[tokio::test]
 async fn new_incarnation_replaces_and_fences_the_old() {
-    let arbiter = arbiter(&config()).await;
-    let mut before = Provider::join(&arbiter, "game-1", 1).await;
+    let global_cache = global_cache(&config()).await;
+    let mut before = Provider::join(&global_cache, "game-1", 1).await;
     before.modify(1, b"role/1").await;
-    let after = Provider::dial(&arbiter, "game-1", 2).await;
+    let after = Provider::dial(&global_cache, "game-1", 2).await;
     let welcome = after.login(Vec::new()).await.unwrap();
     assert!(welcome.fresh);
     assert!(within(before.ended).await.unwrap().contains("log in again"));
-    let mut b = Provider::join(&arbiter, "game-2", 3).await;
+    let mut b = Provider::join(&global_cache, "game-2", 3).await;
     b.ask(1, mode::MODIFY, 0, b"role/1");
     let Received::Grant(_, evicted) = b.recv().await else { panic!("not granted") };
     let of = |node: &str| evicted.iter().find(|one| one.node == node).map(|one| (one.epoch, one.session));
@@ -68,8 +70,8 @@ async fn new_incarnation_replaces_and_fences_the_old() {
 #[tokio::test]
 async fn reasserted_grant_is_kept() {
     let config = global_cache::Config { grace: None, ..config() };
-    let arbiter = arbiter(&config).await;
-    let mut a = Provider::join(&arbiter, "game-1", 1).await;
+    let global_cache = global_cache(&config).await;
+    let mut a = Provider::join(&global_cache, "game-1", 1).await;
     let held = cache::Held { record: cache::record(b"role/1"), mode: mode::MODIFY, seq: 0 };
     a.link.notice(cache::REASSERT, &[], &held.encode()).unwrap();
     let Received::Held(held) = a.recv().await else { panic!("not held") };
@@ -80,12 +82,12 @@ async fn reasserted_grant_is_kept() {
 
 #[tokio::test]
 async fn bye_frees_grants_and_stop_sends_goodbye() {
-    let arbiter = arbiter(&config()).await;
-    let mut a = Provider::join(&arbiter, "game-1", 1).await;
-    let mut b = Provider::join(&arbiter, "game-2", 2).await;
+    let global_cache = global_cache(&config()).await;
+    let mut a = Provider::join(&global_cache, "game-1", 1).await;
+    let mut b = Provider::join(&global_cache, "game-2", 2).await;
     a.modify(1, b"role/1").await;
     a.link.call::<message::Done>(cache::BYE, &message::Done {}, TIMEOUT).await.unwrap();
     assert_eq!(b.modify(1, b"role/1").await.mode, mode::MODIFY);
-    within(arbiter.stop()).await;
+    within(global_cache.stop()).await;
     assert!(within(b.ended).await.unwrap().contains("the global cache is shutting down"));
 }

@@ -11,7 +11,7 @@ use node::{Clock, Shutdown};
 use serde_json::{Value, json};
 use wire::cache::mode;
 
-use crate::world::{Provider, Received, arbiter, config, within};
+use crate::world::{Provider, Received, config, global_cache, within};
 
 const KEY: &[u8] = b"\0\0\0\x07market";
 
@@ -26,7 +26,7 @@ fn operator(server: global_cache::Server) -> Operator {
 /// Records that were granted at once are not listed.
 #[tokio::test]
 async fn contended_records_are_listed() {
-    let operator = operator(arbiter(&config()).await);
+    let operator = operator(global_cache(&config()).await);
     let mut a = Provider::join(&operator.server, "game-1", 1).await;
     let mut b = Provider::join(&operator.server, "game-2", 2).await;
     a.modify(1, b"\0\0\0\x07quiet").await;
@@ -62,7 +62,7 @@ async fn contended_records_are_listed() {
 /// A response lists a bounded number of records and nodes, and counts the rest.
 #[tokio::test]
 async fn responses_are_bounded() {
-    let operator = operator(arbiter(&config()).await);
+    let operator = operator(global_cache(&config()).await);
     let mut holder = Provider::join(&operator.server, "game-1", 1).await;
     let mut readers = Vec::new();
     for n in 0..20 {
@@ -98,7 +98,8 @@ async fn responses_are_bounded() {
 
 #[tokio::test]
 async fn status_shows_the_remaining_grace_period() {
-    let operator = operator(arbiter(&global_cache::Config { grace: Some(Time::secs(2)), ..config() }).await);
+    let operator =
+        operator(global_cache(&global_cache::Config { grace: Some(Time::secs(2)), ..config() }).await);
     let left = operator.server.opens_after();
     assert!(left > Span::ZERO && left <= Span::secs(2), "{left:?}");
     within(operator.server.statuses().wait_for(|status| status.warming)).await.unwrap();
@@ -117,7 +118,7 @@ async fn status_shows_the_remaining_grace_period() {
 
 #[tokio::test]
 async fn query_to_a_stopped_server_fails() {
-    let operator = operator(arbiter(&config()).await);
+    let operator = operator(global_cache(&config()).await);
     within(operator.server.stop()).await;
     let refused = within(operator.locks(1)).await.unwrap_err().to_string();
     assert!(refused.contains("the global cache is shutting down"), "{refused}");

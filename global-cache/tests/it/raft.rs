@@ -12,19 +12,19 @@ use wire::cache::{self, message, mode};
 
 use crate::world::{Provider, Received, config, within};
 
-struct Arbiters {
+struct RaftGroup {
     all: Vec<Option<Server>>,
     _dir: tempfile::TempDir,
 }
 
-impl Arbiters {
+impl RaftGroup {
     async fn start(grants: Grants) -> Self {
         let dir = tempfile::tempdir().unwrap();
         let free = || net::port::reserve().unwrap();
-        let places: Vec<_> = (1..=3).map(|number| (format!("arbiter-{number}"), free())).collect();
-        let members: Vec<String> = places.iter().map(|(node, at)| format!("{node}={at}")).collect();
+        let addresses: Vec<_> = (1..=3).map(|number| (format!("arbiter-{number}"), free())).collect();
+        let members: Vec<String> = addresses.iter().map(|(node, at)| format!("{node}={at}")).collect();
         let mut all = Vec::new();
-        for (node, at) in places {
+        for (node, at) in addresses {
             let raft =
                 RaftConfig { listen: Some(at), data_dir: dir.path().join(&node), members: members.clone() };
             let config = Config { mode: Mode::Raft, grants, raft, ..config() };
@@ -39,8 +39,8 @@ impl Arbiters {
     async fn join(&self, node: &str) -> (usize, Provider, message::Welcome) {
         let trying = async {
             for at in (0..self.all.len()).cycle() {
-                let Some(arbiter) = &self.all[at] else { continue };
-                let provider = Provider::dial(arbiter, node, 1).await;
+                let Some(global_cache) = &self.all[at] else { continue };
+                let provider = Provider::dial(global_cache, node, 1).await;
                 if let Ok(welcome) = provider.login(Vec::new()).await {
                     return (at, provider, welcome);
                 }
@@ -59,14 +59,14 @@ impl Arbiters {
 /// Holds: Z-62, S7.
 #[tokio::test(flavor = "multi_thread")]
 async fn replicated_grants_survive_failover() {
-    let mut arbiters = Arbiters::start(Grants::Replicated).await;
-    let (leader, mut a, before) = arbiters.join("game-1").await;
+    let mut raft_group = RaftGroup::start(Grants::Replicated).await;
+    let (leader, mut a, before) = raft_group.join("game-1").await;
     let held = a.modify(1, b"role/1").await;
-    arbiters.lose(leader).await;
-    let (next, mut a, after) = arbiters.join("game-1").await;
+    raft_group.lose(leader).await;
+    let (next, mut a, after) = raft_group.join("game-1").await;
     assert_ne!(next, leader);
     assert_eq!((after.fresh, after.epoch, after.session), (false, before.epoch, before.session));
-    let (_, mut b, _) = arbiters.join("game-2").await;
+    let (_, mut b, _) = raft_group.join("game-2").await;
     b.ask(9, mode::SHARE, 0, b"role/1");
     let Received::Reduce(reduce) = a.recv().await else { panic!("expected a Reduce") };
     assert_eq!(reduce.seq, held.seq);
@@ -78,11 +78,11 @@ async fn replicated_grants_survive_failover() {
 /// Holds: I4, S7.
 #[tokio::test(flavor = "multi_thread")]
 async fn reclaim_mode_skips_the_grace_period() {
-    let mut arbiters = Arbiters::start(Grants::Reclaim).await;
-    let (leader, mut a, before) = arbiters.join("game-1").await;
+    let mut raft_group = RaftGroup::start(Grants::Reclaim).await;
+    let (leader, mut a, before) = raft_group.join("game-1").await;
     a.modify(1, b"role/1").await;
-    arbiters.lose(leader).await;
-    let (_, mut a, after) = arbiters.join("game-1").await;
+    raft_group.lose(leader).await;
+    let (_, mut a, after) = raft_group.join("game-1").await;
     assert!(after.fresh && after.epoch > before.epoch);
     let held = cache::Held { record: cache::record(b"role/1"), mode: mode::MODIFY, seq: 0 };
     a.link.notice(cache::REASSERT, &[], &held.encode()).unwrap();
@@ -95,22 +95,22 @@ async fn reclaim_mode_skips_the_grace_period() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn followers_send_providers_to_the_leader() {
-    let arbiters = Arbiters::start(Grants::Replicated).await;
-    let (leader, ..) = arbiters.join("game-1").await;
-    let place = arbiters.all[leader].as_ref().unwrap().addr.to_string();
+    let raft_group = RaftGroup::start(Grants::Replicated).await;
+    let (leader, ..) = raft_group.join("game-1").await;
+    let address = raft_group.all[leader].as_ref().unwrap().addr.to_string();
     for follower in (0..3).filter(|at| *at != leader) {
-        let follower = arbiters.all[follower].as_ref().unwrap();
+        let follower = raft_group.all[follower].as_ref().unwrap();
         // The follower may learn the leader slightly later.
-        let told = async {
+        let redirected = async {
             loop {
                 let sent_on = Provider::dial(follower, "game-2", 1).await;
                 let why = sent_on.ended.await.unwrap();
-                if why.contains(&place) {
+                if why.contains(&address) {
                     return;
                 }
                 assert!(why.contains("NOT_LEADER"), "{why}");
             }
         };
-        within(told).await;
+        within(redirected).await;
     }
 }

@@ -4,7 +4,7 @@ use net::calls::CallError;
 use wire::cache::{self, message, mode};
 use wire::code::{self, Code};
 
-use crate::world::{Provider, arbiter, config, within};
+use crate::world::{Provider, config, global_cache, within};
 
 fn refused(result: Result<message::Welcome, CallError>) -> &'static Code {
     match result.unwrap_err() {
@@ -16,9 +16,9 @@ fn refused(result: Result<message::Welcome, CallError>) -> &'static Code {
 /// Holds: BI-081.
 #[tokio::test]
 async fn requests_before_login_are_rejected() {
-    let arbiter = arbiter(&config()).await;
+    let global_cache = global_cache(&config()).await;
     for words in [cache::ACQUIRE, cache::RENEW, cache::REDUCED] {
-        let provider = Provider::dial(&arbiter, "game-1", 1).await;
+        let provider = Provider::dial(&global_cache, "game-1", 1).await;
         let head = cache::Reduced { record: 1, seq: 1, to: 0, flushed: 0 }.encode();
         let head = if words == cache::REDUCED { &head[..] } else { &[] };
         provider.link.notice(words, head, &[]).unwrap();
@@ -30,8 +30,8 @@ async fn requests_before_login_are_rejected() {
 /// Holds: BI-085.
 #[tokio::test]
 async fn bad_message_closes_connection_but_not_session() {
-    let arbiter = arbiter(&config()).await;
-    let mut neighbour = Provider::join(&arbiter, "game-2", 2).await;
+    let global_cache = global_cache(&config()).await;
+    let mut neighbour = Provider::join(&global_cache, "game-2", 2).await;
     let long = [&[0; 17][..], &2_000u16.to_le_bytes(), &[7; 2_000]].concat();
     let bodies = [
         (cache::ACQUIRE, vec![1, 2, 3], &code::BAD_MESSAGE),
@@ -43,21 +43,21 @@ async fn bad_message_closes_connection_but_not_session() {
         (wire::node::Kind(99), Vec::new(), &code::BAD_MESSAGE),
     ];
     for (kind, body, expected) in bodies {
-        let provider = Provider::join(&arbiter, "game-1", 1).await;
+        let provider = Provider::join(&global_cache, "game-1", 1).await;
         provider.link.notice(kind, &[], &body).unwrap();
         let ended = within(provider.ended).await.unwrap();
         assert!(ended.contains(expected.name), "{kind:?}: {ended}");
     }
     assert_eq!(neighbour.modify(1, b"role/1").await.mode, mode::MODIFY);
-    within(arbiter.statuses().wait_for(|status| status.sessions == 2)).await.unwrap();
+    within(global_cache.statuses().wait_for(|status| status.sessions == 2)).await.unwrap();
 }
 
 /// Holds: BI-084, BI-086, BI-089.
 #[tokio::test]
 async fn invalid_acquire_is_denied_with_its_code() {
-    let arbiter = arbiter(&global_cache::Config { held_max: 2, ..config() }).await;
-    let mut a = Provider::join(&arbiter, "game-1", 1).await;
-    let mut b = Provider::join(&arbiter, "game-2", 2).await;
+    let global_cache = global_cache(&global_cache::Config { held_max: 2, ..config() }).await;
+    let mut a = Provider::join(&global_cache, "game-1", 1).await;
+    let mut b = Provider::join(&global_cache, "game-2", 2).await;
     a.ask(1, 3, 0, b"role/1");
     assert_eq!(a.denied().await, (1, "BAD_STATE"));
     a.modify(2, b"role/1").await;
@@ -72,33 +72,33 @@ async fn invalid_acquire_is_denied_with_its_code() {
 /// Holds: BI-083.
 #[tokio::test]
 async fn stale_epoch_or_other_storage_is_refused() {
-    let arbiter = arbiter(&config()).await;
+    let global_cache = global_cache(&config()).await;
     let storage = |id: u8| vec![message::Storage { backend: "main".into(), id: vec![id; 16].into() }];
-    let first = Provider::dial(&arbiter, "game-1", 5).await;
+    let first = Provider::dial(&global_cache, "game-1", 5).await;
     first.login(storage(1)).await.unwrap();
-    let earlier = Provider::dial(&arbiter, "game-1", 4).await;
+    let earlier = Provider::dial(&global_cache, "game-1", 4).await;
     assert_eq!(refused(earlier.login(storage(1)).await), &code::STALE_EPOCH);
-    let elsewhere = Provider::dial(&arbiter, "game-2", 6).await;
+    let elsewhere = Provider::dial(&global_cache, "game-2", 6).await;
     assert_eq!(refused(elsewhere.login(storage(2)).await), &code::OTHER_STORAGE);
-    let odd = Provider::dial(&arbiter, "game-3", 7).await;
+    let odd = Provider::dial(&global_cache, "game-3", 7).await;
     let id = vec![1; 15].into();
     assert!(odd.login(vec![message::Storage { backend: "main".into(), id }]).await.is_err());
 }
 
 #[tokio::test]
 async fn oversized_login_is_refused() {
-    let arbiter = arbiter(&config()).await;
+    let global_cache = global_cache(&config()).await;
     let storages = |count: usize, name: usize| {
         let storage = |n: usize| message::Storage { backend: "b".repeat(name), id: vec![n as u8; 16].into() };
         (0..count).map(storage).collect::<Vec<_>>()
     };
     for storages in [storages(65, 1), storages(1, 65)] {
-        let provider = Provider::dial(&arbiter, "game-1", 1).await;
+        let provider = Provider::dial(&global_cache, "game-1", 1).await;
         assert!(provider.login(storages).await.is_err());
         let ended = within(provider.ended).await.unwrap();
         assert!(ended.contains(code::LIMIT.name), "{ended}");
     }
-    Provider::dial(&arbiter, "game-1", 1).await.login(storages(64, 64)).await.unwrap();
+    Provider::dial(&global_cache, "game-1", 1).await.login(storages(64, 64)).await.unwrap();
 }
 
 /// Holds: Z-57, A15.

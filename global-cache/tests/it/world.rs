@@ -27,7 +27,7 @@ pub fn config() -> Config {
     Config { listen: net::port::reserve().unwrap(), grace: Some(Time::secs(0)), ..Config::default() }
 }
 
-pub async fn arbiter(config: &Config) -> Server {
+pub async fn global_cache(config: &Config) -> Server {
     let node = NodeId::new("global-cache-1").unwrap();
     let env = Env { cluster: "test".into(), node, epoch: Epoch(7), security: Security::Insecure };
     server::start(config, env).await.unwrap()
@@ -60,15 +60,15 @@ pub enum Received {
 
 impl Provider {
     /// Connects without logging in.
-    pub async fn dial(arbiter: &Server, node: &str, epoch: u64) -> Self {
-        Self::dial_as(Role::Provider, arbiter, node, epoch).await
+    pub async fn dial(global_cache: &Server, node: &str, epoch: u64) -> Self {
+        Self::dial_as(Role::Provider, global_cache, node, epoch).await
     }
 
-    pub async fn dial_as(role: Role, arbiter: &Server, node: &str, epoch: u64) -> Self {
-        let mut stream = Tcp::dial(&arbiter.addr.to_string()).await.unwrap();
+    pub async fn dial_as(role: Role, global_cache: &Server, node: &str, epoch: u64) -> Self {
+        let mut stream = Tcp::dial(&global_cache.addr.to_string()).await.unwrap();
         let (cluster, node) = ("test".to_owned(), NodeId::new(node).unwrap());
         let ours = LocalIdentity { cluster, node, role, epoch: Epoch(epoch), worker: 0 };
-        let proof = Proof::Loopback(arbiter.addr);
+        let proof = Proof::Loopback(global_cache.addr);
         let peer = within(hello::offer(&mut stream, &proof, &ours, &[Role::Arbiter])).await.unwrap();
         let (mut read, write) = tokio::io::split(stream);
         let link = Link::new(peer, Generation(1), write);
@@ -86,8 +86,8 @@ impl Provider {
     }
 
     /// Connects and logs in.
-    pub async fn join(arbiter: &Server, node: &str, epoch: u64) -> Self {
-        let provider = Self::dial(arbiter, node, epoch).await;
+    pub async fn join(global_cache: &Server, node: &str, epoch: u64) -> Self {
+        let provider = Self::dial(global_cache, node, epoch).await;
         provider.login(Vec::new()).await.unwrap();
         provider
     }

@@ -8,7 +8,7 @@ use store::{Kind, Opened, StoreError, Writer};
 use tokio::sync::oneshot;
 
 use super::saved_state::{self, Reading, Unreadable, key};
-use crate::directory::Save;
+use crate::registry::Save;
 
 /// Maximum queued batches. The hub sends one at a time.
 const WAITING_MAX: usize = 4;

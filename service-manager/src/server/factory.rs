@@ -14,7 +14,7 @@ use super::hub::Hub;
 use super::persistence::Persistence;
 use super::{Parts, ServeError};
 use crate::config::{ServiceManagerConfig, StoreKind};
-use crate::directory::{Directory, Save, Settings, Status};
+use crate::registry::{Directory, Save, Settings, Status};
 
 /// The resources that all hubs of this process share.
 #[derive(Debug)]

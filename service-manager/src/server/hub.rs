@@ -23,7 +23,7 @@ use super::dialer::Dial;
 use super::outbox::{Outbox, encode};
 use super::persistence::{CommitError, Persistence};
 use super::session::Input;
-use crate::directory::{Action, Cause, Directory, Event, Refusal, Save, Status};
+use crate::registry::{Action, Cause, Directory, Event, Refusal, Save, Status};
 
 /// The check interval of leases and probes.
 const TICK: Duration = Duration::from_millis(100);

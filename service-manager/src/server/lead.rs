@@ -20,7 +20,7 @@ use super::saved_state::{self, Reading};
 use super::session::Input;
 use super::{Parts, ServeError};
 use crate::config::{RAFT_PORT, ServiceManagerConfig};
-use crate::directory::Refusal;
+use crate::registry::Refusal;
 
 /// The Raft group's name.
 const GROUP: &str = "directory";
@@ -129,19 +129,19 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn redirected_idle_session_is_closed() {
         let (outbox, mut answers) = outbox(4, 1 << 10);
-        let (inputs, mut heard) = mpsc::channel(1);
+        let (inputs, mut received) = mpsc::channel(1);
         let caller = Caller { addr: ([127, 0, 0, 1], 9).into(), proof: Proof::Simulated };
         let mute = tokio_stream::pending::<Result<wire::directory::ToDirectory, tonic::Status>>();
         let served = tokio::spawn(session(Generation(1), caller, mute, outbox, inputs));
-        let Some(Input::Opened { outbox, over, .. }) = heard.recv().await else {
+        let Some(Input::Opened { outbox, over, .. }) = received.recv().await else {
             panic!("expected a new session")
         };
         redirect(&outbox, &over, "10.0.0.2:7720".to_owned());
         drop(outbox);
-        let told = tokio::time::timeout(std::time::Duration::from_secs(60), async {
+        let notified = tokio::time::timeout(std::time::Duration::from_secs(60), async {
             (answers.next().await.is_some_and(|said| said.is_ok()), answers.next().await.is_none())
         });
-        assert_eq!(told.await, Ok((true, true)));
+        assert_eq!(notified.await, Ok((true, true)));
         served.await.unwrap();
     }
 }

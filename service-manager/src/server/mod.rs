@@ -32,7 +32,7 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use crate::config::{ServiceManagerConfig, StoreKind};
-use crate::directory::DIALLING_MAX;
+use crate::registry::DIALLING_MAX;
 use factory::HubFactory;
 use grpc::GrpcService;
 use operate::Operator;

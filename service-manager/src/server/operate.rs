@@ -14,7 +14,7 @@ use tokio::sync::{mpsc, oneshot};
 use super::Parts;
 use super::session::Input;
 use crate::config::StoreKind;
-use crate::directory::Status;
+use crate::registry::Status;
 
 /// Timeout of a query to the event loop.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(2);

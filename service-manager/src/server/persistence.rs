@@ -5,7 +5,7 @@ use store::StoreError;
 
 use super::disk::Disk;
 use super::saved_state;
-use crate::directory::Save;
+use crate::registry::Save;
 
 /// Where state is committed before responses are sent.
 #[derive(Debug)]

@@ -5,7 +5,7 @@ use std::path::Path;
 use consensus::{Member, RestoreError};
 
 use super::saved_state::{self, Reading};
-use crate::directory::Save;
+use crate::registry::Save;
 
 /// Creates the data directory of a new group's first member from a snapshot file or a stopped member's data
 /// directory. The other members are added later. Returns the number of keys.

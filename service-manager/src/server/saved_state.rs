@@ -6,7 +6,7 @@ use base::{NodeId, Span};
 use prost::Message;
 use store::Batch;
 
-use crate::directory::Save;
+use crate::registry::Save;
 
 /// The format version.
 pub const FORMAT: u64 = 1;

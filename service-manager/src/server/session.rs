@@ -13,7 +13,7 @@ use tonic::{Request, Response, Status, Streaming};
 use wire::directory::{self as msg, from_directory, to_directory};
 
 use super::outbox::{Answers, Outbox, encode, outbox};
-use crate::directory::Refusal;
+use crate::registry::Refusal;
 
 /// An input of the event loop.
 #[derive(Debug)]
@@ -145,15 +145,15 @@ mod tests {
         let known = to_directory::Kind::Heartbeat(msg::Heartbeat { seq: 9 });
         let said = [None, Some(known.clone()), None].map(|kind| Ok::<_, Status>(msg::ToDirectory { kind }));
         let (outbox, _answers) = outbox(1, 1);
-        let (inputs, mut heard) = mpsc::channel(8);
+        let (inputs, mut received) = mpsc::channel(8);
         let caller = Caller { addr: ([127, 0, 0, 1], 9).into(), proof: Proof::Simulated };
         session(Generation(1), caller, tokio_stream::iter(said), outbox, inputs).await;
-        assert!(matches!(heard.recv().await, Some(Input::Opened { .. })));
-        let Some(Input::Said { message, .. }) = heard.recv().await else {
+        assert!(matches!(received.recv().await, Some(Input::Opened { .. })));
+        let Some(Input::Said { message, .. }) = received.recv().await else {
             panic!("the message was not forwarded")
         };
         assert_eq!(message, known);
-        assert!(matches!(heard.recv().await, Some(Input::Closed { .. })));
-        assert!(heard.recv().await.is_none());
+        assert!(matches!(received.recv().await, Some(Input::Closed { .. })));
+        assert!(received.recv().await.is_none());
     }
 }

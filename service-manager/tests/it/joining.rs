@@ -14,8 +14,8 @@ const TTL: Duration = Duration::from_millis(600);
 async fn nodes_see_each_other_come_and_go() {
     let server = Server::start(config(TTL)).await;
     let (game, linkd) = (server.join("game-1", "hostA"), server.join("linkd-1", "hostB"));
-    let mut modules = linkd.directory.subscribe("m/");
-    let mut exact = linkd.directory.subscribe("m/8");
+    let mut modules = linkd.service_manager.subscribe("m/");
+    let mut exact = linkd.service_manager.subscribe("m/8");
     game.offer(&["m/7", "m/8", "other"]);
     until(&mut modules, &["m/7@game-1", "m/8@game-1"]).await;
     until(&mut exact, &["m/8@game-1"]).await;
@@ -23,19 +23,19 @@ async fn nodes_see_each_other_come_and_go() {
     until(&mut exact, &[]).await;
     until(&mut modules, &["m/7@game-1"]).await;
 
-    let nodes = linkd.directory.nodes().await;
+    let nodes = linkd.service_manager.nodes().await;
     let shown: Vec<_> =
         nodes.iter().map(|node| (node.node.as_str(), node.role.as_str(), node.host.as_str())).collect();
     assert_eq!(shown, [("game-1", "provider", "hostA"), ("linkd-1", "provider", "hostB")]);
     assert_eq!(nodes[0].ops_address, "hostA:7703");
-    assert_eq!(nodes[0].epoch, game.directory.epoch().await.unwrap());
+    assert_eq!(nodes[0].epoch, game.service_manager.epoch().await.unwrap());
 
     let mut operator = Client::connect(&server.ops.to_string()).await.unwrap();
     let topology = operator.topology().await.unwrap();
     assert_eq!(topology[0]["services"][0]["name"], "m/7");
     assert_eq!(operator.status().await.unwrap()["role"], "directory");
 
-    game.directory.leave().await;
+    game.service_manager.leave().await;
     until(&mut modules, &[]).await;
 }
 
@@ -44,7 +44,7 @@ async fn nodes_see_each_other_come_and_go() {
 async fn crashed_node_is_removed_when_its_lease_expires() {
     let server = Server::start(config(TTL)).await;
     let (game, linkd) = (server.join("game-1", "hostA"), server.join("linkd-1", "hostB"));
-    let mut modules = linkd.directory.subscribe("m/");
+    let mut modules = linkd.service_manager.subscribe("m/");
     game.offer(&["m/7"]);
     until(&mut modules, &["m/7@game-1"]).await;
     let died = tokio::time::Instant::now();
@@ -59,16 +59,16 @@ async fn crashed_node_is_removed_when_its_lease_expires() {
 async fn duplicate_is_refused_until_the_first_exits() {
     let server = Server::start(config(Duration::from_secs(15))).await;
     let first = server.join("game-1", "hostA");
-    let before = first.directory.epoch().await.unwrap();
+    let before = first.service_manager.epoch().await.unwrap();
     let second = server.join("game-1", "hostB");
-    let refused = second.directory.epoch().await.unwrap_err();
+    let refused = second.service_manager.epoch().await.unwrap_err();
     let hosts = matches!(&refused, JoinError::DuplicateNode { ours, theirs, .. } if ours == "hostB" && theirs == "hostA");
     assert!(hosts, "{refused}");
-    assert!(first.directory.connected());
+    assert!(first.service_manager.connected());
     // Its connection closes, so the 15 s lease is not awaited.
     first.kill();
     let third = server.join("game-1", "hostC");
-    let after = tokio::time::timeout(LIMIT / 2, third.directory.epoch()).await.unwrap().unwrap();
+    let after = tokio::time::timeout(LIMIT / 2, third.service_manager.epoch()).await.unwrap().unwrap();
     assert!(after > before);
 }
 
@@ -79,10 +79,10 @@ async fn epochs_grow_across_rapid_restarts() {
     let mut last = base::Epoch::NONE;
     for _ in 0..5 {
         let node = server.join("game-1", "hostA");
-        let epoch = node.directory.epoch().await.unwrap();
+        let epoch = node.service_manager.epoch().await.unwrap();
         assert!(epoch > last, "{epoch} after {last}");
         last = epoch;
-        node.directory.leave().await;
+        node.service_manager.leave().await;
     }
 }
 
@@ -90,8 +90,13 @@ async fn epochs_grow_across_rapid_restarts() {
 #[tokio::test]
 async fn wrong_cluster_error_names_both_clusters() {
     let server = Server::start(config(TTL)).await;
-    let refused =
-        server.join_cluster("game-1", "hostA", "elsewhere").directory.epoch().await.unwrap_err().to_string();
+    let refused = server
+        .join_cluster("game-1", "hostA", "elsewhere")
+        .service_manager
+        .epoch()
+        .await
+        .unwrap_err()
+        .to_string();
     assert!(refused.contains("\"linkstead\"") && refused.contains("\"elsewhere\""), "{refused}");
 }
 

@@ -17,20 +17,20 @@ use crate::world::{LIMIT, Server, config};
 async fn loads_follow_the_subscription_across_restarts() {
     let server = Server::start(config(Duration::from_secs(1))).await;
     let (game, linkd) = (server.join("game-1", "hostA"), server.join("linkd-1", "hostB"));
-    let mut loads = linkd.directory.observe("m/");
+    let mut loads = linkd.service_manager.observe("m/");
     let online = |online| Load { online, ..Load::default() };
     game.offer(&["m/7"]);
-    game.directory.report_load(online(5));
+    game.service_manager.report_load(online(5));
     loads_are(&mut loads, &[("game-1", 5)]).await;
     let addr = server.kill().await;
     let server = Server::start_as("", addr, config(Duration::from_secs(1))).await;
     let late = server.join("game-2", "hostC");
-    late.directory.report_load(online(7));
+    late.service_manager.report_load(online(7));
     late.offer(&["m/8"]);
     loads_are(&mut loads, &[("game-1", 5), ("game-2", 7)]).await;
-    game.directory.report_load(online(6));
+    game.service_manager.report_load(online(6));
     loads_are(&mut loads, &[("game-1", 6), ("game-2", 7)]).await;
-    late.directory.leave().await;
+    late.service_manager.leave().await;
     loads_are(&mut loads, &[("game-1", 6)]).await;
 }
 
@@ -52,14 +52,14 @@ async fn orphaned_work_is_offered_until_taken() {
     let config = ServiceManagerConfig { offline_linger, ..config(Duration::from_secs(1)) };
     let server = Server::start(config).await;
     let dying = server.join("game-1", "hostA");
-    let epoch = dying.directory.epoch().await.unwrap();
-    let _timers = dying.directory.name_offline("timers");
+    let epoch = dying.service_manager.epoch().await.unwrap();
+    let _timers = dying.service_manager.name_offline("timers");
     let (second, third) = (server.join("game-2", "hostB"), server.join("game-3", "hostC"));
     let (mut declines, mut takes) =
-        (second.directory.name_offline("timers"), third.directory.name_offline("timers"));
-    second.directory.epoch().await.unwrap();
-    third.directory.epoch().await.unwrap();
-    dying.directory.leave().await;
+        (second.service_manager.name_offline("timers"), third.service_manager.name_offline("timers"));
+    second.service_manager.epoch().await.unwrap();
+    third.service_manager.epoch().await.unwrap();
+    dying.service_manager.leave().await;
     let asked = tokio::time::timeout(LIMIT, declines.recv()).await.unwrap().unwrap();
     assert_eq!((asked.id.as_str(), asked.node.as_str(), asked.epoch), ("timers", "game-1", epoch));
     drop(asked);
@@ -74,9 +74,9 @@ async fn closed_port_is_listed_as_unreachable() {
     let server = Server::start(config(Duration::from_secs(30))).await;
     let (game, linkd) = (server.join("game-1", "hostA"), server.join("linkd-1", "hostB"));
     let addr = net::port::reserve().unwrap();
-    let mut services = linkd.directory.subscribe("m/");
+    let mut services = linkd.service_manager.subscribe("m/");
     let service = Service { name: "m/7".to_owned(), address: addr.to_string(), ..Service::default() };
-    game.directory.register(vec![service]);
+    game.service_manager.register(vec![service]);
     let begun = tokio::time::Instant::now();
     let mut listed = async |unreachable: bool| {
         let is =

@@ -9,19 +9,19 @@ use service_manager::config::StoreKind;
 
 use crate::world::{LIMIT, Node, Server, config, join_at, until};
 
-struct Directories {
+struct RaftGroup {
     all: Vec<Option<Server>>,
     _dir: tempfile::TempDir,
 }
 
-impl Directories {
+impl RaftGroup {
     async fn start() -> Self {
         let dir = tempfile::tempdir().unwrap();
         let free = || net::port::reserve().unwrap();
-        let places: Vec<_> = (1..=3).map(|number| (format!("directory-{number}"), free())).collect();
-        let members: Vec<String> = places.iter().map(|(node, at)| format!("{node}={at}")).collect();
+        let addresses: Vec<_> = (1..=3).map(|number| (format!("directory-{number}"), free())).collect();
+        let members: Vec<String> = addresses.iter().map(|(node, at)| format!("{node}={at}")).collect();
         let mut all = Vec::new();
-        for (node, at) in places {
+        for (node, at) in addresses {
             let raft =
                 RaftConfig { listen: Some(at), data_dir: dir.path().join(&node), members: members.clone() };
             let config =
@@ -68,34 +68,34 @@ fn ticket(value: &str) -> Claim {
 /// Holds: Z-61, H-09, S7.
 #[tokio::test(flavor = "multi_thread")]
 async fn acknowledged_state_survives_failover() {
-    let mut directories = Directories::start().await;
-    let (game, linkd) = (directories.join("game-1"), directories.join("linkd-1"));
+    let mut raft_group = RaftGroup::start().await;
+    let (game, linkd) = (raft_group.join("game-1"), raft_group.join("linkd-1"));
     game.offer(&["m/7"]);
-    let mut modules = linkd.directory.subscribe("m/");
+    let mut modules = linkd.service_manager.subscribe("m/");
     until(&mut modules, &["m/7@game-1"]).await;
-    let epochs = (game.directory.epoch().await.unwrap(), linkd.directory.epoch().await.unwrap());
-    game.directory.claim(ticket("game-1"), LIMIT).await.unwrap();
-    let ids = game.directory.allocate_ids("guild", 10, LIMIT).await.unwrap();
+    let epochs = (game.service_manager.epoch().await.unwrap(), linkd.service_manager.epoch().await.unwrap());
+    game.service_manager.claim(ticket("game-1"), LIMIT).await.unwrap();
+    let ids = game.service_manager.allocate_ids("guild", 10, LIMIT).await.unwrap();
 
-    directories.lose_the_leader().await;
-    let late = directories.join("game-2");
+    raft_group.lose_the_leader().await;
+    let late = raft_group.join("game-2");
     late.offer(&["m/7"]);
     let seen = until(&mut modules, &["m/7@game-1", "m/7@game-2"]).await;
     assert!(
         seen.iter().all(|list| list.contains(&"m/7@game-1".to_owned())),
         "it was there all along: {seen:?}"
     );
-    assert!(late.directory.epoch().await.unwrap() > epochs.0.max(epochs.1));
-    assert_eq!((game.directory.current_epoch(), linkd.directory.current_epoch()), epochs);
+    assert!(late.service_manager.epoch().await.unwrap() > epochs.0.max(epochs.1));
+    assert_eq!((game.service_manager.current_epoch(), linkd.service_manager.current_epoch()), epochs);
     // The response may be lost in the failover; repeating the claim is safe.
     let second = loop {
-        match late.directory.claim(ticket("game-2"), LIMIT).await {
+        match late.service_manager.claim(ticket("game-2"), LIMIT).await {
             Err(ClaimError::NotNow | ClaimError::Unknown) => tokio::task::yield_now().await,
             decided => break decided,
         }
     };
     assert_eq!(second, Err(ClaimError::Taken));
-    assert_eq!(late.directory.allocate_ids("guild", 1, LIMIT).await.unwrap(), ids.end..ids.end + 1);
+    assert_eq!(late.service_manager.allocate_ids("guild", 1, LIMIT).await.unwrap(), ids.end..ids.end + 1);
 }
 
 /// Existing nodes keep their epochs.
@@ -103,14 +103,14 @@ async fn acknowledged_state_survives_failover() {
 /// Holds: H-15.
 #[tokio::test(flavor = "multi_thread")]
 async fn minority_admits_no_node() {
-    let mut directories = Directories::start().await;
-    let game = directories.join("game-1");
-    let epoch = game.directory.epoch().await.unwrap();
-    directories.lose_the_leader().await;
-    let last = directories.all.iter().position(Option::is_some).unwrap();
-    directories.all[last].take().unwrap().kill().await;
-    let late = directories.join("game-2");
-    let waited = tokio::time::timeout(Duration::from_secs(3), late.directory.epoch()).await;
+    let mut raft_group = RaftGroup::start().await;
+    let game = raft_group.join("game-1");
+    let epoch = game.service_manager.epoch().await.unwrap();
+    raft_group.lose_the_leader().await;
+    let last = raft_group.all.iter().position(Option::is_some).unwrap();
+    raft_group.all[last].take().unwrap().kill().await;
+    let late = raft_group.join("game-2");
+    let waited = tokio::time::timeout(Duration::from_secs(3), late.service_manager.epoch()).await;
     assert!(waited.is_err(), "{waited:?}");
-    assert_eq!(game.directory.current_epoch(), epoch);
+    assert_eq!(game.service_manager.current_epoch(), epoch);
 }

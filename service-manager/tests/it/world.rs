@@ -73,22 +73,26 @@ impl Server {
 }
 
 /// Joins through any of these service managers.
-pub fn join_at(directory: Vec<String>, node: &str, host: &str, cluster: &str) -> Node {
+pub fn join_at(service_manager: Vec<String>, node: &str, host: &str, cluster: &str) -> Node {
     let cancel = CancellationToken::new();
     let node = NodeId::new(node).unwrap();
     let seed = base::hash::bytes(node.as_str().as_bytes());
-    let node_config =
-        NodeConfig { cluster: cluster.to_owned(), host: host.to_owned(), directory, ..NodeConfig::default() };
+    let node_config = NodeConfig {
+        cluster: cluster.to_owned(),
+        host: host.to_owned(),
+        directory: service_manager,
+        ..NodeConfig::default()
+    };
     let reconnect = Backoff::new(Duration::from_millis(5), Duration::from_millis(50), seed);
     let joining = Join {
         reconnect,
         ..Join::new(&node_config, node, "provider", format!("{host}:7703"), net::Security::Insecure)
     };
-    Node { directory: join(joining, cancel.clone()), cancel }
+    Node { service_manager: join(joining, cancel.clone()), cancel }
 }
 
 pub struct Node {
-    pub directory: Directory,
+    pub service_manager: Directory,
     cancel: CancellationToken,
 }
 
@@ -100,7 +104,7 @@ impl Node {
 
     pub fn offer(&self, names: &[&str]) {
         let service = |name: &&str| Service { name: (*name).to_owned(), ..Service::default() };
-        self.directory.register(names.iter().map(service).collect());
+        self.service_manager.register(names.iter().map(service).collect());
     }
 }
 

@@ -16,7 +16,7 @@ type Layers = &'static [&'static [&'static str]];
 const TABLES: Layers = &[
     // Keys and schema.
     &["error", "key", "game_clock", "schema", "record"],
-    &["arbiter"],
+    &["global_cache_client"],
     // The engine.
     &["cell", "history", "flush", "cache", "tx", "shell"],
     // Typed tables.

@@ -11,7 +11,7 @@ const PURE: &[&str] = &["crates/base/src/", "crates/wire/src/"];
 /// Files and directories that are cores and must carry the mark.
 const CORES: &[&str] = &[
     "linkd/src/router",
-    "service-manager/src/directory",
+    "service-manager/src/registry",
     "crates/node/src/lifecycle.rs",
     "crates/tables/src/delayed/sweeper.rs",
     "crates/tables/src/outbox/scheduler.rs",

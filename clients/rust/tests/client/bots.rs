@@ -136,7 +136,7 @@ impl Scenario for Stuck {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stuck_bot_is_cut_off_after_the_grace() {
+async fn a_stuck_bot_is_cancelled_after_the_grace() {
     let started = Instant::now();
     let plan =
         Plan { bots: 2, seconds: 3, grace: Duration::from_secs(1), ramp: 0, ..Plan::new("linkd-1:7710") };

@@ -146,7 +146,7 @@ impl Allocator {
     ) -> Result<Allocation, Error> {
         let accounts = record.accounts();
         self.check_free(tx, &accounts)?;
-        let host = self.place(tx, &record, hosts)?;
+        let host = self.choose_host(tx, &record, hosts)?;
         (record.host, record.incarnation) = (host.node.clone(), host.incarnation);
         (record.build, record.content) = (host.build.clone(), host.content);
         (record.generation, record.instance) = (record.generation + 1, u64::from_le_bytes(random()?));
@@ -157,7 +157,7 @@ impl Allocator {
 
     /// Chooses the emptier of two hosts, which balances the load without reading every host's record. The host of a
     /// failed generation comes last.
-    fn place<'a>(
+    fn choose_host<'a>(
         &self,
         tx: &mut Tx,
         record: &AllocationRecord,

@@ -1,11 +1,11 @@
 //! One provider's part in one match type. Not for games: `linkstead` connects it to gateways and other providers.
 
 mod absence;
-mod cut_off;
 mod handover;
 mod operator;
 mod requests;
 mod takeover;
+mod unreachable;
 mod upkeep;
 
 use std::sync::Arc;
@@ -59,7 +59,7 @@ impl Host {
         shared.spawn(membership::heartbeats(shared.clone()));
         shared.spawn(takeover::watch(shared.clone()));
         shared.spawn(handover::drain(shared.clone()));
-        shared.spawn(cut_off::watch(shared.clone()));
+        shared.spawn(unreachable::watch(shared.clone()));
         shared.spawn(upkeep::follow_reservations(shared.clone()));
         shared.spawn(upkeep::clean_up(shared.clone()));
         shared.spawn(upkeep::match_parties(shared.clone()));
@@ -77,7 +77,7 @@ impl Host {
 
     /// Returns whether `other` should count this host in [`placeable`](Self::placeable).
     pub fn is_placeable_for(&self, other: &Self) -> bool {
-        other.0.can_place_on(&self.0.record())
+        other.0.can_allocate_on(&self.0.record())
     }
 
     /// Ends all tasks at once. The matches that still run here are recovered elsewhere.

@@ -193,10 +193,10 @@ impl Shared {
     /// Returns the hosts of this build that take new matches.
     pub fn placeable_hosts(&self) -> Vec<HostRecord> {
         let membership = self.membership.lock();
-        membership.responsive(Instant::now()).filter(|host| self.can_place_on(host)).cloned().collect()
+        membership.responsive(Instant::now()).filter(|host| self.can_allocate_on(host)).cloned().collect()
     }
 
-    pub fn can_place_on(&self, host: &HostRecord) -> bool {
+    pub fn can_allocate_on(&self, host: &HostRecord) -> bool {
         host.available && !host.slow && host.has_build(self.game.build, self.content)
     }
 

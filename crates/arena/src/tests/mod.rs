@@ -2,7 +2,6 @@
 
 mod allocation;
 mod crashes;
-mod cut_off;
 mod determinism;
 mod game;
 mod health;
@@ -11,4 +10,5 @@ mod manual;
 mod recovery;
 mod successors;
 mod traces;
+mod unreachable;
 mod world;

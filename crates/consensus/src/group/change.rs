@@ -85,7 +85,7 @@ impl<M: Machine> Group<M> {
             return Err(Error::Refused(format!("{node} was removed while it was catching up")));
         }
         if !knows() {
-            self.heard()?;
+            self.has_quorum_ack()?;
             return Err(Error::Refused(format!(
                 "{node} has not caught up and is still a learner; add it again, or remove it"
             )));
@@ -157,7 +157,7 @@ impl<M: Machine> Group<M> {
     /// If it removed itself and crashed before replicating that entry, it could not be a candidate, yet would
     /// deny its vote to the others for their shorter logs. No leader could ever be elected.
     fn stays(&self, leaving: Option<u64>) -> Result<(), Error> {
-        self.heard()?;
+        self.has_quorum_ack()?;
         let (me, membership) = (self.0.view.member, self.0.view.membership());
         let votes = membership.membership().get_joint_config().last().is_some_and(|next| next.contains(&me));
         if votes && leaving != Some(me) {

@@ -98,7 +98,7 @@ impl<M: Machine> Group<M> {
             return Err(Error::TooLarge { bytes, bytes_max });
         }
         // A newly elected leader may propose: no output is returned without a quorum.
-        self.heard()?;
+        self.has_quorum_ack()?;
         self.check_not_transferring()?;
         let (outcome, answer) = oneshot::channel();
         let stopped = || Error::Stopped("shutdown was requested".to_owned());
@@ -127,11 +127,11 @@ impl<M: Machine> Group<M> {
     /// [`Error::NotLeader`], [`Error::NoQuorum`], [`Error::Stopped`].
     pub fn leads(&self) -> Result<(), Error> {
         // A new leader has no lease before its first quorum acknowledgement, which may never come.
-        if self.heard()? { Ok(()) } else { Err(Error::NoQuorum) }
+        if self.has_quorum_ack()? { Ok(()) } else { Err(Error::NoQuorum) }
     }
 
     /// True if a quorum acknowledged this leader within the lease; false if none has since its election.
-    fn heard(&self) -> Result<bool, Error> {
+    fn has_quorum_ack(&self) -> Result<bool, Error> {
         let metrics = self.0.raft.metrics();
         let metrics = metrics.borrow();
         if let Err(fatal) = &metrics.running_state {
@@ -143,7 +143,7 @@ impl<M: Machine> Group<M> {
         let lease = u64::try_from(LEASE.as_millis()).unwrap_or(u64::MAX);
         match metrics.millis_since_quorum_ack {
             Some(millis) if millis >= lease => Err(Error::NoQuorum),
-            heard => Ok(heard.is_some()),
+            has_quorum_ack => Ok(has_quorum_ack.is_some()),
         }
     }
 

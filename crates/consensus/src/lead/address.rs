@@ -27,9 +27,9 @@ impl Group<KvState> {
     }
 }
 
-/// The address in `place` if it belongs to `leader`. An earlier leader's machine may be gone.
-fn found<'a>(place: &'a str, leader: &str) -> &'a str {
-    let (node, address) = place.split_once('=').unwrap_or_default();
+/// The address in `leader_entry` if it belongs to `leader`. An earlier leader's machine may be gone.
+fn found<'a>(leader_entry: &'a str, leader: &str) -> &'a str {
+    let (node, address) = leader_entry.split_once('=').unwrap_or_default();
     if node == leader { address } else { "" }
 }
 

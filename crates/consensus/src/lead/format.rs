@@ -27,15 +27,15 @@ const CHANGE_BYTES: usize = 2 + 4;
 pub(super) type Pair<'a> = (&'a [u8], Option<&'a [u8]>);
 
 pub(super) enum Command<'a> {
-    Take { least: Epoch, place: &'a str },
+    Take { least: Epoch, address: &'a str },
     Save { epoch: Epoch, changes: Vec<Pair<'a>> },
 }
 
-pub(super) fn take(least: Epoch, place: &str) -> Bytes {
-    let mut out = Vec::with_capacity(HEAD_BYTES + place.len());
+pub(super) fn take(least: Epoch, address: &str) -> Bytes {
+    let mut out = Vec::with_capacity(HEAD_BYTES + address.len());
     out.push(TAKE);
     out.extend_from_slice(&least.0.to_le_bytes());
-    out.extend_from_slice(place.as_bytes());
+    out.extend_from_slice(address.as_bytes());
     out.into()
 }
 
@@ -80,7 +80,7 @@ pub(super) fn read(command: &[u8]) -> Option<Command<'_>> {
     let (number, mut rest) = rest.split_first_chunk()?;
     let epoch = Epoch(u64::from_le_bytes(*number));
     match *tag {
-        TAKE => Some(Command::Take { least: epoch, place: std::str::from_utf8(rest).ok()? }),
+        TAKE => Some(Command::Take { least: epoch, address: std::str::from_utf8(rest).ok()? }),
         SAVE => {
             let mut changes = Vec::new();
             while !rest.is_empty() {
@@ -103,12 +103,12 @@ pub(super) fn read(command: &[u8]) -> Option<Command<'_>> {
     }
 }
 
-pub(super) fn write_head(out: &mut dyn Write, epoch: Epoch, place: &str) -> io::Result<()> {
+pub(super) fn write_head(out: &mut dyn Write, epoch: Epoch, address: &str) -> io::Result<()> {
     out.write_all(&[SNAPSHOT])?;
     out.write_all(&epoch.0.to_le_bytes())?;
-    let place = &place.as_bytes()[..place.len().min(usize::from(u16::MAX))];
-    out.write_all(&(place.len() as u16).to_le_bytes())?;
-    out.write_all(place)
+    let address = &address.as_bytes()[..address.len().min(usize::from(u16::MAX))];
+    out.write_all(&(address.len() as u16).to_le_bytes())?;
+    out.write_all(address)
 }
 
 pub(super) fn read_head(from: &mut dyn Read) -> io::Result<(Epoch, String)> {
@@ -119,11 +119,11 @@ pub(super) fn read_head(from: &mut dyn Read) -> io::Result<(Epoch, String)> {
     if version != SNAPSHOT {
         return Err(invalid(format!("unsupported state version {version}; this release reads {SNAPSHOT}")));
     }
-    let mut place = vec![0; usize::from(u16::from_le_bytes(len))];
-    from.read_exact(&mut place)?;
-    let place =
-        String::from_utf8(place).map_err(|_| invalid("the leader address is not UTF-8".to_owned()))?;
-    Ok((Epoch(u64::from_le_bytes(epoch)), place))
+    let mut address = vec![0; usize::from(u16::from_le_bytes(len))];
+    from.read_exact(&mut address)?;
+    let address =
+        String::from_utf8(address).map_err(|_| invalid("the leader address is not UTF-8".to_owned()))?;
+    Ok((Epoch(u64::from_le_bytes(epoch)), address))
 }
 
 fn invalid(what: String) -> io::Error {

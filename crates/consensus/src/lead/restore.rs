@@ -136,6 +136,6 @@ impl KvState {
             }
         }
         self.epoch = Epoch(self.epoch.0.saturating_add(leads));
-        self.place.clear();
+        self.address.clear();
     }
 }

@@ -22,7 +22,7 @@ pub struct KvState {
     /// The newest leader's epoch.
     pub(super) epoch: Epoch,
     /// That leader's name and service address: `NODE=HOST:PORT`.
-    pub(super) place: String,
+    pub(super) address: String,
     /// Partitioned, so that a write during a snapshot copies only one partition.
     parts: BTreeMap<Head, Arc<Part>>,
     len: usize,
@@ -47,7 +47,7 @@ impl KvState {
 
     /// The leader's name and service address as `NODE=HOST:PORT`; empty if there never was one.
     pub fn place(&self) -> &str {
-        &self.place
+        &self.address
     }
 
     pub fn len(&self) -> usize {
@@ -109,9 +109,9 @@ impl Machine for KvState {
 
     fn apply(&mut self, _: Mono, command: Bytes) -> Applied {
         match format::read(&command) {
-            Some(Command::Take { least, place }) => {
+            Some(Command::Take { least, address }) => {
                 self.epoch = self.epoch.next().max(least);
-                place.clone_into(&mut self.place);
+                address.clone_into(&mut self.address);
             }
             Some(Command::Save { epoch, changes }) if epoch == self.epoch => {
                 for (key, value) in changes {
@@ -130,7 +130,7 @@ impl Machine for KvState {
     fn snapshot(&self) -> View {
         let state = self.clone();
         Box::new(move |out| {
-            format::write_head(out, state.epoch, &state.place)?;
+            format::write_head(out, state.epoch, &state.address)?;
             let mut piece = Vec::new();
             for (key, value) in state.parts.values().flat_map(|part| part.iter()) {
                 piece.clear();
@@ -142,8 +142,8 @@ impl Machine for KvState {
     }
 
     fn restored(&self, from: &mut dyn Read) -> io::Result<Self> {
-        let (epoch, place) = format::read_head(from)?;
-        let mut facts = Self { epoch, place, ..Self::default() };
+        let (epoch, address) = format::read_head(from)?;
+        let mut facts = Self { epoch, address, ..Self::default() };
         let mut piece = Piece::default();
         while piece.read(from, KEY_BYTES_MAX, VALUE_BYTES_MAX)? {
             facts.put(&piece.key, &piece.value);
@@ -230,8 +230,8 @@ mod tests {
         let again = facts.restored(&mut &written[..]).unwrap();
         assert_eq!((all(&again, ""), again.epoch(), again.place()), (before, lead, "here:1"));
         assert_eq!((again.len(), again.bytes()), (500, again.snapshot_bytes()));
-        for cut in [1, 9, written.len() - 1] {
-            assert!(facts.restored(&mut &written[..cut]).is_err(), "{cut}");
+        for length in [1, 9, written.len() - 1] {
+            assert!(facts.restored(&mut &written[..length]).is_err(), "{length}");
         }
     }
 
@@ -246,10 +246,10 @@ mod tests {
         let mut facts = KvState::default();
         let lead = facts.apply(Mono::ZERO, format::take(Epoch(1), "")).epoch;
         let good = format::save(lead, &put(&[("key", "value")]), 1_000).remove(0);
-        for cut in 0..good.len() {
-            assert_eq!(facts.apply(Mono::ZERO, good.slice(..cut)).epoch, lead);
+        for length in 0..good.len() {
+            assert_eq!(facts.apply(Mono::ZERO, good.slice(..length)).epoch, lead);
             // Truncated after its header, it is a valid empty save.
-            assert!(facts.is_empty(), "cut at {cut}");
+            assert!(facts.is_empty(), "cut at {length}");
         }
         assert_eq!(facts.apply(Mono::ZERO, Bytes::from_static(&[77, 1, 2])).epoch, lead);
         facts.apply(Mono::ZERO, good);

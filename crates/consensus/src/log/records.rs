@@ -53,7 +53,7 @@ pub(super) fn key(index: u64, piece: u16) -> Vec<u8> {
 }
 
 /// Parses the entry index and chunk number from a key.
-pub(super) fn place(key: &[u8]) -> Option<(u64, u16)> {
+pub(super) fn parse_key(key: &[u8]) -> Option<(u64, u16)> {
     let rest = key.strip_prefix(ENTRIES)?;
     let (index, piece) = rest.split_first_chunk::<8>()?;
     Some((u64::from_be_bytes(*index), u16::from_be_bytes(piece.try_into().ok()?)))
@@ -110,7 +110,7 @@ pub(super) struct Assembler {
 impl Assembler {
     /// Consumes a record. Returns the entry and its size after its last chunk.
     pub fn take(&mut self, key: &[u8], sealed: &[u8]) -> Result<Option<(Entry, usize)>, Damage> {
-        let (index, piece) = place(key).ok_or_else(|| Damage::new(key, "not a log key"))?;
+        let (index, piece) = parse_key(key).ok_or_else(|| Damage::new(key, "not a log key"))?;
         let value = open(key, sealed)?;
         if self.missing == 0 {
             if piece != 0 {

@@ -229,8 +229,8 @@ mod tests {
     #[test]
     fn truncated_flipped_or_extended_file_is_rejected() {
         let whole = written(b"the state");
-        for cut in 0..whole.len() {
-            let damage = read(&whole[..cut]).unwrap_err();
+        for length in 0..whole.len() {
+            let damage = read(&whole[..length]).unwrap_err();
             assert_eq!(damage.what, "unexpected end of file");
         }
         for bit in 0..whole.len() * 8 {

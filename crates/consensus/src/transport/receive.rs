@@ -20,7 +20,7 @@ struct Transfer {
     id: String,
     at: u64,
     draft: SnapshotFile,
-    heard: Instant,
+    received_at: Instant,
 }
 
 /// Assembles incoming snapshots.
@@ -80,12 +80,12 @@ impl Receiver {
         bytes: &[u8],
         done: bool,
     ) -> Result<Step, Rejected> {
-        let (id, heard) = (&meta.snapshot_id, Instant::now());
+        let (id, received_at) = (&meta.snapshot_id, Instant::now());
         if offset == 0 {
             // Remove the previous draft first, so that two never coexist.
             self.transfer = None;
             let draft = self.snapshots.draft()?;
-            self.transfer = Some(Transfer { vote, id: id.clone(), at: 0, draft, heard });
+            self.transfer = Some(Transfer { vote, id: id.clone(), at: 0, draft, received_at });
         }
         let follows =
             |transfer: &&mut Transfer| transfer.vote == vote && transfer.id == *id && transfer.at == offset;
@@ -97,7 +97,7 @@ impl Receiver {
             self.transfer = None;
             return Err(error.into());
         }
-        (transfer.at, transfer.heard) = (offset + bytes.len() as u64, heard);
+        (transfer.at, transfer.received_at) = (offset + bytes.len() as u64, received_at);
         if !done {
             return Ok(Step::More);
         }
@@ -117,7 +117,7 @@ impl Receiver {
 
     /// Abandons an idle transfer.
     pub fn tick(&mut self) {
-        if self.transfer.as_ref().is_some_and(|transfer| transfer.heard.elapsed() >= IDLE) {
+        if self.transfer.as_ref().is_some_and(|transfer| transfer.received_at.elapsed() >= IDLE) {
             tracing::warn!("incoming snapshot transfer timed out; discarding it");
             self.transfer = None;
         }

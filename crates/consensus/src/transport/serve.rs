@@ -75,11 +75,11 @@ impl Server {
         let looked = self.raft.with_raft_state(|state| {
             (*state.vote_ref(), state.vote_last_modified(), state.server_state.is_leader())
         });
-        let (vote, heard, leads) = looked.await?;
+        let (vote, last_contact, leads) = looked.await?;
         Ok(ElectionState {
             member: self.view.member,
             vote,
-            quiet: heard.map_or(Duration::MAX, |heard| heard.elapsed()),
+            quiet: last_contact.map_or(Duration::MAX, |last_contact| last_contact.elapsed()),
             last: self.log.last(),
             owed: self.log.owed(),
             membership: self.view.membership(),
@@ -124,7 +124,7 @@ impl Server {
                 }
                 accepted = net.accept(&listener) => match accepted {
                     Ok((stream, addr)) => match strangers.enter(addr.ip()) {
-                        Ok(place) => drop(connections.spawn(self.clone().serve(stream, addr, place))),
+                        Ok(slot) => drop(connections.spawn(self.clone().serve(stream, addr, slot))),
                         Err(full) => tracing::debug!(%addr, cause = full.label(), "rejected a Raft connection"),
                     },
                     Err(error) => {
@@ -136,13 +136,12 @@ impl Server {
         }
     }
 
-    async fn serve<S>(self: Arc<Self>, stream: S, addr: SocketAddr, place: HandshakeSlot)
+    async fn serve<S>(self: Arc<Self>, stream: S, addr: SocketAddr, slot: HandshakeSlot)
     where
         S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
     {
-        let log = place.log();
-        let greeted =
-            tokio::time::timeout(HANDSHAKE_TIMEOUT + HELLO_TIMEOUT, self.greet(stream, addr, place));
+        let log = slot.log();
+        let greeted = tokio::time::timeout(HANDSHAKE_TIMEOUT + HELLO_TIMEOUT, self.greet(stream, addr, slot));
         let (stream, peer) = match greeted.await.unwrap_or(Err(HelloError::Timeout)) {
             Ok(greeted) => greeted,
             Err(error) => {
@@ -168,7 +167,7 @@ impl Server {
         &self,
         stream: S,
         addr: SocketAddr,
-        _place: HandshakeSlot,
+        _slot: HandshakeSlot,
     ) -> Result<(Secured<S>, Peer), HelloError>
     where
         S: AsyncRead + AsyncWrite + Unpin,

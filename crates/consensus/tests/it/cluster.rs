@@ -27,17 +27,17 @@ pub struct MemberSetup {
 }
 
 /// Allocates a directory and a free port for each name.
-pub fn places(dir: &TempDir, names: &[&str]) -> Vec<MemberSetup> {
-    let place = |name: &&str| {
+pub fn setups(dir: &TempDir, names: &[&str]) -> Vec<MemberSetup> {
+    let setup = |name: &&str| {
         let listen = net::port::reserve().unwrap();
         let member = Member { node: (*name).to_owned(), address: listen.to_string() };
         MemberSetup { member, dir: dir.path().join(name), listen }
     };
-    names.iter().map(place).collect()
+    names.iter().map(setup).collect()
 }
 
-pub fn members(places: &[MemberSetup]) -> Vec<Member> {
-    places.iter().map(|place| place.member.clone()).collect()
+pub fn members(setups: &[MemberSetup]) -> Vec<Member> {
+    setups.iter().map(|setup| setup.member.clone()).collect()
 }
 
 fn storage(dir: &Path, room: DiskSpace) -> Result<Storage, LogError> {
@@ -47,15 +47,15 @@ fn storage(dir: &Path, room: DiskSpace) -> Result<Storage, LogError> {
 }
 
 pub async fn start(
-    place: &MemberSetup,
+    setup: &MemberSetup,
     founders: &[Member],
     config: Config,
 ) -> Result<Group<Ledger>, StartError> {
-    start_in(place, founders, config, DiskSpace::endless()).await
+    start_in(setup, founders, config, DiskSpace::endless()).await
 }
 
 pub async fn start_in(
-    place: &MemberSetup,
+    setup: &MemberSetup,
     founders: &[Member],
     config: Config,
     room: DiskSpace,
@@ -64,12 +64,12 @@ pub async fn start_in(
         net: Tcp,
         home: Placement::Threads,
         cluster: "c".into(),
-        node: NodeId::new(&place.member.node).unwrap(),
+        node: NodeId::new(&setup.member.node).unwrap(),
         role: Role::Arbiter,
         security: Security::Insecure,
-        listen: place.listen,
+        listen: setup.listen,
         founders: founders.to_vec(),
-        storage: storage(&place.dir, room)?,
+        storage: storage(&setup.dir, room)?,
     };
     Group::start(config, env, Ledger::default()).await
 }

@@ -24,7 +24,7 @@ pub enum CrashPoint {
     /// Persisted but not acknowledged.
     Kept,
     /// Persisted and possibly acknowledged.
-    Told,
+    Acknowledged,
 }
 
 #[derive(Debug, Default)]

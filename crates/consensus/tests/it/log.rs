@@ -64,24 +64,24 @@ async fn queued_writes_are_batched_and_acked_in_order() {
     let log = open(&disk).unwrap();
     let before = disk.durable().len();
     disk.set(DiskMode::Stuck);
-    let (told, mut tell) = tokio::sync::mpsc::channel(10);
+    let (sender, mut receiver) = tokio::sync::mpsc::channel(10);
     for n in 0..5 {
-        let (mut log, told) = (log.clone(), told.clone());
+        let (mut log, sender) = (log.clone(), sender.clone());
         tokio::spawn(async move {
             match n {
                 4 => log.save_vote(&Vote::new(3, 9)).await.unwrap(),
                 n => append(&log, n..n + 1).await.unwrap(),
             }
-            told.send(n).await.unwrap();
+            sender.send(n).await.unwrap();
         });
         // Let the task queue its write.
         tokio::task::yield_now().await;
     }
-    let early = tell.try_recv();
+    let early = receiver.try_recv();
     disk.set(DiskMode::Healthy);
     assert!(early.is_err(), "acknowledged before it was written");
     for n in 0..5 {
-        assert_eq!(tell.recv().await, Some(n));
+        assert_eq!(receiver.recv().await, Some(n));
     }
     let writes = disk.durable().split_off(before);
     assert_eq!(writes.iter().sum::<usize>(), 5);

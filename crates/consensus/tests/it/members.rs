@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use base::{NodeId, Retry};
 use consensus::{Config, DiskSpace, Error, Group, RaftRole, StartError};
 
-use crate::cluster::{SOON, leader, members, places, propose, start, start_in};
+use crate::cluster::{SOON, leader, members, propose, setups, start, start_in};
 use crate::ledger::{Ledger, add};
 use crate::sim::eager;
 
@@ -27,12 +27,12 @@ async fn same(groups: &[Group<Ledger>], last: u64) {
 #[tokio::test]
 async fn group_survives_restarts_and_member_changes() {
     let dir = tempfile::tempdir().unwrap();
-    let places = places(&dir, &["a", "b", "c", "d"]);
-    let founders = members(&places[..3]);
+    let setups = setups(&dir, &["a", "b", "c", "d"]);
+    let founders = members(&setups[..3]);
     let config = Config::new("g");
     let mut groups = Vec::new();
-    for place in &places[..3] {
-        groups.push(start(place, &founders, config.clone()).await.unwrap());
+    for setup in &setups[..3] {
+        groups.push(start(setup, &founders, config.clone()).await.unwrap());
     }
     propose(&groups, &add("first")).await;
     let before = groups[0].status().last_entry.unwrap();
@@ -60,14 +60,14 @@ async fn group_survives_restarts_and_member_changes() {
         assert_eq!(group.status().part, RaftRole::Stopped);
     }
     drop(first);
-    for place in &places[..3] {
-        groups.push(start(place, &founders, config.clone()).await.unwrap());
+    for setup in &setups[..3] {
+        groups.push(start(setup, &founders, config.clone()).await.unwrap());
     }
     assert_eq!(propose(&groups, &add("account-3")).await, 51);
     let second = leader(&groups).await;
     // Add a member, transfer leadership to it, and remove another.
-    groups.push(start(&places[3], &[], config.clone()).await.unwrap());
-    second.add(places[3].member.clone()).await.unwrap();
+    groups.push(start(&setups[3], &[], config.clone()).await.unwrap());
+    second.add(setups[3].member.clone()).await.unwrap();
     second.transfer(&node("d")).await.unwrap();
     let third = leader(&groups[3..]).await;
     assert_eq!(third.status().node, "d");
@@ -86,10 +86,10 @@ async fn group_survives_restarts_and_member_changes() {
 #[tokio::test]
 async fn missing_or_damaged_snapshot_fails_start() {
     let dir = tempfile::tempdir().unwrap();
-    let places = places(&dir, &["a"]);
-    let founders = members(&places);
+    let setups = setups(&dir, &["a"]);
+    let founders = members(&setups);
     let config = eager(Config::new("g"));
-    let group = start(&places[0], &founders, config.clone()).await.unwrap();
+    let group = start(&setups[0], &founders, config.clone()).await.unwrap();
     let group = leader(&[group]).await;
     for n in 0..100 {
         group.propose(add(&n.to_string())).await.unwrap();
@@ -97,22 +97,22 @@ async fn missing_or_damaged_snapshot_fails_start() {
     group.wait(SOON, |status| status.purged > Some(10)).await.unwrap();
     group.stop().await;
     drop(group);
-    let snapshots = places[0].dir.join("snapshots");
+    let snapshots = setups[0].dir.join("snapshots");
     let path = fs::read_dir(&snapshots).unwrap().next().unwrap().unwrap().path();
     let whole = fs::read(&path).unwrap();
     let mut damaged = whole.clone();
     damaged[whole.len() / 2] ^= 1;
     fs::write(&path, damaged).unwrap();
-    let refused = start(&places[0], &founders, config.clone()).await.unwrap_err();
+    let refused = start(&setups[0], &founders, config.clone()).await.unwrap_err();
     assert!(
         matches!(refused, StartError::Snapshot(_)) && refused.to_string().contains("at byte"),
         "{refused}"
     );
     fs::remove_file(&path).unwrap();
-    let refused = start(&places[0], &founders, config.clone()).await.unwrap_err();
+    let refused = start(&setups[0], &founders, config.clone()).await.unwrap_err();
     assert!(matches!(refused, StartError::Hole { .. }), "{refused}");
     fs::write(&path, whole).unwrap();
-    let group = start(&places[0], &founders, config).await.unwrap();
+    let group = start(&setups[0], &founders, config).await.unwrap();
     let group = leader(&[group]).await;
     assert_eq!(group.propose(add("5")).await.unwrap(), 2);
     group.stop().await;
@@ -121,11 +121,11 @@ async fn missing_or_damaged_snapshot_fails_start() {
 #[tokio::test]
 async fn low_disk_space_rejects_commands_until_freed() {
     let dir = tempfile::tempdir().unwrap();
-    let places = places(&dir, &["a"]);
+    let setups = setups(&dir, &["a"]);
     let free = Arc::new(AtomicU64::new(1_000));
-    let told = free.clone();
-    let room = DiskSpace::told(move || Some(told.load(Ordering::Relaxed)), 500);
-    let group = start_in(&places[0], &members(&places), Config::new("g"), room).await.unwrap();
+    let reported = free.clone();
+    let room = DiskSpace::told(move || Some(reported.load(Ordering::Relaxed)), 500);
+    let group = start_in(&setups[0], &members(&setups), Config::new("g"), room).await.unwrap();
     let group = leader(&[group]).await;
     assert_eq!(group.propose(add("x")).await.unwrap(), 1);
     free.store(499, Ordering::Relaxed);
@@ -141,11 +141,11 @@ async fn low_disk_space_rejects_commands_until_freed() {
 #[tokio::test]
 async fn invalid_founders_are_rejected() {
     let dir = tempfile::tempdir().unwrap();
-    let places = places(&dir, &["a", "b"]);
-    let refused = start(&places[0], &members(&places[1..]), Config::new("g")).await.unwrap_err();
+    let setups = setups(&dir, &["a", "b"]);
+    let refused = start(&setups[0], &members(&setups[1..]), Config::new("g")).await.unwrap_err();
     assert!(refused.to_string().contains("a is not among the members"), "{refused}");
-    let twice = [places[0].member.clone(), places[0].member.clone()];
-    let refused = start(&places[0], &twice, Config::new("g")).await.unwrap_err();
+    let twice = [setups[0].member.clone(), setups[0].member.clone()];
+    let refused = start(&setups[0], &twice, Config::new("g")).await.unwrap_err();
     assert!(refused.to_string().contains("hash to the same member ID"), "{refused}");
 }
 
@@ -153,17 +153,17 @@ async fn invalid_founders_are_rejected() {
 #[tokio::test]
 async fn lagging_learner_blocks_no_other_change() {
     let dir = tempfile::tempdir().unwrap();
-    let places = places(&dir, &["a", "full", "c"]);
-    let first = leader(&[start(&places[0], &members(&places[..1]), Config::new("g")).await.unwrap()]).await;
+    let setups = setups(&dir, &["a", "full", "c"]);
+    let first = leader(&[start(&setups[0], &members(&setups[..1]), Config::new("g")).await.unwrap()]).await;
     first.propose(add("x")).await.unwrap();
-    let _full = start_in(&places[1], &[], Config::new("g"), DiskSpace::told(|| Some(0), 500)).await.unwrap();
-    let _third = start(&places[2], &[], Config::new("g")).await.unwrap();
+    let _full = start_in(&setups[1], &[], Config::new("g"), DiskSpace::told(|| Some(0), 500)).await.unwrap();
+    let _third = start(&setups[2], &[], Config::new("g")).await.unwrap();
     let meanwhile = async {
         first.wait(SOON, |status| status.members.len() == 2).await.unwrap();
-        first.add(places[2].member.clone()).await.unwrap();
+        first.add(setups[2].member.clone()).await.unwrap();
         first.remove(&node("full")).await.unwrap();
     };
-    let both = async { tokio::join!(first.add(places[1].member.clone()), meanwhile) };
+    let both = async { tokio::join!(first.add(setups[1].member.clone()), meanwhile) };
     let (added, ()) = tokio::time::timeout(SOON, both).await.unwrap();
     assert!(matches!(&added, Err(Error::Refused(why)) if why.contains("was removed")), "{added:?}");
     assert_eq!(first.status().members.iter().map(|seen| seen.voter).collect::<Vec<_>>(), [true, true]);
@@ -174,24 +174,24 @@ async fn lagging_learner_blocks_no_other_change() {
 #[tokio::test]
 async fn log_is_not_purged_before_snapshot_is_durable() {
     let dir = tempfile::tempdir().unwrap();
-    let places = places(&dir, &["a", "b"]);
+    let setups = setups(&dir, &["a", "b"]);
     let config = Config { kept_after_snapshot: 0, ..Config::new("g") };
-    let first = leader(&[start(&places[0], &members(&places[..1]), config.clone()).await.unwrap()]).await;
+    let first = leader(&[start(&setups[0], &members(&setups[..1]), config.clone()).await.unwrap()]).await;
     first.propose(add("x")).await.unwrap();
     first.snapshot().await.unwrap();
     first.wait(SOON, |status| status.purged.is_some()).await.unwrap();
-    let second = start(&places[1], &[], config.clone()).await.unwrap();
-    let name = fs::read_dir(places[0].dir.join("snapshots")).unwrap().next().unwrap().unwrap().file_name();
-    let obstacle = places[1].dir.join("snapshots").join(name);
+    let second = start(&setups[1], &[], config.clone()).await.unwrap();
+    let name = fs::read_dir(setups[0].dir.join("snapshots")).unwrap().next().unwrap().unwrap().file_name();
+    let obstacle = setups[1].dir.join("snapshots").join(name);
     fs::create_dir(&obstacle).unwrap();
     tokio::select! {
         biased;
         stopped = second.wait(SOON, |status| status.part == RaftRole::Stopped) => drop(stopped.unwrap()),
-        added = first.add(places[1].member.clone()) => panic!("{added:?}"),
+        added = first.add(setups[1].member.clone()) => panic!("{added:?}"),
     }
     second.stop().await;
     drop(second);
     fs::remove_dir(obstacle).unwrap();
-    let second = start(&places[1], &[], config).await.unwrap();
+    let second = start(&setups[1], &[], config).await.unwrap();
     second.wait(SOON, |status| status.applied >= first.status().last_entry).await.unwrap();
 }

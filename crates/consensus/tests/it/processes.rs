@@ -11,7 +11,7 @@ use openraft::storage::{RaftLogStorage, RaftLogStorageExt};
 use openraft::{CommittedLeaderId, Entry, EntryPayload, LogId, RaftLogReader, Vote};
 use store::{Kind, Options, StoreError};
 
-use crate::cluster::{leader, members, places, propose, start_in};
+use crate::cluster::{leader, members, propose, setups, start_in};
 use crate::ledger::{Ledger, add};
 
 /// The child's data directory. Without it the child test does nothing.
@@ -159,12 +159,12 @@ impl Drop for SmallDisk {
 async fn a_disk_that_fills_up_refuses_commands_and_takes_them_again_needs_mount() {
     let disk = SmallDisk::new("48m");
     let dir = tempfile::tempdir().unwrap();
-    let mut places = places(&dir, &["a"]);
-    places[0].dir = disk.path().join("a");
-    fs::create_dir_all(&places[0].dir).unwrap();
+    let mut setups = setups(&dir, &["a"]);
+    setups[0].dir = disk.path().join("a");
+    fs::create_dir_all(&setups[0].dir).unwrap();
     let config = Config { snapshot_after: 200, kept_after_snapshot: 20, ..Config::new("g") };
     let room = DiskSpace::of(disk.path(), 8 << 20);
-    let group = start_in(&places[0], &members(&places), config, room).await.unwrap();
+    let group = start_in(&setups[0], &members(&setups), config, room).await.unwrap();
     let groups = [group];
     let mut done = 0;
     for round in 0..rounds(20) {
@@ -186,14 +186,14 @@ async fn a_full_disk_ends_a_member_which_loses_nothing_that_it_answered_needs_mo
     // Larger than the free space that opening requires.
     let disk = SmallDisk::new("64m");
     let dir = tempfile::tempdir().unwrap();
-    let mut places = places(&dir, &["a"]);
-    places[0].dir = disk.path().join("a");
-    fs::create_dir_all(&places[0].dir).unwrap();
+    let mut setups = setups(&dir, &["a"]);
+    setups[0].dir = disk.path().join("a");
+    fs::create_dir_all(&setups[0].dir).unwrap();
     let mut answered = 0;
     for round in 0..rounds(5) {
         let config = Config { snapshot_after: 200, kept_after_snapshot: 20, ..Config::new("g") };
         let group =
-            start_in(&places[0], &members(&places), config.clone(), DiskSpace::endless()).await.unwrap();
+            start_in(&setups[0], &members(&setups), config.clone(), DiskSpace::endless()).await.unwrap();
         let group = leader(&[group]).await;
         let before = group.read(|ledger: &Ledger| ledger.count).await.unwrap();
         assert!(before >= answered, "round {round}: {answered} were acknowledged, but {before} are stored");
@@ -212,7 +212,7 @@ async fn a_full_disk_ends_a_member_which_loses_nothing_that_it_answered_needs_mo
         group.stop().await;
         drop(group);
         // Opening fails before anything is modified.
-        let refused = Storage::open(&places[0].dir, Kind::Sled, &Options::default()).unwrap_err();
+        let refused = Storage::open(&setups[0].dir, Kind::Sled, &Options::default()).unwrap_err();
         assert!(matches!(refused, StoreError::Full { .. }), "round {round}: {refused}");
         disk.make_room();
     }

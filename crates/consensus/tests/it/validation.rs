@@ -21,7 +21,7 @@ use wire::raft::{
     SnapshotMeta, TERM_MAX, Vote, VoteAnswer, VoteRequest, append_answer, entry,
 };
 
-use crate::cluster::{SOON, leader, members, places, propose, start, start_in};
+use crate::cluster::{SOON, leader, members, propose, setups, start, start_in};
 use crate::ledger::{Ledger, add};
 
 /// Two members of three. The test plays the third.
@@ -35,14 +35,14 @@ struct Pair {
 
 async fn pair() -> Pair {
     let dir = tempfile::tempdir().unwrap();
-    let places = places(&dir, &["a", "b", "third"]);
+    let setups = setups(&dir, &["a", "b", "third"]);
     let config = Config { snapshot_bytes_max: 200_000, ..Config::new("g") };
     let free = Arc::new(AtomicU64::new(1_000));
     let mut groups = Vec::new();
-    for place in &places {
-        let told = free.clone();
-        let room = DiskSpace::told(move || Some(told.load(Ordering::Relaxed)), 500);
-        groups.push(start_in(place, &members(&places), config.clone(), room).await.unwrap());
+    for setup in &setups {
+        let reported = free.clone();
+        let room = DiskSpace::told(move || Some(reported.load(Ordering::Relaxed)), 500);
+        groups.push(start_in(setup, &members(&setups), config.clone(), room).await.unwrap());
     }
     propose(&groups, &add("x")).await;
     groups.pop().unwrap().stop().await;
@@ -53,7 +53,7 @@ async fn pair() -> Pair {
             .unwrap();
     }
     propose(&groups, &add("x")).await;
-    Pair { dir, groups, address: places[0].member.address.clone(), free }
+    Pair { dir, groups, address: setups[0].member.address.clone(), free }
 }
 
 struct ResponsesOnly;
@@ -316,9 +316,9 @@ async fn follower_with_low_disk_space_rejects_entries() {
 #[tokio::test]
 async fn new_learner_persists_nothing_from_invalid_calls() {
     let dir = tempfile::tempdir().unwrap();
-    let place = places(&dir, &["new"]).remove(0);
-    let group = start(&place, &[], Config::new("g")).await.unwrap();
-    let third = connect(&place.member.address, "c", "third", Role::Arbiter).await.unwrap();
+    let setup = setups(&dir, &["new"]).remove(0);
+    let group = start(&setup, &[], Config::new("g")).await.unwrap();
+    let third = connect(&setup.member.address, "c", "third", Role::Arbiter).await.unwrap();
     let sender = Some(Sender { membership: meta().last, ..sender("third").unwrap() });
     let poll = Poll { sender: sender.clone(), last: None };
     let owed = async || ask::<PollAnswer>(&third, wire::raft::POLL, &poll, &[]).await.unwrap().last;

@@ -41,7 +41,7 @@ pub fn openapi() -> Value {
 }
 
 fn operation(route: &Route, schemas: &mut SchemaGenerator) -> Value {
-    let parameter = |name: &str, place: &str, schema: &Value| json!({ "name": name, "in": place, "required": place == "path", "schema": schema });
+    let parameter = |name: &str, location: &str, schema: &Value| json!({ "name": name, "in": location, "required": location == "path", "schema": schema });
     let text = json!({ "type": "string" });
     let mut parameters: Vec<_> =
         route.params(route.path).iter().map(|(name, _)| parameter(name, "path", &text)).collect();

@@ -149,7 +149,7 @@ impl Instance {
     ///
     /// The store did not take the entries within 5 s.
     pub async fn close(&self) -> Result<(), NotStored> {
-        self.cut();
+        self.cancel_all();
         // The first flush saves the entries even if the caller gives up on the rest.
         let _ = tokio::join!(self.app.audit.flush(), self.app.cluster.stop());
         self.app.audit.flush().await
@@ -165,7 +165,7 @@ impl Instance {
         }
     }
 
-    fn cut(&self) {
+    fn cancel_all(&self) {
         [&self.app.not_ready, &self.app.closing, &self.app.aborted]
             .into_iter()
             .for_each(|token| token.cancel());
@@ -174,7 +174,7 @@ impl Instance {
 
 impl Drop for Instance {
     fn drop(&mut self) {
-        self.cut();
+        self.cancel_all();
     }
 }
 

@@ -59,21 +59,21 @@ impl Endpoint {
 
 impl Peers {
     pub(super) fn listed(&mut self, listed: &[Listed]) {
-        for place in self.endpoints.values_mut() {
-            place.is_listed = false;
+        for endpoint in self.endpoints.values_mut() {
+            endpoint.is_listed = false;
         }
         for one in listed {
             if one.node.as_ref().is_some_and(|(node, _)| *node == self.rules.node) {
                 continue;
             }
-            if let Some(place) = self.endpoints.values_mut().find(|place| place.is(one)) {
-                place.is_listed = true;
-                if place.address != one.address || place.listed != one.node {
-                    place.address.clone_from(&one.address);
-                    place.listed.clone_from(&one.node);
+            if let Some(endpoint) = self.endpoints.values_mut().find(|endpoint| endpoint.is(one)) {
+                endpoint.is_listed = true;
+                if endpoint.address != one.address || endpoint.listed != one.node {
+                    endpoint.address.clone_from(&one.address);
+                    endpoint.listed.clone_from(&one.node);
                     // The node may have restarted, so dial now instead of waiting for the old connection to
                     // time out.
-                    place.dial_at = Mono::ZERO;
+                    endpoint.dial_at = Mono::ZERO;
                 }
             } else {
                 self.endpoints.insert(Slot(self.next_slot), Endpoint::new(one));
@@ -88,36 +88,36 @@ impl Peers {
 
     /// Returns the minimum epoch of `node` according to the list.
     pub(super) fn listed_epoch(&self, node: &NodeId) -> Option<Epoch> {
-        let listed = self.endpoints.values().filter_map(|place| place.listed.as_ref());
+        let listed = self.endpoints.values().filter_map(|endpoint| endpoint.listed.as_ref());
         listed.filter(|(listed, _)| listed == node).map(|(_, epoch)| *epoch).max()
     }
 
     pub(super) fn wanted(&mut self, node: &NodeId) {
-        for place in self.endpoints.values_mut() {
+        for endpoint in self.endpoints.values_mut() {
             // An address that was never reached may belong to any node.
-            if place.node().is_none_or(|known| known == node) {
-                place.wanted = true;
+            if endpoint.node().is_none_or(|known| known == node) {
+                endpoint.wanted = true;
             }
         }
     }
 
     /// Returns whether an address needs a connection, or a newer one.
-    pub(super) fn is_dialled(&self, place: &Endpoint) -> bool {
-        let peer = place.node().and_then(|node| self.nodes.get(node));
-        let outdated = |peer: &Peer| place.listed.as_ref().is_some_and(|(_, epoch)| *epoch > peer.epoch);
+    pub(super) fn is_dialled(&self, endpoint: &Endpoint) -> bool {
+        let peer = endpoint.node().and_then(|node| self.nodes.get(node));
+        let outdated = |peer: &Peer| endpoint.listed.as_ref().is_some_and(|(_, epoch)| *epoch > peer.epoch);
         let needed = peer.is_none_or(|peer| !peer.state.is_live() || outdated(peer));
-        let asked_for = !self.rules.lazy || place.wanted;
-        place.is_listed && !place.ourselves && !place.dialling && asked_for && needed
+        let asked_for = !self.rules.lazy || endpoint.wanted;
+        endpoint.is_listed && !endpoint.ourselves && !endpoint.dialling && asked_for && needed
     }
 
     pub(super) fn dial(&mut self, now: Mono, actions: &mut Vec<Action>) {
-        let due = |(_, place): &(&Slot, &Endpoint)| self.is_dialled(place) && place.dial_at <= now;
+        let due = |(_, endpoint): &(&Slot, &Endpoint)| self.is_dialled(endpoint) && endpoint.dial_at <= now;
         let slots: Vec<Slot> = self.endpoints.iter().filter(due).map(|(slot, _)| *slot).collect();
         for slot in slots {
-            if let Some(place) = self.endpoints.get_mut(&slot) {
-                place.dialling = true;
-                place.dial_at = now + self.rules.heartbeat;
-                actions.push(Action::Dial { slot, address: place.address.clone() });
+            if let Some(endpoint) = self.endpoints.get_mut(&slot) {
+                endpoint.dialling = true;
+                endpoint.dial_at = now + self.rules.heartbeat;
+                actions.push(Action::Dial { slot, address: endpoint.address.clone() });
             }
         }
     }
@@ -126,11 +126,12 @@ impl Peers {
     pub(super) fn tidy(&mut self, actions: &mut Vec<Action>) {
         let live: BTreeSet<&NodeId> =
             self.nodes.iter().filter(|(_, peer)| peer.state.is_live()).map(|(node, _)| node).collect();
-        if self.endpoints.values().any(|place| !place.is_listed) {
-            self.endpoints
-                .retain(|_, place| place.is_listed || place.node().is_some_and(|node| live.contains(node)));
+        if self.endpoints.values().any(|endpoint| !endpoint.is_listed) {
+            self.endpoints.retain(|_, endpoint| {
+                endpoint.is_listed || endpoint.node().is_some_and(|node| live.contains(node))
+            });
         }
-        let homeless = |node: &NodeId| !self.endpoints.values().any(|place| place.node() == Some(node));
+        let homeless = |node: &NodeId| !self.endpoints.values().any(|endpoint| endpoint.node() == Some(node));
         let gone = self.nodes.iter().filter(|(node, peer)| !peer.state.is_live() && homeless(node));
         let gone: Vec<(NodeId, State)> = gone.map(|(node, peer)| (node.clone(), peer.state)).collect();
         for (node, from) in gone {

@@ -256,8 +256,11 @@ impl Peers {
     pub fn due(&self) -> Option<Mono> {
         let heartbeat = self.rules.heartbeat;
         let nodes = self.nodes.values().filter_map(|peer| Some(peer.due(peer.conn.as_ref()?, heartbeat)));
-        let endpoints =
-            self.endpoints.values().filter(|place| self.is_dialled(place)).map(|place| place.dial_at);
+        let endpoints = self
+            .endpoints
+            .values()
+            .filter(|endpoint| self.is_dialled(endpoint))
+            .map(|endpoint| endpoint.dial_at);
         nodes.chain(endpoints).min()
     }
 
@@ -269,17 +272,17 @@ impl Peers {
         actions: &mut Vec<Action>,
     ) {
         let close = |code, why| Action::Close { generation, code, why };
-        let Some(place) = self.endpoints.get_mut(&slot) else {
+        let Some(endpoint) = self.endpoints.get_mut(&slot) else {
             return actions.push(close(&code::SUPERSEDED, "this node is no longer listed"));
         };
-        (place.dialling, place.failed) = (false, false);
-        let address = place.address.clone();
+        (endpoint.dialling, endpoint.failed) = (false, false);
+        let address = endpoint.address.clone();
         if node == self.rules.node {
-            place.ourselves = true;
+            endpoint.ourselves = true;
             actions.push(Action::Ourselves { address });
             return actions.push(close(&code::IDENTITY_MISMATCH, "a node does not connect to itself"));
         }
-        if let Some((listed, at_least)) = place.listed.clone() {
+        if let Some((listed, at_least)) = endpoint.listed.clone() {
             if listed != node {
                 actions.push(Action::OtherNode { address, listed, is: node });
                 return actions.push(close(&code::IDENTITY_MISMATCH, "another node is listed here"));
@@ -288,7 +291,7 @@ impl Peers {
                 return actions.push(close(&code::STALE_EPOCH, "a newer epoch of this node is listed"));
             }
         }
-        place.found = Some(node.clone());
+        endpoint.found = Some(node.clone());
         let peer = self.nodes.entry(node.clone()).or_default();
         if epoch < peer.epoch {
             return actions
@@ -320,10 +323,10 @@ impl Peers {
     }
 
     fn dial_failed(&mut self, slot: Slot, actions: &mut Vec<Action>) {
-        let Some(place) = self.endpoints.get_mut(&slot) else { return };
-        place.dialling = false;
-        if !std::mem::replace(&mut place.failed, true) {
-            actions.push(Action::NotReached { address: place.address.clone() });
+        let Some(endpoint) = self.endpoints.get_mut(&slot) else { return };
+        endpoint.dialling = false;
+        if !std::mem::replace(&mut endpoint.failed, true) {
+            actions.push(Action::NotReached { address: endpoint.address.clone() });
         }
     }
 
@@ -483,10 +486,10 @@ impl Peers {
                 assert!(peer.names.is_empty() && peer.version == 0, "{node} has services but no connection");
             }
         }
-        for place in self.endpoints.values() {
+        for endpoint in self.endpoints.values() {
             assert!(
-                place.is_listed || place.node().is_some_and(|node| self.is_live(node)),
-                "{place:?} is left over"
+                endpoint.is_listed || endpoint.node().is_some_and(|node| self.is_live(node)),
+                "{endpoint:?} is left over"
             );
         }
         assert!(self.removed.len() <= REMOVED_MAX);

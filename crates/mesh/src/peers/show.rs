@@ -44,20 +44,21 @@ pub struct EndpointStatus {
 impl Peers {
     /// Returns the nodes in id order, and the addresses without a known node.
     pub fn show(&self, now: Mono) -> (Vec<ShownPeer>, Vec<EndpointStatus>) {
-        let endpoints = self.endpoints.values().filter(|place| place.node().is_none());
-        let place = |place: &super::Endpoint| EndpointStatus {
-            address: place.address.clone(),
-            ourselves: place.ourselves,
-            failed: place.failed,
+        let endpoints = self.endpoints.values().filter(|endpoint| endpoint.node().is_none());
+        let endpoint = |endpoint: &super::Endpoint| EndpointStatus {
+            address: endpoint.address.clone(),
+            ourselves: endpoint.ourselves,
+            failed: endpoint.failed,
         };
         let nodes = self.nodes.iter().map(|(node, peer)| {
-            let place = self.endpoints.values().find(|place| place.node() == Some(node) && place.is_listed);
+            let endpoint =
+                self.endpoints.values().find(|endpoint| endpoint.node() == Some(node) && endpoint.is_listed);
             ShownPeer {
                 node: node.clone(),
                 state: peer.state,
                 epoch: peer.epoch,
-                address: place.map(|place| place.address.clone()).unwrap_or_default(),
-                failed: place.is_some_and(|place| place.failed),
+                address: endpoint.map(|endpoint| endpoint.address.clone()).unwrap_or_default(),
+                failed: endpoint.is_some_and(|endpoint| endpoint.failed),
                 generation: peer.generation(),
                 connections: peer.stats.connections,
                 beats: peer.stats.beats,
@@ -67,7 +68,7 @@ impl Peers {
                 names: (peer.version != 0).then(|| peer.names.clone()),
             }
         });
-        (nodes.collect(), endpoints.map(place).collect())
+        (nodes.collect(), endpoints.map(endpoint).collect())
     }
 
     /// Returns the nodes that are no longer listed.
@@ -78,9 +79,9 @@ impl Peers {
     /// Returns the number of addresses that should have a connection but whose node is not online.
     pub fn not_online(&self) -> usize {
         let online = |node: &NodeId| self.nodes.get(node).is_some_and(|peer| peer.state == State::Online);
-        let endpoints = self.endpoints.values().filter(|place| place.is_listed && !place.ourselves);
-        let endpoints = endpoints.filter(|place| !self.rules.lazy || place.wanted);
-        endpoints.filter(|place| !place.node().is_some_and(online)).count()
+        let endpoints = self.endpoints.values().filter(|endpoint| endpoint.is_listed && !endpoint.ourselves);
+        let endpoints = endpoints.filter(|endpoint| !self.rules.lazy || endpoint.wanted);
+        endpoints.filter(|endpoint| !endpoint.node().is_some_and(online)).count()
     }
 
     /// How often `node` was connected to.

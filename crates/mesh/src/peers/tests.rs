@@ -38,7 +38,7 @@ impl Script {
         script
     }
 
-    fn by_directory(nodes: &[(&str, u64, &str)]) -> Self {
+    fn by_service_manager(nodes: &[(&str, u64, &str)]) -> Self {
         let mut script = Self::new(rules());
         script.list(nodes);
         script
@@ -244,7 +244,7 @@ fn a_table_is_replaced_whole_and_never_by_an_older_one() {
 /// Holds: C-10, BI-067.
 #[test]
 fn identity_comes_from_the_outbound_connection() {
-    let mut script = Script::by_directory(&[("b", 5, "h:1"), ("a", 9, "h:0"), ("c", 1, "h:2")]);
+    let mut script = Script::by_service_manager(&[("b", 5, "h:1"), ("a", 9, "h:0"), ("c", 1, "h:2")]);
     script.dialled(1, 1, "x", 5);
     script.dialled(2, 2, "a", 9);
     assert_eq!(script.peers.node(&id("b")), Some(State::Connecting));
@@ -318,7 +318,7 @@ fn callers_have_one_connection_each() {
 /// Holds: Q47, D27.
 #[test]
 fn a_late_close_removes_only_itself() {
-    let mut script = Script::by_directory(&[("b", 5, "h:1")]);
+    let mut script = Script::by_service_manager(&[("b", 5, "h:1")]);
     script.dialled(1, 1, "b", 5);
     script.wait(1_100);
     // The service manager lists a newer epoch before the old connection times out.

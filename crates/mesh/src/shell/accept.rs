@@ -29,7 +29,7 @@ pub(super) async fn take<S, F: Future<Output = ()> + 'static>(
 ) {
     match accepted {
         Ok((stream, addr)) => match handshakes.enter(addr.ip()) {
-            Ok(place) => drop(connections.spawn_local(serve(stream, addr, place))),
+            Ok(slot) => drop(connections.spawn_local(serve(stream, addr, slot))),
             Err(full) => Metrics::refused(full.label()),
         },
         Err(error) => {
@@ -44,16 +44,16 @@ pub(super) async fn take<S, F: Future<Output = ()> + 'static>(
 pub(super) async fn serve<S, I>(
     stream: S,
     addr: SocketAddr,
-    place: HandshakeSlot,
+    slot: HandshakeSlot,
     shell: Rc<Shell>,
     inbound: I,
 ) where
     S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
     I: Inbound,
 {
-    let log = place.log();
+    let log = slot.log();
     let handshaken =
-        tokio::time::timeout(HANDSHAKE_TIMEOUT + HELLO_TIMEOUT, handshake(stream, addr, place, &shell));
+        tokio::time::timeout(HANDSHAKE_TIMEOUT + HELLO_TIMEOUT, handshake(stream, addr, slot, &shell));
     match handshaken.await.unwrap_or(Err(HelloError::Timeout)) {
         Ok((stream, peer)) => caller::serve(stream, peer, shell, inbound).await,
         Err(error) => {
@@ -71,7 +71,7 @@ pub(super) async fn serve<S, I>(
 async fn handshake<S>(
     stream: S,
     addr: SocketAddr,
-    _place: HandshakeSlot,
+    _slot: HandshakeSlot,
     shell: &Shell,
 ) -> Result<(Secured<S>, Peer), HelloError>
 where
@@ -83,8 +83,8 @@ where
     // Only nodes with the same role may join the mesh.
     let peer =
         hello::accept(&mut stream, &proof, &dial::ours(shell), std::slice::from_ref(&env.role)).await?;
-    if let Some(directory) = &env.directory {
-        directory.met(peer.epoch);
+    if let Some(service_manager) = &env.directory {
+        service_manager.met(peer.epoch);
     }
     Ok((stream, peer))
 }

@@ -35,8 +35,8 @@ pub(super) async fn connect<N: NetIo>(net: N, shell: Rc<Shell>, slot: Slot, addr
             return shell.step(Event::DialFailed { slot });
         }
     };
-    if let Some(directory) = &shell.hub.env.directory {
-        directory.met(peer.epoch);
+    if let Some(service_manager) = &shell.hub.env.directory {
+        service_manager.met(peer.epoch);
     }
     let (mut read, write) = tokio::io::split(stream);
     let (node, epoch, generation) = (peer.node.clone(), peer.epoch, shell.begin());

@@ -79,8 +79,8 @@ pub(crate) async fn run<N: NetIo, I: Inbound>(
     let (hub, wants) = hub(addr);
     // Wakes all waiting callers however this task ends.
     let _stop = hub.stop.clone().drop_guard();
-    let directory = hub.env.directory.clone().filter(|_| hub.config.peers.is_empty());
-    let listed = directory.as_ref().map(|directory| offer(directory, &hub));
+    let service_manager = hub.env.directory.clone().filter(|_| hub.config.peers.is_empty());
+    let listed = service_manager.as_ref().map(|service_manager| offer(service_manager, &hub));
     let shell = Rc::new(Shell::new(hub.clone()));
     if listed.is_none() {
         let fixed = hub.config.peers.iter().map(|address| Listed { node: None, address: address.clone() });
@@ -91,23 +91,23 @@ pub(crate) async fn run<N: NetIo, I: Inbound>(
         hub.stop.cancel();
     }
     work(net, listener, inbound, &shell, wants, listed).await;
-    if let Some(directory) = directory {
-        directory.register_part(SERVICE, Vec::new());
+    if let Some(service_manager) = service_manager {
+        service_manager.register_part(SERVICE, Vec::new());
     }
     shell.end();
     tracing::info!("the mesh has stopped");
 }
 
 /// Registers this node's address and subscribes to the others'.
-fn offer(directory: &Directory, hub: &Hub) -> watch::Receiver<Arc<Services>> {
+fn offer(service_manager: &Directory, hub: &Hub) -> watch::Receiver<Arc<Services>> {
     let service = node::Service {
         name: SERVICE.to_owned(),
-        address: directory.reachable(hub.addr),
+        address: service_manager.reachable(hub.addr),
         extra: hub.env.extra.clone(),
         ..node::Service::default()
     };
-    directory.register_part(SERVICE, vec![service]);
-    let mut services = directory.subscribe(SERVICE);
+    service_manager.register_part(SERVICE, vec![service]);
+    let mut services = service_manager.subscribe(SERVICE);
     services.mark_changed();
     services
 }
@@ -167,8 +167,8 @@ async fn work<N: NetIo, I: Inbound>(
             Some(node) = wants.recv() => shell.step(Event::Wanted { node }),
             accepted = net.accept(&listener) => {
                 let (shell, inbound) = (shell.clone(), inbound.clone());
-                accept::take(&mut connections, &handshakes, accepted, |stream, addr, place| {
-                    accept::serve(stream, addr, place, shell, inbound)
+                accept::take(&mut connections, &handshakes, accepted, |stream, addr, permit| {
+                    accept::serve(stream, addr, permit, shell, inbound)
                 }).await;
             }
         }

@@ -202,7 +202,7 @@ impl Shell {
             let removed: Vec<NodeId> = peers.removed().cloned().collect();
             self.hub.meters.not_online.set(peers.not_online() as f64);
             self.hub.meters.callers.set(peers.callers() as f64);
-            (nodes, removed, endpoints.iter().any(|place| !place.ourselves && !place.failed))
+            (nodes, removed, endpoints.iter().any(|endpoint| !endpoint.ourselves && !endpoint.failed))
         };
         let mut snapshot = Snapshot { unknown_endpoints, ..Snapshot::default() };
         let mut own = self.own.borrow_mut();

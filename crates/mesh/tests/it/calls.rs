@@ -257,7 +257,7 @@ async fn one_way_message_runs_at_most_once() {
     here(async {
         let net = Net::default();
         let (a, b) = two(&net).await;
-        let (outcome, mut heard) = tokio::sync::mpsc::channel(64);
+        let (outcome, mut outcomes) = tokio::sync::mpsc::channel(64);
         let outcome = Service::new().method("tell", move |text: String| {
             let outcome = outcome.clone();
             async move {
@@ -271,7 +271,7 @@ async fn one_way_message_runs_at_most_once() {
         a.send("b:ear", "tell", &2).unwrap();
         a.send("b:ear", "tell", "three").unwrap();
         assert_eq!(
-            (heard.recv().await.unwrap(), heard.recv().await.unwrap()),
+            (outcomes.recv().await.unwrap(), outcomes.recv().await.unwrap()),
             ("one".into(), "three".into())
         );
         assert_eq!(a.send("b:nose", "tell", "x").unwrap_err().code(), code::SERVICE_NOT_FOUND.number);
@@ -280,7 +280,7 @@ async fn one_way_message_runs_at_most_once() {
         until(&a, |a| a.reach(&id("b")).is_err()).await;
         let refused = a.send("b:ear", "tell", "four").unwrap_err();
         assert_eq!(refused.code(), code::NODE_OFFLINE.number);
-        assert!(heard.try_recv().is_err());
+        assert!(outcomes.try_recv().is_err());
     })
     .await;
 }

@@ -66,7 +66,7 @@ async fn names_come_and_go_within_a_heartbeat() {
 /// reconnects after healing.
 /// Holds: C-06, C-22, C-26, C-27, D24.
 #[tokio::test(start_paused = true)]
-async fn a_node_cut_off_is_noticed_and_comes_back() {
+async fn partitioned_node_is_noticed_and_comes_back() {
     here(async {
         let net = Net::default();
         let (a, b) = (start(&net, "a", 1, 1, &[2]).await, start(&net, "b", 1, 2, &[]).await);
@@ -78,14 +78,14 @@ async fn a_node_cut_off_is_noticed_and_comes_back() {
         });
         // Sleep: some beats come and go.
         tokio::time::sleep(Duration::from_millis(2_500)).await;
-        net.cut(at(2));
-        let cut = Instant::now();
+        net.partition(at(2));
+        let partitioned_at = Instant::now();
         let call = || a.call::<_, String>("b:room", "echo", "x", SECOND);
         until(&a, |a| state(a, "b") == Some(State::Suspect)).await;
         let error = call().await.unwrap_err();
         assert_eq!((error.code(), error.outcome_unknown()), (code::NODE_SUSPECT.number, false));
         assert_eq!(pending.await.unwrap(), Err(Error::Lost(id("b"))));
-        assert!(cut.elapsed() <= 3 * SECOND, "{:?}", cut.elapsed());
+        assert!(partitioned_at.elapsed() <= 3 * SECOND, "{:?}", partitioned_at.elapsed());
         let since = Instant::now();
         assert_eq!(call().await.unwrap_err().code(), code::NODE_OFFLINE.number);
         assert_eq!((since.elapsed(), a.query("room")), (Duration::ZERO, vec![]));
@@ -132,7 +132,7 @@ async fn restart_on_the_same_port_has_a_new_epoch() {
 async fn black_hole_address_delays_no_other() {
     here(async {
         let net = Net::default();
-        net.cut(at(3));
+        net.partition(at(3));
         let a = start(&net, "a", 1, 1, &[3, 2]).await;
         let started = Instant::now();
         let _b = start(&net, "b", 1, 2, &[]).await;

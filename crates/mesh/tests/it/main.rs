@@ -3,7 +3,7 @@
 
 mod calls;
 mod certs;
-mod directory;
+mod discovery;
 mod edges;
 mod ends;
 mod links;

@@ -25,7 +25,7 @@ struct World {
     /// Dials of these are never answered.
     black: BTreeSet<SocketAddr>,
     /// Connections by destination.
-    cuts: Vec<(SocketAddr, Arc<AtomicBool>)>,
+    partitions: Vec<(SocketAddr, Arc<AtomicBool>)>,
     dials: BTreeMap<SocketAddr, u64>,
     /// Ports at which the next wait for a connection fails.
     failing: BTreeSet<SocketAddr>,
@@ -34,7 +34,7 @@ struct World {
 /// One end of a connection. After a cut nothing arrives, and no error is raised.
 pub struct Pipe {
     io: DuplexStream,
-    cut: Arc<AtomicBool>,
+    partition: Arc<AtomicBool>,
 }
 
 pub struct Listener {
@@ -51,12 +51,12 @@ impl Drop for Listener {
 
 impl Net {
     /// Nothing arrives at `addr` or from there any more, and dials are swallowed.
-    pub fn cut(&self, addr: SocketAddr) {
+    pub fn partition(&self, addr: SocketAddr) {
         let mut world = self.0.lock();
         world.black.insert(addr);
-        for (to, cut) in &world.cuts {
+        for (to, partition) in &world.partitions {
             if *to == addr {
-                cut.store(true, Ordering::Relaxed);
+                partition.store(true, Ordering::Relaxed);
             }
         }
     }
@@ -108,23 +108,23 @@ impl NetIo for Net {
     async fn connect(&self, addr: &str) -> io::Result<Pipe> {
         let addr: SocketAddr = addr.parse().map_err(io::Error::other)?;
         let (near, far) = tokio::io::duplex(PIPE_BYTES);
-        let cut = Arc::new(AtomicBool::new(false));
+        let partition = Arc::new(AtomicBool::new(false));
         let listener = {
             let mut world = self.0.lock();
             *world.dials.entry(addr).or_default() += 1;
             if world.black.contains(&addr) {
                 None
             } else {
-                world.cuts.push((addr, cut.clone()));
+                world.partitions.push((addr, partition.clone()));
                 Some(world.listeners.get(&addr).cloned())
             }
         };
         let Some(listener) = listener else { return std::future::pending().await };
         let refused = || io::Error::from(io::ErrorKind::ConnectionRefused);
         let from = SocketAddr::from(([127, 0, 0, 1], 9));
-        let far = Pipe { io: far, cut: cut.clone() };
+        let far = Pipe { io: far, partition: partition.clone() };
         listener.ok_or_else(refused)?.send((far, from)).await.map_err(|_| refused())?;
-        Ok(Pipe { io: near, cut })
+        Ok(Pipe { io: near, partition })
     }
 
     fn detach(&self, stream: Pipe) -> io::Result<Pipe> {
@@ -137,8 +137,8 @@ impl NetIo for Net {
 }
 
 impl Pipe {
-    fn is_cut(&self) -> bool {
-        self.cut.load(Ordering::Relaxed)
+    fn is_partitioned(&self) -> bool {
+        self.partition.load(Ordering::Relaxed)
     }
 }
 
@@ -148,18 +148,18 @@ impl AsyncRead for Pipe {
         cx: &mut Context<'_>,
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        if self.is_cut() {
+        if self.is_partitioned() {
             return Poll::Pending;
         }
         let read = Pin::new(&mut self.io).poll_read(cx, buf);
         // Bytes in flight at the cut are lost.
-        if self.is_cut() { Poll::Pending } else { read }
+        if self.is_partitioned() { Poll::Pending } else { read }
     }
 }
 
 impl AsyncWrite for Pipe {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        if self.is_cut() {
+        if self.is_partitioned() {
             return Poll::Ready(Ok(bytes.len()));
         }
         Pin::new(&mut self.io).poll_write(cx, bytes)
@@ -170,7 +170,7 @@ impl AsyncWrite for Pipe {
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        if self.is_cut() {
+        if self.is_partitioned() {
             return Poll::Ready(Ok(()));
         }
         Pin::new(&mut self.io).poll_shutdown(cx)

@@ -51,11 +51,11 @@ pub struct Wire {
 
 fn wire(stream: crate::net::Pipe, peer: Peer) -> Wire {
     let (read, write) = tokio::io::split(stream);
-    heard(read, Link::new(peer, Generation(1), write))
+    read_frames(read, Link::new(peer, Generation(1), write))
 }
 
 /// Starts receiving on `link`.
-pub fn heard(mut read: tokio::io::ReadHalf<crate::net::Pipe>, link: Link) -> Wire {
+pub fn read_frames(mut read: tokio::io::ReadHalf<crate::net::Pipe>, link: Link) -> Wire {
     let ((sender, frames), ours) = (mpsc::channel(64), link.clone());
     let closed = tokio::task::spawn_local(async move {
         link::serve(&ours, &mut read, &mut vec![0; 65_536], &mut Frames(sender)).await

@@ -11,7 +11,7 @@ use wire::node::Meta;
 
 use crate::net::{Net, Pipe};
 use crate::nodes::{SECOND, at, here, id, online, room, start, state, until};
-use crate::raw::{heard, ours};
+use crate::raw::{ours, read_frames};
 
 /// A quarter of the largest frame.
 const MUCH: usize = 1 << 20;
@@ -93,7 +93,7 @@ async fn a_caller_that_does_not_read_loses_answers_and_no_names() {
             answered += count;
         }
         assert!((10 * MUCH..20 * MUCH).contains(&answered), "{answered} bytes of 40 MiB came");
-        let mut again = heard(read, link);
+        let mut again = read_frames(read, link);
         again.link.notice(BEAT, &Heartbeat { seq: 1, epoch: 1, known: 2 }.encode(), &[]).unwrap();
         let table = again.next(TABLE).await;
         assert_eq!(Table::decode(&table.head), Ok(Table { epoch: 1, version: 3 }));

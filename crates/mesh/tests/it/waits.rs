@@ -67,7 +67,7 @@ async fn unsent_call_fails_on_its_first_poll() {
         let _room = b.services().register("room", room("b")).unwrap();
         until(&a, |a| a.query("room") == [id("b")]).await;
         online(&a, "c").await;
-        net.cut(at(3));
+        net.partition(at(3));
         until(&a, |a| state(a, "c") == Some(mesh::State::Suspect)).await;
         let at_once = |target: &str, method: &str, code: &wire::Code| {
             let call = pin!(a.call(target, method, "x", 60 * SECOND));
@@ -119,7 +119,7 @@ async fn sent_call_wakes_its_caller_when_it_fails() {
         let short = a.call("b:room", "never", &(), Duration::from_millis(50));
         assert_eq!(fails(short, nothing).await, Error::Timeout);
         assert_eq!(fails(call("b:room", "never"), async || b.stop().await).await, Error::Lost(id("b")));
-        assert_eq!(fails(call("c:room", "never"), async || net.cut(at(3))).await, Error::Lost(id("c")));
+        assert_eq!(fails(call("c:room", "never"), async || net.partition(at(3))).await, Error::Lost(id("c")));
         for target in ["room"] {
             assert_eq!(fails(call(target, "never"), async || a.stop().await).await, Error::Stopped);
         }

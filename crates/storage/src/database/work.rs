@@ -33,7 +33,7 @@ pub(super) struct Loading(pub Option<Then>);
 
 impl Loading {
     /// Calls the callback. A panic in it does not affect the connection.
-    fn tell(mut self, loaded: Result<Option<Stored>, BackendError>) {
+    fn complete(mut self, loaded: Result<Option<Stored>, BackendError>) {
         if let Some(then) = self.0.take()
             && catch_unwind(AssertUnwindSafe(|| then(loaded))).is_err()
         {
@@ -203,7 +203,7 @@ impl<D: Driver> Connection<D> {
 struct Idle {
     free: RefCell<Vec<oneshot::Sender<Vec<Request>>>>,
     /// Notified when a connection becomes idle.
-    told: Notify,
+    wakeup: Notify,
     /// Set once no more requests can arrive.
     closed: Cell<bool>,
 }
@@ -214,7 +214,7 @@ impl Idle {
             let free = self.free.borrow_mut().pop();
             match free {
                 Some(free) => return free,
-                None => self.told.notified().await,
+                None => self.wakeup.notified().await,
             }
         }
     }
@@ -226,7 +226,7 @@ impl Idle {
         }
         let (give, given) = oneshot::channel();
         self.free.borrow_mut().push(give);
-        self.told.notify_one();
+        self.wakeup.notify_one();
         given.await.ok()
     }
 }
@@ -273,12 +273,12 @@ async fn load<D: Driver>(connection: &mut Connection<D>, keys: &[(TableId, Bytes
     match loaded {
         Ok(loaded) => {
             for (reply, stored) in replies.into_iter().zip(loaded) {
-                reply.tell(Ok(stored));
+                reply.complete(Ok(stored));
             }
         }
         Err(error) => {
             for reply in replies {
-                reply.tell(Err(error.clone()));
+                reply.complete(Err(error.clone()));
             }
         }
     }

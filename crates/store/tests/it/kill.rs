@@ -112,7 +112,7 @@ impl Disk {
     }
 
     /// The file system stops without writing its caches or its journal, and recovers.
-    fn cut_power(&self) {
+    fn lose_power(&self) {
         self.run("/usr/sbin/xfs_io -x -c shutdown mounted");
         // A store of this process that was dropped may hold its file a moment longer.
         self.run("timeout 20 sh -c 'until umount mounted; do :; done'");
@@ -139,7 +139,7 @@ fn sled_survives_kill_9() {
 #[test]
 fn sled_survives_power_loss_needs_mount() {
     let disk = Disk::new();
-    killed(Kind::Sled, &disk.path(), || disk.cut_power());
+    killed(Kind::Sled, &disk.path(), || disk.lose_power());
 }
 
 #[test]
@@ -150,5 +150,5 @@ fn redb_survives_kill_9() {
 #[test]
 fn redb_survives_power_loss_needs_mount() {
     let disk = Disk::new();
-    killed(Kind::Redb, &disk.path(), || disk.cut_power());
+    killed(Kind::Redb, &disk.path(), || disk.lose_power());
 }

@@ -42,11 +42,11 @@ impl Cache {
         self.run_effects(committed, effects);
     }
 
-    /// Runs the effects of the commits up to the durable batch `cut`.
-    pub(crate) fn release_effects(&self, cut: u64) {
+    /// Runs the effects of the commits up to the durable batch `batch`.
+    pub(crate) fn release_effects(&self, batch: u64) {
         let mut waiting = self.effects.waiting.lock();
-        self.effects.durable.fetch_max(cut, Ordering::Relaxed);
-        let ready: Vec<_> = waiting.extract_if(.., |(committed, _)| committed.cut <= cut).collect();
+        self.effects.durable.fetch_max(batch, Ordering::Relaxed);
+        let ready: Vec<_> = waiting.extract_if(.., |(committed, _)| committed.cut <= batch).collect();
         drop(waiting);
         for (committed, effects) in ready {
             self.run_effects(committed, effects);

@@ -106,7 +106,7 @@ impl Cache {
         // A lookup that finds the cell before this sees `gone` and retries.
         forget(&self.index, cell, &locked);
         drop(locked);
-        self.arbiter.send();
+        self.global_cache.send();
         self.counts.evicted.add(1);
         let mut evictor = self.evictor.lock();
         evictor.bytes = evictor.bytes.saturating_sub(bytes);

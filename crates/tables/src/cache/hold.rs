@@ -4,9 +4,9 @@
 use std::sync::Arc;
 
 use super::Cache;
-use crate::arbiter::Mode;
 use crate::cell::permit::Event;
 use crate::cell::{Cell, CellRef};
+use crate::global_cache_client::Mode;
 
 /// An exclusive, cluster-wide lock on a record, valid while it [`stands`](Self::stands). A reduce request
 /// from the global cache is answered when this provider's last hold is dropped, and no new hold is granted
@@ -42,7 +42,7 @@ impl Cache {
         let mut locked = cell.lock();
         self.step_locked(cell, &mut locked, event);
         drop(locked);
-        self.arbiter.send();
+        self.global_cache.send();
     }
 
     /// Holds the record if this provider currently has it exclusively. A caller that `waited` for this grant may hold it

@@ -7,8 +7,8 @@ use bytes::Bytes;
 use storage::{BackendError, Stored, TableId};
 use tokio::sync::oneshot;
 
-use crate::arbiter::Evicted;
 use crate::cell::CellRef;
+use crate::global_cache_client::Evicted;
 
 /// A record that is to be read from the storage.
 #[derive(Clone)]

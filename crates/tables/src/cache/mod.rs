@@ -37,12 +37,12 @@ use parking_lot::Mutex;
 use storage::{BackendError, StoreError, Stored, TableId};
 use tokio::sync::{Notify, Semaphore};
 
-use crate::arbiter::{Arbiter, Evicted, ToArbiter};
 use crate::cell::permit::{Action, Event, Facts};
 use crate::cell::{Cell, CellRef, Held, Kept};
 use crate::error::Error;
 use crate::flush::pipeline::{Pipeline, SealedBatch};
 use crate::game_clock::GameClock;
+use crate::global_cache_client::{Arbiter, Evicted, ToArbiter};
 use crate::record::Durability;
 use crate::schema::keep;
 use calls::Calls;
@@ -71,7 +71,7 @@ pub struct Cache {
     pub(crate) pipeline: Pipeline,
     pub(crate) counts: Counts,
     index: Index,
-    arbiter: Arc<dyn Arbiter>,
+    global_cache: Arc<dyn Arbiter>,
     pub(crate) io: Arc<dyn CacheIo>,
     asked: Mutex<std::collections::BTreeMap<u64, CellRef>>,
     requests: AtomicU64,
@@ -104,7 +104,7 @@ impl Cache {
         storage: &'static str,
         bytes_max: usize,
         clock: Box<dyn Fn() -> Mono + Send + Sync>,
-        arbiter: Arc<dyn Arbiter>,
+        global_cache: Arc<dyn Arbiter>,
         io: Arc<dyn CacheIo>,
     ) -> Self {
         Self {
@@ -113,7 +113,7 @@ impl Cache {
             pipeline: Pipeline::new(node),
             counts: Counts::default(),
             index: Index::default(),
-            arbiter,
+            global_cache,
             io,
             asked: Mutex::default(),
             requests: AtomicU64::new(1),
@@ -185,12 +185,12 @@ impl Cache {
     /// [`applied`](Self::applied) or [`refused`](Self::refused).
     pub fn take(&self) -> Option<SealedBatch> {
         let was_full = self.pipeline.open.is_full();
-        let cut = self.pipeline.take()?;
-        self.grown(cut.grown);
+        let sealed = self.pipeline.take()?;
+        self.grown(sealed.grown);
         if was_full {
             self.changed.notify_waiters();
         }
-        Some(cut)
+        Some(sealed)
     }
 
     /// Feeds an event to a locked record and performs the resulting actions. The caller flushes queued
@@ -221,7 +221,7 @@ impl Cache {
                 self.asked.lock().insert(request, cell.clone());
                 self.counts.asked.add(1);
                 let key = arbiter_key(locked.shelf.meta().id, &locked.key).into();
-                self.arbiter.say(&mut vec![ToArbiter::Ask { request, want, have, key }]);
+                self.global_cache.say(&mut vec![ToArbiter::Ask { request, want, have, key }]);
             }
             Action::Load { seq, version_min } => {
                 let (table, key) = (locked.shelf.meta().id, Bytes::copy_from_slice(&locked.key));
@@ -242,7 +242,7 @@ impl Cache {
             Action::Reduced { seq, to } => {
                 self.counts.reduced.add(1);
                 let (record, flushed) = (locked.record, locked.version);
-                self.arbiter.say(&mut vec![ToArbiter::Reduced { record, seq, to, flushed }]);
+                self.global_cache.say(&mut vec![ToArbiter::Reduced { record, seq, to, flushed }]);
             }
             Action::Forget => locked.gone = true,
         }
@@ -318,7 +318,7 @@ impl Cache {
             }
         }
         drop(locked);
-        self.arbiter.send();
+        self.global_cache.send();
         self.evict();
     }
 
@@ -340,7 +340,7 @@ impl Cache {
             locked.listed = false;
             self.step_locked(&cell, &mut locked, Event::Look);
         }
-        self.arbiter.send();
+        self.global_cache.send();
     }
 
     /// Adds the cell to the recheck list, once.
@@ -351,16 +351,16 @@ impl Cache {
     }
 
     /// A batch is durable.
-    pub fn applied(&self, cut: u64) {
+    pub fn applied(&self, batch: u64) {
         // First, so that the effects precede the replies of the waiting callers.
-        self.release_effects(cut);
-        self.pipeline.applied(cut);
+        self.release_effects(batch);
+        self.pipeline.applied(batch);
         self.look();
     }
 
     /// Handles a permanently rejected batch: another provider holds this one's records.
-    pub fn refused(&self, cut: &SealedBatch, error: &BackendError) {
-        if self.pipeline.is_dropped(cut) {
+    pub fn refused(&self, sealed: &SealedBatch, error: &BackendError) {
+        if self.pipeline.is_dropped(sealed) {
             // The batch belongs to an ended session and does not affect the current one.
             tracing::info!(%error, "storage rejected a batch of an earlier session; ignoring it");
             return self.pipeline.refused();
@@ -370,7 +370,7 @@ impl Cache {
         self.lose();
         self.pipeline.refused();
         if let BackendError::Fenced { below, .. } = error {
-            self.arbiter.handle_fenced(*below);
+            self.global_cache.handle_fenced(*below);
         }
         self.io.abandon();
     }

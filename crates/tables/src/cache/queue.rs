@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use tokio::sync::{Mutex, OwnedMutexGuard};
 
-use crate::arbiter::Mode;
 use crate::cell::{CellRef, address};
+use crate::global_cache_client::Mode;
 
 /// Sorts records into the global acquisition order, without duplicates.
 pub(crate) fn in_order(mut all: Vec<(CellRef, Mode)>) -> Vec<(CellRef, Mode)> {

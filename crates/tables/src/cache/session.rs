@@ -3,9 +3,9 @@
 use base::{Epoch, Fence, Mono};
 
 use super::{Cache, CellRef};
-use crate::arbiter::{ArbiterListener, Evicted, FromArbiter, Mode, ToArbiter};
 use crate::cell::permit::Event;
 use crate::error::Error;
+use crate::global_cache_client::{ArbiterListener, Evicted, FromArbiter, Mode, ToArbiter};
 
 impl Cache {
     /// Drops all records. Commits that are not yet in flight to the storage are lost.
@@ -47,8 +47,8 @@ impl Cache {
         }
     }
 
-    fn handle_message(&self, heard: FromArbiter) {
-        match heard {
+    fn handle_message(&self, received: FromArbiter) {
+        match received {
             FromArbiter::Granted { request, mode, seq, must_reload, version_min, evicted } => {
                 self.raise(evicted);
                 let Some(cell) = self.asked_cell(request) else { return };
@@ -70,7 +70,7 @@ impl Cache {
                     // It was evicted, and the release message was lost with a connection.
                     let mut messages =
                         vec![ToArbiter::Reduced { record, seq, to: Mode::Invalid, flushed: 0 }];
-                    return self.arbiter.say(&mut messages);
+                    return self.global_cache.say(&mut messages);
                 };
                 let mut locked = cell.lock();
                 self.step_locked(&cell, &mut locked, Event::Reduce { seq, to });
@@ -96,7 +96,7 @@ impl Cache {
 impl ArbiterListener for Cache {
     fn heard(&self, messages: &mut Vec<FromArbiter>) {
         messages.drain(..).for_each(|message| self.handle_message(message));
-        self.arbiter.send();
+        self.global_cache.send();
     }
 
     fn opened(&self, epoch: Epoch, fence: Fence, until: Mono) {
@@ -106,7 +106,7 @@ impl ArbiterListener for Cache {
         self.raise(vec![Evicted { node: Some(self.pipeline.node().clone()), below: fence }]);
         self.ask_again();
         self.extended(until);
-        self.arbiter.send();
+        self.global_cache.send();
     }
 
     fn reopened(&self, epoch: Epoch, fence: Fence) -> Vec<ToArbiter> {
@@ -130,7 +130,7 @@ impl ArbiterListener for Cache {
 
     fn resumed(&self) {
         self.ask_again();
-        self.arbiter.send();
+        self.global_cache.send();
     }
 
     fn extended(&self, until: Mono) {
@@ -152,7 +152,7 @@ impl ArbiterListener for Cache {
             tracing::error!("global-cache session lost; dropping all cached records");
         }
         self.lose();
-        self.arbiter.send();
+        self.global_cache.send();
     }
 }
 

@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use super::Cache;
-use crate::arbiter::Mode;
 pub use crate::cell::Waiter;
 use crate::cell::permit::Event;
 use crate::cell::{Cell, CellRef};
+use crate::global_cache_client::Mode;
 
 impl Cache {
     /// Registers a waiter for records in the given modes. The caller must call [`done`](Self::done) later. An
@@ -17,7 +17,7 @@ impl Cache {
         for (cell, mode) in wants {
             self.want_one(cell, *mode, waiter);
         }
-        self.arbiter.send();
+        self.global_cache.send();
     }
 
     /// Extends the pins of a transaction that acquires its records in order.
@@ -51,16 +51,16 @@ impl Cache {
     pub(crate) fn done(&self, wants: &[(CellRef, Mode)], waiter: &Arc<Waiter>) {
         for (cell, _) in wants {
             let mut locked = cell.lock();
-            let place = locked.waiters.iter().position(|other| Arc::ptr_eq(other, waiter));
-            let event = match place {
-                Some(place) => {
-                    locked.waiters.remove(place);
+            let position = locked.waiters.iter().position(|other| Arc::ptr_eq(other, waiter));
+            let event = match position {
+                Some(position) => {
+                    locked.waiters.remove(position);
                     Event::GaveUp
                 }
                 None => Event::Unpinned,
             };
             self.step_locked(cell, &mut locked, event);
         }
-        self.arbiter.send();
+        self.global_cache.send();
     }
 }

@@ -15,7 +15,7 @@ use storage::Granted;
 pub use self::erased::{ErasedTable, Meta};
 use self::permit::{Facts, Permit};
 pub use self::waiter::Waiter;
-use crate::arbiter::Mode;
+use crate::global_cache_client::Mode;
 use crate::record::{Durability, Record};
 
 /// A value of any table.
@@ -193,10 +193,10 @@ impl Cell {
         (self.pending, self.before, self.cut) = (false, None, 0);
     }
 
-    /// Applies a commit of batch `cut`. Returns true if the cell is not yet listed in that batch.
-    pub fn commit(&mut self, value: Held, kept: Kept, cut: u64) -> bool {
-        let new = !self.pending || self.cut < cut;
-        if self.pending && self.cut < cut {
+    /// Applies a commit of batch `batch`. Returns true if the cell is not yet listed in that batch.
+    pub fn commit(&mut self, value: Held, kept: Kept, batch: u64) -> bool {
+        let new = !self.pending || self.cut < batch;
+        if self.pending && self.cut < batch {
             // An earlier batch is being flushed and has not collected this cell yet.
             if self.before.is_none() {
                 self.before = Some(Box::new(self.written()));
@@ -204,7 +204,7 @@ impl Cell {
         }
         let version = if value.is_some() { self.version + 1 } else { 0 };
         self.set(value, kept, version);
-        (self.cut, self.pending) = (cut, true);
+        (self.cut, self.pending) = (batch, true);
         new
     }
 
@@ -226,15 +226,15 @@ impl Cell {
         Written { value: self.value.clone(), version: self.version, kept: self.kept.clone() }
     }
 
-    /// Takes the state that batch `cut` writes. Returns `None` if the same flush has already taken it.
-    pub fn take(&mut self, cut: u64) -> Option<Written> {
+    /// Takes the state that batch `batch` writes. Returns `None` if the same flush has already taken it.
+    pub fn take(&mut self, batch: u64) -> Option<Written> {
         if !self.pending {
             return None;
         }
         if let Some(before) = self.before.take() {
             return Some(*before);
         }
-        if self.cut > cut {
+        if self.cut > batch {
             return None;
         }
         self.pending = false;

@@ -11,7 +11,7 @@
 
 use base::{Mono, Span};
 
-use crate::arbiter::Mode;
+use crate::global_cache_client::Mode;
 
 /// Maximum time that waiters pin a record once it is available.
 pub const PIN: Span = Span::millis(100);
@@ -141,7 +141,7 @@ pub struct Permit {
     seq: u64,
     /// The highest grant number confirmed as reduced. A grant up to this number that arrives later is void:
     /// its reduce request overtook it on another shard's connection.
-    told: u64,
+    confirmed: u64,
     version_min: u64,
     /// The strongest mode that a waiter needs.
     want: Mode,
@@ -250,7 +250,7 @@ impl Permit {
             Event::Look => self.try_reduce(facts, actions),
             Event::Renumbered { seq: Some(seq) } => {
                 // The restarted global cache has its own numbering.
-                (self.seq, self.told) = (seq, 0);
+                (self.seq, self.confirmed) = (seq, 0);
                 if self.operation == Operation::Loading {
                     // The load in progress carries the old number, so its result will be ignored.
                     self.load(actions);
@@ -259,7 +259,7 @@ impl Permit {
             Event::Renumbered { seq: None } => {
                 self.release(actions);
                 // The next grant number comes from the restarted global cache, which starts over.
-                (self.seq, self.told, self.version_min, self.reduce) = (0, 0, 0, None);
+                (self.seq, self.confirmed, self.version_min, self.reduce) = (0, 0, 0, None);
                 self.ask_for_who_waits(actions);
             }
             Event::AskAgain => {
@@ -314,7 +314,7 @@ impl Permit {
         if asked != request {
             return;
         }
-        if seq < self.seq || seq <= self.told {
+        if seq < self.seq || seq <= self.confirmed {
             // Claim no cached copy, or the same grant could be returned forever.
             return actions.push(Action::Ask { request, want, have: 0 });
         }
@@ -369,7 +369,7 @@ impl Permit {
         }
         if self.mode <= to && self.reduce.is_none() {
             // Either the confirmation was lost, or the grant was lost and never used.
-            self.told = self.told.max(seq);
+            self.confirmed = self.confirmed.max(seq);
             actions.push(Action::Reduced { seq, to: self.mode });
             return;
         }
@@ -401,7 +401,7 @@ impl Permit {
             actions.push(Action::Flush);
             return;
         }
-        (self.reduce, self.told) = (None, self.told.max(self.seq));
+        (self.reduce, self.confirmed) = (None, self.confirmed.max(self.seq));
         if to == Mode::Invalid {
             self.release(actions);
         }
@@ -430,7 +430,7 @@ impl Permit {
     fn lost(&mut self, actions: &mut Vec<Action>) {
         let asked = self.operation;
         self.release(actions);
-        (self.seq, self.told, self.version_min, self.reduce) = (0, 0, 0, None);
+        (self.seq, self.confirmed, self.version_min, self.reduce) = (0, 0, 0, None);
         if let Operation::Acquiring { .. } = asked {
             // The acquire is resent in the next session.
             self.operation = asked;

@@ -1,6 +1,5 @@
 //! Group commit. Each commit joins the open batch, and a batch becomes durable atomically, so the storage
-//! always holds a prefix of the commits. A batch's sequence number is called `cut`: it is a consistent cut of
-//! the commit order.
+//! always holds a prefix of the commits. The public fields named `cut` hold a batch's sequence number.
 //!
 //! A commit reads the open batch's number under the lock of its thread's list, while holding all its record
 //! locks. The flusher first opens the next batch and then visits each list once, so it sees every commit of
@@ -25,7 +24,7 @@ pub const BYTES_MAX: usize = 16 * 1024 * 1024;
 /// The open group-commit batch.
 #[derive(Debug)]
 pub struct Open {
-    cut: AtomicU64,
+    number: AtomicU64,
     lists: Box<[CachePadded<Mutex<List>>]>,
     /// Records in the open batch, plus those of the previous one while it is being collected.
     records: AtomicUsize,
@@ -83,7 +82,7 @@ impl Default for Open {
         let lists = (0..PLACES).map(|_| CachePadded::default()).collect();
         Self {
             // Batch number 0 means never committed.
-            cut: AtomicU64::new(1),
+            number: AtomicU64::new(1),
             lists,
             records: AtomicUsize::new(0),
             bytes: AtomicUsize::new(0),
@@ -96,13 +95,13 @@ impl Open {
     /// Joins the open batch. The caller holds the locks of all records that it changes.
     pub fn join(&self) -> Joined<'_> {
         let list = self.lists[place()].lock();
-        let cut = self.cut.load(Ordering::Acquire);
-        Joined { list, open: self, cut }
+        let batch = self.number.load(Ordering::Acquire);
+        Joined { list, open: self, cut: batch }
     }
 
     /// The number of the open batch.
     pub fn number(&self) -> u64 {
-        self.cut.load(Ordering::Acquire)
+        self.number.load(Ordering::Acquire)
     }
 
     pub fn records(&self) -> usize {
@@ -122,12 +121,12 @@ impl Open {
     /// Seals the open batch. Calls must not overlap, and all records of the previous batch must have been
     /// collected.
     pub fn take(&self) -> Taken {
-        let cut = self.cut.fetch_add(1, Ordering::AcqRel);
-        let mut taken = Taken { cut, ..Taken::default() };
+        let batch = self.number.fetch_add(1, Ordering::AcqRel);
+        let mut taken = Taken { cut: batch, ..Taken::default() };
         let mut bytes = 0;
         for list in &self.lists {
             let mut list = list.lock();
-            let half = std::mem::take(&mut list.halves[parity(cut)]);
+            let half = std::mem::take(&mut list.halves[parity(batch)]);
             drop(list);
             taken.cells.extend(half.cells);
             taken.lines.extend(half.lines);
@@ -175,13 +174,13 @@ impl Joined<'_> {
     }
 }
 
-fn parity(cut: u64) -> usize {
-    usize::from(cut % 2 == 1)
+fn parity(batch: u64) -> usize {
+    usize::from(batch % 2 == 1)
 }
 
 /// Returns this thread's list index, assigned round-robin.
 pub fn place() -> usize {
     static NEXT: AtomicUsize = AtomicUsize::new(0);
-    thread_local!(static PLACE: usize = NEXT.fetch_add(1, Ordering::Relaxed) % PLACES);
-    PLACE.with(|place| *place)
+    thread_local!(static INDEX: usize = NEXT.fetch_add(1, Ordering::Relaxed) % PLACES);
+    INDEX.with(|index| *index)
 }

@@ -40,7 +40,7 @@ pub struct Pipeline {
     state: Mutex<State>,
     durable: watch::Sender<Durable>,
     /// Lock-free copies of the two fields of `durable`.
-    cut: AtomicU64,
+    durable_batch: AtomicU64,
     losses: AtomicU64,
 }
 
@@ -118,7 +118,7 @@ impl Pipeline {
         let open = Open::default();
         let state = Mutex::default();
         let durable = watch::channel(Durable::default()).0;
-        Self { open, node, state, durable, cut: AtomicU64::new(0), losses: AtomicU64::new(0) }
+        Self { open, node, state, durable, durable_batch: AtomicU64::new(0), losses: AtomicU64::new(0) }
     }
 
     pub fn node(&self) -> &NodeId {
@@ -127,7 +127,7 @@ impl Pipeline {
 
     /// The number of the last durable batch.
     pub fn durable(&self) -> u64 {
-        self.cut.load(Ordering::Acquire)
+        self.durable_batch.load(Ordering::Acquire)
     }
 
     /// Number of lost sessions. A commit records it for [`wait`](Self::wait).
@@ -162,7 +162,7 @@ impl Pipeline {
         }
         let taken = self.open.take();
         state.lost += taken.commits;
-        let durable = state.in_flight.map_or(taken.cut - 1, |cut| cut - 1);
+        let durable = state.in_flight.map_or(taken.cut - 1, |batch| batch - 1);
         state.floors.push(durable.min(taken.cut - 1));
         drop(state);
         self.losses.fetch_add(1, Ordering::AcqRel);
@@ -178,8 +178,8 @@ impl Pipeline {
     }
 
     /// Whether the batch's session was lost after the batch was sealed.
-    pub fn is_dropped(&self, cut: &SealedBatch) -> bool {
-        cut.losses != self.losses()
+    pub fn is_dropped(&self, sealed: &SealedBatch) -> bool {
+        sealed.losses != self.losses()
     }
 
     /// Seals the next batch, if there are unflushed commits and no batch is in flight.
@@ -188,21 +188,21 @@ impl Pipeline {
         let fence = state.fence.filter(|_| state.in_flight.is_none() && self.open.records() > 0)?;
         let taken = self.open.take();
         let changes = changes(&taken);
-        let Taken { cut, commits, grown, lines, .. } = taken;
-        state.in_flight = Some(cut);
+        let Taken { cut: batch, commits, grown, lines, .. } = taken;
+        state.in_flight = Some(batch);
         let first = Csn(state.csn.0 + 1);
         let last = Csn(state.csn.0 + commits.max(1));
         state.csn = last;
         let node = self.node.clone();
         let losses = self.losses();
-        Some(SealedBatch { cut, commits, node, fence, first, last, changes, lines, grown, losses })
+        Some(SealedBatch { cut: batch, commits, node, fence, first, last, changes, lines, grown, losses })
     }
 
     /// Marks the batch in flight as durable.
-    pub fn applied(&self, cut: u64) {
+    pub fn applied(&self, batch: u64) {
         self.state.lock().in_flight = None;
-        self.cut.fetch_max(cut, Ordering::AcqRel);
-        self.durable.send_modify(|durable| durable.cut = durable.cut.max(cut));
+        self.durable_batch.fetch_max(batch, Ordering::AcqRel);
+        self.durable.send_modify(|durable| durable.cut = durable.cut.max(batch));
     }
 
     /// Marks the batch in flight as permanently rejected. [`halt`](Self::halt) reports the lost session.
@@ -223,15 +223,15 @@ impl Pipeline {
     /// # Errors
     ///
     /// [`Error::Unknown`] if its session was lost first.
-    pub async fn wait(&self, cut: u64, losses: u64) -> Result<(), Error> {
+    pub async fn wait(&self, batch: u64, losses: u64) -> Result<(), Error> {
         let mut durable = self.durable.subscribe();
-        let known = durable.wait_for(|now| now.losses != losses || now.cut >= cut).await.map(|now| *now);
+        let known = durable.wait_for(|now| now.losses != losses || now.cut >= batch).await.map(|now| *now);
         let Ok(now) = known else { return Err(Error::Unknown) };
         if now.losses == losses {
             return Ok(());
         }
         let floor = usize::try_from(losses).ok().and_then(|at| self.state.lock().floors.get(at).copied());
-        if floor.is_some_and(|floor| cut <= floor) { Ok(()) } else { Err(Error::Unknown) }
+        if floor.is_some_and(|floor| batch <= floor) { Ok(()) } else { Err(Error::Unknown) }
     }
 }
 

@@ -97,8 +97,9 @@ impl KeyCodec {
         let mut out = Vec::new();
         for (at, (part, text)) in self.parts.iter().zip(given).enumerate() {
             part.encode(text, &mut out).ok_or_else(|| {
-                let place = if self.parts.len() > 1 { format!("part {}: ", at + 1) } else { String::new() };
-                format!("{place}expected {}, found {:?}", part.expected(), excerpt(text))
+                let location =
+                    if self.parts.len() > 1 { format!("part {}: ", at + 1) } else { String::new() };
+                format!("{location}expected {}, found {:?}", part.expected(), excerpt(text))
             })?;
         }
         Ok(out)

@@ -24,17 +24,17 @@ pub fn merge(groups: &[Arc<Group>], rules: Rules, count: usize) -> Merged {
         .filter(|group| !groups[*group].entries.is_empty())
         .map(|group| (group, 0))
         .collect();
-    let at = |(group, place): (usize, usize)| &groups[group].entries[place];
+    let at = |(group, position): (usize, usize)| &groups[group].entries[position];
     heads.sort_by(|one, other| rules.compare(at(*other), at(*one)));
     while merged.entries.len() < count {
-        let Some((group, place)) = heads.pop() else { break };
-        let entry = at((group, place));
+        let Some((group, position)) = heads.pop() else { break };
+        let entry = at((group, position));
         if is_certain(entry, floor, rules) {
             merged.certain += 1;
         }
         merged.entries.push(entry.clone());
-        if place + 1 < groups[group].entries.len() {
-            let next = (group, place + 1);
+        if position + 1 < groups[group].entries.len() {
+            let next = (group, position + 1);
             let to = heads.partition_point(|head| rules.compare(at(*head), at(next)) == Ordering::Greater);
             heads.insert(to, next);
         }
@@ -130,9 +130,9 @@ mod tests {
                 for group in &groups {
                     prop_assert!(group.entries.len() <= 6);
                     for entry in &group.entries {
-                        let place = ranking.iter().position(|one| one == entry).map(|at| at as u64 + 1);
+                        let position = ranking.iter().position(|one| one == entry).map(|at| at as u64 + 1);
                         let said = rank(&kept, rules, entry);
-                        prop_assert!(place.is_some() && (said.is_none() || said == place), "{said:?} for {place:?}");
+                        prop_assert!(position.is_some() && (said.is_none() || said == position), "{said:?} for {position:?}");
                     }
                 }
                 // Each member appears once, in one group.

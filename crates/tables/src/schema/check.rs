@@ -63,8 +63,8 @@ fn of_table(table: &TableShape, why: String) -> Refused {
 }
 
 fn add(merged: &mut Schema, mine: &TableShape, refused: &mut Vec<Refused>) {
-    let place = merged.tables.binary_search_by_key(&mine.id, |table| table.id);
-    let before = place.ok().and_then(|place| merged.tables.get(place));
+    let position = merged.tables.binary_search_by_key(&mine.id, |table| table.id);
+    let before = position.ok().and_then(|position| merged.tables.get(position));
     if let Some(why) = table_refused(merged, before, mine) {
         return refused.push(of_table(mine, why));
     }
@@ -76,9 +76,9 @@ fn add(merged: &mut Schema, mine: &TableShape, refused: &mut Vec<Refused>) {
     }
     let names = joined(before.map_or(&[], |before| &before.names), &mine.names);
     let table = TableShape { id: mine.id, names, key: mine.key.clone(), graph };
-    match place {
-        Ok(place) => merged.tables[place] = table,
-        Err(place) => merged.tables.insert(place, table),
+    match position {
+        Ok(position) => merged.tables[position] = table,
+        Err(position) => merged.tables.insert(position, table),
     }
 }
 
@@ -150,7 +150,7 @@ struct Pair {
 struct Walk<'a> {
     table: &'a TableShape,
     before: &'a Graph,
-    places: BTreeMap<Pair, usize>,
+    positions: BTreeMap<Pair, usize>,
     /// In the order in which they were met, each with the field that it was met in.
     pairs: Vec<(Pair, String)>,
     fields: usize,
@@ -159,8 +159,8 @@ struct Walk<'a> {
 
 impl<'a> Walk<'a> {
     fn new(table: &'a TableShape, before: &'a Graph) -> Self {
-        let (places, pairs) = (BTreeMap::new(), Vec::new());
-        Self { table, before, places, pairs, fields: 0, refused: Vec::new() }
+        let (positions, pairs) = (BTreeMap::new(), Vec::new());
+        Self { table, before, positions, pairs, fields: 0, refused: Vec::new() }
     }
 
     fn all(&mut self, is_registered: bool) -> Graph {
@@ -185,7 +185,7 @@ impl<'a> Walk<'a> {
     /// Returns the pair's index in the merged graph.
     fn meet(&mut self, pair: Pair, path: String) -> usize {
         let pairs = &mut self.pairs;
-        *self.places.entry(pair).or_insert_with(|| {
+        *self.positions.entry(pair).or_insert_with(|| {
             pairs.push((pair, path));
             pairs.len() - 1
         })

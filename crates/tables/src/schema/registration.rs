@@ -32,7 +32,7 @@ impl Registration {
     }
 
     /// Publishes the result.
-    pub fn tell(&self, result: Result<(), Error>) {
+    pub fn complete(&self, result: Result<(), Error>) {
         self.open.store(result.is_ok(), Ordering::Release);
         self.result.send_replace(Some(result));
     }

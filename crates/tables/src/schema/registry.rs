@@ -69,14 +69,14 @@ pub(crate) async fn register(
         match looked.unwrap_or_else(panicked) {
             Ok(Outcome::All(registered)) => {
                 on_registered(registered);
-                return waiting.into_iter().for_each(|one| one.registration.tell(Ok(())));
+                return waiting.into_iter().for_each(|one| one.registration.complete(Ok(())));
             }
             Ok(Outcome::Overtaken) => {}
             Ok(Outcome::Refused(refused, mismatches)) => waiting = without(waiting, &refused, &mismatches),
             Ok(Outcome::Unreadable(why)) => {
                 tracing::error!(%why, "failed to read the stored schema; its tables are unusable");
                 let error = Error::Schema(format!("failed to read the stored schema: {why}"));
-                return waiting.into_iter().for_each(|one| one.registration.tell(Err(error.clone())));
+                return waiting.into_iter().for_each(|one| one.registration.complete(Err(error.clone())));
             }
             Err(error) => {
                 if !std::mem::replace(&mut warned, true) {
@@ -146,7 +146,7 @@ fn without(waiting: Vec<Waiting>, refused: &[check::Refused], mismatches: &[Grou
         for words in &words {
             tracing::error!("{words}");
         }
-        one.registration.tell(Err(Error::Schema(words.join("\n"))));
+        one.registration.complete(Err(Error::Schema(words.join("\n"))));
     }
     rest
 }

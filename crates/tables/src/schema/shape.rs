@@ -225,7 +225,7 @@ impl Fields {
     }
 
     pub fn message<M: Shape>(&mut self, tag: u32, names: &[&str], many: bool) {
-        let message = self.place::<M>();
+        let message = self.index_of::<M>();
         self.one(tag, names, many, Value::Message(message));
     }
 
@@ -234,7 +234,7 @@ impl Fields {
     }
 
     pub fn map_of<M: Shape>(&mut self, tag: u32, names: &[&str], key: Scalar) {
-        let message = self.place::<M>();
+        let message = self.index_of::<M>();
         self.add(tag, names, Kind::Map(key, Value::Message(message)));
     }
 
@@ -248,7 +248,7 @@ impl Fields {
     }
 
     /// Which message of the graph it is.
-    fn place<M: Shape>(&mut self) -> usize {
+    fn index_of<M: Shape>(&mut self) -> usize {
         let identity = M::identity();
         let known = self.known.iter().position(|known| *known == identity);
         known.unwrap_or_else(|| {
@@ -262,7 +262,7 @@ impl Fields {
 /// The messages of a record.
 pub fn graph<M: Shape>() -> Graph {
     let mut out = Fields::default();
-    out.place::<M>();
+    out.index_of::<M>();
     let mut graph = Graph::default();
     while let Some(next) = out.each.get(graph.messages.len()).copied() {
         next(&mut out);

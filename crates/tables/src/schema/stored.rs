@@ -92,12 +92,12 @@ fn write_field(field: &Field) -> StoredField {
 }
 
 fn number(scalar: Scalar) -> u32 {
-    let place = Scalar::ALL.iter().position(|one| *one == scalar);
-    place.and_then(|place| u32::try_from(place + 1).ok()).unwrap_or_default()
+    let position = Scalar::ALL.iter().position(|one| *one == scalar);
+    position.and_then(|position| u32::try_from(position + 1).ok()).unwrap_or_default()
 }
 
 fn scalar(number: u32) -> Option<Scalar> {
-    usize::try_from(number).ok()?.checked_sub(1).and_then(|place| Scalar::ALL.get(place)).copied()
+    usize::try_from(number).ok()?.checked_sub(1).and_then(|position| Scalar::ALL.get(position)).copied()
 }
 
 /// Decodes a schema. Empty input is a schema without tables.

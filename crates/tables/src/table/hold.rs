@@ -6,10 +6,10 @@ use std::time::Duration;
 use base::Span;
 
 use super::Table;
-use crate::arbiter::Mode;
 use crate::cache::{Cache, Hold};
 use crate::cell::{CellRef, Waiter};
 use crate::error::Error;
+use crate::global_cache_client::Mode;
 use crate::key::Key;
 use crate::record::Record;
 

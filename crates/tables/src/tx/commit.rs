@@ -8,12 +8,12 @@ use storage::RECORD_BYTES_MAX;
 
 use super::set::{Entry, Set};
 use super::{Level, Tx};
-use crate::arbiter::Mode;
 use crate::cache::calls::Call;
 use crate::cell::{Cell, CellRef, Held, address};
 use crate::error::Error;
 use crate::flush::open::Joined;
 use crate::flush::pipeline::Committed;
+use crate::global_cache_client::Mode;
 use crate::history::By;
 use crate::history::line::PendingChange;
 use crate::record::Durability;
@@ -198,10 +198,10 @@ impl Tx {
         if let Err(refused) = self.keep_unknown(locked, order) {
             return Finish::Refused(refused);
         }
-        let cut = self.install(locked, order, shared);
+        let batch = self.install(locked, order, shared);
         self.call();
         let waits = shared && self.durability >= Durability::Sync;
-        Finish::Committed(Committed { cut, losses, waits })
+        Finish::Committed(Committed { cut: batch, losses, waits })
     }
 
     /// Preserves the records' unknown fields from newer game versions. Usually there are none.
@@ -236,8 +236,8 @@ impl Tx {
             if cell.shelf.is_listened_to() {
                 let (shelf, key) = (cell.shelf.clone(), cell.key.clone());
                 let (before, after) = (cell.value.clone(), value.clone());
-                let tell: Call = Box::new(move || shelf.tell(&key, &before, &after));
-                cache.calls.push([tell]);
+                let notify: Call = Box::new(move || shelf.tell(&key, &before, &after));
+                cache.calls.push([notify]);
             }
             match &mut joined {
                 Some(joined) if !cell.own => first |= write(cell, entry, value, joined),
@@ -246,7 +246,7 @@ impl Tx {
         }
         let Some(mut joined) = joined else { return 0 };
         if *recorded {
-            tell(
+            add_history(
                 locked,
                 order,
                 set,
@@ -256,7 +256,8 @@ impl Tx {
             );
         }
         joined.count();
-        let (cut, sync) = (joined.cut, *durability >= Durability::Sync);
+        let batch = joined.cut;
+        let sync = *durability >= Durability::Sync;
         if !sync {
             joined.acknowledge();
         }
@@ -264,12 +265,19 @@ impl Tx {
         if first || sync {
             cache.flush(sync);
         }
-        cut
+        batch
     }
 }
 
 /// Records the writes to tables that have a history, or to all stored tables if `forced`.
-fn tell(locked: &[&mut Cell], order: &[usize], set: &Set, by: By, forced: bool, joined: &mut Joined<'_>) {
+fn add_history(
+    locked: &[&mut Cell],
+    order: &[usize],
+    set: &Set,
+    by: By,
+    forced: bool,
+    joined: &mut Joined<'_>,
+) {
     let (mut changes, mut bytes) = (Vec::new(), 0);
     for (cell, at) in locked.iter().zip(order) {
         let entry = &set.entries[*at];

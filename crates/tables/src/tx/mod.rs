@@ -30,10 +30,10 @@ use std::time::{Duration, SystemTime};
 use crossbeam::utils::CachePadded;
 use storage::KEY_BYTES_MAX;
 
-use crate::arbiter::Mode;
 use crate::cache::{Cache, calls};
 use crate::cell::{CellRef, Held, Meta};
 use crate::error::Error;
+use crate::global_cache_client::Mode;
 use crate::history::By;
 use crate::record::Durability;
 

@@ -9,10 +9,10 @@ use std::sync::Arc;
 
 use node::trace;
 
-use crate::arbiter::Mode;
 use crate::cache::Cache;
 use crate::cell::{Cell, CellRef, Waiter, address};
 use crate::error::Error;
+use crate::global_cache_client::Mode;
 
 /// The pins of one wait, released on drop.
 struct RecordPins {

@@ -11,12 +11,12 @@ use super::fast_path::abort;
 use super::inputs::Inputs;
 use super::pins::Pins;
 use super::{CacheHandle, Committed, Finish, Level, Prerequisite, Tx};
-use crate::arbiter::Mode;
 use crate::cache::Cache;
 use crate::cache::calls::Call;
 use crate::cache::queue::Queued;
 use crate::cell::{CellRef, address};
 use crate::error::Error;
+use crate::global_cache_client::Mode;
 use crate::record::Durability;
 
 /// Number of conflicts after which a transaction fails.

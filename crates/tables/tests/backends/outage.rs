@@ -41,7 +41,7 @@ async fn mariadb_is_killed_mid_flush() {
 }
 
 /// Answers get lost, connections break, and every commit is made exactly once.
-async fn cut_off(kind: Kind) {
+async fn disconnected(kind: Kind) {
     let server = Server::start(kind).unwrap();
     let proxy = Proxy::start(server.port).unwrap();
     server.create("game").unwrap();
@@ -69,13 +69,13 @@ async fn cut_off(kind: Kind) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn postgres_is_cut_off() {
-    cut_off(Kind::Postgres).await;
+async fn postgres_is_disconnected() {
+    disconnected(Kind::Postgres).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn mariadb_is_cut_off() {
-    cut_off(Kind::Mariadb).await;
+async fn mariadb_is_disconnected() {
+    disconnected(Kind::Mariadb).await;
 }
 
 async fn stalls(kind: Kind) {

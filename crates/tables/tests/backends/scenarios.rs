@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 
 use ::servers::{Kind, Server};
 use base::{Epoch, NodeId};
-use tables::arbiter::embedded::Embedded;
 use tables::backend::{Database, DatabaseSettings};
+use tables::global_cache_client::embedded::Embedded;
 use tables::{Backend, Db, Error, Record, Settings, Table};
 
 use crate::game::{Book, Game, PATIENCE, Purse};
@@ -85,9 +85,9 @@ async fn two_versions_share_a_database() {
         let server = Server::start(kind).unwrap();
         let url = server.create("game").unwrap();
         let clock = node::Clock::start();
-        let arbiter = Embedded::new(Epoch(1), Box::new(move || clock.now()));
+        let global_cache = Embedded::new(Epoch(1), Box::new(move || clock.now()));
         let beside =
-            async |name| Db::beside(settings(name), backend(&url).await, &arbiter, Epoch(1)).unwrap();
+            async |name| Db::beside(settings(name), backend(&url).await, &global_cache, Epoch(1)).unwrap();
         let (old, new) = (beside("old-1").await, beside("new-1").await);
         let purses: Table<u64, Purse> = old.table().unwrap();
         {

@@ -112,10 +112,10 @@ async fn callback_panic_is_contained() {
 async fn listeners_get_every_change_in_order() {
     let db = alone(&backend(), 1);
     let purses = db.table::<u64, Purse>().unwrap();
-    let heard: Arc<Mutex<Vec<Changed<u64, Purse>>>> = Arc::default();
+    let received: Arc<Mutex<Vec<Changed<u64, Purse>>>> = Arc::default();
     purses.listen({
-        let heard = heard.clone();
-        move |change| heard.lock().push(change)
+        let received = received.clone();
+        move |change| received.lock().push(change)
     });
     let writing = (0..4).map(|_| {
         let (db, purses) = (db.clone(), purses.clone());
@@ -133,10 +133,10 @@ async fn listeners_get_every_change_in_order() {
         one.await.unwrap();
     }
     db.run(|tx| purses.remove(tx, &1)).await.unwrap();
-    let heard = heard.lock();
+    let received = received.lock();
     let coins = |value: &Option<Arc<Purse>>| value.as_ref().map(|purse| purse.coins);
     let expected = |n: i64| (if n == 0 { None } else { Some(n) }, Some(n + 1));
-    let all: Vec<_> = heard.iter().map(|change| (coins(&change.before), coins(&change.after))).collect();
+    let all: Vec<_> = received.iter().map(|change| (coins(&change.before), coins(&change.after))).collect();
     let mut wanted: Vec<_> = (0..800).map(expected).collect();
     wanted.push((Some(800), None));
     assert_eq!(all, wanted);

@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use base::{Epoch, Fence, Mono, NodeId};
 use bytes::Bytes;
-use global_cache::{Config, Env as ArbiterEnv, Server};
+use global_cache::{Config, Env as ServerEnv, Server};
 use net::{Security, Tcp};
 use node::Clock;
 use node::config::Time;
 use parking_lot::Mutex;
 use store::StoreId;
-use tables::arbiter::client::{Addresses, Client, Env};
+use tables::global_cache_client::client::{Addresses, Client, Env};
 use tables::{Arbiter, ArbiterListener, FromArbiter, Mode, ToArbiter};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{mpsc, watch};
@@ -44,9 +44,9 @@ fn patient() -> Config {
     Config { listen: net::port::reserve().unwrap(), grace: Some(Time::secs(0)), ..Config::default() }
 }
 
-async fn arbiter(config: &Config, epoch: u64) -> Server {
+async fn global_cache(config: &Config, epoch: u64) -> Server {
     let node = NodeId::new("global-cache-1").unwrap();
-    let env = ArbiterEnv { cluster: "test".into(), node, epoch: Epoch(epoch), security: Security::Insecure };
+    let env = ServerEnv { cluster: "test".into(), node, epoch: Epoch(epoch), security: Security::Insecure };
     global_cache::start(config, env).await.unwrap()
 }
 
@@ -118,10 +118,10 @@ impl Provider {
         Self::with(Addresses::Listed(vec![addr.to_string()]), node, epoch, Vec::new())
     }
 
-    fn with(place: Addresses, node: &str, epoch: u64, storages: Vec<(String, StoreId)>) -> Self {
+    fn with(addresses: Addresses, node: &str, epoch: u64, storages: Vec<(String, StoreId)>) -> Self {
         let (cluster, node) = ("test".to_owned(), NodeId::new(node).unwrap());
         let (security, clock, epoch) = (Security::Insecure, Clock::start(), Epoch(epoch));
-        let client = Client::new(Env { cluster, node, epoch, security, clock, storages, place });
+        let client = Client::new(Env { cluster, node, epoch, security, clock, storages, place: addresses });
         let (sender, calls) = mpsc::unbounded_channel();
         let recorder = Arc::new(Recorder { calls: sender, held: Mutex::default() });
         client.start(recorder.clone()).unwrap();
@@ -168,7 +168,7 @@ impl Provider {
 enum Relaying {
     On,
     Frozen,
-    Cut,
+    Disconnected,
 }
 
 /// A TCP relay to the global cache that can be cut or frozen.
@@ -192,7 +192,7 @@ impl Relay {
 }
 
 async fn relay(mut near: TcpStream, to: SocketAddr, mut modes: watch::Receiver<Relaying>) {
-    if *modes.borrow() == Relaying::Cut {
+    if *modes.borrow() == Relaying::Disconnected {
         return;
     }
     let mut far = Tcp::dial(&to.to_string()).await.unwrap();
@@ -203,7 +203,7 @@ async fn relay(mut near: TcpStream, to: SocketAddr, mut modes: watch::Receiver<R
             changed = modes.changed() => if changed.is_err() { return },
             _ = tokio::io::copy_bidirectional(&mut near, &mut far), if mode == Relaying::On => return,
         }
-        if *modes.borrow() == Relaying::Cut {
+        if *modes.borrow() == Relaying::Disconnected {
             return;
         }
     }
@@ -211,9 +211,9 @@ async fn relay(mut near: TcpStream, to: SocketAddr, mut modes: watch::Receiver<R
 
 #[tokio::test]
 async fn record_is_acquired_granted_and_transferred() {
-    let arbiter = arbiter(&patient(), 7).await;
-    let mut a = Provider::start(arbiter.addr, "game-1", 1);
-    let mut b = Provider::start(arbiter.addr, "game-2", 2);
+    let global_cache = global_cache(&patient(), 7).await;
+    let mut a = Provider::start(global_cache.addr, "game-1", 1);
+    let mut b = Provider::start(global_cache.addr, "game-2", 2);
     let fence = a.opened().await;
     b.opened().await;
     a.ask(1, b"role/1");
@@ -249,12 +249,12 @@ async fn record_is_acquired_granted_and_transferred() {
 
 #[tokio::test]
 async fn unsendable_messages_are_dropped_and_counted() {
-    let arbiter = arbiter(&patient(), 7).await;
-    let (place, known) = watch::channel(Vec::new());
+    let global_cache = global_cache(&patient(), 7).await;
+    let (addresses, known) = watch::channel(Vec::new());
     let mut a = Provider::with(Addresses::Watched(known), "game-1", 1, Vec::new());
     a.ask(1, b"role/1");
     assert_eq!(a.client.status().words_dropped, 1);
-    place.send_replace(vec![arbiter.addr.to_string()]);
+    addresses.send_replace(vec![global_cache.addr.to_string()]);
     a.opened().await;
     a.ask(2, b"");
     a.ask(3, b"role/3");
@@ -264,15 +264,15 @@ async fn unsendable_messages_are_dropped_and_counted() {
 
 #[tokio::test]
 async fn session_resumes_after_disconnect() {
-    let arbiter = arbiter(&patient(), 7).await;
-    let relay = Relay::new(arbiter.addr);
+    let global_cache = global_cache(&patient(), 7).await;
+    let relay = Relay::new(global_cache.addr);
     let mut a = Provider::start(relay.addr, "game-1", 1);
     let fence = a.opened().await;
     a.ask(1, b"role/1");
     let seq = a.granted().await;
-    relay.mode.send_replace(Relaying::Cut);
+    relay.mode.send_replace(Relaying::Disconnected);
     // A reduce request sent meanwhile arrives when the session resumes.
-    let mut b = Provider::start(arbiter.addr, "game-2", 2);
+    let mut b = Provider::start(global_cache.addr, "game-2", 2);
     b.opened().await;
     b.ask(1, b"role/1");
     relay.mode.send_replace(Relaying::On);
@@ -284,7 +284,7 @@ async fn session_resumes_after_disconnect() {
 #[tokio::test]
 async fn grants_are_reasserted_after_restart() {
     let config = patient();
-    let before = arbiter(&config, 7).await;
+    let before = global_cache(&config, 7).await;
     let addr = before.addr;
     let mut a = Provider::start(addr, "game-1", 1);
     a.opened().await;
@@ -293,7 +293,7 @@ async fn grants_are_reasserted_after_restart() {
     let word = |record| ToArbiter::Reassert { record, mode: Mode::Modify };
     *a.recorder.held.lock() = (0..5_000).map(|n| word(record.wrapping_add(n))).collect();
     before.stop().await;
-    let after = arbiter(&Config { listen: addr, grace: Some(Time::secs(10)), ..config }, 8).await;
+    let after = global_cache(&Config { listen: addr, grace: Some(Time::secs(10)), ..config }, 8).await;
     assert_eq!(a.call().await, Call::Reopened(Fence::new(Epoch(8), 1)));
     for n in 0..5_000 {
         match within(a.calls.recv()).await.unwrap() {
@@ -312,8 +312,8 @@ async fn grants_are_reasserted_after_restart() {
 /// first.
 #[tokio::test]
 async fn unresponsive_cache_leads_to_a_new_session() {
-    let arbiter = arbiter(&config(), 7).await;
-    let relay = Relay::new(arbiter.addr);
+    let global_cache = global_cache(&config(), 7).await;
+    let relay = Relay::new(global_cache.addr);
     let mut a = Provider::start(relay.addr, "game-1", 1);
     let first = a.opened().await;
     relay.mode.send_replace(Relaying::Frozen);
@@ -328,12 +328,12 @@ async fn unresponsive_cache_leads_to_a_new_session() {
 
 #[tokio::test]
 async fn other_storage_is_rejected_until_others_leave() {
-    let arbiter = arbiter(&patient(), 7).await;
-    let place = || Addresses::Listed(vec![arbiter.addr.to_string()]);
+    let global_cache = global_cache(&patient(), 7).await;
+    let addresses = || Addresses::Listed(vec![global_cache.addr.to_string()]);
     let storage = |id| vec![("sled".to_owned(), StoreId(id))];
-    let mut a = Provider::with(place(), "game-1", 1, storage(1));
+    let mut a = Provider::with(addresses(), "game-1", 1, storage(1));
     a.opened().await;
-    let mut b = Provider::with(place(), "game-2", 2, storage(2));
+    let mut b = Provider::with(addresses(), "game-2", 2, storage(2));
     while b.client.status().refused != Some(code::OTHER_STORAGE.number) {
         // Sleep: a rejection is visible only by polling the status.
         tokio::time::sleep(Duration::from_millis(5)).await;
@@ -346,10 +346,10 @@ async fn other_storage_is_rejected_until_others_leave() {
 
 #[tokio::test]
 async fn newer_instance_supersedes_the_client() {
-    let arbiter = arbiter(&patient(), 7).await;
-    let mut before = Provider::start(arbiter.addr, "game-1", 1);
+    let global_cache = global_cache(&patient(), 7).await;
+    let mut before = Provider::start(global_cache.addr, "game-1", 1);
     before.opened().await;
-    let mut after = Provider::start(arbiter.addr, "game-1", 2);
+    let mut after = Provider::start(global_cache.addr, "game-1", 2);
     after.opened().await;
     assert_eq!(before.call().await, Call::Lost);
     within(before.client.outlived()).await;
@@ -358,15 +358,15 @@ async fn newer_instance_supersedes_the_client() {
 
 #[tokio::test]
 async fn leave_releases_all_records_at_once() {
-    let arbiter = arbiter(&patient(), 7).await;
-    let mut a = Provider::start(arbiter.addr, "game-1", 1);
+    let global_cache = global_cache(&patient(), 7).await;
+    let mut a = Provider::start(global_cache.addr, "game-1", 1);
     a.opened().await;
     a.ask(1, b"role/1");
     a.granted().await;
     within(a.client.leave()).await;
     assert_eq!(a.call().await, Call::Lost);
-    within(arbiter.statuses().wait_for(|status| status.sessions == 0)).await.unwrap();
-    let mut b = Provider::start(arbiter.addr, "game-2", 2);
+    within(global_cache.statuses().wait_for(|status| status.sessions == 0)).await.unwrap();
+    let mut b = Provider::start(global_cache.addr, "game-2", 2);
     b.opened().await;
     b.ask(1, b"role/1");
     b.granted().await;
@@ -375,8 +375,8 @@ async fn leave_releases_all_records_at_once() {
 /// A fence that the storage has rejected is not used again.
 #[tokio::test]
 async fn an_abandoned_session_is_followed_by_another() {
-    let arbiter = arbiter(&config(), 7).await;
-    let mut a = Provider::start(arbiter.addr, "game-1", 1);
+    let global_cache = global_cache(&config(), 7).await;
+    let mut a = Provider::start(global_cache.addr, "game-1", 1);
     let first = a.opened().await;
     a.client.abandon();
     assert_eq!(a.call().await, Call::Lost);

@@ -150,15 +150,15 @@ pub fn grant(request: u64, mode: Mode, seq: u64, must_reload: bool) -> FromArbit
     FromArbiter::Granted { request, mode, seq, must_reload, version_min: 0, evicted: Vec::new() }
 }
 
-pub fn say(listener: &Arc<dyn ArbiterListener>, heard: FromArbiter) {
-    listener.heard(&mut vec![heard]);
+pub fn say(listener: &Arc<dyn ArbiterListener>, received: FromArbiter) {
+    listener.heard(&mut vec![received]);
 }
 
 /// A provider with a session whose lease does not end.
 pub fn provider(backend: &Arc<dyn Backend>) -> (Db, Arc<Scripted>, Arc<dyn ArbiterListener>) {
-    let (arbiter, clock) = (Arc::new(Scripted::default()), Clock::start());
-    let opening = Db::with(world::settings("game-1"), backend.clone(), arbiter.clone(), clock).unwrap();
+    let (global_cache, clock) = (Arc::new(Scripted::default()), Clock::start());
+    let opening = Db::with(world::settings("game-1"), backend.clone(), global_cache.clone(), clock).unwrap();
     let listener = opening.listener();
     listener.opened(Epoch(1), Fence::new(Epoch(1), 1), Mono(u64::MAX));
-    (opening.done(), arbiter, listener)
+    (opening.done(), global_cache, listener)
 }

@@ -11,14 +11,14 @@ use base::{Epoch, NodeId};
 use global_cache::config::Mode;
 use global_cache::server::NotMoved;
 use global_cache::slots::{FIRST, Routes, Slots};
-use global_cache::{Config, Env as ArbiterEnv, Server};
+use global_cache::{Config, Env as ServerEnv, Server};
 use net::Security;
 use net::port::reserve;
 use node::Clock;
 use node::config::{RaftConfig, Time};
 use servers::proxy::{Proxy, Way};
 use store::StoreId;
-use tables::arbiter::client::{Addresses, Client, Env, Groups};
+use tables::global_cache_client::client::{Addresses, Client, Env, Groups};
 use tables::{Backend, Db, Error, Local, Record, Settings, Table};
 use tokio::sync::watch;
 
@@ -34,14 +34,14 @@ struct Counter {
 }
 
 /// A single-member Raft group, which can be stopped and restarted.
-async fn arbiter(dir: &Path, group: &str, at: SocketAddr, raft_at: SocketAddr, epoch: u64) -> Server {
+async fn global_cache(dir: &Path, group: &str, at: SocketAddr, raft_at: SocketAddr, epoch: u64) -> Server {
     let node = format!("{group}-1");
     let members = vec![format!("{node}={raft_at}")];
     let raft = RaftConfig { listen: Some(raft_at), data_dir: dir.join(group), members };
     let (mode, grace) = (Mode::Raft, Some(Time::secs(0)));
     let config = Config { listen: at, mode, raft, grace, group: group.to_owned(), ..Config::default() };
     let (node, epoch) = (NodeId::new(&node).unwrap(), Epoch(epoch));
-    let env = ArbiterEnv { cluster: "test".into(), node, epoch, security: Security::Insecure };
+    let env = ServerEnv { cluster: "test".into(), node, epoch, security: Security::Insecure };
     global_cache::start(&config, env).await.unwrap()
 }
 
@@ -72,9 +72,10 @@ fn provider(
     backend: &Arc<dyn Backend>,
 ) -> Provider {
     let (cluster, node, clock) = ("test".to_owned(), NodeId::new(node).unwrap(), Clock::start());
-    let (security, place) = (Security::Insecure, Addresses::Listed(vec![first.to_string()]));
+    let security = Security::Insecure;
+    let addresses = Addresses::Listed(vec![first.to_string()]);
     let (storages, epoch) = (vec![("memory".to_owned(), StoreId(1))], Epoch(1));
-    let env = Env { cluster, node: node.clone(), epoch, security, clock, storages, place };
+    let env = Env { cluster, node: node.clone(), epoch, security, clock, storages, place: addresses };
     let client = Arc::new(Client::new(env).with_groups(known.subscribe()));
     let opening = Db::with(Settings::new(node), backend.clone(), client.clone(), clock).unwrap();
     client.start(opening.listener()).unwrap();
@@ -125,13 +126,13 @@ async fn increments_survive_slot_moves() {
     let dir = tempfile::tempdir().unwrap();
     let (first_at, first_raft, b_at, b_raft) =
         (reserve().unwrap(), reserve().unwrap(), reserve().unwrap(), reserve().unwrap());
-    let first = arbiter(dir.path(), FIRST, first_at, first_raft, 7).await;
-    let b = arbiter(dir.path(), "b", b_at, b_raft, 8).await;
-    let places = BTreeMap::from([
+    let first = global_cache(dir.path(), FIRST, first_at, first_raft, 7).await;
+    let b = global_cache(dir.path(), "b", b_at, b_raft, 8).await;
+    let members = BTreeMap::from([
         (FIRST.to_owned(), vec![first_at.to_string()]),
         ("b".to_owned(), vec![b_at.to_string()]),
     ]);
-    [&first, &b].into_iter().for_each(|server| server.meet(places.clone()));
+    [&first, &b].into_iter().for_each(|server| server.meet(members.clone()));
     let further = BTreeMap::from([("b".to_owned(), vec![b_at.to_string()])]);
     let known = watch::Sender::new(Arc::new(Groups { routes: Routes::default(), places: further }));
     follow(&[(FIRST, &first), ("b", &b)], &known);
@@ -157,8 +158,8 @@ async fn increments_survive_slot_moves() {
         some = tokio::time::timeout(PATIENCE, some) => drop(some.expect("nothing moves").unwrap()),
     }
     b.stop().await;
-    let b = arbiter(dir.path(), "b", b_at, b_raft, 9).await;
-    b.meet(places);
+    let b = global_cache(dir.path(), "b", b_at, b_raft, 9).await;
+    b.meet(members);
     follow(&[("b", &b)], &known);
     move_all(&b, FIRST).await;
     stop.store(true, Ordering::Relaxed);
@@ -178,22 +179,22 @@ async fn increments_survive_slot_moves() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn unresponsive_shard_leader_is_replaced() {
     let dir = tempfile::tempdir().unwrap();
-    let first = arbiter(dir.path(), FIRST, reserve().unwrap(), reserve().unwrap(), 7).await;
-    let b = arbiter(dir.path(), "b", reserve().unwrap(), reserve().unwrap(), 8).await;
-    let place = |group: &str, port: u16| (group.to_owned(), vec![format!("127.0.0.1:{port}")]);
+    let first = global_cache(dir.path(), FIRST, reserve().unwrap(), reserve().unwrap(), 7).await;
+    let b = global_cache(dir.path(), "b", reserve().unwrap(), reserve().unwrap(), 8).await;
+    let addresses = |group: &str, port: u16| (group.to_owned(), vec![format!("127.0.0.1:{port}")]);
     for server in [&first, &b] {
-        server.meet([place(FIRST, first.addr.port()), place("b", b.addr.port())].into());
+        server.meet([addresses(FIRST, first.addr.port()), addresses("b", b.addr.port())].into());
     }
     let proxy = Proxy::start(b.addr.port()).unwrap();
     let mut routes = Routes::default();
     move_all(&first, "b").await;
     routes.learn("b", &"0-255@2".parse().unwrap());
-    let known = watch::Sender::new(Arc::new(Groups { routes, places: [place("b", proxy.port)].into() }));
+    let known = watch::Sender::new(Arc::new(Groups { routes, places: [addresses("b", proxy.port)].into() }));
     let backend: Arc<dyn Backend> = Arc::new(Local::memory(StoreId(1)).unwrap());
     let (db, counters, _client) = provider("game-1", first.addr, &known, &backend);
     db.run(|tx| counters.get_or_default(tx, &1).map(drop)).await.unwrap();
     proxy.set(Way::Deaf);
-    known.send_modify(|groups| Arc::make_mut(groups).places = [place("b", b.addr.port())].into());
+    known.send_modify(|groups| Arc::make_mut(groups).places = [addresses("b", b.addr.port())].into());
     // The connection itself would time out after three heartbeats.
     let served = tokio::time::timeout(
         2 * net::link::PING_INTERVAL,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use base::{Epoch, NodeId};
 use store::StoreId;
-use tables::arbiter::embedded::Embedded;
+use tables::global_cache_client::embedded::Embedded;
 use tables::history::{By, Replay, Row, RowKey};
 use tables::{Backend, Db, Error, Key, Local, Record, Settings, Table, Tx};
 
@@ -38,10 +38,10 @@ struct Provider {
 /// Several providers on one storage and one global cache.
 fn providers(backend: &Arc<dyn Backend>, count: usize) -> Vec<Provider> {
     let clock = node::Clock::start();
-    let arbiter = Embedded::new(Epoch(1), Box::new(move || clock.now()));
+    let global_cache = Embedded::new(Epoch(1), Box::new(move || clock.now()));
     let provider = |number| {
         let settings = Settings::new(NodeId::new(&format!("game-{number}")).unwrap());
-        let db = Db::beside(settings, backend.clone(), &arbiter, Epoch(1)).unwrap();
+        let db = Db::beside(settings, backend.clone(), &global_cache, Epoch(1)).unwrap();
         let (ledgers, visits) = (db.table().unwrap(), db.table().unwrap());
         Provider { db, ledgers, visits }
     };
@@ -191,10 +191,10 @@ struct Named {
 async fn rows_include_unknown_fields() {
     let backend: Arc<dyn Backend> = Arc::new(Local::memory(StoreId(1)).unwrap());
     let clock = node::Clock::start();
-    let arbiter = Embedded::new(Epoch(1), Box::new(move || clock.now()));
+    let global_cache = Embedded::new(Epoch(1), Box::new(move || clock.now()));
     let beside = |name: &str| {
         let settings = Settings::new(NodeId::new(name).unwrap());
-        Db::beside(settings, backend.clone(), &arbiter, Epoch(1)).unwrap()
+        Db::beside(settings, backend.clone(), &global_cache, Epoch(1)).unwrap()
     };
     let (old, new) = (beside("old-1"), beside("new-1"));
     let (ledgers, named): (Table<u64, Ledger>, Table<u64, Named>) =

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use base::{Epoch, Fence};
 use node::Clock;
-use tables::arbiter::embedded::Embedded;
+use tables::global_cache_client::embedded::Embedded;
 use tables::{Backend, Db, EntryId, Error, OpenError, Outbox, Settings, Table, TableId, Tx};
 use tokio::sync::{Notify, mpsc};
 
@@ -35,8 +35,8 @@ fn alone(backend: &Arc<dyn Backend>, epoch: u64) -> Db {
 
 pub fn pair(backend: &Arc<dyn Backend>) -> (Db, Db) {
     let clock = Clock::start();
-    let arbiter = Embedded::new(Epoch(5), Box::new(move || clock.now()));
-    let db = |name| Db::beside(quick(name), backend.clone(), &arbiter, Epoch(5)).unwrap();
+    let global_cache = Embedded::new(Epoch(5), Box::new(move || clock.now()));
+    let db = |name| Db::beside(quick(name), backend.clone(), &global_cache, Epoch(5)).unwrap();
     (db("game-1"), db("game-2"))
 }
 

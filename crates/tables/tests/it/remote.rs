@@ -6,12 +6,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use base::{Epoch, NodeId};
-use global_cache::{Config, Env as ArbiterEnv, Server};
+use global_cache::{Config, Env as ServerEnv, Server};
 use net::Security;
 use node::Clock;
 use node::config::Time;
 use store::StoreId;
-use tables::arbiter::client::{Addresses, Client, Env};
+use tables::global_cache_client::client::{Addresses, Client, Env};
 use tables::{Backend, Db, Error, Local, Record, Settings, Table};
 
 #[derive(Clone, PartialEq, prost::Message, Record)]
@@ -21,9 +21,9 @@ struct Counter {
     count: u64,
 }
 
-async fn arbiter(config: &Config, epoch: u64) -> Server {
+async fn global_cache(config: &Config, epoch: u64) -> Server {
     let node = NodeId::new("global-cache-1").unwrap();
-    let env = ArbiterEnv { cluster: "test".into(), node, epoch: Epoch(epoch), security: Security::Insecure };
+    let env = ServerEnv { cluster: "test".into(), node, epoch: Epoch(epoch), security: Security::Insecure };
     global_cache::start(config, env).await.unwrap()
 }
 
@@ -31,9 +31,10 @@ type Provider = (Db, Table<String, Counter>, Arc<Client>);
 
 fn provider(addr: SocketAddr, node: &str, backend: &Arc<dyn Backend>) -> Provider {
     let (cluster, node, clock) = ("test".to_owned(), NodeId::new(node).unwrap(), Clock::start());
-    let (security, place) = (Security::Insecure, Addresses::Listed(vec![addr.to_string()]));
+    let security = Security::Insecure;
+    let addresses = Addresses::Listed(vec![addr.to_string()]);
     let (storages, epoch) = (vec![("memory".to_owned(), StoreId(1))], Epoch(1));
-    let env = Env { cluster, node: node.clone(), epoch, security, clock, storages, place };
+    let env = Env { cluster, node: node.clone(), epoch, security, clock, storages, place: addresses };
     let client = Arc::new(Client::new(env));
     let opening = Db::with(Settings::new(node), backend.clone(), client.clone(), clock).unwrap();
     client.start(opening.listener()).unwrap();
@@ -64,7 +65,7 @@ async fn commits_survive_global_cache_restart() {
         grace: Some(Time::secs(0)),
         ..Config::default()
     };
-    let before = arbiter(&config, 7).await;
+    let before = global_cache(&config, 7).await;
     // From now on the grace is as long as an eviction.
     let config = Config { listen: before.addr, grace: None, ..config };
     let backend: Arc<dyn Backend> = Arc::new(Local::memory(StoreId(1)).unwrap());
@@ -93,7 +94,7 @@ async fn commits_survive_global_cache_restart() {
             tokio::task::yield_now().await;
         }
         before.stop().await;
-        arbiter(&config, 8).await
+        global_cache(&config, 8).await
     };
     let after = tokio::time::timeout(Duration::from_secs(30), restarted).await.unwrap();
     for one in counting {

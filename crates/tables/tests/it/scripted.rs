@@ -5,8 +5,8 @@ use std::time::Duration;
 use base::{Epoch, Fence, Mono, NodeId, Span};
 use bytes::Bytes;
 use prost::Message;
-use tables::arbiter::Evicted;
 use tables::backend::{BackendError, Batch, Change, Csn, Granted};
+use tables::global_cache_client::Evicted;
 use tables::{Error, FromArbiter, Mode, Options, ToArbiter};
 
 use crate::faulty::{grant, provider, say};
@@ -22,11 +22,11 @@ async fn upgrade_reloads_a_possibly_stale_record() {
     let theirs = other.table::<u64, Purse>().unwrap();
     other.run(|tx| theirs.put(tx, &1, purse(1))).await.unwrap();
     other.stop().await;
-    let (db, arbiter, listener) = provider(&backend);
+    let (db, global_cache, listener) = provider(&backend);
     let purses = db.table::<u64, Purse>().unwrap();
     let reading = db.run(|tx| purses.get(tx, &1));
     let granting = async {
-        let (request, have) = arbiter.asked(Mode::Share).await;
+        let (request, have) = global_cache.asked(Mode::Share).await;
         assert_eq!(have, 0);
         say(&listener, grant(request, Mode::Share, 3, true));
     };
@@ -45,7 +45,7 @@ async fn upgrade_reloads_a_possibly_stale_record() {
         Ok::<_, Error>(purse.coins)
     });
     let granting = async {
-        let (request, have) = arbiter.asked(Mode::Modify).await;
+        let (request, have) = global_cache.asked(Mode::Modify).await;
         assert_eq!(have, 3);
         say(&listener, grant(request, Mode::Modify, 9, true));
     };
@@ -58,22 +58,22 @@ async fn upgrade_reloads_a_possibly_stale_record() {
 /// Holds: A21, A22, A31.
 #[tokio::test]
 async fn denied_acquire_is_retried_independently() {
-    let (db, arbiter, listener) = provider(&backend());
+    let (db, global_cache, listener) = provider(&backend());
     let purses = db.table::<u64, Purse>().unwrap();
     let stuck = tokio::spawn({
         let (db, purses) = (db.clone(), purses.clone());
         async move { db.run(|tx| purses.get(tx, &1)).await }
     });
-    let (request, _) = arbiter.asked(Mode::Share).await;
+    let (request, _) = global_cache.asked(Mode::Share).await;
     let denied = |request| FromArbiter::Denied {
         request,
         code: wire::code::TIMEOUT.number,
         retry_after: Span::millis(1),
     };
     say(&listener, denied(request));
-    let (request, _) = arbiter.asked(Mode::Share).await;
+    let (request, _) = global_cache.asked(Mode::Share).await;
     let other = async {
-        let (request, _) = arbiter.asked(Mode::Share).await;
+        let (request, _) = global_cache.asked(Mode::Share).await;
         say(&listener, grant(request, Mode::Share, 1, true));
     };
     let (read, ()) = tokio::join!(db.run(|tx| purses.get(tx, &2)), other);
@@ -87,10 +87,10 @@ async fn denied_acquire_is_retried_independently() {
 /// Holds: A18, A74, A12.
 #[tokio::test]
 async fn late_reduces_are_ignored_or_confirmed_once() {
-    let (db, arbiter, listener) = provider(&backend());
+    let (db, global_cache, listener) = provider(&backend());
     let purses = db.table::<u64, Purse>().unwrap();
     let writing = async {
-        let (request, _) = arbiter.asked(Mode::Modify).await;
+        let (request, _) = global_cache.asked(Mode::Modify).await;
         say(&listener, grant(request, Mode::Modify, 5, true));
     };
     let (put, ()) = tokio::join!(db.run(|tx| purses.put(tx, &1, purse(1))), writing);
@@ -99,12 +99,12 @@ async fn late_reduces_are_ignored_or_confirmed_once() {
     let reduce = |seq, to| FromArbiter::Reduce { record, seq, to, within: Span::secs(2) };
     say(&listener, reduce(4, Mode::Invalid));
     db.run(|tx| purses.put(tx, &1, purse(2))).await.unwrap();
-    assert!(arbiter.is_silent());
+    assert!(global_cache.is_silent());
     say(&listener, reduce(5, Mode::Share));
     let flushed = ToArbiter::Reduced { record, seq: 5, to: Mode::Share, flushed: 2 };
-    assert_eq!(arbiter.word().await, flushed);
+    assert_eq!(global_cache.word().await, flushed);
     say(&listener, reduce(5, Mode::Share));
-    assert_eq!(arbiter.word().await, flushed);
+    assert_eq!(global_cache.word().await, flushed);
     // Nothing of it is usable when the session is over.
     listener.lost();
     assert!(!db.status().leased);
@@ -112,26 +112,26 @@ async fn late_reduces_are_ignored_or_confirmed_once() {
     assert!(db.run_with(options, |tx| purses.get(tx, &1)).await.is_err());
     let unknown = reduce(1, Mode::Invalid);
     say(&listener, unknown);
-    while !matches!(arbiter.word().await, ToArbiter::Reduced { to: Mode::Invalid, .. }) {}
+    while !matches!(global_cache.word().await, ToArbiter::Reduced { to: Mode::Invalid, .. }) {}
 }
 
 /// Another provider wants the record before it is loaded here. Giving it up unused would let both wait forever.
 #[tokio::test]
 async fn grant_serves_its_hold_before_a_reduce() {
-    let (db, arbiter, listener) = provider(&backend());
+    let (db, global_cache, listener) = provider(&backend());
     let purses = db.table::<u64, Purse>().unwrap();
     db.registered().await.unwrap();
     let record = base::hash::wide(&[&1_u32.to_be_bytes()[..], &1_u64.to_be_bytes()].concat());
     let granting = async {
-        let (request, _) = arbiter.asked(Mode::Modify).await;
+        let (request, _) = global_cache.asked(Mode::Modify).await;
         say(&listener, grant(request, Mode::Modify, 5, true));
         say(&listener, FromArbiter::Reduce { record, seq: 5, to: Mode::Invalid, within: Span::secs(2) });
     };
     let (hold, ()) = tokio::join!(purses.hold(&1, Duration::from_secs(10)), granting);
     let hold = hold.unwrap();
-    assert!(arbiter.is_silent() && purses.try_hold(&1).is_none());
+    assert!(global_cache.is_silent() && purses.try_hold(&1).is_none());
     drop(hold);
-    assert!(matches!(arbiter.word().await, ToArbiter::Reduced { seq: 5, to: Mode::Invalid, .. }));
+    assert!(matches!(global_cache.word().await, ToArbiter::Reduced { seq: 5, to: Mode::Invalid, .. }));
 }
 
 /// Without a lease nothing is committed, and nothing is answered that was only read; with the next one all goes on.
@@ -139,10 +139,10 @@ async fn grant_serves_its_hold_before_a_reduce() {
 /// Holds: A3, A4, Z-59.
 #[tokio::test]
 async fn without_a_lease_nothing_is_committed() {
-    let (db, arbiter, listener) = provider(&backend());
+    let (db, global_cache, listener) = provider(&backend());
     let purses = db.table::<u64, Purse>().unwrap();
     let granting = async {
-        let (request, _) = arbiter.asked(Mode::Modify).await;
+        let (request, _) = global_cache.asked(Mode::Modify).await;
         say(&listener, grant(request, Mode::Modify, 1, true));
     };
     let (put, ()) = tokio::join!(db.run(|tx| purses.put(tx, &1, purse(1))), granting);
@@ -177,10 +177,10 @@ async fn evicted_holder_is_fenced_before_load() {
         backend.apply(Batch { node, fence: late, first, last: first, changes: vec![change] })
     };
     write(1, 5).await.unwrap();
-    let (db, arbiter, listener) = provider(&backend);
+    let (db, global_cache, listener) = provider(&backend);
     let purses = db.table::<u64, Purse>().unwrap();
     let granting = async {
-        let (request, _) = arbiter.asked(Mode::Share).await;
+        let (request, _) = global_cache.asked(Mode::Share).await;
         let evicted = vec![Evicted { node: Some(other.clone()), below: late.next() }];
         let (mode, seq) = (Mode::Share, 9);
         say(
@@ -200,10 +200,10 @@ async fn evicted_holder_is_fenced_before_load() {
 #[tokio::test]
 async fn fenced_provider_drops_all_records() {
     let backend = backend();
-    let (db, arbiter, listener) = provider(&backend);
+    let (db, global_cache, listener) = provider(&backend);
     let purses = db.table::<u64, Purse>().unwrap();
     let granting = async {
-        let (request, _) = arbiter.asked(Mode::Modify).await;
+        let (request, _) = global_cache.asked(Mode::Modify).await;
         say(&listener, grant(request, Mode::Modify, 1, true));
     };
     let options = Options { durability: tables::Durability::Sync, ..Options::default() };
@@ -212,13 +212,16 @@ async fn fenced_provider_drops_all_records() {
     backend.raise_fence(Some(NodeId::new("game-1").unwrap()), Fence::new(Epoch(1), 2)).await.unwrap();
     assert_eq!(db.run_with(options, |tx| purses.put(tx, &1, purse(2))).await, Err(Error::Unknown));
     // The waiting transaction is notified first.
-    tokio::time::timeout(Duration::from_secs(10), arbiter.abandoned()).await.unwrap();
+    tokio::time::timeout(Duration::from_secs(10), global_cache.abandoned()).await.unwrap();
     let status = db.status();
     assert!(status.refused == 1 && !status.leased, "{status:?}");
     // The rejected version is not reported as flushed.
     let record = base::hash::wide(&[&1_u32.to_be_bytes()[..], &1_u64.to_be_bytes()].concat());
     say(&listener, FromArbiter::Reduce { record, seq: 1, to: Mode::Invalid, within: Span::secs(2) });
-    assert_eq!(arbiter.word().await, ToArbiter::Reduced { record, seq: 1, to: Mode::Invalid, flushed: 0 });
+    assert_eq!(
+        global_cache.word().await,
+        ToArbiter::Reduced { record, seq: 1, to: Mode::Invalid, flushed: 0 }
+    );
     assert_eq!(backend.load(tables::TableId(1), &1_u64.to_be_bytes()).await.unwrap().map(|_| ()), Some(()));
 }
 
@@ -227,20 +230,20 @@ async fn fenced_provider_drops_all_records() {
 /// Holds: A21.
 #[tokio::test]
 async fn long_denial_fails_the_transaction_at_once() {
-    let (db, arbiter, listener) = provider(&backend());
+    let (db, global_cache, listener) = provider(&backend());
     let purses = db.table::<u64, Purse>().unwrap();
     let options = Options { timeout: Span::secs(30), ..Options::default() };
     let running = db.run_with(options, |tx| purses.put(tx, &1, purse(1)));
     let refusing = async {
         // It keeps losing its grant until it falls back to ordered acquisition.
         for seq in 1..=3 {
-            let (request, _) = arbiter.asked(Mode::Modify).await;
+            let (request, _) = global_cache.asked(Mode::Modify).await;
             say(&listener, grant(request, Mode::Modify, seq, true));
             listener.lost();
             listener.opened(Epoch(1), Fence::new(Epoch(1), 1 + seq), Mono(u64::MAX));
         }
         loop {
-            let (request, _) = arbiter.asked(Mode::Modify).await;
+            let (request, _) = global_cache.asked(Mode::Modify).await;
             let (code, retry_after) = (wire::code::WARMING.number, Span::secs(60));
             say(&listener, FromArbiter::Denied { request, code, retry_after });
         }

@@ -34,7 +34,7 @@ pub struct Stopping {
     fate: Fate,
     calls: AtomicUsize,
     loads: AtomicUsize,
-    told: Notify,
+    reached: Notify,
 }
 
 impl Stopping {
@@ -50,7 +50,7 @@ impl Stopping {
 
     fn counting(over: &Arc<dyn Backend>, at: usize, fate: Fate, counts_reads: bool) -> Arc<Self> {
         let (at, calls, loads) = (AtomicUsize::new(at), AtomicUsize::new(0), AtomicUsize::new(0));
-        Arc::new(Self { over: over.clone(), at, counts_reads, fate, calls, loads, told: Notify::new() })
+        Arc::new(Self { over: over.clone(), at, counts_reads, fate, calls, loads, reached: Notify::new() })
     }
 
     /// Calls are made from now on.
@@ -65,7 +65,7 @@ impl Stopping {
 
     /// Waits until the call has come to its fate.
     pub async fn met(&self) {
-        self.told.notified().await;
+        self.reached.notified().await;
     }
 
     async fn inject<T>(&self, call: Answer<'_, T>) -> Result<T, BackendError> {
@@ -83,7 +83,7 @@ impl Stopping {
             _ => None,
         };
         assert!(done.is_none_or(|done| done.is_ok()));
-        self.told.notify_one();
+        self.reached.notify_one();
         match self.fate {
             Fate::DiesBefore | Fate::DiesAfter => std::future::pending().await,
             Fate::AnswerLost | Fate::Away => lost(),

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use base::Epoch;
 use node::Clock;
 use prost::Message;
-use tables::arbiter::embedded::Embedded;
 use tables::backend::RECORD_BYTES_MAX;
+use tables::global_cache_client::embedded::Embedded;
 use tables::operator::{RecordFailure, RecordOperation, RecordRequest};
 use tables::{Backend, Db, Error, Record, Shape, Table, TableId, Tx};
 
@@ -102,8 +102,8 @@ struct World {
 impl World {
     async fn new() -> Self {
         let (backend, clock) = (backend(), Clock::start());
-        let arbiter = Embedded::new(Epoch(5), Box::new(move || clock.now()));
-        let db = |name| Db::beside(settings(name), backend.clone(), &arbiter, Epoch(5)).unwrap();
+        let global_cache = Embedded::new(Epoch(5), Box::new(move || clock.now()));
+        let db = |name| Db::beside(settings(name), backend.clone(), &global_cache, Epoch(5)).unwrap();
         let (old, new) = (db("game-1"), db("game-2"));
         // The earlier one has looked at the schema before the later one came.
         let olds = old.table::<u64, Old>().unwrap();

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use base::{Epoch, NodeId};
 use node::Clock;
 use store::StoreId;
-use tables::arbiter::embedded::Embedded;
+use tables::global_cache_client::embedded::Embedded;
 use tables::{Backend, Db, Local, Record, Settings};
 
 /// A record with the default durability.
@@ -58,7 +58,7 @@ pub fn pair(backend: &Arc<dyn Backend>) -> (Db, Db) {
 /// The same, at a later start.
 pub fn pair_at(backend: &Arc<dyn Backend>, epoch: u64) -> (Db, Db) {
     let clock = Clock::start();
-    let arbiter = Embedded::new(Epoch(epoch), Box::new(move || clock.now()));
-    let db = |name| Db::beside(settings(name), backend.clone(), &arbiter, Epoch(epoch)).unwrap();
+    let global_cache = Embedded::new(Epoch(epoch), Box::new(move || clock.now()));
+    let db = |name| Db::beside(settings(name), backend.clone(), &global_cache, Epoch(epoch)).unwrap();
     (db("game-1"), db("game-2"))
 }

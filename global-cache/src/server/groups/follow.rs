@@ -8,7 +8,7 @@ use net::NetIo;
 use wire::cache::{self, message};
 
 use super::leader::{Leader, NoAnswer, RETRY_DELAY};
-use crate::arbiter::Event;
+use crate::lock_manager::Event;
 use crate::server::hub::Hub;
 
 /// The poll interval, which is how much later an evicted provider's grants are freed in this shard.

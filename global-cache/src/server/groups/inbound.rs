@@ -10,7 +10,7 @@ use wire::code;
 use wire::node::Frame;
 
 use super::transfer;
-use crate::arbiter::{Event, SlotTransfer};
+use crate::lock_manager::{Event, SlotTransfer};
 use crate::server::hub::Hub;
 
 /// The connection of another shard's leader.

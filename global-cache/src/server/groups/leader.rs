@@ -104,8 +104,8 @@ impl<N: NetIo> Leader<N> {
         if let Some(address) = self.redirected_to.take() {
             return Ok(address);
         }
-        let places = self.shards.places.borrow();
-        let members = places.get(&self.group).filter(|members| !members.is_empty());
+        let addresses = self.shards.addresses.borrow();
+        let members = addresses.get(&self.group).filter(|members| !members.is_empty());
         let members = members.ok_or_else(|| NoAnswer::Nowhere(self.group.clone()))?;
         self.tries += 1;
         Ok(members[self.tries % members.len()].clone())

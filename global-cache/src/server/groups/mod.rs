@@ -25,7 +25,7 @@ pub(super) use moves::MoveRequest;
 pub use moves::{Moved, NotMoved};
 
 /// Member addresses by shard name.
-pub type Places = BTreeMap<String, Vec<String>>;
+pub type ShardAddresses = BTreeMap<String, Vec<String>>;
 
 /// Creates clients for other shards' leaders.
 #[derive(Clone)]
@@ -35,7 +35,7 @@ pub(super) struct ShardClients<N> {
     pub group: Rc<str>,
     pub ours: LocalIdentity,
     pub security: Security,
-    pub places: watch::Receiver<Places>,
+    pub addresses: watch::Receiver<ShardAddresses>,
 }
 
 /// A leader's background work: following the first shard's sessions and moving slots.
@@ -49,9 +49,9 @@ pub(super) async fn work<N: NetIo>(hub: &Rc<Hub>, shards: &ShardClients<N>) -> I
 }
 
 impl<N: NetIo> ShardClients<N> {
-    pub fn new(net: N, admission: &Admission, places: watch::Receiver<Places>) -> Self {
+    pub fn new(net: N, admission: &Admission, addresses: watch::Receiver<ShardAddresses>) -> Self {
         let Admission { ours, security, group, .. } = admission.clone();
-        Self { net, group, ours, security, places }
+        Self { net, group, ours, security, addresses }
     }
 
     fn leader(&self, group: &str) -> Leader<N> {
@@ -61,21 +61,21 @@ impl<N: NetIo> ShardClients<N> {
 
 /// Tracks the members of all shards and, while leading, publishes this shard's slots in the service manager.
 pub(super) async fn meet(
-    directory: Directory,
+    service_manager: Directory,
     group: String,
-    places: watch::Sender<Places>,
+    addresses: watch::Sender<ShardAddresses>,
     mut slots: watch::Receiver<Option<Slots>>,
 ) {
-    let mut members = directory.subscribe(SERVICE);
+    let mut members = service_manager.subscribe(SERVICE);
     loop {
-        let now = self::places(&members.borrow_and_update());
-        places.send_if_modified(|last| {
+        let now = self::addresses(&members.borrow_and_update());
+        addresses.send_if_modified(|last| {
             let changed = *last != now;
             *last = now;
             changed
         });
         let has = slots.borrow_and_update().clone();
-        directory.register_part(
+        service_manager.register_part(
             slots::SERVICE,
             has.and_then(|has| slots_service(&group, &has)).into_iter().collect(),
         );
@@ -88,13 +88,13 @@ pub(super) async fn meet(
 }
 
 /// Groups the member addresses by shard.
-fn places(members: &Services) -> Places {
-    let mut places = Places::new();
+fn addresses(members: &Services) -> ShardAddresses {
+    let mut addresses = ShardAddresses::new();
     for member in members.values().filter(|member| member.service.name == SERVICE) {
         let group = member.service.extra.get(EXTRA_GROUP).map_or(FIRST, String::as_str);
-        places.entry(group.to_owned()).or_default().push(member.service.address.clone());
+        addresses.entry(group.to_owned()).or_default().push(member.service.address.clone());
     }
-    places
+    addresses
 }
 
 /// The service entry for a shard's slots. `None` for the default, where it owns all of them.

@@ -11,7 +11,7 @@ use wire::cache::{self, message};
 
 use super::leader::{Leader, NoAnswer, RETRY_DELAY};
 use super::{ShardClients, transfer};
-use crate::arbiter::Event;
+use crate::lock_manager::Event;
 use crate::server::hub::Hub;
 
 /// Timeout of the initial probe of the target shard, and of each transfer.

@@ -3,7 +3,7 @@
 use store::Change;
 use wire::cache::message;
 
-use crate::arbiter::{Save, SlotTransfer};
+use crate::lock_manager::{Save, SlotTransfer};
 use crate::server::saved_state;
 
 /// Entries per message. Most have about fifty bytes, but a session may list long storage names.
@@ -73,7 +73,7 @@ pub(super) fn read(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::arbiter::{Key, Mode, Seq};
+    use crate::lock_manager::{Key, Mode, Seq};
 
     #[test]
     fn slot_transfer_round_trips_in_chunks() {

@@ -2,7 +2,7 @@
 
 use base::NodeId;
 
-use crate::arbiter::{Arbiter, Event};
+use crate::lock_manager::{Arbiter, Event};
 
 /// Why a session was evicted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -38,10 +38,10 @@ pub(super) struct Evictions {
 }
 
 impl Evictions {
-    pub fn new(arbiter: &Arbiter) -> Self {
+    pub fn new(core: &Arbiter) -> Self {
         let mut cursor = 0;
         // Earlier leaders have reported the restored evictions.
-        arbiter.evicted_since(&mut cursor);
+        core.evicted_since(&mut cursor);
         Self { cursor, count: 0 }
     }
 
@@ -50,8 +50,8 @@ impl Evictions {
     }
 
     /// Returns the core's evictions since the last call.
-    pub fn collect(&mut self, arbiter: &Arbiter, cause: Cause) -> Vec<Eviction> {
-        arbiter.evicted_since(&mut self.cursor).into_iter().map(|node| Eviction { node, cause }).collect()
+    pub fn collect(&mut self, core: &Arbiter, cause: Cause) -> Vec<Eviction> {
+        core.evicted_since(&mut self.cursor).into_iter().map(|node| Eviction { node, cause }).collect()
     }
 
     pub fn report(&mut self, evictions: Vec<Eviction>) {

@@ -6,7 +6,7 @@ use wire::cache::message;
 
 use super::evictions::Cause;
 use super::{Hub, Inner, millis};
-use crate::arbiter::{SessionId, Storage};
+use crate::lock_manager::{SessionId, Storage};
 
 /// The margin above a reported epoch, for epochs that were issued but not yet written to the storage.
 const UNSEEN: u64 = 1 << 20;
@@ -15,7 +15,7 @@ impl Hub {
     /// Requests a restart above `epoch_min` if this node's epoch is lower, since storages would reject its
     /// fencing tokens.
     pub fn require_epoch(&self, node: &NodeId, epoch_min: Epoch) {
-        let current = self.inner.borrow().arbiter.fencing_epoch();
+        let current = self.inner.borrow().core.fencing_epoch();
         let Some(current) = current.filter(|current| *current < epoch_min) else { return };
         // The margin varies, so that two incarnations that see the same epoch do not choose the same next one.
         let next = Epoch(epoch_min.0 + UNSEEN + current.0 % UNSEEN);
@@ -43,17 +43,15 @@ impl Hub {
     pub fn abandon(&self, node: &NodeId, fence: Fence) {
         let now = self.now();
         let mut inner = self.inner.borrow_mut();
-        inner.apply(now, Cause::Abandoned, |arbiter, actions| arbiter.abandon(now, node, fence, actions));
+        inner.apply(now, Cause::Abandoned, |core, actions| core.abandon(now, node, fence, actions));
     }
 
     /// Ends the grace period for storages that were never used.
     pub fn skip_grace(&self, storages: &[Storage]) {
         let (now, mut skipped) = (self.now(), false);
         let mut inner = self.inner.borrow_mut();
-        let opens = inner.arbiter.opens();
-        inner.apply(now, Cause::Followed, |arbiter, actions| {
-            skipped = arbiter.skip_grace(now, storages, actions)
-        });
+        let opens = inner.core.opens();
+        inner.apply(now, Cause::Followed, |core, actions| skipped = core.skip_grace(now, storages, actions));
         if skipped {
             tracing::info!(
                 "the storage is empty, so no earlier grant can be in use; ending the grace period"
@@ -65,7 +63,7 @@ impl Hub {
     /// Whether a live session has no connection, as right after a failover.
     pub fn has_detached_session(&self) -> bool {
         let inner = self.inner.borrow();
-        inner.arbiter.status().sessions > inner.slots.iter().flatten().count()
+        inner.core.status().sessions > inner.slots.iter().flatten().count()
     }
 }
 

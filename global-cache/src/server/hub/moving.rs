@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 use tokio::sync::Notify;
 
 use super::Hub;
-use crate::arbiter::{Event, SlotTransfer};
+use crate::lock_manager::{Event, SlotTransfer};
 use crate::server::groups::{MoveRequest, NotMoved};
 use crate::slots::Slots;
 
@@ -37,16 +37,16 @@ impl Hub {
 
     /// Whether this shard can accept slots.
     pub fn is_ready(&self) -> bool {
-        self.moving.ready.get() || !self.inner.borrow().arbiter.is_further()
+        self.moving.ready.get() || !self.inner.borrow().core.is_further()
     }
 
     pub fn slots(&self) -> Slots {
-        self.inner.borrow().arbiter.slots()
+        self.inner.borrow().core.slots()
     }
 
     /// The slots with unacknowledged transfers, and their targets.
     pub fn leaving(&self) -> Vec<(u8, String)> {
-        self.inner.borrow().arbiter.leaving()
+        self.inner.borrow().core.leaving()
     }
 
     /// Queues an operator's move request.

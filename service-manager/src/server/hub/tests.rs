@@ -50,7 +50,7 @@ impl World {
             self.inputs.clone(),
         );
         tokio::spawn(session);
-        let (cluster, proto) = ("c".to_owned(), crate::directory::PROTO);
+        let (cluster, proto) = ("c".to_owned(), crate::registry::PROTO);
         let hello = msg::Hello { cluster, node: node.to_owned(), proto, ..Default::default() };
         say(&to, To::Hello(hello)).await;
         (to, answers)
@@ -61,7 +61,7 @@ async fn say(to: &mpsc::Sender<Result<msg::ToDirectory, tonic::Status>>, kind: T
     to.send(Ok(msg::ToDirectory { kind: Some(kind) })).await.unwrap();
 }
 
-async fn heard(answers: &mut Answers) -> Option<From> {
+async fn receive(answers: &mut Answers) -> Option<From> {
     let said = answers.next().await?.unwrap();
     msg::FromDirectory::decode(said).unwrap().kind
 }
@@ -71,17 +71,19 @@ async fn slow_session_is_closed_and_others_are_served() {
     let mut world = World::new();
     let (slow, mut unread) = world.join("slow", 4).await;
     let (quick, mut read) = world.join("quick", 64).await;
-    assert!(matches!(heard(&mut read).await, Some(From::Welcome(_))));
+    assert!(matches!(receive(&mut read).await, Some(From::Welcome(_))));
     say(&slow, To::Subscribe(msg::Subscribe { name: "m/".to_owned(), loads: false })).await;
     for seq in 0..8 {
         let name = format!("m/{seq}");
         let service = msg::Service { name, ..Default::default() };
         say(&quick, To::Register(msg::Register { seq, services: vec![service] })).await;
-        assert!(matches!(heard(&mut read).await, Some(From::Registered(registered)) if registered.code == 0));
+        assert!(
+            matches!(receive(&mut read).await, Some(From::Registered(registered)) if registered.code == 0)
+        );
     }
     // The queued messages are delivered, then the stream and the reading half end.
     let mut kept = 0;
-    while heard(&mut unread).await.is_some() {
+    while receive(&mut unread).await.is_some() {
         kept += 1;
     }
     assert_eq!(kept, 4);
@@ -92,9 +94,9 @@ async fn slow_session_is_closed_and_others_are_served() {
 async fn stopping_the_loop_ends_every_session() {
     let mut world = World::new();
     let (to, mut answers) = world.join("game-1", 64).await;
-    assert!(matches!(heard(&mut answers).await, Some(From::Welcome(_))));
+    assert!(matches!(receive(&mut answers).await, Some(From::Welcome(_))));
     world.over.cancel();
-    assert!(heard(&mut answers).await.is_none());
+    assert!(receive(&mut answers).await.is_none());
     to.closed().await;
 }
 
@@ -106,10 +108,10 @@ async fn loop_expires_leases() {
     let mut world = World::new();
     let (_to, mut answers) = world.join("game-1", 64).await;
     let begun = tokio::time::Instant::now();
-    assert!(matches!(heard(&mut answers).await, Some(From::Welcome(_))));
+    assert!(matches!(receive(&mut answers).await, Some(From::Welcome(_))));
     // The warm-up also ends at 15 s.
     let end = loop {
-        match heard(&mut answers).await {
+        match receive(&mut answers).await {
             Some(From::Warm(_)) => {}
             other => break other,
         }

@@ -48,7 +48,7 @@ pub const LIST: &[(&str, &str, &str)] = &[
     ("BI-077", "tests/tests/calls/ends.rs", "a game that calls itself for ever"),
     (
         "BI-082",
-        "global-cache/src/arbiter/tests/leaving.rs",
+        "global-cache/src/lock_manager/tests/leaving.rs",
         "an id in use: the service manager admits one instance per node, and the global cache \
              distinguishes instances",
     ),

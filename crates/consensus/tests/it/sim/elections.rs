@@ -56,7 +56,7 @@ fn rejoining_member_does_not_depose_leader() {
     let mut world = World::new(2, 3, 3, config());
     let [leader, away, _] = cast(&mut world);
     let term = world.shared.status(&leader).unwrap().term;
-    world.cut(&away);
+    world.isolate(&away);
     world.pass(4 * SECOND);
     world.heal(&away);
     world.settle(&all(3));
@@ -83,7 +83,7 @@ fn leader_without_quorum_steps_down() {
 fn full_partition_commits_and_loses_nothing() {
     let mut world = World::new(4, 3, 3, config());
     let names: [String; 3] = cast(&mut world);
-    names.iter().for_each(|name| world.cut(name));
+    names.iter().for_each(|name| world.isolate(name));
     let before = world.acknowledged();
     world.pass(4 * SECOND);
     assert!(world.acknowledged() <= before + 1, "more than the command in flight");
@@ -166,7 +166,7 @@ fn wiped_member_does_not_elect_shorter_log() {
 fn former_leader_can_lead_after_snapshot_install() {
     let mut world = World::new(8, 3, 3, eager(config()));
     let [old, _, _] = cast(&mut world);
-    world.cut(&old);
+    world.isolate(&old);
     world.pass(6 * SECOND);
     world.heal(&old);
     world.pass(4 * SECOND);
@@ -218,7 +218,7 @@ fn readded_founder_ignores_outdated_membership() {
     world.until("it has started to catch up", |shared| {
         shared.status("n0").is_some_and(|status| status.last_entry.is_some())
     });
-    world.cut("n0");
+    world.isolate("n0");
     world.pass(2 * SECOND);
     let status = world.shared.status("n0").unwrap();
     assert_eq!((status.members.len(), status.part), (1, RaftRole::Follower));
@@ -258,7 +258,7 @@ fn truncated_entry_has_unknown_outcome() {
     let [old, _, _] = cast(&mut world);
     world.shared.quiet.store(true, Ordering::Relaxed);
     world.pass(SECOND);
-    world.cut(&old);
+    world.isolate(&old);
     world.operate(|group| async move {
         assert_eq!(group.propose(add("cut off")).await, Err(Error::Unknown));
         Ok(())

@@ -46,7 +46,7 @@ fn partitioned_member_reports_no_leader() {
     let mut world = World::new(22, 3, 3, config());
     let [leader, away, _] = cast(&mut world);
     let named = |world: &World| world.shared.status(&away).unwrap().leader.map(|member| member.node);
-    world.cut(&away);
+    world.isolate(&away);
     world.pass(SECOND);
     assert_eq!((named(&world), health(&world, &away).leaderless), (None, true));
     assert_eq!(world.shared.groups.lock()[&away].leads(), Err(Error::NotLeader { leader: None }));
@@ -64,7 +64,7 @@ fn restarted_member_is_ready_only_after_it_catches_up() {
     let mut world = World::new(23, 3, 3, config());
     let [leader, away, third] = cast(&mut world);
     world.crash(&away);
-    world.cut(&away);
+    world.isolate(&away);
     world.restart(&away);
     world.pass(SECOND);
     assert_eq!([&leader, &away, &third].map(|node| is_ready(&world, node)), [true, false, true]);
@@ -84,7 +84,7 @@ fn readiness_outlasts_an_election_but_not_the_quorum() {
         world.pass(SECOND / 10);
         assert!(is_ready(&world, &second) && is_ready(&world, &third));
     }
-    world.cut(&second);
+    world.isolate(&second);
     world.pass(4 * SECOND);
     assert!(!is_ready(&world, &second) && !is_ready(&world, &third));
 }

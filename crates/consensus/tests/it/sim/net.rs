@@ -27,7 +27,7 @@ impl Simulated {
     /// Simulates a power loss: drops all connections without notifying the peers. Call it outside the
     /// simulation, before the host's tasks are dropped, since they would close their connections in a
     /// nondeterministic order.
-    pub fn cut_off(&self) {
+    pub fn disconnect(&self) {
         for slot in self.0.lock().drain(..).filter_map(|slot| slot.upgrade()) {
             slot.lock().take();
         }

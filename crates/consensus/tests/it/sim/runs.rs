@@ -33,13 +33,13 @@ fn partitioned_leader_is_replaced_and_rejoins() {
         let mut world = World::new(seed, 3, 3, config());
         let old = world.leader();
         world.pass(Duration::from_secs(1));
-        world.cut(&old);
-        let cut = world.acknowledged();
+        world.isolate(&old);
+        let isolated_at = world.acknowledged();
         // Its lease expires and the others elect a leader.
         world.pass(Duration::from_secs(4));
         let new = world.leader();
         assert_ne!(new, old);
-        let went_on = world.acknowledged() - cut;
+        let went_on = world.acknowledged() - isolated_at;
         assert!(went_on > 50, "seed {seed}: {went_on} acknowledgements while one of three was partitioned");
         assert!(world.shared.groups.lock()[&old].leads().is_err(), "the old leader still holds its lease");
         world.heal(&old);
@@ -73,7 +73,7 @@ fn unresponsive_connection_is_redialled() {
     let leader = world.leader();
     let follower = all(3).into_iter().find(|name| *name != leader).unwrap();
     world.pass(Duration::from_millis(500));
-    world.cut(&follower);
+    world.isolate(&follower);
     world.pass(Duration::from_millis(1_500));
     world.heal(&follower);
     let leader = world.leader();
@@ -90,7 +90,7 @@ fn unresponsive_connection_is_redialled() {
 /// Holds: A67.
 #[test]
 fn crash_at_any_durable_write_loses_nothing() {
-    for trap in [CrashPoint::Lost, CrashPoint::Kept, CrashPoint::Told] {
+    for trap in [CrashPoint::Lost, CrashPoint::Kept, CrashPoint::Acknowledged] {
         for step in 1..=24 {
             let mut world = World::new(step, 3, 3, eager(config()));
             let victim = name(step as usize % 3);
@@ -173,7 +173,7 @@ fn a_member_that_was_away_gets_a_snapshot() {
         let leader = world.leader();
         let away = all(3).into_iter().find(|name| *name != leader).unwrap();
         world.pass(Duration::from_secs(1));
-        world.cut(&away);
+        world.isolate(&away);
         let had = world.shared.status(&away).unwrap().last_entry;
         world.pass(Duration::from_secs(8));
         let leader = world.leader();
@@ -199,7 +199,7 @@ fn removed_member_causes_no_election() {
     let gone = all(4).into_iter().find(|name| *name != leader).unwrap();
     world.pass(Duration::from_secs(1));
     // It never learns of its removal.
-    world.cut(&gone);
+    world.isolate(&gone);
     let node = base::NodeId::new(&gone).unwrap();
     world.operate(move |group| async move { group.remove(&node).await });
     world.until("it is removed", |shared| {

@@ -179,7 +179,7 @@ impl World {
 
     /// Simulates a power loss, which drops unflushed writes.
     pub fn crash(&mut self, node: &str) {
-        self.kept[node].net.cut_off();
+        self.kept[node].net.disconnect();
         self.sim.crash(node);
         self.shared.groups.lock().remove(node);
         // A crash during startup is not a startup failure.
@@ -208,7 +208,7 @@ impl World {
     }
 
     /// Partitions a machine from all others.
-    pub fn cut(&mut self, node: &str) {
+    pub fn isolate(&mut self, node: &str) {
         let others: Vec<String> = self.kept.keys().filter(|other| *other != node).cloned().collect();
         others.iter().for_each(|other| self.sim.partition(node, other.as_str()));
     }

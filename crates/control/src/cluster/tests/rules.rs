@@ -142,7 +142,7 @@ async fn other_epochs_and_unknown_kinds_are_rejected() {
 
 /// Holds: H-04, H-48, H-58.
 #[tokio::test(start_paused = true)]
-async fn lost_connection_and_dead_owner_are_told_apart() {
+async fn lost_connection_differs_from_dead_owner() {
     let world = World::new(0);
     let (a, b) = (world.join("a").await, world.start("b").await);
     let session = world.connect("game-1", &a).await;

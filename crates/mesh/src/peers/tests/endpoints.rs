@@ -56,7 +56,7 @@ fn duplicate_and_own_addresses_are_skipped() {
 /// Holds: C-26.
 #[test]
 fn unlisted_node_stays_while_connected() {
-    let mut script = Script::by_directory(&[("b", 5, "h:1"), ("c", 1, "h:2")]);
+    let mut script = Script::by_service_manager(&[("b", 5, "h:1"), ("c", 1, "h:2")]);
     script.dialled(1, 1, "b", 5);
     script.forget();
     script.list(&[]);

@@ -220,12 +220,12 @@ impl Session for PostgresSession {
         let bytes: Vec<&[u8]> = keys.iter().map(|(_, key)| key.as_ref()).collect();
         let mut found = vec![None; keys.len()];
         for row in self.rows(&self.statements.load, &[&tables, &bytes]).await? {
-            let place: i64 = row.try_get(0)?;
-            let place = usize::try_from(place - 1).ok().and_then(|place| found.get_mut(place));
+            let position: i64 = row.try_get(0)?;
+            let position = usize::try_from(position - 1).ok().and_then(|position| found.get_mut(position));
             let nobody = || BackendError::Damaged {
                 what: "the server returned a record that was not requested".to_owned(),
             };
-            *place.ok_or_else(nobody)? = Some(record(&row, 1)?);
+            *position.ok_or_else(nobody)? = Some(record(&row, 1)?);
         }
         Ok(found)
     }

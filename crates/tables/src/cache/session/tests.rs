@@ -5,8 +5,8 @@ use std::sync::Arc;
 use base::NodeId;
 
 use super::*;
-use crate::arbiter::Arbiter;
 use crate::cache::{CacheIo, Load};
+use crate::global_cache_client::Arbiter;
 use crate::record::Durability;
 use crate::schema::registration::Registration;
 use crate::table::Table;
@@ -94,9 +94,9 @@ fn fenced() -> crate::BackendError {
 fn fenced_session_is_not_extended() {
     let cache = cache();
     commit(&cache, 1);
-    let cut = cache.take().unwrap();
+    let sealed = cache.take().unwrap();
     assert!(cache.is_leased());
-    cache.refused(&cut, &fenced());
+    cache.refused(&sealed, &fenced());
     assert!(!cache.is_leased());
     cache.extended(Mono(2_000));
     assert!(!cache.is_leased());
@@ -110,14 +110,14 @@ fn fenced_session_is_not_extended() {
 fn late_rejection_does_not_end_next_session() {
     let cache = cache();
     commit(&cache, 1);
-    let cut = cache.take().unwrap();
+    let sealed = cache.take().unwrap();
     cache.lost();
     cache.opened(Epoch(1), fence(2), Mono(2_000));
-    cache.refused(&cut, &fenced());
+    cache.refused(&sealed, &fenced());
     assert!(cache.is_leased());
     assert_eq!(cache.counts.losses.get(), 1);
     commit(&cache, 2);
-    let cut = cache.take().unwrap();
-    cache.refused(&cut, &fenced());
+    let sealed = cache.take().unwrap();
+    cache.refused(&sealed, &fenced());
     assert!(!cache.is_leased());
 }

@@ -9,13 +9,13 @@ mod random;
 #[derive(Clone, PartialEq, prost::Message)]
 struct Later {
     #[prost(message, repeated, tag = "1")]
-    places: Vec<LaterPlace>,
+    stalls: Vec<LaterStall>,
     #[prost(oneof = "LaterChoice", tags = "2, 3, 4")]
     choice: Option<LaterChoice>,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
-struct LaterPlace {
+struct LaterStall {
     #[prost(string, tag = "1")]
     seller: String,
     #[prost(double, repeated, tag = "2")]
@@ -41,14 +41,14 @@ enum LaterChoice {
 #[record(crate = "crate")]
 struct Earlier {
     #[prost(message, repeated, tag = "1")]
-    places: Vec<EarlierPlace>,
+    stalls: Vec<EarlierStall>,
     #[prost(oneof = "EarlierChoice", tags = "2, 3")]
     choice: Option<EarlierChoice>,
 }
 
 #[derive(Clone, PartialEq, prost::Message, crate::Shape)]
 #[record(crate = "crate")]
-struct EarlierPlace {
+struct EarlierStall {
     #[prost(string, tag = "1")]
     seller: String,
     #[prost(double, repeated, packed = "false", tag = "2")]
@@ -66,8 +66,8 @@ enum EarlierChoice {
     Text(String),
 }
 
-fn place(seller: &str, note: &str) -> LaterPlace {
-    LaterPlace { seller: seller.into(), prices: vec![1.5, -2.0], count: Some(0), note: note.into() }
+fn stall(seller: &str, note: &str) -> LaterStall {
+    LaterStall { seller: seller.into(), prices: vec![1.5, -2.0], count: Some(0), note: note.into() }
 }
 
 /// The later version's record after the earlier one has changed it, and how many elements have lost something.
@@ -82,14 +82,14 @@ fn rewritten(later: &Later, change: impl FnOnce(&mut Earlier)) -> (Later, u64) {
 }
 
 fn notes(later: &Later) -> Vec<(&str, &str)> {
-    later.places.iter().map(|place| (place.seller.as_str(), place.note.as_str())).collect()
+    later.stalls.iter().map(|stall| (stall.seller.as_str(), stall.note.as_str())).collect()
 }
 
 /// Includes elements whose known fields are equal, and values that the versions encode differently.
 #[test]
 fn list_elements_are_matched_by_known_fields() {
-    let places = [("a", "1"), ("b", "2"), ("a", "3"), ("c", "")].map(|(seller, note)| place(seller, note));
-    let later = Later { places: places.into(), choice: None };
+    let stalls = [("a", "1"), ("b", "2"), ("a", "3"), ("c", "")].map(|(seller, note)| stall(seller, note));
+    let later = Later { stalls: stalls.into(), choice: None };
     let of = |change: fn(&mut Earlier)| {
         let (later, dropped) = rewritten(&later, change);
         (notes(&later).iter().map(|(seller, note)| format!("{seller}{note}")).collect::<Vec<_>>(), dropped)
@@ -97,16 +97,16 @@ fn list_elements_are_matched_by_known_fields() {
     let is = |all: &[&str], dropped| (all.iter().map(|one| (*one).to_owned()).collect::<Vec<_>>(), dropped);
     assert_eq!(of(|_| {}), is(&["a1", "b2", "a3", "c"], 0));
     // c, a, b, a: the second is at its place, and so is no other.
-    assert_eq!(of(|e| e.places.reverse()), is(&["c", "a1", "b2", "a3"], 0));
-    assert_eq!(of(|e| e.places[0].seller = "x".into()), is(&["x1", "b2", "a3", "c"], 0));
-    assert_eq!(of(|e| drop(e.places.remove(1))), is(&["a1", "a3", "c"], 1));
-    assert_eq!(of(|e| drop(e.places.remove(3))), is(&["a1", "b2", "a3"], 0));
-    assert_eq!(of(|e| e.places.insert(0, EarlierPlace::default())), is(&["", "a1", "b2", "a3", "c"], 0));
+    assert_eq!(of(|e| e.stalls.reverse()), is(&["c", "a1", "b2", "a3"], 0));
+    assert_eq!(of(|e| e.stalls[0].seller = "x".into()), is(&["x1", "b2", "a3", "c"], 0));
+    assert_eq!(of(|e| drop(e.stalls.remove(1))), is(&["a1", "a3", "c"], 1));
+    assert_eq!(of(|e| drop(e.stalls.remove(3))), is(&["a1", "b2", "a3"], 0));
+    assert_eq!(of(|e| e.stalls.insert(0, EarlierStall::default())), is(&["", "a1", "b2", "a3", "c"], 0));
     // The elements can no longer be matched.
     assert_eq!(
         of(|e| {
-            e.places.pop();
-            e.places.iter_mut().for_each(|p| p.seller += "!")
+            e.stalls.pop();
+            e.stalls.iter_mut().for_each(|p| p.seller += "!")
         }),
         is(&["a!", "b!", "a!"], 3)
     );
@@ -115,7 +115,7 @@ fn list_elements_are_matched_by_known_fields() {
 /// The last choice wins, regardless of the version that made it.
 #[test]
 fn unknown_oneof_variant_stays_until_replaced() {
-    let later = Later { places: Vec::new(), choice: Some(LaterChoice::Newer(true)) };
+    let later = Later { stalls: Vec::new(), choice: Some(LaterChoice::Newer(true)) };
     assert_eq!(rewritten(&later, |earlier| assert_eq!(earlier.choice, None)), (later.clone(), 0));
     for (mine, theirs) in [
         (EarlierChoice::Small(0), LaterChoice::Small(0)),

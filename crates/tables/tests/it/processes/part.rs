@@ -7,13 +7,13 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
 use std::time::{Duration, Instant};
 
 use base::{Epoch, NodeId};
-use global_cache::{Config, Env as ArbiterEnv};
+use global_cache::{Config, Env as ServerEnv};
 use net::Security;
 use node::Clock;
 use node::config::Time;
 use std::sync::Arc;
-use tables::arbiter::client::{Addresses, Client, Env};
 use tables::backend::{Backend, Database, DatabaseSettings};
+use tables::global_cache_client::client::{Addresses, Client, Env};
 use tables::{Db, Settings};
 
 use super::bank::Bank;
@@ -44,18 +44,18 @@ async fn child() {
     let Ok(part) = std::env::var(PART) else { return };
     let words: Vec<&str> = part.split(' ').collect();
     match words[..] {
-        ["arbiter", addr, epoch] => arbiter(addr.parse().unwrap(), epoch.parse().unwrap()).await,
-        ["provider", node, epoch, arbiter, storage] => {
-            let db = connect(node, epoch.parse().unwrap(), arbiter, storage).await;
+        ["arbiter", addr, epoch] => global_cache(addr.parse().unwrap(), epoch.parse().unwrap()).await,
+        ["provider", node, epoch, global_cache, storage] => {
+            let db = connect(node, epoch.parse().unwrap(), global_cache, storage).await;
             trade(node, Bank::new(db)).await;
         }
         _ => panic!("{part}"),
     }
 }
 
-async fn arbiter(addr: SocketAddr, epoch: u64) {
+async fn global_cache(addr: SocketAddr, epoch: u64) {
     let node = NodeId::new("global-cache-1").unwrap();
-    let env = ArbiterEnv { cluster: "test".into(), node, epoch: Epoch(epoch), security: Security::Insecure };
+    let env = ServerEnv { cluster: "test".into(), node, epoch: Epoch(epoch), security: Security::Insecure };
     let server = global_cache::start(&config(addr), env).await.unwrap();
     say(&format!("arbiter {}", server.addr));
     std::future::pending().await
@@ -78,12 +78,14 @@ async fn backend(storage: &str) -> Arc<dyn Backend> {
 }
 
 /// A provider's database over the shared storage.
-pub async fn connect(node: &str, epoch: u64, arbiter: &str, storage: &str) -> Db {
+pub async fn connect(node: &str, epoch: u64, global_cache: &str, storage: &str) -> Db {
     let backend = backend(storage).await;
     let (cluster, node, clock) = ("test".to_owned(), NodeId::new(node).unwrap(), Clock::start());
-    let (security, place) = (Security::Insecure, Addresses::Listed(vec![arbiter.to_owned()]));
+    let security = Security::Insecure;
+    let addresses = Addresses::Listed(vec![global_cache.to_owned()]);
     let storages = backend.id().map(|id| (backend.name().to_owned(), id)).into_iter().collect();
-    let env = Env { cluster, node: node.clone(), epoch: Epoch(epoch), security, clock, storages, place };
+    let env =
+        Env { cluster, node: node.clone(), epoch: Epoch(epoch), security, clock, storages, place: addresses };
     let client = Arc::new(Client::new(env));
     let opening = Db::with(Settings::new(node), backend, client.clone(), clock).unwrap();
     client.start(opening.listener()).unwrap();

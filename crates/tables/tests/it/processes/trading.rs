@@ -14,7 +14,7 @@ use super::storage;
 struct World {
     storage: String,
     server: Option<Server>,
-    arbiter: Part,
+    global_cache: Part,
     addr: String,
 }
 
@@ -31,9 +31,9 @@ impl World {
     }
 
     fn over(storage: String, server: Option<Server>) -> Self {
-        let mut arbiter = Part::start(&format!("arbiter {} 1", net::port::reserve().unwrap()));
-        let addr = arbiter.wait_for("arbiter ");
-        Self { storage, server, arbiter, addr }
+        let mut global_cache = Part::start(&format!("arbiter {} 1", net::port::reserve().unwrap()));
+        let addr = global_cache.wait_for("arbiter ");
+        Self { storage, server, global_cache, addr }
     }
 
     fn provider(&self, node: &str, epoch: u64) -> Part {
@@ -113,10 +113,10 @@ async fn providers_reconnect_to_restarted_global_cache() {
     for epoch in 2..4 {
         a.trades(20);
         b.trades(20);
-        let dead = std::mem::replace(&mut world.arbiter, Part::start("nobody"));
+        let dead = std::mem::replace(&mut world.global_cache, Part::start("nobody"));
         dead.kill();
-        world.arbiter = Part::start(&format!("arbiter {} {epoch}", world.addr));
-        world.arbiter.wait_for("arbiter ");
+        world.global_cache = Part::start(&format!("arbiter {} {epoch}", world.addr));
+        world.global_cache.wait_for("arbiter ");
     }
     a.trades(20);
     b.trades(20);

@@ -325,13 +325,13 @@ proptest! {
     fn arbitrary_bytes_do_not_panic(
         seed: u64,
         stored in prop::collection::vec(any::<u8>(), 0..40),
-        cut in 0_usize..60,
+        length in 0_usize..60,
         flip in 0_usize..400,
     ) {
         let mut dice = Rng(seed);
         let shape = dice.shape();
         let encoded = encode(&shape, 0, &dice.seen(&shape, 0, 2));
-        let mut damaged = encoded[..cut.min(encoded.len())].to_vec();
+        let mut damaged = encoded[..length.min(encoded.len())].to_vec();
         if let Some(byte) = damaged.get_mut(flip) {
             *byte ^= 1 << (flip % 8);
         }

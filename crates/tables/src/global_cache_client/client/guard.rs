@@ -41,7 +41,7 @@ impl CheckState {
 pub(super) struct Guard {
     /// Weak, so that a stopped database releases the storage.
     pub backend: Weak<dyn Backend>,
-    pub directory: Directory,
+    pub service_manager: Directory,
     pub state: watch::Sender<CheckState>,
     /// Notified when a write waits for a check.
     pub wanted: Notify,
@@ -52,9 +52,9 @@ pub(super) struct Guard {
 }
 
 impl Guard {
-    pub fn new(backend: &Arc<dyn Backend>, directory: Directory) -> Self {
+    pub fn new(backend: &Arc<dyn Backend>, service_manager: Directory) -> Self {
         let (state, wanted, written, epoch) = Default::default();
-        Self { backend: Arc::downgrade(backend), directory, state, wanted, written, epoch }
+        Self { backend: Arc::downgrade(backend), service_manager, state, wanted, written, epoch }
     }
 
     /// Records an epoch that the storage has seen. Returns whether it is news.

@@ -22,8 +22,8 @@ use wire::node::Frame;
 
 use super::session_task::{Conn, SessionTask};
 use super::{Addresses, codec};
-use crate::arbiter::FromArbiter;
-use crate::arbiter::session::Event;
+use crate::global_cache_client::FromArbiter;
+use crate::global_cache_client::session::Event;
 
 /// Dial backoff. A restarted global cache is found well within one lease.
 const DIAL_FIRST: Duration = Duration::from_millis(50);
@@ -39,12 +39,12 @@ pub(super) const EARLY_MESSAGES_MAX: usize = 1024 * 1024;
 
 impl SessionTask {
     /// Connects and reconnects forever.
-    pub async fn connections<N: NetIo>(self: &Rc<Self>, net: N, mut place: Addresses) {
+    pub async fn connections<N: NetIo>(self: &Rc<Self>, net: N, mut endpoints: Addresses) {
         let seed = base::hash::hash32(self.identity.node.as_str()) as u64;
         let mut backoff = Backoff::new(DIAL_FIRST, DIAL_MAX, seed);
         let mut turn = 0;
         for generation in 0.. {
-            let (stream, peer) = self.connect(&net, &mut place, &mut turn, &mut backoff).await;
+            let (stream, peer) = self.connect(&net, &mut endpoints, &mut turn, &mut backoff).await;
             // After a redirect, the leader is known or about to be elected.
             if self.serve(stream, peer, Generation(generation)).await || self.redirect.borrow().is_some() {
                 backoff.reset();
@@ -57,7 +57,7 @@ impl SessionTask {
     async fn connect<N: NetIo>(
         &self,
         net: &N,
-        place: &mut Addresses,
+        endpoints: &mut Addresses,
         turn: &mut usize,
         backoff: &mut Backoff,
     ) -> (Secured<N::Stream>, Peer) {
@@ -66,7 +66,7 @@ impl SessionTask {
         loop {
             let next = async {
                 tokio::time::sleep_until(due).await;
-                self.next_address(place, turn).await
+                self.next_address(endpoints, turn).await
             };
             tokio::select! {
                 biased;
@@ -80,11 +80,11 @@ impl SessionTask {
                     tracing::warn!(%address, %error, "failed to connect to the global cache; retrying");
                     dialling.entry(address).and_modify(|count| *count -= 1);
                     // The backoff applies to a whole round of members.
-                    due = Instant::now() + backoff.wait() / self.arbiters.get().max(1) as u32;
+                    due = Instant::now() + backoff.wait() / self.member_count.get().max(1) as u32;
                 }
                 address = next => {
                     due = Instant::now() + NEXT_MEMBER_AFTER;
-                    let (count_max, timeout) = match self.arbiters.get() {
+                    let (count_max, timeout) = match self.member_count.get() {
                         0 | 1 => (1, Duration::MAX),
                         _ => (DIALS_PER_MEMBER_MAX, MEMBER_TIMEOUT),
                     };
@@ -101,12 +101,12 @@ impl SessionTask {
         }
     }
 
-    async fn next_address(&self, place: &mut Addresses, turn: &mut usize) -> String {
+    async fn next_address(&self, endpoints: &mut Addresses, turn: &mut usize) -> String {
         if let Some(address) = self.redirect.take().filter(|address| !address.is_empty()) {
             return address;
         }
-        let (address, members) = address(place, *turn).await;
-        self.arbiters.set(members);
+        let (address, members) = address(endpoints, *turn).await;
+        self.member_count.set(members);
         *turn += 1;
         address
     }
@@ -125,20 +125,20 @@ impl SessionTask {
         S: tokio::io::AsyncRead + tokio::io::AsyncWrite + Send + Unpin + 'static,
     {
         let (mut read, write) = tokio::io::split(stream);
-        let conn = Conn { link: Link::new(peer, generation, write), cut: CancellationToken::new() };
-        let (link, cut) = (conn.link.clone(), conn.cut.clone());
+        let conn = Conn { link: Link::new(peer, generation, write), disconnect: CancellationToken::new() };
+        let (link, disconnect) = (conn.link.clone(), conn.disconnect.clone());
         self.conn.replace(Some(conn));
-        self.heard.borrow_mut().clear();
+        self.received.borrow_mut().clear();
         link.probe_path();
         self.step(Event::Connected);
         let mut scratch = vec![0; SCRATCH_BYTES];
         let mut inbound = Inbound { task: self.clone(), logged_in: false };
         let closed = tokio::select! {
             biased;
-            () = cut.cancelled() => None,
+            () = disconnect.cancelled() => None,
             closed = link::serve(&link, &mut read, &mut scratch, &mut inbound) => Some(closed),
         };
-        cut.cancel();
+        disconnect.cancel();
         link.calls.close();
         link.outbox.abandon();
         let logged_in = inbound.logged_in || self.shared.inside.read().is_some();
@@ -164,16 +164,16 @@ impl SessionTask {
         if self.shared.inside.read().is_none() {
             return;
         }
-        let mut heard = self.heard.take();
-        if heard.is_empty() {
+        let mut received = self.received.take();
+        if received.is_empty() {
             return;
         }
         let answered =
-            heard.iter().filter(|message| matches!(message, FromArbiter::Reasserted { .. })).count();
-        self.shared.shards.learn(FIRST, &heard);
-        self.listener.heard(&mut heard);
-        heard.clear();
-        self.heard.replace(heard);
+            received.iter().filter(|message| matches!(message, FromArbiter::Reasserted { .. })).count();
+        self.shared.shards.learn(FIRST, &received);
+        self.listener.heard(&mut received);
+        received.clear();
+        self.received.replace(received);
         if answered > 0 && self.unanswered.get() > 0 {
             self.unanswered.set(self.unanswered.get().saturating_sub(answered));
             if self.unanswered.get() == 0 {
@@ -187,9 +187,9 @@ impl SessionTask {
 }
 
 /// Returns the next address to dial and the number of addresses.
-async fn address(place: &mut Addresses, turn: usize) -> (String, usize) {
+async fn address(endpoints: &mut Addresses, turn: usize) -> (String, usize) {
     let one = |list: &[String]| (list[turn % list.len()].clone(), list.len());
-    match place {
+    match endpoints {
         Addresses::Listed(list) if !list.is_empty() => one(list),
         Addresses::Listed(_) => std::future::pending().await,
         Addresses::Watched(watched) => match watched.wait_for(|list| !list.is_empty()).await {
@@ -212,12 +212,12 @@ impl Handler for Inbound {
             self.task.find_marks(frame.meta.call, request);
             return Ok(());
         }
-        let mut heard = self.task.heard.borrow_mut();
-        if heard.len() >= EARLY_MESSAGES_MAX {
+        let mut received = self.task.received.borrow_mut();
+        if received.len() >= EARLY_MESSAGES_MAX {
             let text = "too many undelivered messages for one session".to_owned();
             return Err(Closed::Refused { code: &code::LIMIT, text });
         }
-        codec::read(&frame, &mut heard)
+        codec::read(&frame, &mut received)
     }
 
     fn batch_end(&mut self) {

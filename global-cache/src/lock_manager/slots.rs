@@ -46,7 +46,7 @@ pub struct SlotTransfer {
 pub(super) struct Slots {
     here: [bool; SLOTS],
     /// Each slot's state, with the move count known to this shard.
-    places: Vec<(u32, SlotState)>,
+    states: Vec<(u32, SlotState)>,
     moved: bool,
     /// Changes since this state machine was created.
     pub changes: u32,
@@ -55,8 +55,8 @@ pub(super) struct Slots {
 impl Slots {
     /// `first`: this is the first shard, which initially owns all slots.
     pub fn new(first: bool) -> Self {
-        let place = if first { (1, SlotState::Here) } else { (0, SlotState::Elsewhere) };
-        Self { here: [first; SLOTS], places: vec![place; SLOTS], moved: !first, changes: 1 }
+        let state = if first { (1, SlotState::Here) } else { (0, SlotState::Elsewhere) };
+        Self { here: [first; SLOTS], states: vec![state; SLOTS], moved: !first, changes: 1 }
     }
 
     pub fn has(&self, key: Key) -> bool {
@@ -68,9 +68,9 @@ impl Slots {
         self.at(slots::of(key.0)).1 == SlotState::Elsewhere
     }
 
-    pub fn put(&mut self, slot: u8, moves: u32, place: SlotState) {
-        self.here[usize::from(slot)] = place == SlotState::Here;
-        self.places[usize::from(slot)] = (moves, place);
+    pub fn put(&mut self, slot: u8, moves: u32, state: SlotState) {
+        self.here[usize::from(slot)] = state == SlotState::Here;
+        self.states[usize::from(slot)] = (moves, state);
         self.moved = true;
         self.changes += 1;
     }
@@ -81,11 +81,11 @@ impl Slots {
     }
 
     fn at(&self, slot: u8) -> &(u32, SlotState) {
-        &self.places[usize::from(slot)]
+        &self.states[usize::from(slot)]
     }
 
     fn all(&self) -> impl Iterator<Item = (u8, &(u32, SlotState))> {
-        (0..=u8::MAX).zip(&self.places)
+        (0..=u8::MAX).zip(&self.states)
     }
 }
 
@@ -97,13 +97,13 @@ impl Arbiter {
 
     /// The slots that this shard owns.
     pub fn slots(&self) -> slots::Slots {
-        let here = self.slots.all().filter(|(_, (_, place))| *place == SlotState::Here);
+        let here = self.slots.all().filter(|(_, (_, state))| *state == SlotState::Here);
         slots::Slots(here.map(|(slot, (moves, _))| (slot, *moves)).collect())
     }
 
     /// The slots in migration, with their target shards.
     pub fn leaving(&self) -> Vec<(u8, String)> {
-        let leaving = |(slot, (_, place)): (u8, &(u32, SlotState))| match place {
+        let leaving = |(slot, (_, state)): (u8, &(u32, SlotState))| match state {
             SlotState::Leaving(to) => Some((slot, to.clone())),
             _ => None,
         };
@@ -113,13 +113,13 @@ impl Arbiter {
     /// Starts moving a slot, unless the grace period is still running. For a slot that is already leaving,
     /// emits the transfer again.
     pub(super) fn give(&mut self, slot: u8, to: &str, actions: &mut Vec<Action>) {
-        let (moves, place) = self.slots.at(slot).clone();
-        match place {
+        let (moves, state) = self.slots.at(slot).clone();
+        match state {
             _ if !self.open => return,
             SlotState::Here => {
-                let place = SlotState::Leaving(to.to_owned());
-                self.save(Save::Slot { slot, moves, place: place.clone() }, actions);
-                self.slots.put(slot, moves, place);
+                let state = SlotState::Leaving(to.to_owned());
+                self.save(Save::Slot { slot, moves, place: state.clone() }, actions);
+                self.slots.put(slot, moves, state);
                 self.redirect_waiters(slot, actions);
             }
             SlotState::Leaving(there) if there == to => {}
@@ -167,9 +167,9 @@ impl Arbiter {
         if *before + 1 != moves {
             return;
         }
-        let place = SlotState::Elsewhere;
-        self.save(Save::Slot { slot, moves, place: place.clone() }, actions);
-        self.slots.put(slot, moves, place);
+        let state = SlotState::Elsewhere;
+        self.save(Save::Slot { slot, moves, place: state.clone() }, actions);
+        self.slots.put(slot, moves, state);
         self.empty(slot, actions);
     }
 

@@ -23,8 +23,8 @@ use wire::node::Frame;
 use super::codec;
 use super::connection::EARLY_MESSAGES_MAX;
 use super::session_task::{OVERDUE, SessionTask};
-use crate::arbiter::routing::Routing;
-use crate::arbiter::{FromArbiter, ToArbiter};
+use crate::global_cache_client::routing::Routing;
+use crate::global_cache_client::{FromArbiter, ToArbiter};
 
 /// Timeouts for connecting (including the handshake) and for joining.
 const DIAL_TIMEOUT: Duration = Duration::from_secs(1);
@@ -85,11 +85,11 @@ impl Shards {
     }
 
     /// See [`Routing::heard`].
-    pub fn learn(&self, group: &str, heard: &[FromArbiter]) {
-        let has_news = |open: &Open| heard.iter().any(|heard| open.routing.is_news(group, heard));
+    pub fn learn(&self, group: &str, received: &[FromArbiter]) {
+        let has_news = |open: &Open| received.iter().any(|received| open.routing.is_news(group, received));
         if self.is_sharded() && has_news(&self.open.read()) {
             let mut open = self.open.write();
-            heard.iter().for_each(|heard| open.routing.heard(group, heard));
+            received.iter().for_each(|received| open.routing.heard(group, received));
         }
     }
 
@@ -238,14 +238,14 @@ impl ShardReceiver {
         if !self.joined.get() {
             return;
         }
-        let mut heard = self.heard.take();
+        let mut received = self.heard.take();
         // Messages for an ended session must not reach the next one.
-        if !heard.is_empty() && self.task.holds(self.fence) {
-            self.task.shared.shards.learn(&self.group, &heard);
-            self.task.listener.heard(&mut heard);
+        if !received.is_empty() && self.task.holds(self.fence) {
+            self.task.shared.shards.learn(&self.group, &received);
+            self.task.listener.heard(&mut received);
         }
-        heard.clear();
-        self.heard.replace(heard);
+        received.clear();
+        self.heard.replace(received);
     }
 }
 
@@ -253,12 +253,12 @@ struct Inbound(Rc<ShardReceiver>);
 
 impl Handler for Inbound {
     fn frame(&mut self, frame: Frame<'_>) -> Result<(), Closed> {
-        let mut heard = self.0.heard.borrow_mut();
-        if heard.len() >= EARLY_MESSAGES_MAX {
+        let mut received = self.0.heard.borrow_mut();
+        if received.len() >= EARLY_MESSAGES_MAX {
             let text = "too many undelivered messages for one session".to_owned();
             return Err(Closed::Refused { code: &code::LIMIT, text });
         }
-        codec::read(&frame, &mut heard)
+        codec::read(&frame, &mut received)
     }
 
     fn batch_end(&mut self) {
@@ -271,7 +271,7 @@ mod tests {
     use base::Span;
 
     use super::*;
-    use crate::arbiter::Mode;
+    use crate::global_cache_client::Mode;
 
     /// Holds: S21.
     #[test]

@@ -12,7 +12,7 @@ use super::{Step, slot};
 const GROUPS: [&str; 2] = ["arbiter", "b"];
 
 pub struct Group {
-    pub arbiter: Arbiter,
+    pub core: Arbiter,
     settings: Settings,
     pub kept: SavedState,
 }
@@ -21,14 +21,14 @@ impl Group {
     fn new(follows: bool) -> Self {
         let settings =
             Settings { saves: Saves::Grants, waiting_max: 8, sessions_max: 200, follows, ..settings() };
-        Self { arbiter: Arbiter::new(settings, Mono::ZERO), settings, kept: SavedState::default() }
+        Self { core: Arbiter::new(settings, Mono::ZERO), settings, kept: SavedState::default() }
     }
 
     /// Steps and returns the actions other than saves.
     pub fn step(&mut self, now: Mono, event: Event) -> Vec<Action> {
         let mut actions = Vec::new();
-        self.arbiter.step(now, event, &mut actions);
-        self.arbiter.check();
+        self.core.step(now, event, &mut actions);
+        self.core.check();
         actions.retain(|action| match action {
             Action::Save(save) => {
                 self.kept.keep(save.clone());
@@ -42,9 +42,9 @@ impl Group {
     /// Fails over to a new leader.
     fn lead(&mut self, now: Mono) {
         self.settings.epoch = self.settings.epoch.next();
-        self.arbiter = Arbiter::new(self.settings, now);
-        self.arbiter.restore(now, self.kept.all());
-        self.arbiter.check();
+        self.core = Arbiter::new(self.settings, now);
+        self.core.restore(now, self.kept.all());
+        self.core.check();
     }
 }
 
@@ -54,7 +54,7 @@ pub struct Provider {
     pub epoch: u64,
     fence: Option<Fence>,
     /// Time of the last lease renewal. It self-releases well before it is evicted.
-    heard: Mono,
+    last_contact: Mono,
     silent: bool,
     /// Its session in each shard.
     sessions: [Option<SessionId>; 2],
@@ -105,7 +105,7 @@ impl TwoShards {
                 }
                 Action::Renewed { .. } => {
                     let provider = &mut self.providers[asks.unwrap()];
-                    provider.heard = self.now;
+                    provider.last_contact = self.now;
                 }
                 Action::Grant { session, .. }
                 | Action::Deny { session, .. }
@@ -132,7 +132,7 @@ impl TwoShards {
         }
         provider.sessions[group] = Some(session);
         if group == 0 {
-            provider.heard = self.now;
+            provider.last_contact = self.now;
         }
     }
 
@@ -163,7 +163,7 @@ impl TwoShards {
 
     /// The owning shard, or the source shard during a move.
     pub fn group_of(&self, number: u64) -> usize {
-        usize::from(self.groups[1].arbiter.slots().0.contains_key(&slot(number)))
+        usize::from(self.groups[1].core.slots().0.contains_key(&slot(number)))
     }
 
     pub fn acquire(&mut self, who: usize, number: u64, modify: bool, group: usize) {
@@ -226,7 +226,7 @@ impl TwoShards {
             Step::Silent { who } => self.providers[who].silent = true,
             Step::Lead { group } => {
                 self.groups[group].lead(self.now);
-                for (slot, to) in self.groups[group].arbiter.leaving() {
+                for (slot, to) in self.groups[group].core.leaving() {
                     self.step(group, Event::Give { slot, to }, None);
                 }
                 (0..3).filter(|who| !self.providers[*who].silent).collect::<Vec<_>>().into_iter().for_each(
@@ -257,7 +257,7 @@ impl TwoShards {
             self.now += Span::millis(100);
             for who in 0..3 {
                 let provider = &mut self.providers[who];
-                if self.now.since(provider.heard) >= terms.self_release + terms.flush {
+                if self.now.since(provider.last_contact) >= terms.self_release + terms.flush {
                     provider.grants.clear();
                     (provider.fence, provider.sessions) = (None, [None; 2]);
                 }
@@ -281,7 +281,7 @@ impl TwoShards {
             );
         }
         for slot in [slot(0), slot(1)] {
-            let has = |group: &&Group| group.arbiter.slots().0.contains_key(&slot);
+            let has = |group: &&Group| group.core.slots().0.contains_key(&slot);
             prop_assert!(self.groups.iter().filter(has).count() <= 1, "slot {slot} has two owners");
         }
         Ok(())

@@ -9,12 +9,13 @@ use tokio::sync::watch;
 use super::Groups;
 
 /// The service name under which global caches register.
-const ARBITER: &str = "arbiter";
+const MEMBER_SERVICE: &str = "arbiter";
 
 /// Watches the additional shards and their slots, for [`with_groups`](super::Client::with_groups). The
 /// updating task ends when the last receiver is dropped.
-pub fn groups(directory: &Directory) -> watch::Receiver<Arc<Groups>> {
-    let (mut members, mut shards) = (directory.subscribe(ARBITER), directory.subscribe(slots::SERVICE));
+pub fn groups(service_manager: &Directory) -> watch::Receiver<Arc<Groups>> {
+    let (mut members, mut shards) =
+        (service_manager.subscribe(MEMBER_SERVICE), service_manager.subscribe(slots::SERVICE));
     let mut groups = Groups::default();
     learn(&mut groups, &members.borrow_and_update(), &shards.borrow_and_update());
     let (sender, receiver) = watch::channel(Arc::new(groups.clone()));
@@ -37,7 +38,7 @@ pub fn groups(directory: &Directory) -> watch::Receiver<Arc<Groups>> {
 
 fn learn(groups: &mut Groups, members: &Services, shards: &Services) {
     groups.places.clear();
-    for one in members.values().map(|one| &one.service).filter(|one| one.name == ARBITER) {
+    for one in members.values().map(|one| &one.service).filter(|one| one.name == MEMBER_SERVICE) {
         if let Some(group) = one.extra.get(EXTRA_GROUP).filter(|group| *group != slots::FIRST) {
             groups.places.entry(group.clone()).or_default().push(one.address.clone());
         }
@@ -72,9 +73,9 @@ mod tests {
     #[test]
     fn shards_are_discovered_and_keep_their_slots() {
         let members = Services::from([
-            listed(ARBITER, "a-1", &[]),
-            listed(ARBITER, "a-2", &[(EXTRA_GROUP, slots::FIRST)]),
-            listed(ARBITER, "b-1", &[(EXTRA_GROUP, "b")]),
+            listed(MEMBER_SERVICE, "a-1", &[]),
+            listed(MEMBER_SERVICE, "a-2", &[(EXTRA_GROUP, slots::FIRST)]),
+            listed(MEMBER_SERVICE, "b-1", &[(EXTRA_GROUP, "b")]),
         ]);
         let shards =
             Services::from([listed(slots::SERVICE, "b-1", &[("group", "b"), ("slots", "200-255@2")])]);

@@ -72,8 +72,8 @@ impl Keys {
 
     pub fn find(&self, key: Key) -> Option<u32> {
         let hash = hash_of(key);
-        let same = |place: &IndexEntry| place.hash == hash && self.at(place.at).key() == key;
-        self.parts[Self::part(key)].find(spread(hash), same).map(|place| place.at)
+        let same = |indexed: &IndexEntry| indexed.hash == hash && self.at(indexed.at).key() == key;
+        self.parts[Self::part(key)].find(spread(hash), same).map(|indexed| indexed.at)
     }
 
     /// Reads the memory that entering `key` will touch. A search for an absent key does not reach the buckets.
@@ -82,7 +82,7 @@ impl Keys {
         // hashbrown probes from the low bits of the hash. If that changes, this only loses its effect.
         let first = spread(hash_of(key)) as usize & (part.num_buckets() - 1);
         let near = part.get_bucket(first).or_else(|| part.get_bucket(first ^ 1));
-        near.map_or(0, |place| if place.hash == hash_of(key) { self.at(place.at).op } else { 0 })
+        near.map_or(0, |indexed| if indexed.hash == hash_of(key) { self.at(indexed.at).op } else { 0 })
     }
 
     /// Finds or creates the entry of `key`.
@@ -99,7 +99,7 @@ impl Keys {
         let at = self.free.pop().unwrap_or_default();
         let hash = hash_of(key);
         self.parts[Self::part(key)]
-            .insert_unique(spread(hash), IndexEntry { at, hash }, |place| spread(place.hash));
+            .insert_unique(spread(hash), IndexEntry { at, hash }, |indexed| spread(indexed.hash));
         self.len += 1;
         let entry = self.at_mut(at);
         *entry = Entry { key: [(key.0 >> 64) as u64, key.0 as u64], used: true, ..Entry::default() };
@@ -119,7 +119,7 @@ impl Keys {
         let key = self.at(at).key();
         let hash = hash_of(key);
         let part = &mut self.parts[Self::part(key)];
-        if let Ok(found) = part.find_entry(spread(hash), |place| place.at == at) {
+        if let Ok(found) = part.find_entry(spread(hash), |indexed| indexed.at == at) {
             found.remove();
         }
         *self.at_mut(at) = Entry::default();
@@ -129,13 +129,14 @@ impl Keys {
 
     /// The positions of a slot's records, in a deterministic order.
     pub fn of_slot(&self, slot: u8) -> Vec<u32> {
-        let mut places: Vec<u32> = self.parts[usize::from(slot)].iter().map(|place| place.at).collect();
-        places.sort_unstable();
-        places
+        let mut positions: Vec<u32> =
+            self.parts[usize::from(slot)].iter().map(|indexed| indexed.at).collect();
+        positions.sort_unstable();
+        positions
     }
 
     /// The number of positions, used or not.
-    pub fn places(&self) -> u32 {
+    pub fn position_count(&self) -> u32 {
         (self.chunks.len() * CHUNK) as u32
     }
 
@@ -165,11 +166,11 @@ mod tests {
         }
         assert_eq!(keys.len(), 10_000);
         // Freed positions are reused.
-        let places = keys.places();
+        let positions = keys.position_count();
         for n in 20_000..30_000 {
             keys.enter(key(n));
         }
-        assert_eq!(keys.places(), places);
+        assert_eq!(keys.position_count(), positions);
     }
 
     #[test]

@@ -16,7 +16,7 @@ use wire::node::Meta;
 
 use super::session_task::SessionTask;
 use super::storage_check::StorageCheck;
-use crate::arbiter::session::{Event, Welcome};
+use crate::global_cache_client::session::{Event, Welcome};
 
 /// A later response is of little use, since the lease counts from the send time.
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(3);
@@ -67,8 +67,11 @@ impl SessionTask {
         let dropped = session.dropped().unwrap_or_default();
         // Only the service manager's current list shows that this global cache has not been replaced. Raising the
         // epoch of a replaced one would fence the rest of the cluster.
-        let guard =
-            self.shared.guard.get().filter(|guard| guard.directory.connected() && !guard.directory.warming());
+        let guard = self
+            .shared
+            .guard
+            .get()
+            .filter(|guard| guard.service_manager.connected() && !guard.service_manager.warming());
         let epoch_min = guard.map_or(Epoch::NONE, |guard| guard.newest_epoch().max(session.newest_epoch()));
         message::LoginOptions {
             dropped_epoch: dropped.epoch.0,

@@ -21,7 +21,7 @@ pub(super) struct Session {
     pub fence: Fence,
     /// 0 if it was restored and has not reconnected.
     conn: Generation,
-    heard: GrantedLease,
+    lease: GrantedLease,
     /// The saved elapsed lease; see [`SessionInfo::silent`].
     silent: u8,
     storages: Vec<Storage>,
@@ -156,13 +156,13 @@ impl Sessions {
     /// Restores a session of another leader or shard. `None` if no slot is left.
     pub fn restore(&mut self, now: Mono, eviction: Span, known: SessionInfo) -> Option<u16> {
         let SessionInfo { number, node, epoch, fence, storages, silent } = known;
-        let heard = GrantedLease::taken_over(now, eviction, eighths(eviction, silent));
+        let lease = GrantedLease::taken_over(now, eviction, eighths(eviction, silent));
         let conn = Generation(0);
         self.count_from(number);
         // Existing sessions stay, even if the limit was lowered.
         self.slots_max = self.slots_max.max(self.slots.len() + 1);
         let session =
-            Session { number, node, epoch, fence, conn, heard, silent, storages, held: 0, reported: 0 };
+            Session { number, node, epoch, fence, conn, lease, silent, storages, held: 0, reported: 0 };
         self.begin(session).map(|id| id.slot)
     }
 
@@ -195,7 +195,7 @@ impl Sessions {
         let mut marked = Vec::new();
         for slot in self.by_node.values() {
             let Some(Slot::Living(session)) = self.slots.get_mut(usize::from(*slot)) else { continue };
-            let silent = (session.heard.silent(now).0.saturating_mul(8) / eviction.0.max(1)).min(7) as u8;
+            let silent = (session.lease.silent(now).0.saturating_mul(8) / eviction.0.max(1)).min(7) as u8;
             if silent >= MARKED && silent > session.silent {
                 session.silent = silent;
                 marked.push(session.known());
@@ -205,7 +205,7 @@ impl Sessions {
     }
 
     pub fn expired(&self, now: Mono) -> Vec<u16> {
-        let expired = |slot: &u16| self.living(*slot).is_some_and(|session| session.heard.expired(now));
+        let expired = |slot: &u16| self.living(*slot).is_some_and(|session| session.lease.expired(now));
         self.by_node.values().copied().filter(expired).collect()
     }
 
@@ -238,17 +238,17 @@ impl Sessions {
 
     /// Ends a session and returns it.
     fn end(&mut self, slot: u16) -> Option<Session> {
-        let place = self.slots.get_mut(usize::from(slot))?;
-        let Slot::Living(living) = place else { return None };
+        let entry = self.slots.get_mut(usize::from(slot))?;
+        let Slot::Living(living) = entry else { return None };
         let dead = Slot::Dead(living.number);
-        let Slot::Living(session) = std::mem::replace(place, dead) else { return None };
+        let Slot::Living(session) = std::mem::replace(entry, dead) else { return None };
         self.by_node.remove(&session.node);
         self.dead.push(slot);
         Some(session)
     }
 
     /// The next position to sweep. `None` if the sweep is finished or not needed.
-    pub fn sweep_next(&mut self, places: u32) -> Option<u32> {
+    pub fn sweep_next(&mut self, positions: u32) -> Option<u32> {
         let at = match self.sweep {
             Some(at) => at,
             None if self.dead.is_empty() => return None,
@@ -257,7 +257,7 @@ impl Sessions {
                 0
             }
         };
-        if at < places {
+        if at < positions {
             self.sweep = Some(at + 1);
             return Some(at);
         }
@@ -354,10 +354,10 @@ impl Arbiter {
             return actions.push(Action::Refuse { conn, why: Refused::Storage { backend } });
         }
         self.sessions.numbers += 1;
-        let (number, heard) = (self.sessions.numbers, GrantedLease::new(now, self.settings.terms.eviction));
+        let (number, lease) = (self.sessions.numbers, GrantedLease::new(now, self.settings.terms.eviction));
         let (fence, opens) = (Fence::new(self.settings.epoch, number), self.opens);
         let (silent, held, reported) = (0, 0, 0);
-        let session = Session { number, node, epoch, fence, conn, heard, silent, storages, held, reported };
+        let session = Session { number, node, epoch, fence, conn, lease, silent, storages, held, reported };
         let known = session.known();
         let Some(session) = self.sessions.begin(session) else {
             return actions.push(Action::Refuse { conn, why: Refused::Sessions });
@@ -373,7 +373,7 @@ impl Arbiter {
     pub(super) fn resume(&mut self, now: Mono, conn: Generation, slot: u16, actions: &mut Vec<Action>) {
         let Some(session) = self.sessions.living_mut(slot) else { return };
         let old = std::mem::replace(&mut session.conn, conn);
-        session.heard.renew(now);
+        session.lease.renew(now);
         session.reported = 0;
         let (number, fence, opens) = (session.number, session.fence, self.opens);
         self.reset_elapsed_lease(slot, actions);
@@ -388,7 +388,7 @@ impl Arbiter {
     pub(super) fn renew(&mut self, now: Mono, session: SessionId, actions: &mut Vec<Action>) {
         match self.sessions.get_mut(session) {
             Some(known) => {
-                known.heard.renew(now);
+                known.lease.renew(now);
                 self.reset_elapsed_lease(session.slot, actions);
                 actions.push(Action::Renewed { session });
             }

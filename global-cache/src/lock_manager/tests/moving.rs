@@ -135,7 +135,7 @@ fn grants_move_with_their_slot() {
     // A duplicate transfer has no effect.
     both.play(&Step::Arrive { keep: false });
     both.play(&Step::Acknowledge { keep: false });
-    assert_eq!(both.groups[1].arbiter.lookup(key(0)), [(&NodeId::new("p1").unwrap(), Mode::Modify, now.1)]);
+    assert_eq!(both.groups[1].core.lookup(key(0)), [(&NodeId::new("p1").unwrap(), Mode::Modify, now.1)]);
     assert!(both.groups[0].kept.holds.is_empty(), "the previous shard has dropped it");
 }
 
@@ -165,7 +165,7 @@ fn first_shard_ends_sessions_in_all_shards() {
     both.acquire(0, 0, true, 1);
     both.play(&Step::Silent { who: 0 });
     both.wait(11_000);
-    let holders = |both: &TwoShards| both.groups[1].arbiter.lookup(key(0)).len();
+    let holders = |both: &TwoShards| both.groups[1].core.lookup(key(0)).len();
     assert_eq!(holders(&both), 1, "the eviction is not reported yet");
     both.play(&Step::PollLiving);
     both.play(&Step::DeliverLiving { keep: false });
@@ -203,7 +203,7 @@ fn slot_returning_early_has_its_latest_state() {
     both.play(&Step::Acknowledge { keep: false });
     let held = both.providers[1].grants[&0];
     let holder = (NodeId::new("p1").unwrap(), Mode::Modify, held.1);
-    assert_eq!(both.groups[0].arbiter.lookup(key(0)), [(&holder.0, holder.1, holder.2)]);
+    assert_eq!(both.groups[0].core.lookup(key(0)), [(&holder.0, holder.1, holder.2)]);
 }
 
 /// The adopting leader fails after saving part of the slot, and the transfer is repeated.
@@ -215,7 +215,7 @@ fn partial_adoption_is_completed_on_retry() {
     both.play(&Step::Give { key: 0 });
     let (_, parcel) = both.parcels[0].clone();
     let (mut actions, now) = (Vec::new(), Mono::ZERO);
-    both.groups[1].arbiter.step(now, Event::Adopt(Box::new(parcel)), &mut actions);
+    both.groups[1].core.step(now, Event::Adopt(Box::new(parcel)), &mut actions);
     for action in actions {
         if let Action::Save(save) = action
             && !matches!(save, Save::Slot { .. })
@@ -224,21 +224,21 @@ fn partial_adoption_is_completed_on_retry() {
         }
     }
     both.play(&Step::Lead { group: 1 });
-    assert!(both.groups[1].arbiter.lookup(key(0)).is_empty());
+    assert!(both.groups[1].core.lookup(key(0)).is_empty());
     both.play(&Step::Arrive { keep: false });
     both.wait(500);
     both.play(&Step::Lead { group: 1 });
-    assert_eq!(both.groups[1].arbiter.lookup(key(0)).len(), 1);
+    assert_eq!(both.groups[1].core.lookup(key(0)).len(), 1);
 }
 
 /// Providers may still reassert grants, so the slot's state is incomplete.
 #[test]
 fn no_slot_moves_during_the_grace_period() {
     let settings = Settings { saves: Saves::Grants, grace: Span::secs(5), ..settings() };
-    let mut arbiter = Arbiter::new(settings, Mono::ZERO);
+    let mut core = Arbiter::new(settings, Mono::ZERO);
     let mut parcels = |now| {
         let mut actions = Vec::new();
-        arbiter.step(now, Event::Give { slot: 7, to: "b".into() }, &mut actions);
+        core.step(now, Event::Give { slot: 7, to: "b".into() }, &mut actions);
         actions.iter().filter(|action| matches!(action, Action::Parcel(_))).count()
     };
     assert_eq!((parcels(Mono(4_999_999)), parcels(Mono(5_000_000))), (0, 1));

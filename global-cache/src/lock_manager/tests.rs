@@ -18,7 +18,7 @@ use super::*;
 
 /// The lock manager and its sessions by letter.
 struct World {
-    arbiter: Arbiter,
+    core: Arbiter,
     now: Mono,
     sessions: BTreeMap<String, SessionId>,
     names: BTreeMap<SessionId, String>,
@@ -41,7 +41,7 @@ fn key(number: u64) -> Key {
 /// `A many KEY…`, `wait MS` (ticks on the way, and everybody named after it renews), `who KEY`, `status`.
 fn check_with(settings: Settings, script: &str, expect: Expect) {
     let mut world = World {
-        arbiter: Arbiter::new(settings, Mono::ZERO),
+        core: Arbiter::new(settings, Mono::ZERO),
         now: Mono::ZERO,
         sessions: BTreeMap::new(),
         names: BTreeMap::new(),
@@ -52,7 +52,7 @@ fn check_with(settings: Settings, script: &str, expect: Expect) {
     for line in script.lines().map(str::trim) {
         let _ = writeln!(out, "> {line}");
         world.line(line, &mut out);
-        world.arbiter.check();
+        world.core.check();
     }
     expect.assert_eq(&out);
 }
@@ -67,14 +67,14 @@ impl World {
         match words[0] {
             "wait" => return self.wait(words[1].parse().unwrap(), &words[2..], out),
             "who" => {
-                let mut who = self.arbiter.lookup(key(words[1].parse().unwrap()));
+                let mut who = self.core.lookup(key(words[1].parse().unwrap()));
                 who.sort();
                 let who: String =
                     who.iter().map(|(node, mode, seq)| format!(" {node} {mode:?} {seq}")).collect();
                 return writeln!(out, " {}", if who.is_empty() { " nobody" } else { &who }).unwrap();
             }
             "status" => {
-                let Status { sessions, keys, waited_for, counts, .. } = self.arbiter.status();
+                let Status { sessions, keys, waited_for, counts, .. } = self.core.status();
                 let Counts { granted, denied, reduces, late, evicted } = counts;
                 return writeln!(
                     out,
@@ -95,10 +95,10 @@ impl World {
         let (number, mut actions): (u64, _) = (words.last().unwrap().parse().unwrap(), Vec::new());
         if words[0] == "abandon" {
             let (node, fence) = (NodeId::new(words[1]).unwrap(), Fence::new(Epoch(7), number));
-            self.arbiter.abandon(self.now, &node, fence, &mut actions);
+            self.core.abandon(self.now, &node, fence, &mut actions);
         } else {
             let storage = Storage { backend: "main".to_owned(), id: number.into() };
-            let _ = writeln!(out, "  {}", self.arbiter.skip_grace(self.now, &[storage], &mut actions));
+            let _ = writeln!(out, "  {}", self.core.skip_grace(self.now, &[storage], &mut actions));
         }
         actions.into_iter().for_each(|action| self.show(action, out));
     }
@@ -164,7 +164,7 @@ impl World {
             self.now += Span::millis(50.min(ms - (at - 1) * 50));
             for who in renewing.iter().filter(|_| at % 20 == 0) {
                 let session = self.sessions[*who];
-                self.arbiter.step(self.now, Event::Renew { session }, &mut Vec::new());
+                self.core.step(self.now, Event::Renew { session }, &mut Vec::new());
             }
             let mut text = String::new();
             self.step(Event::Tick, &mut text);
@@ -176,7 +176,7 @@ impl World {
 
     fn step(&mut self, event: Event, out: &mut String) {
         let mut actions = Vec::new();
-        self.arbiter.step(self.now, event, &mut actions);
+        self.core.step(self.now, event, &mut actions);
         for action in actions {
             self.show(action, out);
         }

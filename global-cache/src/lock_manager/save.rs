@@ -131,7 +131,7 @@ impl Arbiter {
                     self.restored.former.insert(node, PreviousSession { number, epoch, until });
                 }
                 Save::Evicted(evicted) => self.sessions.remember(evicted),
-                Save::Slot { slot, moves, place } => self.slots.put(slot, moves, place),
+                Save::Slot { slot, moves, place: state } => self.slots.put(slot, moves, state),
                 // Left over from an interrupted slot move.
                 Save::Holds { key, session, .. } if self.slots.is_elsewhere(key) => {
                     self.restored.left.push((key, session));

@@ -8,7 +8,7 @@ use wire::cache::{self, Acquire, Deny, Grant, Held, Reduce, Reduced, Refused, me
 use wire::code;
 use wire::node::{Frame, Kind, Meta};
 
-use crate::arbiter::{Evicted, FromArbiter, Mode, ToArbiter};
+use crate::global_cache_client::{Evicted, FromArbiter, Mode, ToArbiter};
 
 /// Body size at which a frame is closed, so that acquires with long keys stay well below the frame limit.
 const BODY_BYTES_MAX: usize = 256 * 1024;
@@ -75,7 +75,7 @@ pub(super) fn push(link: &Link, messages: &mut Vec<ToArbiter>) -> Result<(), Not
 }
 
 /// Decodes a frame from the global cache.
-pub(super) fn read(frame: &Frame<'_>, heard: &mut Vec<FromArbiter>) -> Result<(), Closed> {
+pub(super) fn read(frame: &Frame<'_>, received: &mut Vec<FromArbiter>) -> Result<(), Closed> {
     match frame.meta.kind {
         cache::GRANT => {
             let Grant { request, mode, must_reload, seq, version_min } =
@@ -83,20 +83,20 @@ pub(super) fn read(frame: &Frame<'_>, heard: &mut Vec<FromArbiter>) -> Result<()
             let evictions = message::Evictions::decode(frame.body).map_err(unreadable)?.evictions;
             let evicted = evictions.into_iter().map(evicted).collect::<Result<_, _>>()?;
             let (mode, must_reload) = (read_mode(mode)?, must_reload != 0);
-            heard.push(FromArbiter::Granted { request, mode, seq, must_reload, version_min, evicted });
+            received.push(FromArbiter::Granted { request, mode, seq, must_reload, version_min, evicted });
         }
         cache::DENY => {
             let Deny { request, code, retry_after_ms } = Deny::decode(frame.head).map_err(unreadable)?;
             let retry_after = Span::millis(retry_after_ms.into());
-            heard.push(FromArbiter::Denied { request, code, retry_after });
+            received.push(FromArbiter::Denied { request, code, retry_after });
         }
         cache::REDUCE => {
             let Reduce { record, seq, to, within_ms } = Reduce::decode(frame.head).map_err(unreadable)?;
             let (to, within) = (read_mode(to)?, Span::millis(within_ms.into()));
-            heard.push(FromArbiter::Reduce { record, seq, to, within });
+            received.push(FromArbiter::Reduce { record, seq, to, within });
         }
         cache::REASSERTED => cache::held(frame.body, |Held { record, seq, .. }| {
-            heard.push(FromArbiter::Reasserted { record, seq: Some(seq).filter(|seq| *seq > 0) });
+            received.push(FromArbiter::Reasserted { record, seq: Some(seq).filter(|seq| *seq > 0) });
         })
         .map_err(unreadable)?,
         kind => return Err(unreadable(format!("kind {}", kind.0))),

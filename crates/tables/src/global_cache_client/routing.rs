@@ -32,8 +32,8 @@ impl Routing {
     }
 
     /// Whether [`heard`](Self::heard) could change a route, which is rare.
-    pub fn is_news(&self, group: &str, heard: &FromArbiter) -> bool {
-        match heard {
+    pub fn is_news(&self, group: &str, received: &FromArbiter) -> bool {
+        match received {
             FromArbiter::Reduce { record, .. } => self.of_record(*record) != group,
             FromArbiter::Denied { code, .. } => *code == code::MOVED.number,
             _ => false,
@@ -41,11 +41,11 @@ impl Routing {
     }
 
     /// Learns from a message of `group`.
-    pub fn heard(&mut self, group: &str, heard: &FromArbiter) {
-        if !self.is_news(group, heard) {
+    pub fn heard(&mut self, group: &str, received: &FromArbiter) {
+        if !self.is_news(group, received) {
             return;
         }
-        match heard {
+        match received {
             FromArbiter::Reduce { record, .. } => {
                 self.asked_by.insert(slots::of(*record), group.to_owned());
             }
@@ -77,7 +77,7 @@ mod tests {
     use base::Span;
 
     use super::*;
-    use crate::arbiter::Mode;
+    use crate::global_cache_client::Mode;
 
     /// Holds: S21, D51.
     #[test]

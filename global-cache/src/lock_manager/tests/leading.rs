@@ -6,7 +6,7 @@ use super::*;
 /// A succession of leaders, each restored from its predecessor's saves.
 struct Leaders {
     settings: Settings,
-    arbiter: Arbiter,
+    core: Arbiter,
     kept: SavedState,
     now: Mono,
     conns: u64,
@@ -15,22 +15,22 @@ struct Leaders {
 impl Leaders {
     fn new(saves: Saves) -> Self {
         let settings = Settings { saves, ..settings() };
-        let arbiter = Arbiter::new(settings, Mono::ZERO);
-        Self { settings, arbiter, kept: SavedState::default(), now: Mono::ZERO, conns: 0 }
+        let core = Arbiter::new(settings, Mono::ZERO);
+        Self { settings, core, kept: SavedState::default(), now: Mono::ZERO, conns: 0 }
     }
 
     fn next(&mut self) {
         self.settings = Settings { epoch: self.settings.epoch.next(), ..self.settings };
-        self.arbiter = Arbiter::new(self.settings, self.now);
-        self.arbiter.restore(self.now, self.kept.all());
-        self.arbiter.check();
+        self.core = Arbiter::new(self.settings, self.now);
+        self.core.restore(self.now, self.kept.all());
+        self.core.check();
     }
 
     /// Steps and returns the actions other than saves.
     fn step(&mut self, event: Event) -> Vec<Action> {
         let mut actions = Vec::new();
-        self.arbiter.step(self.now, event, &mut actions);
-        self.arbiter.check();
+        self.core.step(self.now, event, &mut actions);
+        self.core.check();
         let save = |action| match action {
             Action::Save(save) => {
                 self.kept.keep(save);
@@ -77,7 +77,7 @@ impl Leaders {
     }
 
     fn who(&self, number: u64) -> usize {
-        self.arbiter.lookup(key(number)).len()
+        self.core.lookup(key(number)).len()
     }
 }
 
@@ -90,7 +90,7 @@ fn failover_keeps_grants_and_reuses_no_seq() {
     leads.modify(a, 2);
     leads.step(Event::Release { session: a, key: key(2), seq: Seq(held.seq.0 + 1), flushed: 0 });
     leads.next();
-    assert!(!leads.arbiter.status().warming);
+    assert!(!leads.core.status().warming);
     assert_eq!((leads.who(1), leads.who(2)), (1, 0));
     assert_eq!(leads.login("a"), (a, fence, false), "the session and its fencing token are unchanged");
     assert!(leads.modify(a, 3).seq > Seq(held.seq.0 + 1));
@@ -127,7 +127,7 @@ fn failovers_neither_shorten_nor_restart_leases() {
     let mut leads = Leaders::new(Saves::Grants);
     leads.login("a");
     let mut silent = 0;
-    while leads.arbiter.status().sessions > 0 {
+    while leads.core.status().sessions > 0 {
         leads.wait(3_000);
         silent += 3_000;
         leads.next();
@@ -170,10 +170,10 @@ fn reclaim_mode_opens_once_all_have_reasserted() {
     leads.next();
     let (a, ..) = leads.login("a");
     leads.step(Event::Settled { session: a });
-    assert!(leads.arbiter.status().warming);
+    assert!(leads.core.status().warming);
     let (b, ..) = leads.login("b");
     leads.step(Event::Settled { session: b });
-    assert!(!leads.arbiter.status().warming);
+    assert!(!leads.core.status().warming);
     let actions = leads.ask(a, 2, Mode::Share, None);
     let [Action::Grant { grant, .. }] = &actions[..] else { panic!("{actions:?}") };
     assert_eq!(grant.evicted, [Evicted { node: None, below: Fence::new(leads.settings.epoch, 0) }]);
@@ -191,10 +191,10 @@ fn absent_session_is_awaited_until_eviction() {
     for _ in 0..9 {
         leads.wait(1_000);
         leads.step(Event::Renew { session: a });
-        assert!(leads.arbiter.status().warming);
+        assert!(leads.core.status().warming);
     }
     leads.wait(1_100);
-    assert!(!leads.arbiter.status().warming);
+    assert!(!leads.core.status().warming);
 }
 
 /// The old incarnation's grants are freed at once and removed from the saved state gradually.

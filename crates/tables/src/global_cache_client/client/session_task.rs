@@ -20,8 +20,8 @@ use wire::code;
 use wire::node::Meta;
 
 use super::{Addresses, Groups, Shared, codec, storage_check};
-use crate::arbiter::session::{Action, Event, RedialReason, Session};
-use crate::arbiter::{ArbiterListener, FromArbiter, ToArbiter};
+use crate::global_cache_client::session::{Action, Event, RedialReason, Session};
+use crate::global_cache_client::{ArbiterListener, FromArbiter, ToArbiter};
 
 /// A later response to a renewal is of little use, since the lease counts from the send time.
 const RENEW_TIMEOUT: Duration = Duration::from_secs(4);
@@ -46,13 +46,13 @@ pub(super) struct SessionTask {
     pub last_mark: tokio::sync::Mutex<Csn>,
     pub conn: RefCell<Option<Conn>>,
     /// Messages received but not yet delivered.
-    pub heard: RefCell<Vec<FromArbiter>>,
+    pub received: RefCell<Vec<FromArbiter>>,
     /// Number of unanswered reassertions.
     pub unanswered: Cell<usize>,
     /// Minimum delay before the next dial.
     pub redial_delay: Cell<Span>,
     /// Number of members that could be the leader.
-    pub arbiters: Cell<usize>,
+    pub member_count: Cell<usize>,
     /// The leader address from the last redirect.
     pub redirect: RefCell<Option<String>>,
     /// The current session, watched by the shard connections.
@@ -70,7 +70,7 @@ enum Goodbye {
 #[derive(Clone)]
 pub(super) struct Conn {
     pub link: Link,
-    pub cut: CancellationToken,
+    pub disconnect: CancellationToken,
 }
 
 impl SessionTask {
@@ -95,10 +95,10 @@ impl SessionTask {
             checks_storage: Cell::new(false),
             last_mark: tokio::sync::Mutex::default(),
             conn: RefCell::default(),
-            heard: RefCell::default(),
+            received: RefCell::default(),
             unanswered: Cell::new(0),
             redial_delay: Cell::new(Span::ZERO),
-            arbiters: Cell::new(0),
+            member_count: Cell::new(0),
             redirect: RefCell::default(),
             held: watch::Sender::default(),
             goodbye: Cell::new(None),
@@ -109,7 +109,7 @@ impl SessionTask {
     pub async fn run<N: NetIo>(
         self: Rc<Self>,
         net: N,
-        place: Addresses,
+        endpoints: Addresses,
         groups: Option<watch::Receiver<Arc<Groups>>>,
     ) {
         let shards = async {
@@ -122,7 +122,7 @@ impl SessionTask {
             biased;
             () = self.watch() => {}
             () = shards => {}
-            () = self.connections(net.clone(), place) => {}
+            () = self.connections(net.clone(), endpoints) => {}
         }
         // A client that is dropped without logging out also loses its session.
         self.outside();
@@ -307,7 +307,7 @@ impl SessionTask {
         self.outside();
         self.redial_delay.set(after);
         if let Some(conn) = &*self.conn.borrow() {
-            conn.cut.cancel();
+            conn.disconnect.cancel();
         }
     }
 
@@ -317,13 +317,13 @@ impl SessionTask {
         self: &Rc<Self>,
         call: impl FnOnce(Rc<Self>, Link, Mono) -> F,
     ) {
-        let Some(Conn { link, cut }) = self.conn.borrow().clone() else { return };
+        let Some(Conn { link, disconnect }) = self.conn.borrow().clone() else { return };
         let call = call(self.clone(), link, self.shared.clock.now());
         let task = self.clone();
         spawn_local(async move {
             let event = tokio::select! {
                 biased;
-                () = cut.cancelled() => None,
+                () = disconnect.cancelled() => None,
                 event = call => event,
             };
             if let Some(event) = event {
@@ -334,7 +334,7 @@ impl SessionTask {
     }
 
     async fn renew(self: Rc<Self>, link: Link, sent: Mono) -> Option<Event> {
-        let several = self.arbiters.get() > 1;
+        let several = self.member_count.get() > 1;
         let timeout = if several { OVERDUE } else { RENEW_TIMEOUT };
         match link.call::<message::Done>(cache::RENEW, &message::Done {}, timeout).await {
             Ok(_) => Some(Event::Renewed { sent }),

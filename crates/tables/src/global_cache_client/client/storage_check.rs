@@ -15,7 +15,7 @@ use wire::code;
 
 use super::guard::{Guard, Mark};
 use super::session_task::SessionTask;
-use crate::arbiter::session::Event;
+use crate::global_cache_client::session::Event;
 
 /// Delay between attempts, and between polls during the grace period.
 const RETRY_DELAY: Duration = Duration::from_millis(100);

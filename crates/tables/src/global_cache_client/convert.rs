@@ -1,7 +1,7 @@
 //! Direct conversion between provider messages and the global cache's events and actions, without encoding.
 
 use base::RequestId;
-use global_cache::arbiter::{AcquireRequest, Action, Event, Key, Seq, SessionId};
+use global_cache::lock_manager::{AcquireRequest, Action, Event, Key, Seq, SessionId};
 
 use super::{FromArbiter, ToArbiter};
 
@@ -27,7 +27,7 @@ pub fn event(session: SessionId, message: ToArbiter) -> Event {
 pub fn heard(action: &Action) -> Option<(SessionId, FromArbiter)> {
     Some(match action {
         Action::Grant { session, request, grant } => {
-            let heard = FromArbiter::Granted {
+            let received = FromArbiter::Granted {
                 request: request.0,
                 mode: grant.mode,
                 seq: grant.seq.0,
@@ -35,7 +35,7 @@ pub fn heard(action: &Action) -> Option<(SessionId, FromArbiter)> {
                 version_min: grant.version_min,
                 evicted: grant.evicted.clone(),
             };
-            (*session, heard)
+            (*session, received)
         }
         Action::Deny { session, request, why, retry_after } => {
             let (request, code, retry_after) = (request.0, why.code().number, *retry_after);

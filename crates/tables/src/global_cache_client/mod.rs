@@ -8,7 +8,7 @@ pub mod session;
 
 use base::{Epoch, Fence, Mono, Span};
 use bytes::Bytes;
-pub use global_cache::arbiter::{Evicted, Mode};
+pub use global_cache::lock_manager::{Evicted, Mode};
 
 /// A message from a provider's record cache to the global cache.
 #[derive(Debug, Clone, PartialEq, Eq)]

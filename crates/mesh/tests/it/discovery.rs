@@ -36,18 +36,18 @@ async fn join(node: &str, epoch: u64) -> (Directory, Session) {
         directory: Vec::new(),
         ..NodeConfig::default()
     };
-    let directory =
+    let service_manager =
         Directory::alone(Join::new(&node_config, id(node), "provider", String::new(), Security::Simulated));
     let ((to, answers), (outbox, from)) = (mpsc::channel(64), mpsc::channel(64));
-    let joined = directory.clone();
+    let joined = service_manager.clone();
     let end = tokio::spawn(async move { session(&joined, ReceiverStream::new(answers), outbox).await });
     let mut session = Session { to, from, revision: 0, _end: end };
-    assert!(matches!(session.heard().await, To::Hello(_)));
+    assert!(matches!(session.receive().await, To::Hello(_)));
     let welcome =
         msg::Welcome { epoch, heartbeat_ms: 5_000, ttl_ms: 15_000, proto: PROTO, ..Default::default() };
     session.say(From::Welcome(welcome)).await;
-    assert_eq!(directory.epoch().await, Ok(Epoch(epoch)));
-    (directory, session)
+    assert_eq!(service_manager.epoch().await, Ok(Epoch(epoch)));
+    (service_manager, session)
 }
 
 impl Session {
@@ -55,14 +55,14 @@ impl Session {
         self.to.send(Ok(msg::FromDirectory { kind: Some(kind) })).await.unwrap();
     }
 
-    async fn heard(&mut self) -> To {
+    async fn receive(&mut self) -> To {
         self.from.recv().await.unwrap().kind.unwrap()
     }
 
     /// Returns the node's next registration.
     async fn registered(&mut self) -> Vec<msg::Service> {
         loop {
-            if let To::Register(register) = self.heard().await {
+            if let To::Register(register) = self.receive().await {
                 return register.services;
             }
         }
@@ -89,15 +89,15 @@ impl Session {
 async fn nodes_are_discovered_and_removed_once_offline() {
     here(async {
         let net = Net::default();
-        let (directory, mut listing) = join("a", 7).await;
-        directory.register(vec![node::Service { name: "module/7".into(), ..Default::default() }]);
+        let (service_manager, mut listing) = join("a", 7).await;
+        service_manager.register(vec![node::Service { name: "module/7".into(), ..Default::default() }]);
         assert_eq!(listing.registered().await.len(), 1);
-        let by_directory = Env {
-            directory: Some(directory),
+        let with_discovery = Env {
+            directory: Some(service_manager),
             extra: [("server_id".into(), "3".into())].into(),
             ..env("a", 7)
         };
-        let a = Mesh::start(net.clone(), Placement::Here, &config(1, &[]), by_directory, ()).await.unwrap();
+        let a = Mesh::start(net.clone(), Placement::Here, &config(1, &[]), with_discovery, ()).await.unwrap();
         let offered = listing.registered().await;
         let names: Vec<_> =
             offered.iter().map(|service| (service.name.as_str(), service.address.as_str())).collect();
@@ -138,10 +138,10 @@ async fn nodes_are_discovered_and_removed_once_offline() {
 async fn unexpected_node_at_a_listed_address_is_rejected() {
     here(async {
         let net = Net::default();
-        let (directory, mut listing) = join("a", 7).await;
-        let by_directory = Env { directory: Some(directory), ..env("a", 7) };
+        let (service_manager, mut listing) = join("a", 7).await;
+        let with_discovery = Env { directory: Some(service_manager), ..env("a", 7) };
         let other = net.bind(at(2)).await.unwrap();
-        let a = Mesh::start(net.clone(), Placement::Here, &config(1, &[]), by_directory, ()).await.unwrap();
+        let a = Mesh::start(net.clone(), Placement::Here, &config(1, &[]), with_discovery, ()).await.unwrap();
         listing.list(&[("b", 4, 2)]).await;
         assert_eq!(accept(&net, &other, "c", 4).await.why().await, code::IDENTITY_MISMATCH.number);
         assert_eq!((state(&a, "b"), state(&a, "c")), (Some(State::Connecting), None));
@@ -155,13 +155,13 @@ async fn unexpected_node_at_a_listed_address_is_rejected() {
 async fn newer_epoch_replaces_a_live_connection() {
     here(async {
         let net = Net::default();
-        let (directory, mut listing) = join("a", 7).await;
-        let by_directory = Env { directory: Some(directory), ..env("a", 7) };
-        let a = Mesh::start(net.clone(), Placement::Here, &config(1, &[]), by_directory, ()).await.unwrap();
+        let (service_manager, mut listing) = join("a", 7).await;
+        let with_discovery = Env { directory: Some(service_manager), ..env("a", 7) };
+        let a = Mesh::start(net.clone(), Placement::Here, &config(1, &[]), with_discovery, ()).await.unwrap();
         let _old = start(&net, "b", 4, 2, &[]).await;
         listing.list(&[("b", 4, 2)]).await;
         online(&a, "b").await;
-        net.cut(at(2));
+        net.partition(at(2));
         let _new = start(&net, "b", 5, 3, &[]).await;
         listing.list(&[("b", 5, 3)]).await;
         let listed = tokio::time::Instant::now();

@@ -139,8 +139,8 @@ impl Client {
     /// Returns the backend to give to the database. It acknowledges no write until the global cache has confirmed
     /// that `backend` is the cluster's storage and not a copy of it; see [`diverged`](Self::diverged). A global
     /// cache whose epoch is too low for the storage is asked to raise it. Call this once, before starting.
-    pub fn guard_storage(&self, backend: Arc<dyn Backend>, directory: &Directory) -> Arc<dyn Backend> {
-        let guard = self.shared.guard.get_or_init(|| Arc::new(Guard::new(&backend, directory.clone())));
+    pub fn guard_storage(&self, backend: Arc<dyn Backend>, service_manager: &Directory) -> Arc<dyn Backend> {
+        let guard = self.shared.guard.get_or_init(|| Arc::new(Guard::new(&backend, service_manager.clone())));
         Arc::new(GuardedBackend { inner: backend, guard: guard.clone() })
     }
 
@@ -193,12 +193,13 @@ impl Client {
             .lock()
             .take()
             .ok_or_else(|| io::Error::other("the global-cache client is already started"))?;
-        let Env { cluster, node, epoch, security, storages, place, .. } = env;
+        let Env { cluster, node, epoch, security, storages, place: addresses, .. } = env;
         let identity = LocalIdentity { cluster, node, role: Role::Provider, epoch, worker: 0 };
         let shared = self.shared.clone();
         let groups = self.groups.lock().take();
-        let work =
-            move || SessionTask::new(shared, listener, identity, security, storages).run(net, place, groups);
+        let work = move || {
+            SessionTask::new(shared, listener, identity, security, storages).run(net, addresses, groups)
+        };
         let (done, ended) = oneshot::channel();
         let after = |()| {
             // The receiver is gone if the client was dropped.

@@ -7,7 +7,7 @@ use std::sync::{Arc, Weak};
 
 use base::{Epoch, Fence, Generation, Mono, NodeId, Span};
 use global_cache::Arbiter as Core;
-use global_cache::arbiter::{Action, Event, SessionId, Settings};
+use global_cache::lock_manager::{Action, Event, SessionId, Settings};
 use parking_lot::Mutex;
 
 use super::convert::{event, heard};
@@ -43,7 +43,7 @@ impl std::fmt::Debug for Embedded {
 #[derive(Debug)]
 pub struct EmbeddedSession {
     this: Weak<Self>,
-    arbiter: Arc<Embedded>,
+    global_cache: Arc<Embedded>,
     node: NodeId,
     epoch: Epoch,
     login: Mutex<Login>,
@@ -75,7 +75,7 @@ impl Embedded {
     pub fn register(self: &Arc<Self>, node: NodeId, epoch: Epoch) -> Arc<EmbeddedSession> {
         Arc::new_cyclic(|this| EmbeddedSession {
             this: this.clone(),
-            arbiter: self.clone(),
+            global_cache: self.clone(),
             node,
             epoch,
             login: Mutex::default(),
@@ -133,9 +133,9 @@ impl Embedded {
                 continue;
             }
             let action = inner.actions.remove(0);
-            let Some((session, heard)) = heard(&action) else { continue };
+            let Some((session, message)) = heard(&action) else { continue };
             if let Some(listener) = inner.listeners.get(&session).and_then(Weak::upgrade) {
-                return Some((listener, vec![heard]));
+                return Some((listener, vec![message]));
             }
         }
     }
@@ -157,13 +157,13 @@ impl Inner {
 impl EmbeddedSession {
     /// Logs in and starts delivering messages to `listener`.
     pub fn open(&self, listener: &Arc<dyn ArbiterListener>) {
-        let arbiter = &self.arbiter;
+        let global_cache = &self.global_cache;
         let welcomed = {
-            let mut inner = arbiter.inner.lock();
+            let mut inner = global_cache.inner.lock();
             inner.joined += 1;
             let (conn, node, epoch) = (Generation(inner.joined), self.node.clone(), self.epoch);
             inner.welcomed = None;
-            inner.step((arbiter.clock)(), Event::Login { conn, node, epoch, storages: Vec::new() });
+            inner.step((global_cache.clock)(), Event::Login { conn, node, epoch, storages: Vec::new() });
             let welcomed = inner.welcomed.take();
             if let Some((session, _)) = welcomed {
                 inner.listeners.insert(session, Arc::downgrade(listener));
@@ -177,26 +177,26 @@ impl EmbeddedSession {
         listener.opened(fence.epoch, fence, Mono(u64::MAX));
         let mut login = self.login.lock();
         if let Login::Opening(early) = std::mem::replace(&mut *login, Login::Open(session)) {
-            arbiter.inner.lock().queued.extend(early.into_iter().map(|message| (session, message)));
+            global_cache.inner.lock().queued.extend(early.into_iter().map(|message| (session, message)));
         }
         drop(login);
-        arbiter.dispatch();
+        global_cache.dispatch();
     }
 
     /// Logs out and releases all records.
     pub fn leave(&self) {
         let Login::Open(session) = std::mem::take(&mut *self.login.lock()) else { return };
-        let mut inner = self.arbiter.inner.lock();
+        let mut inner = self.global_cache.inner.lock();
         inner.listeners.remove(&session);
-        inner.step((self.arbiter.clock)(), Event::Bye { session });
+        inner.step((self.global_cache.clock)(), Event::Bye { session });
         drop(inner);
-        self.arbiter.dispatch();
+        self.global_cache.dispatch();
     }
 
     /// Replaces an open session with a new one, which has a higher fencing token and no records.
     fn reopen(&self) {
         let Login::Open(session) = *self.login.lock() else { return };
-        let listener = self.arbiter.inner.lock().listeners.get(&session).and_then(Weak::upgrade);
+        let listener = self.global_cache.inner.lock().listeners.get(&session).and_then(Weak::upgrade);
         self.leave();
         if let Some(listener) = listener {
             // Grants may have arrived since the provider dropped its records.
@@ -213,22 +213,22 @@ impl Arbiter for EmbeddedSession {
             Login::Opening(early) => return early.append(messages),
             Login::Open(session) => *session,
         };
-        let mut inner = self.arbiter.inner.lock();
+        let mut inner = self.global_cache.inner.lock();
         inner.queued.extend(messages.drain(..).map(|message| (session, message)));
     }
 
     fn send(&self) {
-        self.arbiter.dispatch();
+        self.global_cache.dispatch();
     }
 
     fn abandon(&self) {
-        self.arbiter.inner.lock().abandoned.push(self.this.clone());
-        self.arbiter.dispatch();
+        self.global_cache.inner.lock().abandoned.push(self.this.clone());
+        self.global_cache.dispatch();
     }
 
     fn handle_fenced(&self, below: Fence) {
         // A new session would acknowledge grouped commits that can never be written.
-        if below.epoch > self.arbiter.epoch {
+        if below.epoch > self.global_cache.epoch {
             tracing::error!(node = %self.node, "failed to start a new session: a later process has taken over the storage; stop this one");
             self.leave();
         }
@@ -242,7 +242,7 @@ pub type Seat = EmbeddedSession;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::arbiter::Mode;
+    use crate::global_cache_client::Mode;
 
     /// Acquires a record while it is still learning of its session, as another thread may.
     struct Early {
@@ -281,8 +281,8 @@ mod tests {
 
     #[test]
     fn no_grant_precedes_the_start_of_its_session() {
-        let arbiter = Embedded::new(Epoch(1), Box::new(|| Mono::ZERO));
-        let session = arbiter.register(NodeId::new("game-1").unwrap(), Epoch(1));
+        let global_cache = Embedded::new(Epoch(1), Box::new(|| Mono::ZERO));
+        let session = global_cache.register(NodeId::new("game-1").unwrap(), Epoch(1));
         let early = Arc::new(Early { session: session.clone(), events: Mutex::default() });
         session.open(&(early.clone() as Arc<dyn ArbiterListener>));
         assert_eq!(*early.events.lock(), ["opened", "granted"]);

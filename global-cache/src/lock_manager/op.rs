@@ -44,46 +44,46 @@ impl Op {
 /// All pending operations. An ID is the position plus one, so 0 means none.
 #[derive(Debug, Default)]
 pub(super) struct Ops {
-    places: Vec<Option<Op>>,
+    entries: Vec<Option<Op>>,
     free: Vec<u32>,
 }
 
 impl Ops {
     pub fn len(&self) -> usize {
-        self.places.len() - self.free.len()
+        self.entries.len() - self.free.len()
     }
 
     pub fn at(&self, name: u32) -> Option<&Op> {
-        self.places.get((name as usize).checked_sub(1)?)?.as_ref()
+        self.entries.get((name as usize).checked_sub(1)?)?.as_ref()
     }
 
     pub fn at_mut(&mut self, name: u32) -> Option<&mut Op> {
-        self.places.get_mut((name as usize).checked_sub(1)?)?.as_mut()
+        self.entries.get_mut((name as usize).checked_sub(1)?)?.as_mut()
     }
 
     pub fn begin(&mut self, op: Op) -> u32 {
-        if let Some(place) = self.free.pop() {
-            self.places[place as usize] = Some(op);
-            return place + 1;
+        if let Some(index) = self.free.pop() {
+            self.entries[index as usize] = Some(op);
+            return index + 1;
         }
-        self.places.push(Some(op));
-        self.places.len() as u32
+        self.entries.push(Some(op));
+        self.entries.len() as u32
     }
 
     pub fn end(&mut self, name: u32) -> Option<Op> {
-        let place = name.checked_sub(1)?;
-        let op = self.places.get_mut(place as usize)?.take()?;
-        self.free.push(place);
+        let index = name.checked_sub(1)?;
+        let op = self.entries.get_mut(index as usize)?.take()?;
+        self.free.push(index);
         Some(op)
     }
 
     /// All IDs, in a deterministic order.
     pub fn names(&self) -> Vec<u32> {
-        (1..=self.places.len() as u32).filter(|name| self.at(*name).is_some()).collect()
+        (1..=self.entries.len() as u32).filter(|name| self.at(*name).is_some()).collect()
     }
 
     pub fn check(&self) {
-        for op in self.places.iter().flatten() {
+        for op in self.entries.iter().flatten() {
             assert!(!op.targets.is_empty(), "an operation has no holder to wait for");
             let mut asked: Vec<_> = op.waiters().map(|waiter| (waiter.session, waiter.ask.request)).collect();
             asked.sort_unstable();

@@ -75,7 +75,7 @@ struct Provider {
 }
 
 struct World {
-    arbiter: Arbiter,
+    core: Arbiter,
     settings: Settings,
     kept: SavedState,
     now: Mono,
@@ -86,9 +86,8 @@ struct World {
 impl World {
     fn new(saves: Saves) -> Self {
         let settings = Settings { waiting_max: 8, sessions_max: 200, saves, ..settings() };
-        let (arbiter, providers, kept) =
-            (Arbiter::new(settings, Mono::ZERO), Vec::new(), SavedState::default());
-        let mut world = Self { arbiter, settings, kept, now: Mono::ZERO, providers, conns: 0 };
+        let (core, providers, kept) = (Arbiter::new(settings, Mono::ZERO), Vec::new(), SavedState::default());
+        let mut world = Self { core, settings, kept, now: Mono::ZERO, providers, conns: 0 };
         for who in 0..3 {
             world.providers.push(Provider { epoch: 1, ..Provider::default() });
             world.login(who);
@@ -109,8 +108,8 @@ impl World {
             Event::Login { node, .. } => node.as_str()[1..].parse::<usize>().ok(),
             _ => None,
         };
-        self.arbiter.step(self.now, event, &mut actions);
-        self.arbiter.check();
+        self.core.step(self.now, event, &mut actions);
+        self.core.check();
         for action in actions {
             let session = match &action {
                 Action::Grant { session, .. }
@@ -254,9 +253,9 @@ impl World {
     /// Fails over: all providers reconnect, and messages in flight are lost.
     fn lead(&mut self) {
         self.settings.epoch = self.settings.epoch.next();
-        self.arbiter = Arbiter::new(self.settings, self.now);
-        self.arbiter.restore(self.now, self.kept.all());
-        self.arbiter.check();
+        self.core = Arbiter::new(self.settings, self.now);
+        self.core.restore(self.now, self.kept.all());
+        self.core.check();
         for who in 0..self.providers.len() {
             self.providers[who].inbox.clear();
             self.providers[who].open.clear();
@@ -296,7 +295,7 @@ fn play(saves: Saves, steps: &[Step]) -> Result<(), TestCaseError> {
         world.play(&Step::Bye { who });
     }
     world.play(&Step::Wait(4_000));
-    prop_assert_eq!(world.arbiter.status().keys, 0);
+    prop_assert_eq!(world.core.status().keys, 0);
     prop_assert!(world.kept.holds.is_empty(), "{:?}", world.kept.holds);
     Ok(())
 }

@@ -140,12 +140,12 @@ impl Arbiter {
         let (keys, ops) = (Keys::default(), Ops::default());
         let (counts, restored) = (Counts::default(), Restored::default());
         let slots = Slots::new(!settings.follows);
-        let mut arbiter =
+        let mut core =
             Self { settings, now, opens, open: false, seq: 0, keys, sessions, ops, counts, restored, slots };
         if settings.saves == Saves::Nothing {
-            arbiter.open(now, &mut Vec::new());
+            core.open(now, &mut Vec::new());
         }
-        arbiter
+        core
     }
 
     pub fn step(&mut self, now: Mono, event: Event, actions: &mut Vec<Action>) {
@@ -249,7 +249,7 @@ impl Arbiter {
     /// The full state as text, for model checkers: equal images behave alike. Scans every record.
     #[doc(hidden)]
     pub fn image(&self) -> String {
-        let used = (0..self.keys.places()).filter(|at| self.keys.is_used(*at));
+        let used = (0..self.keys.position_count()).filter(|at| self.keys.is_used(*at));
         let records: Vec<_> = used.map(|at| self.keys.at(at)).collect();
         format!("{} {} {records:?} {:?} {:?}", self.open, self.seq, self.sessions, self.ops)
     }
@@ -281,7 +281,7 @@ impl Arbiter {
         self.give_up_formers(now, false, actions);
         self.wake(now, actions);
         for _ in 0..self.sweeps() {
-            let Some(at) = self.sessions.sweep_next(self.keys.places()) else { break };
+            let Some(at) = self.sessions.sweep_next(self.keys.position_count()) else { break };
             if self.keys.is_used(at) {
                 self.prune(at, actions);
                 self.forget_if_empty(at);
@@ -319,7 +319,7 @@ impl Arbiter {
     /// Asserts the invariants. Scans every record.
     pub fn check(&self) {
         let mut used = 0;
-        for at in (0..self.keys.places()).filter(|at| self.keys.is_used(*at)) {
+        for at in (0..self.keys.position_count()).filter(|at| self.keys.is_used(*at)) {
             used += 1;
             let entry = self.keys.at(at);
             assert_eq!(self.keys.find(entry.key()), Some(at), "a record is found by its key");
