@@ -48,6 +48,12 @@ pub const fn kept<M: Kept>() {}
 ///
 /// assert_eq!((Score::TABLE, Score::ID, Score::DURABILITY), ("score", TableId(101), Durability::Sync));
 /// ```
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` has no table: it does not implement `Record`",
+    label = "not a record",
+    note = "add `#[derive(Record)]` and `#[record(table = \"…\", id = …, key = …)]` to it",
+    note = "for a message from a `.proto` file, write `impl_record!({Self}, table = \"…\", id = …, key = …);`"
+)]
 pub trait Record: Shape + prost::Message + Default + Clone + PartialEq + Send + Sync + 'static {
     /// The type of the table's keys.
     type Key: Key;

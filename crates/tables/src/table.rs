@@ -234,6 +234,61 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
         own::<V>(value).ok_or(Error::NotYet)
     }
 
+    /// Returns two records for modification, each `None` if it does not exist. Both are fetched in one batch.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Unfit`] if the keys are equal.
+    pub fn get_pair_mut<'t>(
+        &self,
+        tx: &'t mut Tx,
+        first: &K,
+        second: &K,
+    ) -> Result<(Option<&'t mut V>, Option<&'t mut V>), Error> {
+        let [first, second] = self.write_pair(tx, [first, second], || None)?;
+        Ok((first, second))
+    }
+
+    /// Like [`get_pair_mut`](Self::get_pair_mut), but inserts the default value for a record that does not exist.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Unfit`] if the keys are equal.
+    pub fn get_pair_or_default<'t>(
+        &self,
+        tx: &'t mut Tx,
+        first: &K,
+        second: &K,
+    ) -> Result<(&'t mut V, &'t mut V), Error> {
+        let [first, second] = self.write_pair(tx, [first, second], || Some(Arc::new(V::default())))?;
+        // The registration of tables rules out another type.
+        first.zip(second).ok_or(Error::NotYet)
+    }
+
+    /// `initial` gives the value of a record that does not exist.
+    fn write_pair<'t>(
+        &self,
+        tx: &'t mut Tx,
+        keys: [&K; 2],
+        initial: fn() -> Held,
+    ) -> Result<[Option<&'t mut V>; 2], Error> {
+        let same_key =
+            Error::Unfit { table: V::TABLE, what: "the keys of a pair are equal; compare them first" };
+        if keys[0] == keys[1] {
+            return Err(same_key);
+        }
+        // Both are requested before a cache miss ends the attempt.
+        let [first, second] = keys.map(|key| self.cell(tx, key).and_then(|cell| tx.read_to_write(cell)));
+        let indexes = [first?, second?];
+        for at in indexes {
+            if let Some(value) = tx.value(at).clone().or_else(initial) {
+                tx.begin_write(at, self.inner.meta)?;
+                *tx.value_mut(at) = Some(value);
+            }
+        }
+        Ok(tx.pair_mut(indexes).ok_or(same_key)?.map(|value| value.as_mut().and_then(own::<V>)))
+    }
+
     /// Inserts or replaces a record. Unknown fields of newer game versions are preserved only if the
     /// transaction has read the record before.
     pub fn put(&self, tx: &mut Tx, key: &K, value: V) -> Result<(), Error> {

@@ -4,6 +4,7 @@
 //! | module | purpose |
 //! |---|---|
 //! | [`shape`] | the compiled field layout of a message |
+//! | `well_known` | the shapes of protobuf's well-known types |
 //! | [`check`] | checks tables against the registered schema (a core) |
 //! | [`groups`] | checks group counts against the registered schema (a core) |
 //! | [`stored`] | the schema's stored encoding |
@@ -20,6 +21,7 @@ pub(crate) mod registration;
 pub(crate) mod registry;
 pub mod shape;
 pub mod stored;
+mod well_known;
 
 pub use check::{Refused, merge};
 pub use groups::Grouping;

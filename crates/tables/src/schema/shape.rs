@@ -177,11 +177,12 @@ pub struct Schema {
 /// }
 /// ```
 #[diagnostic::on_unimplemented(
-    message = "`{Self}` can't be inside a record: it does not implement `Shape`",
+    message = "`{Self}` can't be a record or part of one: it does not implement `Shape`",
     label = "no shape",
     note = "derive `Shape` beside `prost::Message`: `#[derive(Clone, PartialEq, prost::Message, Shape)]`",
-    note = "a message of another crate, such as a timestamp, is replaced by one of your own with the same fields: it reads \
-            the same bytes"
+    note = "for messages from `.proto` files, call `type_attribute(\".\", \"#[derive(linkstead::prelude::Shape)]\")` on the \
+            `prost_build::Config` in build.rs",
+    note = "replace a message of another crate by one of your own with the same fields: it reads the same bytes"
 )]
 pub trait Shape: 'static {
     /// Reports each field to `out`.

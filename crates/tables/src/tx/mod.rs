@@ -279,6 +279,10 @@ impl Tx {
         self.set.value_mut(at)
     }
 
+    pub(crate) fn pair_mut(&mut self, indexes: [usize; 2]) -> Option<[&mut Held; 2]> {
+        self.set.pair_mut(indexes)
+    }
+
     /// Saves the current value for rollback and marks the record as written.
     pub(crate) fn begin_write(&mut self, at: usize, meta: Meta) -> Result<(), Error> {
         if self.level != Level::Serializable {

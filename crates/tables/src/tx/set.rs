@@ -93,6 +93,12 @@ impl Set {
         &mut self.entries[at].value
     }
 
+    /// Returns `None` if the indexes are equal.
+    pub fn pair_mut(&mut self, indexes: [usize; 2]) -> Option<[&mut Held; 2]> {
+        let [first, second] = self.entries.get_disjoint_mut(indexes).ok()?;
+        Some([&mut first.value, &mut second.value])
+    }
+
     pub fn is_written(&self) -> bool {
         self.entries.iter().any(|entry| entry.written)
     }
