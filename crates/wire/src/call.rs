@@ -33,6 +33,11 @@ impl<Request, Reply> Copy for Rpc<Request, Reply> {}
 pub type Notify<Message> = Rpc<Message, ()>;
 
 /// A message that providers push to clients. `#[module(pushes(…))]` implements it.
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` cannot be pushed: no module declares it",
+    label = "not in any module's `pushes(…)`",
+    note = "add the message to one module: `#[module(id = …, pushes({Self}))]`"
+)]
 pub trait Push: prost::Message + Default {
     const TYPE_ID: TypeId;
     /// `Module.Message`, for logs.
