@@ -14,7 +14,7 @@
 //! | `error_code` | `#[derive(ErrorCode)]` |
 //! | `redirect` | parses and validates redirect methods |
 //! | `calls` | generates their code |
-//! | `record` | `#[derive(Record)]` |
+//! | `record` | `#[derive(Record)]` and `impl_record!` |
 //! | `shape` | field descriptions for `#[derive(Record)]` and `#[derive(Shape)]` |
 //! | `prost` | parses `#[prost(…)]` |
 //! | `was` | former names of tables and fields |
@@ -96,8 +96,8 @@ pub fn module(args: TokenStream, block: TokenStream) -> TokenStream {
 /// |---|---|---|
 /// | `table = "…"` | the table's name in messages and in the storage: 1 to 64 letters a to z, digits and `_`, not starting with `_`; rename it with `was` | required |
 /// | `id = 101` | the table's id in the storage and between nodes, 1 to 2147483647; never change or reuse it | required |
-/// | `key = u64` | the key type: a number, a string, an id, or a tuple of them (`linkstead::Key`) | required |
-/// | `durability = "…"` | when a commit is durable: `memory`, `grouped`, `sync` (`linkstead::Durability`) | `grouped` |
+/// | `key = u64` | the key type: a number, a string, an id, or a tuple of them (`linkstead::transactions::Key`) | required |
+/// | `durability = "…"` | when a commit is durable: `memory`, `grouped`, `sync` (`linkstead::transactions::Durability`) | `grouped` |
 /// | `was = "points"` | the table's former name; repeat it or use commas for several | never renamed |
 ///
 /// On a field, `#[record(was = "…")]` gives its former name. Nested messages derive [`macro@Shape`].
@@ -106,13 +106,30 @@ pub fn record(item: TokenStream) -> TokenStream {
     record::derived(item.into()).into()
 }
 
+/// Gives a table to a message that is generated from a `.proto` file. It takes the message, and then the
+/// arguments of [`#[derive(Record)]`](macro@Record). Write it in the crate that includes the generated code.
+///
+/// ```ignore
+/// impl_record!(messages::Score, table = "score", id = 101, key = u64);
+/// ```
+///
+/// The message and its parts need a [`macro@Shape`], which build.rs derives for all generated types:
+///
+/// ```ignore
+/// prost_build::Config::new().type_attribute(".", "#[derive(linkstead::prelude::Shape)]").compile_fds(files)?;
+/// ```
+#[proc_macro]
+pub fn impl_record(input: TokenStream) -> TokenStream {
+    record::declared(input.into()).into()
+}
+
 /// Describes a message's fields, so that it can be nested in a record. Derive it with `prost::Message` for a
 /// struct, or with `prost::Oneof` for a oneof enum. `#[record(was = "…")]` on a field or variant gives its
-/// former name.
+/// former name. On an enumeration, the derive does nothing.
 ///
 /// ```ignore
 /// #[derive(Clone, PartialEq, prost::Message, Shape)]
-/// pub struct Place { #[prost(string, tag = "1")] pub seller: String }
+/// pub struct Listing { #[prost(string, tag = "1")] pub seller: String }
 /// ```
 #[proc_macro_derive(Shape, attributes(record, prost))]
 pub fn shape(item: TokenStream) -> TokenStream {

@@ -1,4 +1,4 @@
-//! `#[derive(Record)]`: parses and validates `#[record(…)]`, and generates the `Record` and `Shape` impls.
+//! `#[derive(Record)]` and `impl_record!`: parses and validates a table's arguments, and generates the impls.
 
 use proc_macro2::{Span, TokenStream};
 use quote::{quote, quote_spanned};
@@ -54,7 +54,9 @@ pub fn derived(item: TokenStream) -> TokenStream {
             errors.push(error);
         }
     }
-    missing(&item, &arguments, &mut errors);
+    for (noun, argument) in missing(&arguments) {
+        errors.add(item.ident.span(), format!("a record's table needs {noun}: `#[record({argument})]`"));
+    }
     values(&arguments, &mut errors);
     let shape = match &item.data {
         Data::Struct(data)
@@ -65,10 +67,34 @@ pub fn derived(item: TokenStream) -> TokenStream {
         // Already reported.
         _ => TokenStream::new(),
     };
-    match expand(&item, &arguments) {
+    match expand(&item.ident.into(), &arguments) {
         Some(expanded) => errors.or(quote!(#expanded #shape)),
         None => errors.or(TokenStream::new()),
     }
+}
+
+/// Returns the `impl Record` of `impl_record!`, or every mistake. The message already has its shape.
+pub fn declared(input: TokenStream) -> TokenStream {
+    let mut errors = Errors::default();
+    let mut arguments = Arguments::default();
+    let read = |input: ParseStream<'_>| {
+        let usage = "begin with the message: `impl_record!(Score, table = \"score\", id = 101, key = u64)`";
+        let start = input.span();
+        let name = input.parse::<Path>().ok().filter(|_| input.is_empty() || input.peek(Token![,]));
+        let name = name.ok_or_else(|| Error::new(start, usage))?;
+        input.parse::<Option<Token![,]>>()?;
+        all(input, &mut arguments, &mut errors);
+        Ok(name)
+    };
+    let name = match read.parse2(input) {
+        Ok(name) => name,
+        Err(error) => return error.to_compile_error(),
+    };
+    for (noun, argument) in missing(&arguments) {
+        errors.add(name.span(), format!("a record's table needs {noun}: `{argument}`"));
+    }
+    values(&arguments, &mut errors);
+    errors.or(expand(&name, &arguments).unwrap_or_default())
 }
 
 fn kind(item: &DeriveInput, errors: &mut Errors) {
@@ -184,14 +210,11 @@ fn number(input: ParseStream<'_>) -> syn::Result<(u32, Span)> {
     Ok((number, literal.span()))
 }
 
-fn missing(item: &DeriveInput, arguments: &Arguments, errors: &mut Errors) {
-    let whys = [("table", "a name"), ("id", "a unique, permanent id"), ("key", "the type of its key")];
-    for (word, noun) in whys {
-        if !arguments.given.iter().any(|given| given == word) {
-            let text = format!("a record's table needs {noun}: `#[record({})]`", example(word));
-            errors.add(item.ident.span(), text);
-        }
-    }
+/// Returns a description and an example of each required argument that is absent.
+fn missing(arguments: &Arguments) -> impl Iterator<Item = (&'static str, &'static str)> {
+    let required = [("table", "a name"), ("id", "a unique, permanent id"), ("key", "the type of its key")];
+    let absent = required.into_iter().filter(|(word, _)| !arguments.given.iter().any(|given| given == word));
+    absent.map(|(word, noun)| (noun, example(word)))
 }
 
 fn values(arguments: &Arguments, errors: &mut Errors) {
@@ -238,9 +261,10 @@ fn variant(durability: &LitStr) -> Option<Ident> {
     Some(Ident::new(variant, Span::call_site()))
 }
 
-/// Returns `None` if a required argument is absent, which `missing` has reported.
-fn expand(item: &DeriveInput, arguments: &Arguments) -> Option<TokenStream> {
-    let (name, table, key) = (&item.ident, arguments.table.as_ref()?, arguments.key.as_ref()?);
+/// Returns `None` if a required argument is absent, which the caller has reported.
+fn expand(name: &Path, arguments: &Arguments) -> Option<TokenStream> {
+    let table = arguments.table.as_ref()?;
+    let key = arguments.key.as_ref()?;
     let (id, _) = arguments.id?;
     let path = shape::root(arguments.path.as_ref());
     let durability = match &arguments.durability {

@@ -19,6 +19,9 @@ pub fn derived(item: TokenStream) -> TokenStream {
         Ok(item) => item,
         Err(error) => return error.to_compile_error(),
     };
+    if is_enumeration(&item) {
+        return TokenStream::new();
+    }
     let mut errors = Errors::default();
     let mut path = None;
     for attr in item.attrs.iter().filter(|attr| attr.path().is_ident("record")) {
@@ -31,6 +34,13 @@ pub fn derived(item: TokenStream) -> TokenStream {
     }
     let written = implemented(&item, path.as_ref(), &mut errors);
     errors.or(written)
+}
+
+/// An enumeration needs no shape. It accepts the derive, which a build script adds to every generated type.
+fn is_enumeration(item: &DeriveInput) -> bool {
+    let Data::Enum(data) = &item.data else { return false };
+    !data.variants.is_empty()
+        && data.variants.iter().all(|variant| variant.discriminant.is_some() && variant.fields.is_empty())
 }
 
 /// With `#[derive(Shape)]` the attribute only takes `crate`, for the framework's own crates.
