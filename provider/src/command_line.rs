@@ -96,8 +96,11 @@ enum Language {
     Ts,
 }
 
-/// Runs a game's whole program, like [`Builder::run`]. `game` is called once for each provider in the
-/// process, which `dev --providers N` needs.
+/// Runs a game's whole program: parses the command line, loads the configuration, joins the cluster and serves
+/// until SIGTERM or SIGINT; a second signal stops immediately. Other subcommands: `dev`, `bots`, `check-config`,
+/// `print-config`, `protocols`, `types`, `version`.
+///
+/// `game` is called once for each provider in the process. Tests start their cluster from the same function.
 ///
 /// ```no_run
 /// # struct Chat;
@@ -114,7 +117,8 @@ enum Language {
 ///
 /// # Errors
 ///
-/// As [`Builder::run`].
+/// Fails if the provider cannot start or its shutdown times out. A configuration error is printed, and exits the
+/// process with code 2.
 pub async fn run(game: impl Fn() -> Builder + Send + Sync + 'static) -> Result<()> {
     let mut builder = game();
     builder.program.factory = Some(Arc::new(game));
@@ -122,16 +126,8 @@ pub async fn run(game: impl Fn() -> Builder + Send + Sync + 'static) -> Result<(
 }
 
 impl Builder {
-    /// Runs the whole program: parses the command line, loads the configuration, joins the cluster and serves
-    /// until SIGTERM or SIGINT; a second signal stops immediately. Other subcommands: `dev`, `bots`,
-    /// `check-config`, `print-config`, `protocols`, `types js`, `version`.
-    ///
-    /// A builder makes one provider, so `dev --providers N` needs [`linkstead::run`](crate::run) instead.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the provider cannot start or its shutdown times out. A configuration error is printed, and
-    /// exits the process with code 2.
+    /// The older form of [`run`]. A builder makes one provider, so it does not support `dev --providers N`.
+    #[doc(hidden)]
     pub async fn run(mut self) -> Result<()> {
         let cli = Cli::read().unwrap_or_else(|error| error.exit());
         let shows_config = matches!(cli.command, Some(Command::CheckConfig | Command::PrintConfig));

@@ -2,10 +2,11 @@
 //! requests.
 //!
 //! A module is a type with an `impl` block under [`#[module]`](macro@module); each `#[handler]` in it serves
-//! one kind of client request. [`provider`] builds a program from modules.
+//! one kind of client request. [`provider`] collects the modules, and [`run`] makes them a program. The
+//! [`prelude`] has the items that a typical module needs, and the other modules have the rest, by topic.
 //!
 //! ```no_run
-//! use linkstead::{Cx, Result, module};
+//! use linkstead::prelude::*;
 //!
 //! #[derive(Clone, PartialEq, prost::Message)]
 //! pub struct Post { #[prost(string, tag = "1")] pub text: String }
@@ -24,9 +25,13 @@
 //!     }
 //! }
 //!
+//! fn provider() -> Builder {
+//!     linkstead::provider("chat").module(|_| Ok(Chat))
+//! }
+//!
 //! #[tokio::main]
 //! async fn main() -> Result<()> {
-//!     linkstead::provider("chat").module(|_| Ok(Chat)).run().await
+//!     linkstead::run(provider).await
 //! }
 //! ```
 //!
@@ -42,7 +47,7 @@
 extern crate self as linkstead;
 
 // A folder imports only from those before it: bean, shared, records, types, gateway, api, presence, redirect, tx, timers,
-// functions, dispatch, runtime, dev, testing, command_line.
+// functions, dispatch, runtime, dev, testing, command_line, topics, old_paths.
 mod api;
 pub mod bean;
 mod command_line;
@@ -52,6 +57,7 @@ pub mod dev;
 mod dispatch;
 mod functions;
 mod gateway;
+mod old_paths;
 mod presence;
 mod records;
 mod redirect;
@@ -62,91 +68,37 @@ pub mod sim;
 #[cfg(feature = "dev")]
 pub mod testing;
 mod timers;
+mod topics;
 mod tx;
 mod types;
 
 pub use api::cx::Cx;
-pub use api::links::Links;
-pub use base::{Account, AppVersion, Epoch, LinkSid, NodeId, Role, Secret, ServerId};
-pub use bean::Bean;
 /// The Rust client and bots, so that a game's tests and load tests need no second dependency.
 pub use client;
-pub use client::{ErrorCode, GameCode};
+pub use client::ErrorCode;
 pub use command_line::run;
-pub use dispatch::interceptor::{Interceptor, Outcome};
-pub use dispatch::methods::{Methods, Redirected};
-pub use dispatch::module::{Handlers, Module, Payload};
-pub use functions::call::GmCall;
-pub use gateway::auth::{AuthRequest, Authenticator};
-pub use gateway::broadcast::{Audience, BroadcastReport};
-pub use gateway::delivery::LinkCheck;
-pub use gateway::dial_plan::Linkd;
-pub use gateway::disable::Acknowledged;
-pub use gateway::link_ref::LinkRef;
-pub use gateway::online::Online;
-pub use gateway::{dial_plan as linkds, kick_tracker as kicks, load, request_queue as sessions};
-#[cfg(feature = "cluster")]
-pub use mesh::{Config as MeshConfig, Dial, Failure, Registration, Service, State as NodeState};
-pub use node::Directory;
-pub use node::config::BadSetting;
-pub use presence::handle::{ChannelMember, Presence, Recipient};
-pub use presence::hooks::{LogoutReason, SessionHooks, SessionInfo};
-pub use redirect::{Answer, Answers, Argument, Caller, Calls};
+#[doc(hidden)]
+pub use old_paths::*;
 pub use redirect_macros::{
-    Bean, ErrorCode, every, gm_function, handler, module, on_broken, on_start, on_stop, redirect_all,
+    ErrorCode, every, gm_function, handler, module, on_broken, on_start, on_stop, redirect_all,
     redirect_hash, redirect_to_server,
 };
-#[cfg(feature = "cluster")]
-pub use runtime::cluster::Nodes;
-pub use runtime::functions::local::FunctionCall;
-pub use runtime::handle::{Running, Status};
-pub use runtime::operator::Operator;
-pub use runtime::program::Root;
-pub use runtime::setup::{OnlineHandle, Setup};
-pub use runtime::start::{Builder, Env, Linkds};
-pub use runtime::transmit::Action;
-pub use shared::config::{Choice, Config, ModuleConfig, Overload, PRESETS};
-pub use shared::control_config::ControlConfig;
-pub use shared::descriptor::{Descriptor, Protocol};
+pub use runtime::setup::Setup;
+pub use runtime::start::Builder;
 pub use shared::error::{Error, Result};
-pub use shared::method::{Method, RedirectMode};
-pub use shared::overload;
-pub use shared::records_config::{Arbiter, BackendKind, RecordsConfig};
-pub use shared::start_error::StartError;
-pub use tables::history;
-pub use tables::rank::{Rank, Score, Scored, Standing, Top};
-pub use tables::{AutoKey, Changed, Db, Durability, EntryId, Key, Outbox, Record, Shape, Table, TableId};
-pub use tables::{GameClock, Groups, Leaderboard, LeaderboardConfig};
-pub use tables::{Level as Isolation, Options as TxOptions};
-pub use timers::durable::{Fired, Timer, TimerId};
-pub use tx::Tx;
-pub use types::TypesError;
-pub use wire::code;
-pub use wire::{Code, Level, Notify, Push, Rpc};
-
-// The remaining types that occur in public signatures.
-pub use base::id::IdError;
-pub use base::{Blame, ModuleId, Mono, ProtocolId, Retry, Span, TypeId};
 #[cfg(feature = "cluster")]
-pub use mesh::{Error as MeshError, Node, StartError as MeshStartError};
-pub use net::dial::Backoff;
-pub use net::{NetIo, Security, Tcp};
-pub use node::Shutdown;
-pub use node::config::{NodeConfig, Preset, Problem, Size, Time};
-pub use node::directory::JoinError;
-pub use node::lifecycle::{BadBudgets, Budgets};
-pub use node::telemetry::TelemetryError;
-pub use tables::scan::Prefix;
-pub use tables::tx::{Attempt, Committed, Savepoint};
-pub use tables::{Backend, BackendError, OpenError};
-pub use tables::{Error as DbError, Settings as DbSettings, Status as DbStatus, Tx as DbTx};
-pub use tokio_util::sync::CancellationToken;
+pub use topics::named_services;
+pub use topics::{
+    authentication, embedding, identifiers, players, prelude, ranks, redirects, requests, scheduling,
+    transactions,
+};
+pub use tx::Tx;
+pub use wire::code;
 
 // The libraries whose types occur in public signatures, in the versions that this crate uses.
 /// The crate `axum`, for [`Builder::http`]. Under its own name, a glob import would clash with another version.
 pub use axum as routes;
 pub use prost;
-pub use schemars::JsonSchema;
 pub use serde;
 pub use serde_json;
 pub use tokio;
@@ -158,15 +110,6 @@ pub mod crates {
     pub use mesh;
     pub use {base, net, node, tables, wire};
 }
-
-/// Another name for [`BroadcastReport`].
-pub use BroadcastReport as Reached;
-/// Another name for [`LinkCheck`].
-pub use LinkCheck as Checked;
-/// Another name for [`Rank`].
-pub use Rank as Place;
-/// Another name for [`RedirectMode`].
-pub use RedirectMode as Way;
 
 /// Authoritative matches that survive the death of their host. Implement [`Match`](arena::Match), add it with
 /// [`Builder::matches`], and allocate matches through [`Setup::arena`].
@@ -182,9 +125,9 @@ pub mod arena {
 /// Game-master functions, which operators call through the control plane. See [`macro@gm_function`].
 ///
 /// ```
-/// use linkstead::gm::schemars;
+/// use linkstead::gm::{GmCall, JsonSchema, schemars};
+/// use linkstead::prelude::*;
 /// use linkstead::serde::Deserialize;
-/// use linkstead::{Cx, GmCall, JsonSchema, Result, module};
 ///
 /// #[derive(Deserialize, JsonSchema)]
 /// #[serde(crate = "linkstead::serde")]
@@ -209,9 +152,11 @@ pub mod gm {
     pub use ::agent::protocol::{Caller, Cause, Failure, Function, Risk};
     /// The crate that `#[derive(JsonSchema)]` needs in scope.
     pub use ::schemars;
+    pub use ::schemars::JsonSchema;
 
-    pub use crate::functions::call::Progress;
+    pub use crate::functions::call::{GmCall, Progress};
     pub use crate::functions::entry::{Input, Output};
+    pub use crate::runtime::functions::local::FunctionCall;
 }
 
 /// Types for a game's own [settings](Builder::settings).

@@ -26,7 +26,7 @@ use crate::shared::metrics::Drop;
 /// Pushes are sent immediately and in order, all before the reply.
 ///
 /// ```
-/// use linkstead::{Cx, Error, Result, Role, module};
+/// use linkstead::prelude::*;
 ///
 /// #[derive(Clone, PartialEq, prost::Message)]
 /// pub struct Enter { #[prost(uint64, tag = "1")] pub role: u64 }
@@ -42,7 +42,7 @@ use crate::shared::metrics::Drop;
 ///         if request.role == 0 {
 ///             return Err(Error::code(1, "choose a role"));
 ///         }
-///         cx.set_role(Some(Role(request.role)))?;
+///         cx.change_role(Some(Role(request.role))).await?;
 ///         cx.push(&Welcome { text: format!("welcome, {}", cx.account()) })
 ///     }
 /// }
@@ -190,8 +190,8 @@ impl Cx {
         self.links().kick(link, code, text).await
     }
 
-    /// Logs a role in on this session, or out with `None`. Every linkd decision and provider that sees a
-    /// later message of this session sees the new role.
+    /// Logs a role in, or out with `None`, in a game without cluster-wide sessions. Every linkd decision and
+    /// provider that sees a later message of this session sees the new role.
     ///
     /// # Errors
     ///
@@ -200,7 +200,8 @@ impl Cx {
     /// [`Tx::set_role`](crate::Tx::set_role).
     pub fn set_role(&self, role: Option<Role>) -> Result<()> {
         if self.session().is_some() && self.gateways().presence.get().is_some() {
-            let text = "`Cx::set_role` cannot change a cluster-wide session; use `Cx::change_role` or `Tx::set_role`";
+            let text = "`Cx::set_role` cannot change a cluster-wide session; \
+                        call `cx.change_role(role).await`, or `tx.set_role(role)` in a transaction";
             return Err(Error::framework(&code::EXCEPTION, text));
         }
         self.send_role(role)

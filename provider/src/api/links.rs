@@ -19,11 +19,11 @@ use crate::shared::metrics::Drop;
 ///
 /// ```no_run
 /// # #[derive(Clone, PartialEq, prost::Message)] struct Tick {}
-/// # impl linkstead::Push for Tick {
+/// # impl linkstead::requests::Push for Tick {
 /// #     const TYPE_ID: linkstead::private::TypeId = linkstead::private::type_id(1, 1);
 /// #     const NAME: &'static str = "Clock.Tick";
 /// # }
-/// # async fn example(links: linkstead::Links, guest: linkstead::LinkRef) -> linkstead::Result<()> {
+/// # async fn example(links: linkstead::players::Links, guest: linkstead::players::LinkRef) -> linkstead::Result<()> {
 /// links.push_to(&guest, &Tick {})?;
 /// links.kick(&guest, 3, "closing time").await?;
 /// links.broadcast(&Tick {});

@@ -2,5 +2,6 @@
 
 pub(crate) mod call_context;
 pub(crate) mod cx;
+pub(crate) mod db;
 pub(crate) mod links;
 mod session_data;

@@ -14,7 +14,7 @@ impl Cx {
     /// it, and it is dropped after the `#[on_broken]` hooks.
     ///
     /// ```
-    /// # use linkstead::{Cx, Result};
+    /// # use linkstead::prelude::*;
     /// struct Language(String);
     ///
     /// fn choose(cx: &Cx) -> Result<()> {

@@ -4,6 +4,7 @@ mod reader;
 mod values;
 
 pub use reader::Reader;
+pub use redirect_macros::Bean;
 pub use values::{Dynamic, Value};
 use wire::varint;
 

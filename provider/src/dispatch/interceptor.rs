@@ -22,7 +22,8 @@ use crate::shared::game_codes::GameCodes;
 /// transaction and its retries, and not for redirect methods. Like a handler, it must not block.
 ///
 /// ```
-/// use linkstead::{Cx, Error, Interceptor, Outcome, Protocol, Result};
+/// use linkstead::prelude::*;
+/// use linkstead::requests::{Interceptor, Outcome, Protocol};
 ///
 /// struct NeedsRole;
 ///

@@ -11,6 +11,7 @@ use super::module::{Entry, Handlers, Hook, LifecycleHook, Module};
 use super::{bans, ranges, sessions};
 use crate::api::cx::Cx;
 use crate::functions::entry;
+use crate::gateway::auth::AuthHandler;
 use crate::gateway::connection::ModuleHooks;
 use crate::gateway::job;
 use crate::gateway::session::Session;
@@ -59,6 +60,8 @@ pub(crate) struct Table {
     pub methods: MethodTable,
     /// Set before the first module, if the game enables cluster-wide sessions.
     pub presence: Option<Arc<Service>>,
+    /// The game's authenticator, which lives as long as its modules.
+    pub auth_handler: Option<Arc<AuthHandler>>,
     /// The protocols that run without the fence of cluster-wide sessions.
     pub unfenced: Vec<TypeId>,
 }

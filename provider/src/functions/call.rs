@@ -15,7 +15,8 @@ const LOCAL_LINES_MAX: usize = 10_000;
 /// go nowhere, and the call is never cancelled.
 ///
 /// ```
-/// use linkstead::{Cx, GmCall, Result, module};
+/// use linkstead::gm::GmCall;
+/// use linkstead::prelude::*;
 ///
 /// struct Archive;
 ///

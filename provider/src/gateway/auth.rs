@@ -2,7 +2,7 @@
 
 use std::future::Future;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use base::{Account, AppVersion, Secret};
@@ -43,7 +43,8 @@ pub struct AuthRequest {
 /// [`Error::Framework`] is passed on if the client is at fault.
 ///
 /// ```
-/// use linkstead::{Account, AuthRequest, Authenticator, Error, Result, module};
+/// use linkstead::authentication::{AuthRequest, Authenticator};
+/// use linkstead::prelude::*;
 ///
 /// struct Passwords;
 ///
@@ -58,7 +59,7 @@ pub struct AuthRequest {
 ///
 /// # struct Cave;
 /// # #[module(id = 1)] impl Cave {}
-/// let game = linkstead::provider("game").authenticator(Passwords).module(|_| Ok(Cave));
+/// let game = linkstead::provider("game").authenticator_with(|_| Ok(Passwords)).module(|_| Ok(Cave));
 /// ```
 pub trait Authenticator: Send + Sync + 'static {
     /// Returns the account that the credential proves. Calls may run concurrently. On timeout the future is
@@ -69,9 +70,8 @@ pub trait Authenticator: Send + Sync + 'static {
 type AuthFuture = Pin<Box<dyn Future<Output = Result<Account>> + Send>>;
 
 /// A type-erased authenticator with its concurrency limit.
-#[derive(Clone)]
 pub(crate) struct AuthHandler {
-    auth_handler: Arc<dyn Fn(AuthRequest) -> AuthFuture + Send + Sync>,
+    auth_handler: Box<dyn Fn(AuthRequest) -> AuthFuture + Send + Sync>,
     running: Arc<Semaphore>,
 }
 
@@ -82,7 +82,7 @@ impl AuthHandler {
             let authenticator = authenticator.clone();
             Box::pin(async move { authenticator.authenticate(request).await })
         };
-        Self { auth_handler: Arc::new(auth_handler), running: Arc::new(Semaphore::new(RUNNING_MAX)) }
+        Self { auth_handler: Box::new(auth_handler), running: Arc::new(Semaphore::new(RUNNING_MAX)) }
     }
 }
 
@@ -93,7 +93,7 @@ pub(crate) fn authenticate(gateways: &Arc<Gateways>, link: &Link, frame: &Frame<
         // Queueing fails only on a closing connection, which the gateway notices.
         let _ = link.refuse(call, code, text);
     };
-    let Some(auth_handler) = &gateways.auth_handler else {
+    let Some(auth_handler) = gateways.auth_handler.get().and_then(Weak::upgrade) else {
         return refuse(&code::ROLE_VIOLATION, "this provider has no authenticator");
     };
     let Some(request) = read(frame.body) else {

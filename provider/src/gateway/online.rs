@@ -11,7 +11,7 @@ use super::link_ref::LinkRef;
 ///
 /// ```no_run
 /// # fn example(cx: &linkstead::Cx) {
-/// use linkstead::Account;
+/// use linkstead::prelude::*;
 ///
 /// let online = cx.online();
 /// let friend = Account::new("alice").ok().and_then(|alice| online.account(&alice));

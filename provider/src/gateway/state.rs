@@ -20,8 +20,8 @@ use crate::shared::common::Common;
 pub(crate) struct Gateways {
     pub common: Arc<Common>,
     pub online: Online,
-    /// The game's authenticator, if any.
-    pub auth_handler: Option<AuthHandler>,
+    /// The game's authenticator, if any. The dispatch table owns it, because it may hold handles to this state.
+    pub auth_handler: OnceLock<Weak<AuthHandler>>,
     /// The service of cluster-wide sessions, if the game enables them. The dispatch table owns it.
     pub presence: OnceLock<Weak<dyn Any + Send + Sync>>,
     pub conns: ConnectionRegistry,
@@ -47,10 +47,10 @@ pub(crate) struct Gateways {
 }
 
 impl Gateways {
-    pub fn new(common: Arc<Common>, auth_handler: Option<AuthHandler>, movable: Vec<i32>) -> Arc<Self> {
+    pub fn new(common: Arc<Common>, movable: Vec<i32>) -> Arc<Self> {
         Arc::new(Self {
             online: Online::default(),
-            auth_handler,
+            auth_handler: OnceLock::new(),
             presence: OnceLock::new(),
             conns: ConnectionRegistry::default(),
             closed: AtomicBool::new(common.config.initially_disabled),
@@ -74,7 +74,7 @@ impl Gateways {
             disabled,
             region: self.common.config.region.clone(),
             prefix: self.common.config.prefix.clone(),
-            authenticator: self.auth_handler.is_some(),
+            authenticator: self.auth_handler.get().is_some(),
         }
     }
 

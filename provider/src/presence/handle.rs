@@ -27,7 +27,8 @@ use crate::shared::error::{Error, Result};
 /// with `?`, like those of a table.
 ///
 /// ```
-/// use linkstead::{Account, DbTx, Presence, Push, Result};
+/// use linkstead::prelude::*;
+/// use linkstead::requests::Push;
 ///
 /// fn invite(presence: &Presence, tx: &mut DbTx, friend: &Account, welcome: &impl Push) -> Result<bool> {
 ///     presence.join(tx, friend, "party/7")?;

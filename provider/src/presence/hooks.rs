@@ -66,7 +66,8 @@ pub enum LogoutReason {
 /// undoes only the hook's own changes.
 ///
 /// ```
-/// use linkstead::{DbTx, Presence, Result, SessionHooks, SessionInfo};
+/// use linkstead::players::{SessionHooks, SessionInfo};
+/// use linkstead::prelude::*;
 ///
 /// struct Lobby { presence: Presence }
 ///

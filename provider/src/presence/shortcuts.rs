@@ -159,13 +159,15 @@ impl Cx {
     }
 
     /// Logs a role in on this session, or out with `None`, and runs the role hooks. Another session that has the
-    /// role ends. It replaces [`set_role`](Self::set_role) in a game with cluster-wide sessions.
+    /// role ends. Without cluster-wide sessions, it is the same as [`set_role`](Self::set_role).
     ///
     /// # Errors
     ///
     /// The error of the `role_login` hook; `SESSION_REPLACED` or `SESSION_ENDED`; `UNKNOWN_SESSION` in a call.
     pub async fn change_role(&self, role: Option<Role>) -> Result<()> {
-        let Some(session) = self.session() else { return self.send_role(role) };
+        let Some(session) = self.session().filter(|_| self.has_sessions()) else {
+            return self.send_role(role);
+        };
         self.in_session(|service, tx| service.set_role(tx, &session.account, &session.link(), role)).await?;
         session.set_role(role)
     }

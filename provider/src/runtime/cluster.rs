@@ -27,7 +27,7 @@ use crate::shared::start_error::StartError;
 /// [`Setup::nodes`](crate::Setup::nodes).
 ///
 /// ```no_run
-/// # async fn example(nodes: linkstead::Nodes) -> linkstead::Result<()> {
+/// # async fn example(nodes: linkstead::named_services::Nodes) -> linkstead::Result<()> {
 /// use std::time::Duration;
 ///
 /// // Every node that offers it, including this provider.

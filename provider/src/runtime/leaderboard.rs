@@ -11,7 +11,8 @@ impl Setup {
     /// holds scores with a different number of groups; `linkstead regroup` changes that number.
     ///
     /// ```
-    /// use linkstead::{Cx, Leaderboard, LeaderboardConfig, Result, Tx, module};
+    /// use linkstead::prelude::*;
+    /// use linkstead::ranks::{Leaderboard, LeaderboardConfig};
     ///
     /// #[derive(Clone, PartialEq, prost::Message)]
     /// pub struct Submit { #[prost(int64, tag = "1")] pub points: i64 }

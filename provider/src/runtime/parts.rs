@@ -7,7 +7,6 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use super::matches::Matches;
-use crate::gateway::auth::AuthHandler;
 use crate::gateway::state::Gateways;
 use crate::records::Records;
 use crate::redirect::Redirects;
@@ -37,8 +36,8 @@ pub(crate) struct Parts {
 }
 
 impl Parts {
-    pub fn new(common: Arc<Common>, auth_handler: Option<AuthHandler>, movable: Vec<i32>) -> Arc<Self> {
-        let gateways = Gateways::new(common.clone(), auth_handler, movable);
+    pub fn new(common: Arc<Common>, movable: Vec<i32>) -> Arc<Self> {
+        let gateways = Gateways::new(common.clone(), movable);
         Arc::new(Self {
             common,
             redirects: Redirects::new(gateways.clone()),

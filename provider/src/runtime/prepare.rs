@@ -20,13 +20,15 @@ use crate::shared::error::Error;
 use crate::shared::records_config::Arbiter;
 use crate::shared::start_error::StartError;
 
-/// Builds a module and adds it to the table.
+/// Builds a module or another part of a provider, and adds it to the table.
 pub(crate) type Make = Box<dyn FnOnce(&Setup, &mut Table) -> Result<(), StartError> + Send>;
 /// Builds an interceptor and adds it to the list.
 pub(crate) type MakeInterceptor = Box<dyn FnOnce(&Setup, &mut Interceptors) -> Result<(), Error> + Send>;
 
 /// The inputs of [`prepare`].
 pub(super) struct Plan {
+    /// These open the sessions and match hosts before any of the game's code gets a `Setup`.
+    pub opens: Vec<Make>,
     pub makes: Vec<Make>,
     pub interceptors: Vec<MakeInterceptor>,
     pub storage: Option<Arc<dyn Backend>>,
@@ -75,7 +77,11 @@ pub(super) async fn prepare<N: NetIo>(
 
 fn build(plan: Plan, parts: &Arc<Parts>) -> Result<Table, StartError> {
     let setup = Setup::new(parts.clone(), plan.storage);
-    let (mut table, mut interceptors) = (Table::default(), Interceptors::default());
+    let mut table = Table::default();
+    for open in plan.opens {
+        open(&setup, &mut table)?;
+    }
+    let mut interceptors = Interceptors::default();
     for make in plan.interceptors {
         let failed =
             |error: Error| StartError::Module { name: "with an interceptor", why: error.to_string() };

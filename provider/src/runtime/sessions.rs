@@ -30,11 +30,9 @@ const EXTRA_PRIVATE: &str = "private_records";
 /// Interval between looks at the list of providers.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-type Build = Box<dyn FnOnce(&Setup) -> Result<Box<dyn SessionHooks>> + Send>;
-
 /// Builds the game's hooks.
 pub(crate) struct MakeHooks {
-    build: Build,
+    pub make: Make,
     only_if_shared: bool,
 }
 
@@ -60,8 +58,14 @@ impl Builder {
         mut self,
         make: impl FnOnce(&Setup) -> Result<H> + Send + 'static,
     ) -> Self {
-        let build: Build = Box::new(move |setup| Ok(Box::new(make(setup)?)));
-        self.sessions = Some(MakeHooks { build, only_if_shared: false });
+        let make: Make = Box::new(move |setup, table| {
+            let hooks = make(setup).map_err(|error| failed(&error))?;
+            let service =
+                table.presence.as_ref().expect("the sessions are opened before their hooks are built");
+            service.hooks.get_or_init(|| Box::new(hooks));
+            Ok(())
+        });
+        self.sessions = Some(MakeHooks { make, only_if_shared: false });
         self
     }
 
@@ -94,21 +98,22 @@ impl Setup {
     }
 }
 
-/// Returns the step that must precede the game's modules.
-pub(super) fn make(hooks: MakeHooks, config: &Config, modules: &[Descriptor]) -> Make {
+/// Returns the step that opens the sessions, without their hooks.
+pub(super) fn open(config: &Config, modules: &[Descriptor]) -> Make {
     // The home also gets the static modules, so it is chosen as their provider would be. No role exists at a login.
     let choices: Vec<_> = modules.iter().filter(|it| !it.dynamic).map(|it| choice_of(config, it)).collect();
     Box::new(move |setup, table| {
         let candidates = if setup.parts.common.game.sessions.route_by_role { choices.len() } else { 1 };
         let choice = choices.into_iter().take(candidates).find(|choice| *choice != Choice::HashRole.as_str());
-        let failed = |why: &dyn ToString| StartError::Module { name: "with sessions", why: why.to_string() };
         let db = setup.db().map_err(|error| failed(&error))?;
         let service = Service::open(&setup.parts.gateways, db).map_err(|error| failed(&error))?;
-        let hooks = (hooks.build)(setup).map_err(|error| failed(&error))?;
-        service.hooks.get_or_init(|| hooks);
         table.enable_sessions(service, choice);
         Ok(())
     })
+}
+
+fn failed(why: &dyn ToString) -> StartError {
+    StartError::Module { name: "with sessions", why: why.to_string() }
 }
 
 /// Makes the static `hash_role` modules dynamic, so that a login does not bind them, or warns that it does.

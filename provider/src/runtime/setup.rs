@@ -20,10 +20,11 @@ use crate::redirect::Calls;
 use crate::shared::descriptor::Descriptor;
 use crate::shared::error::{Error, Result};
 
-/// Provides tables, handles and identity to a module while it is built.
+/// Provides tables, handles and identity to a part of a game while it is built: a module, the authenticator,
+/// session hooks, match hooks, an interceptor or HTTP routes.
 ///
 /// ```no_run
-/// # struct Clock { links: linkstead::Links }
+/// # struct Clock { links: linkstead::players::Links }
 /// # #[linkstead::module(id = 1)] impl Clock {}
 /// linkstead::provider("clock").module(|setup| Ok(Clock { links: setup.links() }));
 /// ```
@@ -105,7 +106,7 @@ impl Setup {
     /// Returns the caller type for the redirect methods of this or another module.
     ///
     /// ```
-    /// use linkstead::{Result, Tx, module};
+    /// use linkstead::prelude::*;
     /// # #[derive(Clone, PartialEq, prost::Message)] pub struct Submit { #[prost(uint64, tag = "1")] pub score: u64 }
     ///
     /// pub struct Rank {

@@ -101,6 +101,9 @@ impl Env {
 }
 
 /// Builds a provider. Create it with [`provider`](crate::provider).
+///
+/// Each part is built from a [`Setup`], which offers the same tables, arenas and sessions in any order of the
+/// calls.
 pub struct Builder {
     pub(crate) name: String,
     pub(crate) makes: Vec<Make>,
@@ -114,7 +117,7 @@ pub struct Builder {
     interceptors: Vec<MakeInterceptor>,
     /// The message descriptors, for the `types` subcommand.
     pub(crate) descriptors: Option<&'static [u8]>,
-    auth_handler: Option<AuthHandler>,
+    authenticator: Option<Make>,
     /// Set if the game enables cluster-wide sessions.
     pub(crate) sessions: Option<MakeHooks>,
     /// Each is also in `modules`.
@@ -133,7 +136,7 @@ impl Builder {
             movable: Vec::new(),
             interceptors: Vec::new(),
             descriptors: None,
-            auth_handler: None,
+            authenticator: None,
             sessions: None,
             match_types: Vec::new(),
         }
@@ -166,18 +169,34 @@ impl Builder {
         self
     }
 
-    /// Sets the authenticator for gateways with `linkd.auth = "module"`, replacing any earlier one.
-    pub fn authenticator(mut self, authenticator: impl Authenticator) -> Self {
-        self.auth_handler = Some(AuthHandler::new(authenticator));
+    /// Sets the [`Authenticator`] for gateways with `linkd.auth = "module"`, replacing any earlier one. `make` builds
+    /// it once at the start, and its error fails the start.
+    pub fn authenticator_with<A: Authenticator>(
+        mut self,
+        make: impl FnOnce(&Setup) -> Result<A> + Send + 'static,
+    ) -> Self {
+        self.authenticator = Some(Box::new(move |setup, table| {
+            let name = "with an authenticator";
+            let made = make(setup).map_err(|error| StartError::Module { name, why: error.to_string() })?;
+            let handler = table.auth_handler.insert(Arc::new(AuthHandler::new(made)));
+            setup.parts.gateways.auth_handler.get_or_init(|| Arc::downgrade(handler));
+            Ok(())
+        }));
         self
+    }
+
+    /// Like [`authenticator_with`](Self::authenticator_with), for an authenticator that needs no [`Setup`].
+    pub fn authenticator(self, authenticator: impl Authenticator) -> Self {
+        self.authenticator_with(|_| Ok(authenticator))
     }
 
     /// Starts the provider in the caller's process. Waits for an epoch from the service manager, but not for
     /// linkds. `cancel` stops it immediately; [`Running::stop`] stops it gracefully.
     ///
     /// ```no_run
-    /// # async fn example(directory: linkstead::Directory) -> linkstead::Result<()> {
-    /// use linkstead::{Config, Env, Linkds, NodeId};
+    /// # async fn example(directory: linkstead::embedding::Directory) -> linkstead::Result<()> {
+    /// use linkstead::embedding::{Config, Env, Linkds};
+    /// use linkstead::identifiers::NodeId;
     ///
     /// let node = NodeId::new("game-1").expect("a plain name");
     /// let env = Env::new("test", node, Linkds::Directory(directory));
@@ -239,21 +258,23 @@ impl Builder {
         let Env { cluster, node, reconnect, budgets, security, linkds, storage } = env;
         let scope = self.game.control.scope(&self.name, &cluster)?;
         let (directory, epoch, linkds) = linkds.found().await?;
-        Self::check_match_peers(&self.match_types, directory.as_ref(), (&node, &config)).await?;
-        self.open_matches_first(home);
+        Self::check_match_peers(&self.match_types, directory.as_ref(), &node, &config).await?;
+        let mut opens = Vec::from_iter(self.open_matches(home));
         if let Some(hooks) = self.sessions.filter(|hooks| hooks.applies(&config, storage.is_some())) {
             sessions::check_peers(directory.as_ref(), &node, &config).await?;
-            self.makes.insert(0, sessions::make(hooks, &config, &self.modules));
+            opens.insert(0, sessions::open(&config, &self.modules));
+            self.makes.insert(0, hooks.make);
         }
+        self.makes.extend(self.authenticator);
         let storage = records::shared(storage, &config.records).await?;
         let identity = Identity { cluster, node, epoch, server_id: config.server_id() };
         let pool = Pool::new(home, config.worker_count())?;
         let common =
             Common::new(identity, security, directory.clone(), config, self.game, pool.handle.clone());
-        let parts = Parts::new(common, self.auth_handler, self.movable);
+        let parts = Parts::new(common, self.movable);
         // Half of the save budget; the rest is for leaving the service manager.
         let settle = std::time::Duration::from(budgets.save) / 2;
-        let plan = Plan { makes: self.makes, interceptors: self.interceptors, storage, settle };
+        let plan = Plan { opens, makes: self.makes, interceptors: self.interceptors, storage, settle };
         let table = Arc::new(prepare(net.clone(), home, plan, &parts, &cancel).await?);
         let mut services = discovery::services(&parts.common.config, &table.modules);
         table.presence.iter().for_each(|service| sessions::start(service, &parts, &mut services, &shutdown));

@@ -65,7 +65,8 @@ impl Setup {
     /// argument. Its result is pushed straight to the sender's client, so list that type in a module's `pushes`.
     ///
     /// ```
-    /// use linkstead::{Account, Action, Cx, Result, module};
+    /// use linkstead::players::Action;
+    /// use linkstead::prelude::*;
     /// # #[derive(Clone, PartialEq, prost::Message)] pub struct Inspect { #[prost(uint64, tag = "1")] pub role: u64 }
     /// # #[derive(Clone, PartialEq, prost::Message)] pub struct Gear { #[prost(string, tag = "1")] pub text: String }
     ///
@@ -75,7 +76,7 @@ impl Setup {
     /// impl Armoury {
     ///     #[handler]
     ///     async fn inspect(&self, cx: &Cx, request: Inspect) -> Result<()> {
-    ///         self.inspect.transmit(cx, linkstead::Role(request.role), "helmet".to_owned()).await
+    ///         self.inspect.transmit(cx, linkstead::identifiers::Role(request.role), "helmet".to_owned()).await
     ///     }
     /// }
     ///

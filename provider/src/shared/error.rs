@@ -17,7 +17,8 @@ pub type Result<T, E = Error> = std::result::Result<T, E>;
 /// logged.
 ///
 /// ```
-/// use linkstead::{Error, code};
+/// use linkstead::code;
+/// use linkstead::prelude::*;
 ///
 /// let broke = Error::code(3, "not enough gold");
 /// assert_eq!(broke.result(7), (7 << 32) | 3);

@@ -2,8 +2,8 @@
 //! records in memory. Needs the feature `dev`.
 //!
 //! ```
+//! use linkstead::prelude::*;
 //! use linkstead::testing::{self, Cluster};
-//! use linkstead::{Builder, Record, Result, Table, Tx, module};
 //!
 //! #[derive(Clone, PartialEq, prost::Message, Record)]
 //! #[record(table = "score", id = 1, key = String, durability = "sync")]

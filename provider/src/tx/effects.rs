@@ -154,8 +154,9 @@ impl Links {
     /// A handler's `&mut Tx` converts to `&mut DbTx`, so one function serves both:
     ///
     /// ```
-    /// use linkstead::{DbTx, LinkRef, Links, Push, Result, Table};
-    /// # #[derive(Clone, PartialEq, prost::Message, linkstead::Record)]
+    /// use linkstead::prelude::*;
+    /// use linkstead::requests::Push;
+    /// # #[derive(Clone, PartialEq, prost::Message, linkstead::transactions::Record)]
     /// # #[record(table = "purse", id = 1, key = String)]
     /// # pub struct Purse { #[prost(uint64, tag = "1")] pub coins: u64 }
     ///

@@ -35,7 +35,7 @@ use effects::{Effect, Effects};
 /// [`Table`](crate::Table) for reading and writing.
 ///
 /// ```
-/// use linkstead::{Error, Record, Result, Table, Tx, module};
+/// use linkstead::prelude::*;
 ///
 /// #[derive(Clone, PartialEq, prost::Message, Record)]
 /// #[record(table = "score", id = 101, key = String)]

@@ -23,7 +23,7 @@ struct Purse {
 
 /// Players add numbers to a sum. Each number is also a reward, and 0 ends the match.
 #[derive(Clone, PartialEq, Message)]
-struct Tally {
+pub struct Tally {
     #[prost(uint64, tag = "1")]
     sum: u64,
     #[prost(uint32, tag = "2")]
@@ -33,7 +33,7 @@ struct Tally {
 }
 
 #[derive(Clone, PartialEq, Message)]
-struct Reward {
+pub struct Reward {
     #[prost(string, tag = "1")]
     account: String,
     #[prost(uint64, tag = "2")]

@@ -93,3 +93,21 @@ async fn transaction_does_not_commit_after_its_link_closed() -> testing::Result 
     assert_eq!(cluster.record::<Gear>(7u32).await?, None);
     Ok(())
 }
+
+struct Door;
+
+#[module(id = 9)]
+impl Door {
+    #[handler]
+    async fn enter(&self, cx: &Cx, role: u64) -> Result<bool> {
+        cx.change_role(Some(Role(role))).await?;
+        Ok(cx.role() == Some(Role(role)))
+    }
+}
+
+#[tokio::test]
+async fn change_role_works_without_sessions() -> testing::Result {
+    let cluster = Cluster::start(|| linkstead::provider("door").module(|_| Ok(Door))).await?;
+    assert!(cluster.player("ann").await?.request(Door::ENTER, 7).await?);
+    Ok(())
+}

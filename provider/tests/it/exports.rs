@@ -112,10 +112,11 @@ fn types_in_public_signatures_are_exported() {
         lines().filter_map(|line| name(line, "pub(crate) struct ")).filter(|it| !public.contains(it));
     let private: String = private.map(|name| format!("// pub(crate) struct {name} \n")).collect();
     // An inline module that has the name of a crate exports from it as `::name`.
-    let lib = &include_str!("../../src/lib.rs").replace("\n    pub use ::", "\npub use ");
+    let root = include_str!("../../src/lib.rs").replace("\n    pub use ::", "\npub use ");
+    let lib = &(root + include_str!("../../src/topics.rs")).replace("\n    pub use ", "\npub use ");
     let missing: BTreeSet<_> =
         all.iter().flat_map(|source| missing(lib, &format!("{source}{private}"))).collect();
-    assert!(all.len() > 50 && missing.is_empty(), "export these from lib.rs: {missing:?}");
+    assert!(all.len() > 50 && missing.is_empty(), "export these from topics.rs: {missing:?}");
 }
 
 #[test]

@@ -8,6 +8,7 @@ mod lifecycle;
 mod linkd;
 mod links;
 mod modules;
+mod old_paths;
 mod outboxes;
 mod overload;
 mod ranges;

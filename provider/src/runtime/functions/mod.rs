@@ -37,7 +37,7 @@ impl Builder {
     /// Sets `[provider.control]` for [`start`](Self::start), which reads no configuration.
     ///
     /// ```
-    /// let mut control = linkstead::ControlConfig::default();
+    /// let mut control = linkstead::embedding::ControlConfig::default();
     /// control.address = "127.0.0.1:7752".to_owned();
     /// linkstead::provider("game").control(control);
     /// ```

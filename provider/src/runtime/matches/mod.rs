@@ -14,6 +14,7 @@ use node::{Directory, Placement};
 use parking_lot::Mutex;
 use wire::code;
 
+use super::prepare::Make;
 use super::setup::Setup;
 use super::start::Builder;
 use super::threads::Pool;
@@ -84,7 +85,8 @@ impl Builder {
     pub(super) async fn check_match_peers(
         types: &[DeclaredMatch],
         directory: Option<&Directory>,
-        (node, config): (&NodeId, &Config),
+        node: &NodeId,
+        config: &Config,
     ) -> Result<(), BadSetting> {
         let is_private = config.records.arbiter == Arbiter::Embedded && !types.is_empty();
         let Some(directory) = directory.filter(|_| is_private) else { return Ok(()) };
@@ -107,13 +109,12 @@ impl Builder {
         Ok(())
     }
 
-    /// Creates the hosts before any module is built, so that the order of the modules is free.
-    pub(super) fn open_matches_first(&mut self, home: Placement) {
+    /// Returns the step that creates the hosts, if the game has match types.
+    pub(super) fn open_matches(&self, home: Placement) -> Option<Make> {
         let types = self.match_types.clone();
-        if let Some(name) = types.first().map(|it| it.game.name) {
-            let failed = move |error: Error| StartError::Module { name, why: error.to_string() };
-            self.makes.insert(0, Box::new(move |setup, _| open(setup, &types, home).map_err(failed)));
-        }
+        let name = types.first()?.game.name;
+        let failed = move |error: Error| StartError::Module { name, why: error.to_string() };
+        Some(Box::new(move |setup, _| open(setup, &types, home).map_err(failed)))
     }
 }
 

@@ -33,8 +33,8 @@ impl Builder {
     /// the caller disconnects, and a graceful stop waits for it. Several calls merge their routers.
     ///
     /// ```
+    /// use linkstead::prelude::*;
     /// use linkstead::routes::{Router, extract::Path, routing::post};
-    /// use linkstead::{Error, Record};
     ///
     /// #[derive(Clone, PartialEq, prost::Message, Record)]
     /// #[record(table = "wallet", id = 1, key = String, durability = "sync")]

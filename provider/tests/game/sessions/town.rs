@@ -111,7 +111,8 @@ impl Town {
 
     #[handler]
     async fn change(&self, cx: &Cx, request: Note) -> Result<()> {
-        assert!(cx.set_role(None).is_err(), "it would bypass the record");
+        let refused = cx.set_role(None).expect_err("it would bypass the record").to_string();
+        assert!(refused.contains("call `cx.change_role(role).await`"), "{refused}");
         cx.change_role(Some(Role(request.number))).await
     }
 
