@@ -9,6 +9,9 @@ fn main() -> Result<(), Box<dyn Error>> {
     compiler.open_file("game.proto")?;
     let descriptors = PathBuf::from(env::var("OUT_DIR")?).join("descriptors.bin");
     fs::write(descriptors, compiler.encode_file_descriptor_set())?;
-    prost_build::compile_fds(compiler.file_descriptor_set())?;
+    prost_build::Config::new()
+        // With a shape, any message can be a record or part of one.
+        .type_attribute(".", "#[derive(linkstead::prelude::Shape)]")
+        .compile_fds(compiler.file_descriptor_set())?;
     Ok(())
 }

@@ -4,7 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
-use linkstead::{Key, Record};
+use linkstead::prelude::*;
+use linkstead::transactions::Key;
 use serde::Serialize;
 use tables::{Backend, BackendError};
 

@@ -1,6 +1,7 @@
 //! Module `Bank`: accounts and their coins.
 
-use linkstead::{Cx, GmCall, Result, Role, Tx, module};
+use linkstead::gm::GmCall;
+use linkstead::prelude::*;
 
 use crate::codes::Refusal;
 use crate::messages::{Balance, Enter, Entered, Granted, Look, Open, Opened, Received, Transfer};

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use linkstead::{Result, Tx, module};
+use linkstead::prelude::*;
 
 use crate::codes::Refusal;
 use crate::messages::{List, Listed, Listing, MakeOffer, Offered, Sold, Take, Taken, Withdraw, Withdrawn};

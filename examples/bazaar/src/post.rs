@@ -12,7 +12,8 @@
 
 use std::time::Duration;
 
-use linkstead::{DbTx, Error, Links, Outbox, Result, Setup, Tx, module};
+use linkstead::prelude::*;
+use linkstead::transactions::Outbox;
 
 use crate::codes::Refusal;
 use crate::messages::{Arrived, AskParcel, Course, ParcelSent, ParcelStands, Returned, SendParcel};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use linkstead::{Record, Shape};
+use linkstead::prelude::*;
 
 /// An account's coins, keyed by account name.
 #[derive(Clone, PartialEq, prost::Message, Record)]

@@ -1,6 +1,6 @@
 //! The bazaar's own settings: the `[game]` section of the configuration.
 
-use linkstead::Time;
+use linkstead::settings::Time;
 
 /// The `[game]` section.
 #[derive(Debug, Clone, serde::Serialize, serde::Deserialize, schemars::JsonSchema)]

@@ -1,6 +1,7 @@
 //! The bazaar's tables, and helpers that its modules share.
 
-use linkstead::{Db, DbTx, LinkRef, OnlineHandle, Result, Setup, Table, Tx};
+use linkstead::players::OnlineHandle;
+use linkstead::prelude::*;
 
 use crate::codes::Refusal;
 use crate::messages::Balance;
@@ -60,7 +61,7 @@ impl Store {
     /// Returns an account's session if it is on this provider. Players on other providers get no push; they
     /// see the change in their next balance.
     pub fn session(&self, name: &str) -> Option<LinkRef> {
-        let account = linkstead::Account::new(name).ok()?;
+        let account = Account::new(name).ok()?;
         self.online.account(&account)
     }
 }

@@ -4,7 +4,8 @@
 use std::ops::Bound;
 use std::time::Duration;
 
-use linkstead::{DbTx, GmCall, Result};
+use linkstead::gm::GmCall;
+use linkstead::prelude::*;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

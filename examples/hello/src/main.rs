@@ -8,7 +8,7 @@
 //! ```
 
 use linkstead::client::bots::{Bot, Failure, Scenario};
-use linkstead::{Cx, ErrorCode, Result, module};
+use linkstead::prelude::*;
 
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct Greet {
@@ -53,7 +53,11 @@ impl Scenario for Visitor {
     }
 }
 
+fn provider() -> Builder {
+    linkstead::provider("hello").module(|_| Ok(Hello)).bots(|| Visitor)
+}
+
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<()> {
-    linkstead::run(|| linkstead::provider("hello").module(|_| Ok(Hello)).bots(|| Visitor)).await
+    linkstead::run(provider).await
 }

@@ -1,6 +1,7 @@
 //! Module `Arena`: each account's best score, and the ranking.
 
-use linkstead::{Cx, Leaderboard, LeaderboardConfig, Rank, Result, Scored, Setup, Standing, Tx, module};
+use linkstead::prelude::*;
+use linkstead::ranks::{Leaderboard, LeaderboardConfig, Rank, Scored, Standing};
 
 use crate::messages::{AskMine, AskTop, Listing, Mine, Row, Submit, Submitted};
 

@@ -4,8 +4,10 @@
 use std::cmp::Reverse;
 use std::collections::VecDeque;
 
+use linkstead::identifiers::ServerId;
+use linkstead::prelude::*;
+use linkstead::ranks::{Leaderboard, Scored};
 use linkstead::serde::{Deserialize, Serialize};
-use linkstead::{Account, Cx, Db, Leaderboard, Result, Scored, ServerId, Setup, module};
 use parking_lot::Mutex;
 
 use crate::messages::{AskNews, Cheer, Cheered, News, Post, Share};
@@ -16,7 +18,7 @@ const PARTITIONS: usize = 8;
 const POSTS_MAX: usize = 16;
 
 /// Why the feed rejects a request.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, linkstead::ErrorCode)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ErrorCode)]
 #[non_exhaustive]
 pub enum Refusal {
     /// submit a score before you share it

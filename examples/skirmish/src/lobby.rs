@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use linkstead::arena::{self, Arena, Dequeued, MatchRequest, Party, Queue};
 use linkstead::crates::base::hash;
-use linkstead::{Cx, GmCall, Record, Result, Setup, Table, Tx, module};
+use linkstead::gm::GmCall;
+use linkstead::prelude::*;
 
 use crate::codes::Refusal;
 use crate::messages::{
@@ -89,7 +90,7 @@ impl Lobby {
         let seconds = if seconds == 0 { self.defaults.seconds } else { seconds };
         let setup = MatchSetup { seconds, computers, ..self.defaults };
         let others = invited.len() + open_seats as usize;
-        let is_valid = invited.iter().all(|name| open_seats == 0 && linkstead::Account::new(name).is_ok());
+        let is_valid = invited.iter().all(|name| open_seats == 0 && Account::new(name).is_ok());
         if !is_valid || !rules::is_playable(&setup, 1 + others) {
             return Err(Refusal::BadMatch.into());
         }

@@ -2,7 +2,9 @@
 //! transaction.
 
 use linkstead::arena::{Arena, Hooks, Outcome};
-use linkstead::{Db, DbTx, Leaderboard, LeaderboardConfig, Record, Result, Scored, Service, Setup, Table};
+use linkstead::named_services::Service;
+use linkstead::prelude::*;
+use linkstead::ranks::{Leaderboard, LeaderboardConfig, Scored};
 
 use crate::messages::Row;
 use crate::rules::Skirmish;

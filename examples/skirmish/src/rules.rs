@@ -1,7 +1,8 @@
 //! The match type `Skirmish`: its state and its rules. It does no I/O and reads no clock.
 
 use linkstead::arena::{Context, Match, Rejection, Seat, SeatChange, View};
-use linkstead::{ErrorCode, GameCode};
+use linkstead::prelude::*;
+use linkstead::requests::GameCode;
 use prost::Message;
 
 use crate::codes::Refusal;

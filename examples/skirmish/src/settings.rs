@@ -1,6 +1,8 @@
 //! The skirmish's own settings: the `[game]` section of the configuration.
 
-use linkstead::{Error, Result, Time, code};
+use linkstead::code;
+use linkstead::prelude::*;
+use linkstead::settings::Time;
 
 use crate::messages::MatchSetup;
 use crate::rules::{AMMUNITION_MAX, SECONDS_MAX};

@@ -2,7 +2,7 @@
 //! hash as `hash_account`, so it reaches the provider that has the target's connection. With
 //! cluster-wide sessions, any provider finds the target.
 
-use linkstead::{Account, Cx, ErrorCode, LinkRef, Result, module};
+use linkstead::prelude::*;
 
 use crate::KEEPER;
 use crate::codes::{self, Refusal};

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;
 
-use linkstead::{Account, Action, Cx, LinkRef, Result, Role, Setup, module};
+use linkstead::players::Action;
+use linkstead::prelude::*;
 use parking_lot::Mutex;
 
 use crate::KEEPER;
@@ -55,11 +56,7 @@ impl Tavern {
         let account = cx.account().as_str();
         // The role ID is a hash of the account name, so all sessions of an account share one role.
         let role = Some(Role(base::hash::bytes(account.as_bytes())));
-        if cx.has_sessions() {
-            cx.change_role(role).await?
-        } else {
-            cx.set_role(role)?
-        }
+        cx.change_role(role).await?;
         if let Some(mail) = self.mail.clone() {
             // The reply does not wait for the mailbox.
             tokio::spawn(mail.deliver(cx.account().clone()));

@@ -1,8 +1,8 @@
 //! Mail from operators. It arrives as a whisper of the keeper, at once or at the guest's next login.
 
-use linkstead::gm::schemars;
+use linkstead::gm::{JsonSchema, schemars};
+use linkstead::prelude::*;
 use linkstead::serde::{Deserialize, Serialize};
-use linkstead::{Account, Db, DbTx, JsonSchema, Presence, Record, Result, Setup, Table};
 
 use crate::KEEPER;
 use crate::codes::Refusal;

@@ -1,7 +1,7 @@
 //! Module `Rooms`. Every request is routed by its room name, so a room is hosted on one provider regardless
 //! of its guests' gateways. The module is dynamic: entering a room does not bind a session to that provider.
 
-use linkstead::{Cx, LinkRef, Result, Setup, module};
+use linkstead::prelude::*;
 use parking_lot::Mutex;
 
 use crate::codes::{self, Refusal};

@@ -3,9 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use linkstead::{
-    Account, Cx, Db, DbTx, LogoutReason, Presence, Record, Result, SessionHooks, SessionInfo, Setup, Table,
-};
+use linkstead::players::{LogoutReason, SessionHooks, SessionInfo};
+use linkstead::prelude::*;
 use tokio::sync::Mutex;
 
 use crate::codes::{self, Refusal};

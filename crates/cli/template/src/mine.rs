@@ -2,18 +2,12 @@
 
 use std::sync::Arc;
 
-use linkstead::{Account, ErrorCode, Record, Result, Setup, Table, Tx, module};
+use linkstead::prelude::*;
 
 use crate::Settings;
-use crate::messages::{Balance, Dig, Gift, Give};
+use crate::messages::{Balance, Dig, Gift, Give, Purse};
 
-/// A player's coins, stored under the account name.
-#[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(table = "purse", id = 1, key = String)]
-pub struct Purse {
-    #[prost(uint64, tag = "1")]
-    pub coins: u64,
-}
+impl_record!(Purse, table = "purse", id = 1, key = String);
 
 #[derive(Debug, Clone, Copy, PartialEq, ErrorCode)]
 pub enum MineError {
@@ -65,10 +59,13 @@ impl Mine {
             return Err(MineError::NotEnoughCoins.into());
         }
         purse.coins -= coins;
-        self.purses.get_or_default(tx, &to)?.coins += coins;
-        let left = self.purses.get_or_default(tx, &from)?.coins;
+        let gift = Gift { from, to, coins };
+        let purse = self.purses.get_or_default(tx, &gift.to)?;
+        purse.coins += coins;
+        purse.last_gift = Some(gift.clone());
         // Reaches the receiver on any provider, even through a reconnect.
-        tx.push_reliable(receiver, &Gift { from, to, coins })?;
+        tx.push_reliable(receiver, &gift)?;
+        let left = self.purses.get_or_default(tx, &gift.from)?.coins;
         Ok(Balance { coins: left })
     }
 }

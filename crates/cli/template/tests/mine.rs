@@ -2,8 +2,8 @@
 
 use linkstead::testing::{Cluster, Result};
 
-use my_game::messages::{Dig, Gift, Give};
-use my_game::mine::{Mine, MineError, Purse};
+use my_game::messages::{Dig, Gift, Give, Purse};
+use my_game::mine::{Mine, MineError};
 
 fn give(to: &str, coins: u64) -> Give {
     Give {
@@ -23,8 +23,11 @@ async fn gift_moves_coins_and_notifies_its_receiver() -> Result {
     let balance = ann.request_once(Mine::GIVE, give("bob", 4)).await?;
 
     assert_eq!(balance.coins, 6);
-    assert_eq!(bob.expect_push::<Gift>().await?.from, "ann");
-    assert_eq!(cluster.record("bob").await?, Some(Purse { coins: 4 }));
+    let gift = bob.expect_push::<Gift>().await?;
+    assert_eq!(gift.from, "ann");
+    let purse: Purse = cluster.record("bob").await?.unwrap_or_default();
+    assert_eq!(purse.coins, 4);
+    assert_eq!(purse.last_gift, Some(gift));
     Ok(())
 }
 
@@ -54,6 +57,7 @@ async fn gift_needs_enough_coins() -> Result {
     let refused = ann.request_once(Mine::GIVE, give("bob", 4)).await;
 
     assert!(refused.is_err_and(|error| error.is(MineError::NotEnoughCoins)));
-    assert_eq!(cluster.record("ann").await?, Some(Purse { coins: 3 }));
+    let purse: Purse = cluster.record("ann").await?.unwrap_or_default();
+    assert_eq!(purse.coins, 3);
     Ok(())
 }
