@@ -61,7 +61,7 @@ impl Store {
     /// Returns an account's session if it is on this provider. Players on other providers get no push; they
     /// see the change in their next balance.
     pub fn session(&self, name: &str) -> Option<LinkRef> {
-        let account = Account::new(name).ok()?;
+        let account = linkstead::identifiers::Account::new(name).ok()?;
         self.online.account(&account)
     }
 }
