@@ -29,9 +29,9 @@ mod by_name {
 
 /// A module of the root that had the name of one of these crates would make its import ambiguous.
 mod by_glob {
+    use self::{Account as _, Bean as _, Place as _, Record as _, Result as _, history as _, sessions as _};
     use linkstead::prelude::*;
     use linkstead::*;
-    use {Account as _, Bean as _, Place as _, Record as _, Result as _, history as _, sessions as _};
     use {
         agent as _, axum as _, base as _, control as _, metrics as _, net as _, node as _, tables as _,
         wire as _,
