@@ -63,7 +63,7 @@ fn ours(name: &str) -> Ident {
 
 /// Generates the registration of each method.
 pub fn methods(block: &Block) -> TokenStream {
-    let [module, context, place, arguments] = ["module", "context", "place", "arguments"].map(ours);
+    let [module, context, route, arguments] = ["module", "context", "route", "arguments"].map(ours);
     let each = block.redirects.iter().enumerate().map(|(index, redirect)| {
         let (inner, span) = (&redirect.inner, redirect.ident().span());
         let fields = redirect.named().map(|(name, ty, defaulted)| {
@@ -72,8 +72,8 @@ pub fn methods(block: &Block) -> TokenStream {
         });
         let names: Vec<_> = redirect.named().map(|(name, ..)| name).collect();
         let at = match redirect.kind {
-            Kind::Server => quote!(::linkstead::private::server(#place)),
-            _ => quote!(#place),
+            Kind::Server => quote!(::linkstead::private::server(#route)),
+            _ => quote!(#route),
         };
         let (add, taken, pass) = if redirect.is_transaction() {
             (quote!(transaction), quote!(mut #context), quote!(&mut #context))
@@ -87,7 +87,7 @@ pub fn methods(block: &Block) -> TokenStream {
                 struct __Arguments { #(#fields)* }
                 methods.#add(
                     &<Self as ::linkstead::Module>::DESCRIPTOR.methods[#index],
-                    |#module, #taken, #place, #arguments: __Arguments| async move {
+                    |#module, #taken, #route, #arguments: __Arguments| async move {
                         let __Arguments { #(#names),* } = #arguments;
                         Self::#inner(&#module, #pass, #at, #(#names),*).await
                     },
@@ -166,19 +166,19 @@ fn function(block: &Block, index: usize, redirect: &Redirect) -> TokenStream {
             }
         };
     }
-    let unnamed = ours("place").into_token_stream();
-    let (place, place_ty) = redirect.place().map_or_else(
+    let unnamed = ours("route").into_token_stream();
+    let (route, route_ty) = redirect.route().map_or_else(
         || (unnamed.clone(), quote!(u32)),
-        |place| match &*place.pat {
-            Pat::Ident(name) => (name.ident.to_token_stream(), place.ty.to_token_stream()),
-            _ => (unnamed.clone(), place.ty.to_token_stream()),
+        |route| match &*route.pat {
+            Pat::Ident(name) => (name.ident.to_token_stream(), route.ty.to_token_stream()),
+            _ => (unnamed.clone(), route.ty.to_token_stream()),
         },
     );
-    let number = if redirect.kind == Kind::Server { quote!(#place.0) } else { place.clone() };
+    let number = if redirect.kind == Kind::Server { quote!(#route.0) } else { route.clone() };
     quote_spanned! {span=>
         #(#docs)*
         #vis fn #name<__C: ::linkstead::Caller>(
-            &self, #from: &__C, #place: #place_ty, #(#names: #types),*
+            &self, #from: &__C, #route: #route_ty, #(#names: #types),*
         ) -> __C::Answer<#result> {
             #arguments
             self.0.one(#from, #method, #number, &#packed)

@@ -218,7 +218,7 @@ pub fn block(args: TokenStream, item: &mut ItemImpl) -> (Block, Option<syn::Erro
             errors.handle(no_function(entry));
             continue;
         };
-        errors.handle(places(method));
+        errors.handle(check_attributes(method));
         let (hook, handler) = (take(&mut method.attrs, "on_broken"), take(&mut method.attrs, "handler"));
         method.attrs.retain(|attr| !is(attr, "on_broken") && !is(attr, "handler"));
         if let Some(attr) = hook {
@@ -280,7 +280,7 @@ const OURS: &[&str] = &[
     "redirect_to_server",
 ];
 
-fn places(method: &ImplItemFn) -> Result<()> {
+fn check_attributes(method: &ImplItemFn) -> Result<()> {
     let ours: Vec<_> = method.attrs.iter().filter(|attr| OURS.iter().any(|name| is(attr, name))).collect();
     if let [_, second, ..] = ours.as_slice() {
         let text = "a function is one handler or one hook; write a second function";

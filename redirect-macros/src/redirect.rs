@@ -32,7 +32,7 @@ impl Kind {
     }
 
     /// Returns the type of the routing parameter, which follows the context.
-    fn place(self) -> &'static str {
+    fn route_type(self) -> &'static str {
         match self {
             Kind::Hash | Kind::All => "u32",
             Kind::Server => "ServerId",
@@ -113,9 +113,9 @@ impl Redirect {
         matches!(self.method.sig.inputs.iter().nth(1), Some(FnArg::Typed(arg)) if is_tx(&arg.ty))
     }
 
-    pub fn place(&self) -> Option<&syn::PatType> {
+    pub fn route(&self) -> Option<&syn::PatType> {
         match self.method.sig.inputs.iter().nth(2) {
-            Some(FnArg::Typed(place)) => Some(place),
+            Some(FnArg::Typed(route)) => Some(route),
             _ => None,
         }
     }
@@ -196,13 +196,13 @@ pub fn check(redirect: &Redirect, complain: Complain<'_>) {
 
 fn signature(redirect: &Redirect, complain: Complain<'_>) {
     let (kind, name) = (redirect.kind, redirect.ident());
-    let wanted = kind.place();
-    match redirect.place() {
-        Some(place) if last(&place.ty) == wanted => {}
-        Some(place) => {
+    let wanted = kind.route_type();
+    match redirect.route() {
+        Some(route) if last(&route.ty) == wanted => {}
+        Some(route) => {
             let text =
                 format!("the first parameter after the context routes the call and must be a `{wanted}`");
-            complain(span(&place.ty), text);
+            complain(span(&route.ty), text);
         }
         None => {
             let text = format!(

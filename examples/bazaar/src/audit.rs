@@ -125,7 +125,11 @@ impl Snapshot {
         let offers: BTreeSet<_> =
             self.offers.iter().map(|(id, offer)| (id.clone(), offer.kind.clone())).collect();
         let on = |(kind, shelf): (&String, &Shelf)| -> Vec<_> {
-            shelf.places.iter().map(|place| ((place.seller.clone(), place.number), kind.clone())).collect()
+            shelf
+                .places
+                .iter()
+                .map(|listing| ((listing.seller.clone(), listing.number), kind.clone()))
+                .collect()
         };
         if self.shelves.iter().flat_map(on).collect::<BTreeSet<_>>() != offers {
             wrong.push("an offer that is on no shelf, or a shelf entry without an offer".to_owned());

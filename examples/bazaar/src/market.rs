@@ -62,13 +62,13 @@ impl Market {
         rules::check_kind(&request.kind)?;
         let shelf = self.0.shelves.get(tx, &request.kind)?.unwrap_or_default();
         let kind = request.kind;
-        let places = shelf.places.iter().cloned();
-        let offers = places.map(|place| Listed {
-            seller: place.seller,
-            number: place.number,
+        let listings = shelf.places.iter().cloned();
+        let offers = listings.map(|listing| Listed {
+            seller: listing.seller,
+            number: listing.number,
             kind: kind.clone(),
-            count: place.count,
-            price: place.price,
+            count: listing.count,
+            price: listing.price,
         });
         Ok(Listing { offers: offers.collect() })
     }

@@ -101,7 +101,7 @@ impl Shelf {
     }
 
     pub fn take(&mut self, seller: &str, number: u64) -> Allowed {
-        let is = |place: &Place| place.seller == seller && place.number == number;
+        let is = |listing: &Place| listing.seller == seller && listing.number == number;
         let at = self.places.iter().position(is).ok_or(Refusal::NoSuchOffer)?;
         self.places.remove(at);
         Ok(())

@@ -7,7 +7,7 @@ use base::{Mono, Span};
 use wire::code;
 
 use super::module::{Entry, Start};
-use super::sessions::reply;
+use super::session_module::reply;
 use crate::gateway::kick_sender;
 use crate::gateway::session::Session;
 use crate::shared::ban::Ban;

@@ -55,7 +55,7 @@ impl<M: Module> Methods<M> {
             method,
             Box::new(move |cx, body, info| {
                 let arguments: Q = codec::read(body)?;
-                let running = run(module.clone(), cx, info.place, arguments);
+                let running = run(module.clone(), cx, info.route_key, arguments);
                 Ok(Box::pin(async move { codec::write(&running.await?) }))
             }),
         );
@@ -76,10 +76,10 @@ impl<M: Module> Methods<M> {
                 let mut first = Some(codec::read::<Q>(body)?);
                 let (module, body) = (module.clone(), body.clone());
                 Ok(Box::pin(async move {
-                    let place = info.place;
+                    let route_key = info.route_key;
                     let handler = |tx| {
                         let arguments = first.take().map_or_else(|| codec::read(&body), Ok)?;
-                        Ok(run(module.clone(), tx, place, arguments))
+                        Ok(run(module.clone(), tx, route_key, arguments))
                     };
                     transaction(cx, method, info, handler).await
                 }))
@@ -105,7 +105,7 @@ where
 {
     let table = cx.common().once.get().filter(|_| info.once > 0);
     let once = table.map(|table| {
-        let group = method.group(info.place).unwrap_or(info.place);
+        let group = method.group(info.route_key).unwrap_or(info.route_key);
         let (node, epoch) = (&info.caller.0, info.caller.1);
         once::of_call(table, (node, epoch), (info.module, group), info.once, info.digest)
     });

@@ -9,5 +9,5 @@ pub(crate) mod methods;
 pub(crate) mod module;
 mod ranges;
 pub(crate) mod reader;
-mod sessions;
+mod session_module;
 pub(crate) mod table;

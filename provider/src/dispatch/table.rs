@@ -8,7 +8,7 @@ use base::{ModuleId, ProtocolId, TypeId};
 use super::interceptor::Interceptors;
 use super::methods::Methods;
 use super::module::{Entry, Handlers, Hook, LifecycleHook, Module};
-use super::{bans, ranges, sessions};
+use super::{bans, ranges, session_module};
 use crate::api::cx::Cx;
 use crate::functions::entry;
 use crate::gateway::auth::AuthHandler;
@@ -133,10 +133,10 @@ impl Table {
 
     /// Adds the session module, and fences the requests of all modules.
     pub fn enable_sessions(&mut self, service: Arc<Service>, choice: Option<&'static str>) {
-        let entries = sessions::entries(&service);
+        let entries = session_module::entries(&service);
         self.presence = Some(service);
         entries.into_iter().for_each(|entry| self.insert(entry));
-        let module = sessions::DESCRIPTOR;
+        let module = session_module::DESCRIPTOR;
         self.modules.push(Descriptor { choice: choice.unwrap_or(module.choice), ..module });
     }
 
@@ -151,7 +151,7 @@ impl Table {
     fn insert(&mut self, entry: Entry) {
         let entry = match &self.presence {
             Some(service) if !self.unfenced.contains(&entry.type_id) => {
-                sessions::fenced(service.clone(), entry)
+                session_module::fenced(service.clone(), entry)
             }
             _ => entry,
         };

@@ -27,7 +27,7 @@ pub(crate) async fn set(gateways: &Arc<Gateways>, disabled: bool, timeout: Durat
     if !disabled && !gateways.stopping.load(Ordering::SeqCst) {
         gateways.moves.scope.send_replace(Scope::None);
     }
-    let mut told = Acknowledged::default();
+    let mut acks = Acknowledged::default();
     let mut asked = Vec::new();
     for conn in gateways.conns.announced() {
         let node = conn.link.peer.node.clone();
@@ -38,44 +38,44 @@ pub(crate) async fn set(gateways: &Arc<Gateways>, disabled: bool, timeout: Durat
             Error::framework(&wire::code::SHUTTING_DOWN, "the provider stopped before the linkd responded")
         };
         match answer.await.unwrap_or_else(|_| Err(stopped())) {
-            Ok(()) => told.workers += 1,
-            Err(error) => told.failed.push((node, error)),
+            Ok(()) => acks.workers += 1,
+            Err(error) => acks.failed.push((node, error)),
         }
     }
     tracing::info!(
         disabled,
-        workers = told.workers,
-        failed = told.failed.len(),
+        workers = acks.workers,
+        failed = acks.failed.len(),
         "sent the disabled state to the linkds"
     );
-    told
+    acks
 }
 
 /// Sends the current state to one linkd until it has acknowledged it. One call at a time, so that an older
 /// state never arrives last. While sessions move, this also updates their progress.
 pub(crate) async fn sync_state(conn: &Arc<Conn>, timeout: Duration) -> Result<()> {
     let telling = async {
-        let mut told = conn.acked_disabled.lock().await;
+        let mut acked = conn.acked_disabled.lock().await;
         let mut sent = None;
         loop {
             if let Some(request) = conn.move_request() {
                 if sent.as_ref() == Some(&request) {
                     return Ok(());
                 }
-                *told = None;
+                *acked = None;
                 let progress = conn.link.call(link::MOVE, &request, timeout).await?;
                 (*conn.moves.progress.lock(), sent) = (Some(progress), Some(request));
                 continue;
             }
             *conn.moves.progress.lock() = None;
             let disabled = conn.gateways.is_disabled();
-            if *told == Some(disabled) {
+            if *acked == Some(disabled) {
                 return Ok(());
             }
             // Unknown until the reply arrives.
-            *told = None;
+            *acked = None;
             conn.link.call::<()>(link::DISABLE, &message::Disable { disabled }, timeout).await?;
-            *told = Some(disabled);
+            *acked = Some(disabled);
         }
     };
     let late = |_| {

@@ -52,7 +52,7 @@ impl Records {
             db.set_game_clock(common.game.clock.clone());
             return Ok(Self { db, backend: weak, client: None, metrics: Metrics::new() });
         }
-        let Some(directory) = &common.directory else {
+        let Some(service_manager) = &common.service_manager else {
             let why = "this provider has no service manager through which to find the global cache";
             return Err(BadSetting::new("provider", "records.arbiter", why).into());
         };
@@ -64,10 +64,10 @@ impl Records {
             security: common.security.clone(),
             clock: common.clock,
             storages,
-            place: Addresses::Watched(discovery::arbiters(directory)),
+            place: Addresses::Watched(discovery::global_caches(service_manager)),
         };
-        let client = Arc::new(Client::new(env).with_groups(client::groups(directory)));
-        let backend = client.guard_storage(backend, directory);
+        let client = Arc::new(Client::new(env).with_groups(client::groups(service_manager)));
+        let backend = client.guard_storage(backend, service_manager);
         let weak = Arc::downgrade(&backend);
         let opening = Db::with(settings, backend, client.clone(), common.clock).map_err(no_thread)?;
         client.start(opening.listener()).map_err(StartError::from)?;
@@ -142,7 +142,7 @@ impl Records {
     /// Returns the status for `/status`.
     pub fn json(&self) -> serde_json::Value {
         let status = self.db.status();
-        let arbiter = self.client.as_ref().map(|client| {
+        let global_cache = self.client.as_ref().map(|client| {
             let status = client.status();
             serde_json::json!({
                 "connected": status.connected,
@@ -164,7 +164,7 @@ impl Records {
         let outboxes: Vec<_> = status.outboxes.iter().map(outbox).collect();
         serde_json::json!({
             "backend": status.storage,
-            "arbiter": arbiter,
+            "arbiter": global_cache,
             "records": status.records,
             "bytes": status.bytes,
             "leased": status.leased,

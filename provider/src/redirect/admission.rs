@@ -28,7 +28,7 @@ impl Executor {
         if job.scope.depth > wire::redirect::DEPTH_MAX {
             return Err(refusal(&code::DEPTH, format!("{} is nested too deeply", method.name)));
         }
-        if let Some(held) = method.held(job.info.module, job.info.place)
+        if let Some(held) = method.held(job.info.module, job.info.route_key)
             && job.scope.chain.contains(held)
         {
             return Err(refusal(&code::REENTRANT, format!("{} would wait for its caller", method.name)));
@@ -36,28 +36,28 @@ impl Executor {
         if redirects.common.scheduler.refuses(job.class(method), 0) {
             return Err(shed(&redirects.common, job.level));
         }
-        let Some(place) = method.owned(job.info.module, job.info.place) else {
+        let Some(partition) = method.owned(job.info.module, job.info.route_key) else {
             let ours = redirects.common.identity.server_id.0;
-            if job.info.place == ours || method.way == (RedirectMode::Server { or_other: true }) {
+            if job.info.route_key == ours || method.way == (RedirectMode::Server { or_other: true }) {
                 return Ok(method);
             }
             // The caller's view of the server ids is stale.
-            let text = format!("{} is for server {}, and this is {ours}", method.name, job.info.place);
+            let text = format!("{} is for server {}, and this is {ours}", method.name, job.info.route_key);
             return Err(refusal(&code::NOT_OWNER, text));
         };
-        if matches!(method.way, RedirectMode::All { .. }) && job.info.place >= place.groups {
+        if matches!(method.way, RedirectMode::All { .. }) && job.info.route_key >= partition.groups {
             let text = format!(
                 "{} has {} groups, so group {} does not exist",
-                method.name, place.groups, job.info.place
+                method.name, partition.groups, job.info.route_key
             );
             return Err(refusal(&code::BAD_MESSAGE, text));
         }
         let members = self.members(job.info.module);
-        match members.owner(place) {
+        match members.owner(partition) {
             Some(owner) if *owner == redirects.common.identity.node => Ok(method),
             Some(owner) => Err(refusal(
                 &code::NOT_OWNER,
-                format!("group {} of {} is owned by {owner}", place.group, method.name),
+                format!("group {} of {} is owned by {owner}", partition.group, method.name),
             )),
             None => Err(refusal(&code::NOT_OWNER, format!("{} is not offered here now", method.name))),
         }

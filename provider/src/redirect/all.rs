@@ -69,7 +69,7 @@ impl<A: Argument> Answers<A> {
             self.next += 1;
             match &self.request {
                 Ok(request) => {
-                    let request = Request { place: group, ..request.clone() };
+                    let request = Request { route_key: group, ..request.clone() };
                     match OutgoingCall::new(request, self.scope.clone(), true) {
                         Ok(outgoing) => self.outgoing.push((group, outgoing)),
                         Err(error) => return Poll::Ready(Some((group, Err(error)))),

@@ -54,16 +54,16 @@ impl Calls {
         Self { redirects, module }
     }
 
-    /// Calls the owner of a hash, or a server. `place` is the hash or server id.
+    /// Calls the owner of a hash, or a server. `route_key` is the hash or server id.
     #[doc(hidden)]
     pub fn one<C: Caller, Q: Serialize, A: Argument>(
         &self,
         from: &C,
         method: &'static Method,
-        place: u32,
+        route_key: u32,
         arguments: &Q,
     ) -> C::Answer<A> {
-        from.one(self.request(method, place, arguments))
+        from.one(self.request(method, route_key, arguments))
     }
 
     /// Calls every group.
@@ -77,9 +77,14 @@ impl Calls {
         from.each(self.request(method, 0, arguments))
     }
 
-    fn request<Q: Serialize>(&self, method: &'static Method, place: u32, arguments: &Q) -> Result<Request> {
+    fn request<Q: Serialize>(
+        &self,
+        method: &'static Method,
+        route_key: u32,
+        arguments: &Q,
+    ) -> Result<Request> {
         let body: Bytes = codec::write(arguments)?;
-        Ok(Request { redirects: self.redirects.clone(), module: self.module, method, place, body })
+        Ok(Request { redirects: self.redirects.clone(), module: self.module, method, route_key, body })
     }
 }
 

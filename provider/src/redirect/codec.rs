@@ -14,7 +14,7 @@ use crate::shared::error::{Error, Result};
 #[derive(Debug, Clone)]
 pub(crate) struct CallInfo {
     /// Hash, group or server id.
-    pub place: u32,
+    pub route_key: u32,
     /// The module id.
     pub module: i32,
     /// The calling node and its incarnation.

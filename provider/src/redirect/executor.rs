@@ -221,7 +221,7 @@ impl Executor {
             until: Some(until),
         };
         let info = CallInfo {
-            place: request.place,
+            route_key: request.route_key,
             module: request.module.id,
             caller: (identity.node.clone(), identity.epoch),
             once: head.once,
@@ -260,7 +260,8 @@ impl Executor {
             Ok(method) => method,
             Err(refusal) => return self.answer(redirects, origin, Err(refusal), budget),
         };
-        let lane = method.held(job.info.module, job.info.place).map(|Held { module, hash }| (module, hash));
+        let lane =
+            method.held(job.info.module, job.info.route_key).map(|Held { module, hash }| (module, hash));
         let arrival = Arrival { origin, caller, request, digest: job.info.digest, lane, job };
         self.step(redirects, Event::Arrived(arrival), budget);
     }
@@ -314,14 +315,14 @@ impl Executor {
             return Some(Err(refusal(&code::METHOD_NOT_FOUND, "the method is no longer registered")));
         };
         let (class, arrived) = (job.class(entry.method), job.arrived);
-        let owned = entry.method.owned(job.info.module, job.info.place);
+        let owned = entry.method.owned(job.info.module, job.info.route_key);
         let held = self.owners.get().is_some();
         let owned = owned.filter(|_| held);
-        let hold = owned.and_then(|place| self.owners.get()?.try_hold(place));
+        let hold = owned.and_then(|partition| self.owners.get()?.try_hold(partition));
         let waits = owned.filter(|_| hold.is_none());
         let (until, method) = (job.until, entry.method.name);
         let (log_scope, mut scope) = (job.scope.for_logs(), job.scope);
-        if let Some(held) = entry.method.held(job.info.module, job.info.place) {
+        if let Some(held) = entry.method.held(job.info.module, job.info.route_key) {
             scope.chain = scope.chain.with(held);
         }
         let cx = Cx::of_call(Arc::new(CallContext { from: job.from, scope }));

@@ -80,7 +80,7 @@ impl Handler for CallReader {
         let until = at + left(frame.meta.deadline_ms);
         let body = Bytes::copy_from_slice(frame.body);
         let info = CallInfo {
-            place: head.place,
+            route_key: head.place,
             module: head.method.module().0,
             caller: (self.from.node.clone(), self.from.epoch),
             once: head.once,

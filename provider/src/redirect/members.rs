@@ -60,7 +60,7 @@ mod tests {
         Offer { node, server: ServerId(number) }
     }
 
-    fn place(group: u32) -> GroupId {
+    fn partition(group: u32) -> GroupId {
         GroupId { module: 7, groups: 1_024, group }
     }
 
@@ -71,7 +71,7 @@ mod tests {
             |numbers: &[u32]| members(3).avoiding(numbers.iter().map(|n| offer(*n).node).collect());
         let (two, three, without_third, without_any) =
             (members(2), members(3), avoiding(&[3]), avoiding(&[1, 2, 3]));
-        for group in (0..1_024).map(place) {
+        for group in (0..1_024).map(partition) {
             assert_eq!(without_third.owner(group), two.owner(group));
             assert_eq!(without_any.owner(group), three.owner(group));
         }
@@ -86,15 +86,19 @@ mod tests {
         let three = Members::new((1..=3).map(offer).collect());
         let mut owned = BTreeMap::new();
         for group in 0..1_024 {
-            let owner = four.owner(place(group)).unwrap();
-            assert_eq!(Some(owner), reversed.owner(place(group)));
+            let owner = four.owner(partition(group)).unwrap();
+            assert_eq!(Some(owner), reversed.owner(partition(group)));
             if owner.as_str() != "game-4" {
-                assert_eq!(Some(owner), three.owner(place(group)), "a group moved whose owner has stayed");
+                assert_eq!(
+                    Some(owner),
+                    three.owner(partition(group)),
+                    "a group moved whose owner has stayed"
+                );
             }
             *owned.entry(owner.clone()).or_insert(0) += 1;
         }
         assert!(owned.values().all(|count| (128..=512).contains(count)), "{owned:?}");
         assert_eq!(four.server(ServerId(2)).unwrap().as_str(), "game-2");
-        assert_eq!((four.server(ServerId(9)), Members::default().owner(place(1))), (None, None));
+        assert_eq!((four.server(ServerId(9)), Members::default().owner(partition(1))), (None, None));
     }
 }

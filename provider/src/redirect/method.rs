@@ -82,21 +82,21 @@ impl MethodTable {
 }
 
 /// Converts the routing argument of a `#[redirect_to_server]` method to a server id.
-pub const fn server(place: u32) -> ServerId {
-    ServerId(place)
+pub const fn server(route_key: u32) -> ServerId {
+    ServerId(route_key)
 }
 
 impl Method {
     /// Returns the group that a call belongs to; `None` for a method routed by server id.
-    pub(crate) fn owned(&self, module: i32, place: u32) -> Option<GroupId> {
-        Some(GroupId { module, groups: self.groups()?, group: self.group(place)? })
+    pub(crate) fn owned(&self, module: i32, route_key: u32) -> Option<GroupId> {
+        Some(GroupId { module, groups: self.groups()?, group: self.group(route_key)? })
     }
 
     /// Returns the hash that a call holds exclusively, which its nested calls must not wait for. `None` if
     /// calls may overlap.
-    pub(crate) fn held(&self, module: i32, place: u32) -> Option<Held> {
+    pub(crate) fn held(&self, module: i32, route_key: u32) -> Option<Held> {
         match self.way {
-            RedirectMode::Hash { serial: true, .. } => Some(Held { module, hash: place }),
+            RedirectMode::Hash { serial: true, .. } => Some(Held { module, hash: route_key }),
             _ => None,
         }
     }

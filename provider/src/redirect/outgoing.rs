@@ -68,7 +68,7 @@ pub struct Request {
     pub(crate) redirects: Arc<Redirects>,
     pub(crate) module: &'static Descriptor,
     pub(crate) method: &'static Method,
-    pub(crate) place: u32,
+    pub(crate) route_key: u32,
     pub(crate) body: Bytes,
 }
 
@@ -90,20 +90,23 @@ impl Request {
         let members = executor.members(self.module.id);
         let name = self.module.name;
         let node = match self.method.way {
-            RedirectMode::Hash { .. } | RedirectMode::All { .. } => {
-                self.method.owned(self.module.id, self.place).and_then(|place| members.owner(place))
-            }
+            RedirectMode::Hash { .. } | RedirectMode::All { .. } => self
+                .method
+                .owned(self.module.id, self.route_key)
+                .and_then(|partition| members.owner(partition)),
             RedirectMode::Server { or_other } => {
-                let server = members.server(ServerId(self.place));
+                let server = members.server(ServerId(self.route_key));
                 let reached = server.filter(|node| !or_other || executor.is_reached(&self.redirects, node));
-                let anybody = GroupId { module: self.module.id, groups: 0, group: self.place };
+                let anybody = GroupId { module: self.module.id, groups: 0, group: self.route_key };
                 let other = || if or_other { members.owner(anybody) } else { None };
                 reached.or_else(other)
             }
         };
         let Some(node) = node else {
             let text = match self.method.way {
-                RedirectMode::Server { .. } => format!("no provider of {name} has server id {}", self.place),
+                RedirectMode::Server { .. } => {
+                    format!("no provider of {name} has server id {}", self.route_key)
+                }
                 _ => format!("no provider offers {name}"),
             };
             return Err(Error::framework(&code::SERVER_NOT_FOUND, text));
@@ -146,22 +149,23 @@ enum State {
 impl OutgoingCall {
     /// `at_once`: a local call is first polled inline by the task that polls or sends it.
     pub fn new(request: Request, scope: CallScope, at_once: bool) -> Result<Box<Self>> {
-        let Request { redirects, module, method, place, .. } = &request;
+        let Request { redirects, module, method, route_key, .. } = &request;
         redirects.common.metrics.calls.add(1);
         if scope.depth >= DEPTH_MAX {
             let text =
                 format!("{} would be nested call number {}, which is too deep", method.name, DEPTH_MAX + 1);
             return Err(Error::framework(&code::DEPTH, text));
         }
-        if let Some(held) = method.held(module.id, *place)
+        if let Some(held) = method.held(module.id, *route_key)
             && scope.chain.contains(held)
         {
-            let text = format!("{} for hash {place} is called from a call that holds this hash", method.name);
+            let text =
+                format!("{} for hash {route_key} is called from a call that holds this hash", method.name);
             return Err(Error::framework(&code::REENTRANT, text));
         }
         let numbers = &redirects.executor.numbers;
         let once = if method.transaction && !method.idempotent {
-            let group = method.group(*place).unwrap_or(*place);
+            let group = method.group(*route_key).unwrap_or(*route_key);
             let busy = || format!("too many pending calls of {} in group {group}", method.name);
             let number = numbers.transaction(module.id, group);
             Some(number.ok_or_else(|| Error::framework(&code::BUSY, busy()))?)
@@ -188,12 +192,12 @@ impl OutgoingCall {
     }
 
     fn head(&self) -> Head<'_> {
-        let Request { module, method, place, .. } = &self.request;
+        let Request { module, method, route_key, .. } = &self.request;
         Head {
             method: type_id(module.id, method.id),
             // Local calls are never resent; remote calls are numbered when they are sent.
             request: self.number.unwrap_or(0),
-            place: *place,
+            place: *route_key,
             version: method.version,
             version_min: method.version_min,
             once: self.once.as_ref().map_or(0, |once| once.number),

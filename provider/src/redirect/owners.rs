@@ -38,12 +38,12 @@ impl Owners {
     }
 
     /// Locks a group without waiting, if this provider already has it exclusively.
-    pub fn try_hold(&self, place: GroupId) -> Option<Hold> {
-        self.0.try_hold(&place.key())
+    pub fn try_hold(&self, partition: GroupId) -> Option<Hold> {
+        self.0.try_hold(&partition.key())
     }
 
     /// Waits until no other provider runs a call of the group.
-    pub async fn hold(&self, place: GroupId, timeout: Duration) -> Result<Hold, tables::Error> {
-        self.0.hold(&place.key(), timeout).await
+    pub async fn hold(&self, partition: GroupId, timeout: Duration) -> Result<Hold, tables::Error> {
+        self.0.hold(&partition.key(), timeout).await
     }
 }

@@ -117,9 +117,9 @@ impl Pooled {
         let mut ending = Ending { redirects: redirects.clone(), ticket, result: None };
         let work = async {
             let hold = match (waits, redirects.executor.owners()) {
-                (Some(place), Some(owners)) => {
+                (Some(partition), Some(owners)) => {
                     let left = until.saturating_duration_since(Instant::now());
-                    Some(owners.hold(place, left).await?)
+                    Some(owners.hold(partition, left).await?)
                 }
                 _ => hold,
             };

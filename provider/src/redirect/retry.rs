@@ -130,8 +130,8 @@ mod tests {
             assert!(again(&mut tries, refused(&code::NOT_OWNER)));
             assert!(tries.may_go(&node("b"), Epoch(1)), "nothing was done");
         }
-        let told = tries.failed(Mono(0), LEFT, refused(&code::NOT_OWNER));
-        assert_eq!(told, Next::Told(refused(&code::NOT_OWNER)));
+        let next = tries.failed(Mono(0), LEFT, refused(&code::NOT_OWNER));
+        assert_eq!(next, Next::Told(refused(&code::NOT_OWNER)));
         assert_eq!(tries.unsent(Mono(0)), Unsent::Told);
     }
 
@@ -152,10 +152,10 @@ mod tests {
         let mut tries = RetryState::new(true);
         tries.went(&node("a"), Epoch(1));
         assert!(again(&mut tries, CallError::Broken));
-        let told = |failed| RetryState { broke: true, ..RetryState::new(true) }.failed(Mono(0), LEFT, failed);
-        assert_eq!(told(refused(&code::BUSY)), Next::Told(CallError::Broken));
-        assert_eq!(told(refused(&code::EXCEPTION)), Next::Told(refused(&code::EXCEPTION)));
-        assert_eq!(told(CallError::Timeout), Next::Told(CallError::Timeout));
+        let next = |failed| RetryState { broke: true, ..RetryState::new(true) }.failed(Mono(0), LEFT, failed);
+        assert_eq!(next(refused(&code::BUSY)), Next::Told(CallError::Broken));
+        assert_eq!(next(refused(&code::EXCEPTION)), Next::Told(refused(&code::EXCEPTION)));
+        assert_eq!(next(CallError::Timeout), Next::Told(CallError::Timeout));
     }
 
     #[test]

@@ -82,7 +82,7 @@ pub(crate) async fn join<N: NetIo>(net: N, home: Placement, parts: &Arc<Parts>) 
         role: Role::Provider,
         epoch: identity.epoch,
         security: parts.common.security.clone(),
-        directory: parts.common.directory.clone(),
+        directory: parts.common.service_manager.clone(),
         extra: BTreeMap::new(),
     };
     // Service methods run on the same pool as handlers.

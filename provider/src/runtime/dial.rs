@@ -160,8 +160,8 @@ where
     let (stream, peer) =
         hello::introduce(stream, &common.security, &target.address, &common.ours(worker), hello::Role::Linkd)
             .await?;
-    if let Some(directory) = &common.directory {
-        directory.met(peer.epoch);
+    if let Some(service_manager) = &common.service_manager {
+        service_manager.met(peer.epoch);
     }
     Ok((stream, peer))
 }

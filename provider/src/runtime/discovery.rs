@@ -48,10 +48,10 @@ pub(crate) fn follow_members(redirects: &Arc<Redirects>, module: &'static Descri
     let identity = &redirects.common.identity;
     let us = Offer { node: identity.node.clone(), server: identity.server_id };
     let us = ours.then_some(us);
-    let Some(directory) = &redirects.common.directory else {
+    let Some(service_manager) = &redirects.common.service_manager else {
         return redirects.executor.set_members(module.id, Members::new(us.into_iter().collect()));
     };
-    let mut services = directory.subscribe(&format!("{}{}", redirects.common.config.prefix, module.id));
+    let mut services = service_manager.subscribe(&format!("{}{}", redirects.common.config.prefix, module.id));
     let read = move |services: &Services| (offers(services, us.as_ref()), unavailable(services));
     let members = |(offers, unavailable)| Members::new(offers).avoiding(unavailable);
     let first = read(&services.borrow_and_update());
@@ -90,8 +90,8 @@ fn offers(services: &Services, us: Option<&Offer>) -> Vec<Offer> {
 }
 
 /// The list of linkds, kept up to date.
-pub(crate) fn linkds(directory: &Directory) -> watch::Receiver<Arc<Vec<Linkd>>> {
-    follow(directory, LINKD, |services| Arc::new(list(services)))
+pub(crate) fn linkds(service_manager: &Directory) -> watch::Receiver<Arc<Vec<Linkd>>> {
+    follow(service_manager, LINKD, |services| Arc::new(list(services)))
 }
 
 fn list(services: &Services) -> Vec<Linkd> {

@@ -158,7 +158,7 @@ impl Running {
         let mut stopped = self.stopped.clone();
         let outcome = match stopped.wait_for(Option::is_some).await {
             Ok(outcome) => outcome.clone(),
-            Err(_) => return Err(Error::framework(&wire::code::EXCEPTION, "the control thread panicked")),
+            Err(_) => return Err(Error::framework(&wire::code::EXCEPTION, "the supervisor thread panicked")),
         };
         if let Some(setting) = self.parts.fatal.get() {
             return Err(Error::Start(setting.clone().into()));
@@ -167,8 +167,8 @@ impl Running {
             let text = "stopped because a newer process with this node id was admitted";
             return Err(Error::framework(&wire::code::STALE_EPOCH, text));
         }
-        let cut_off = |error: StopError| Error::framework(&wire::code::TIMEOUT, error.to_string());
-        outcome.unwrap_or(Ok(())).map_err(cut_off)
+        let timed_out = |error: StopError| Error::framework(&wire::code::TIMEOUT, error.to_string());
+        outcome.unwrap_or(Ok(())).map_err(timed_out)
     }
 }
 

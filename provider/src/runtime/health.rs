@@ -97,9 +97,12 @@ impl Listing {
 
     /// Whether another provider of this one's first module can use its records.
     fn has_healthy_peer(&self, parts: &Parts) -> bool {
-        let directory = parts.common.directory.as_ref().filter(|directory| directory.connected());
-        let Some((directory, service)) = directory.zip(self.services.first()) else { return false };
-        let listed = directory.subscribe(&service.name).borrow().clone();
+        let service_manager =
+            parts.common.service_manager.as_ref().filter(|service_manager| service_manager.connected());
+        let Some((service_manager, service)) = service_manager.zip(self.services.first()) else {
+            return false;
+        };
+        let listed = service_manager.subscribe(&service.name).borrow().clone();
         let unavailable = discovery::unavailable(&listed);
         listed
             .values()
@@ -114,8 +117,8 @@ impl Listing {
         for service in services.iter_mut().filter(|_| unavailable) {
             service.extra.insert(EXTRA_UNAVAILABLE.to_owned(), "true".to_owned());
         }
-        if let Some(directory) = &parts.common.directory {
-            directory.register(services);
+        if let Some(service_manager) = &parts.common.service_manager {
+            service_manager.register(services);
         }
     }
 }

@@ -66,9 +66,9 @@ pub(super) async fn watch(parts: Arc<Parts>, services: Vec<Service>, shutdown: S
 /// Performs the close stage: moves the remaining sessions, and then refuses new requests. Moves that take longer
 /// continue in the drain stage, which lasts while `pass` is held.
 pub(super) async fn close(parts: &Arc<Parts>, budgets: Budgets, pass: Pass) {
-    if let Some(directory) = &parts.common.directory {
+    if let Some(service_manager) = &parts.common.service_manager {
         // The hash ring moves this provider's groups to others while it finishes the calls it has accepted.
-        directory.register(Vec::new());
+        service_manager.register(Vec::new());
     }
     let has_moved = move_all(&parts.gateways, Duration::from(budgets.close) / 2).await;
     if has_moved {
@@ -151,12 +151,12 @@ async fn poll(gateways: &Arc<Gateways>) -> Progress {
 
 /// Gives this provider's redirect groups to the others, if there are any. Calls by server id still arrive.
 fn release_groups(parts: &Parts, services: Option<Vec<Service>>) {
-    if let (Some(directory), Some(mut services)) = (&parts.common.directory, services) {
+    if let (Some(service_manager), Some(mut services)) = (&parts.common.service_manager, services) {
         for service in &mut services {
             // Every release avoids such a provider, so old and new providers compute the same owners.
             service.extra.insert(EXTRA_UNAVAILABLE.to_owned(), "true".to_owned());
         }
-        directory.register(services);
+        service_manager.register(services);
     }
 }
 

@@ -3,7 +3,6 @@
 pub(crate) mod client_types;
 #[cfg(feature = "cluster")]
 pub(crate) mod cluster;
-pub(crate) mod control;
 pub(crate) mod dial;
 pub(crate) mod discovery;
 pub(crate) mod functions;
@@ -17,10 +16,11 @@ pub(crate) mod operator;
 pub(crate) mod outbox;
 pub(crate) mod parts;
 mod prepare;
+mod presence;
 pub(crate) mod program;
-mod sessions;
 pub(crate) mod setup;
 pub(crate) mod start;
+pub(crate) mod supervisor;
 pub(crate) mod threads;
 pub(crate) mod timers;
 pub(crate) mod transmit;

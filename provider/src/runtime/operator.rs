@@ -31,10 +31,10 @@ impl Operate for Operator {
     }
 
     async fn drain(&self, closed: bool) -> Result<Drained, OperateError> {
-        let told = self.status.set_disabled(closed, ACKNOWLEDGED).await;
-        let failed = told.failed.into_iter().map(|(node, error)| (node.to_string(), error.to_string()));
+        let acks = self.status.set_disabled(closed, ACKNOWLEDGED).await;
+        let failed = acks.failed.into_iter().map(|(node, error)| (node.to_string(), error.to_string()));
         Ok(Drained {
-            acknowledged: u32::try_from(told.workers).unwrap_or(u32::MAX),
+            acknowledged: u32::try_from(acks.workers).unwrap_or(u32::MAX),
             failed: failed.collect(),
         })
     }

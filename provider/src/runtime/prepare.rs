@@ -99,7 +99,7 @@ fn build(plan: Plan, parts: &Arc<Parts>) -> Result<Table, StartError> {
     }
     timers::open_recurring(&setup, &mut table)?;
     if table.presence.is_some() {
-        super::sessions::route_by_role(&mut table.modules, parts);
+        super::presence::route_by_role(&mut table.modules, parts);
     }
     warn_about_choices(&table, parts);
     open_executor(&setup, &mut table)?;

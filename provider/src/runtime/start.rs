@@ -14,15 +14,15 @@ use tables::Backend;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
-use super::control::{self, Control};
 use super::discovery;
 use super::handle::{Running, Status};
 use super::matches::DeclaredMatch;
 use super::parts::Parts;
 use super::prepare::{Make, MakeInterceptor, Plan, prepare};
+use super::presence::{self, MakeHooks};
 use super::program::ProgramParts;
-use super::sessions::{self, MakeHooks};
 use super::setup::Setup;
+use super::supervisor::{self, Supervisor};
 use super::threads::{self, Io, Pool};
 use crate::dispatch::interceptor::Interceptor;
 use crate::dispatch::module::Module;
@@ -36,7 +36,7 @@ use crate::shared::error::{Error, Result};
 use crate::shared::start_error::StartError;
 use crate::types::ModuleDetails;
 
-/// Capacity for connection-end notices to the control thread. When it is full, diallers wait, which is
+/// Capacity for connection-end notices to the supervisor thread. When it is full, diallers wait, which is
 /// harmless.
 const ENDED_MAX: usize = 256;
 
@@ -58,9 +58,9 @@ impl Linkds {
     /// Waits for the epoch. Also returns the service-manager client or the fixed list.
     async fn found(self) -> Result<(Option<Directory>, Epoch, Option<LinkdList>), JoinError> {
         Ok(match self {
-            Linkds::Directory(directory) => {
-                let epoch = directory.epoch().await?;
-                (Some(directory), epoch, None)
+            Linkds::Directory(service_manager) => {
+                let epoch = service_manager.epoch().await?;
+                (Some(service_manager), epoch, None)
             }
             Linkds::Fixed { epoch, linkds } => (None, epoch, Some(linkds)),
         })
@@ -194,12 +194,12 @@ impl Builder {
     /// linkds. `cancel` stops it immediately; [`Running::stop`] stops it gracefully.
     ///
     /// ```no_run
-    /// # async fn example(directory: linkstead::embedding::Directory) -> linkstead::Result<()> {
+    /// # async fn example(service_manager: linkstead::embedding::Directory) -> linkstead::Result<()> {
     /// use linkstead::embedding::{Config, Env, Linkds};
     /// use linkstead::identifiers::NodeId;
     ///
     /// let node = NodeId::new("game-1").expect("a plain name");
-    /// let env = Env::new("test", node, Linkds::Directory(directory));
+    /// let env = Env::new("test", node, Linkds::Directory(service_manager));
     /// # struct Empty;
     /// # #[linkstead::module(id = 1)] impl Empty {}
     /// let running = linkstead::provider("game")
@@ -257,12 +257,12 @@ impl Builder {
         }
         let Env { cluster, node, reconnect, budgets, security, linkds, storage } = env;
         let scope = self.game.control.scope(&self.name, &cluster)?;
-        let (directory, epoch, linkds) = linkds.found().await?;
-        Self::check_match_peers(&self.match_types, directory.as_ref(), &node, &config).await?;
+        let (service_manager, epoch, linkds) = linkds.found().await?;
+        Self::check_match_peers(&self.match_types, service_manager.as_ref(), &node, &config).await?;
         let mut opens = Vec::from_iter(self.open_matches(home));
         if let Some(hooks) = self.sessions.filter(|hooks| hooks.applies(&config, storage.is_some())) {
-            sessions::check_peers(directory.as_ref(), &node, &config).await?;
-            opens.insert(0, sessions::open(&config, &self.modules));
+            presence::check_peers(service_manager.as_ref(), &node, &config).await?;
+            opens.insert(0, presence::open(&config, &self.modules));
             self.makes.insert(0, hooks.make);
         }
         self.makes.extend(self.authenticator);
@@ -270,15 +270,15 @@ impl Builder {
         let identity = Identity { cluster, node, epoch, server_id: config.server_id() };
         let pool = Pool::new(home, config.worker_count())?;
         let common =
-            Common::new(identity, security, directory.clone(), config, self.game, pool.handle.clone());
+            Common::new(identity, security, service_manager.clone(), config, self.game, pool.handle.clone());
         let parts = Parts::new(common, self.movable);
         // Half of the save budget; the rest is for leaving the service manager.
         let settle = std::time::Duration::from(budgets.save) / 2;
         let plan = Plan { opens, makes: self.makes, interceptors: self.interceptors, storage, settle };
         let table = Arc::new(prepare(net.clone(), home, plan, &parts, &cancel).await?);
         let mut services = discovery::services(&parts.common.config, &table.modules);
-        table.presence.iter().for_each(|service| sessions::start(service, &parts, &mut services, &shutdown));
-        let linkds = list(&services, directory.as_ref(), linkds);
+        table.presence.iter().for_each(|service| presence::start(service, &parts, &mut services, &shutdown));
+        let linkds = list(&services, service_manager.as_ref(), linkds);
         let (ended, ended_receiver) = mpsc::channel(ENDED_MAX);
         let io =
             Io { net, gateways: parts.gateways.clone(), table: table.clone(), backoff: reconnect, ended };
@@ -289,7 +289,7 @@ impl Builder {
         let pass = shutdown.hold().map_err(|refused| StartError::Threads(refused.to_string()))?;
         let (wanted, wanted_receiver) = watch::channel(BTreeSet::new());
         let (stopped, stopped_receiver) = watch::channel(None);
-        let control = Control {
+        let supervisor = Supervisor {
             status: Status { parts: parts.clone(), table: table.clone(), shutdown: shutdown.clone() },
             scope,
             services,
@@ -298,13 +298,13 @@ impl Builder {
             ended: ended_receiver,
             wanted,
             pass,
-            directory,
+            service_manager,
             settle,
             cancel,
         };
         home.run(
             "linkstead-control",
-            move || control::control(control),
+            move || supervisor::run(supervisor),
             move |outcome| {
                 stopped.send_replace(Some(outcome));
                 pool.end();
@@ -315,10 +315,10 @@ impl Builder {
 }
 
 /// Registers with the service manager, if there is one, and returns the linkds to dial.
-fn list(services: &[Service], directory: Option<&Directory>, fixed: Option<LinkdList>) -> LinkdList {
-    if let Some(directory) = directory {
-        directory.register(services.to_vec());
-        return discovery::linkds(directory);
+fn list(services: &[Service], service_manager: Option<&Directory>, fixed: Option<LinkdList>) -> LinkdList {
+    if let Some(service_manager) = service_manager {
+        service_manager.register(services.to_vec());
+        return discovery::linkds(service_manager);
     }
     fixed.unwrap_or_else(|| watch::channel(Arc::default()).1)
 }

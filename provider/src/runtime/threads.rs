@@ -17,7 +17,7 @@ use crate::dispatch::table::Table;
 use crate::gateway::dial_plan::Key;
 use crate::gateway::state::Gateways;
 
-/// Capacity for targets sent to a worker. When it is full the control thread waits; dialling is not a hot
+/// Capacity for targets sent to a worker. When it is full the supervisor thread waits; dialling is not a hot
 /// path.
 const TARGETS_MAX: usize = 256;
 
@@ -95,7 +95,7 @@ async fn work<N: NetIo>(
                 tasks.spawn_local(async move {
                     let key = target.key.clone();
                     dial::keep(net, target, gateways, table, scratch, backoff).await;
-                    // The control thread is gone only when everything ends.
+                    // The supervisor thread is gone only when everything ends.
                     let _ = ended.send(key).await;
                 });
             }

@@ -55,7 +55,7 @@ pub(crate) struct Common {
     /// How this provider and linkds authenticate each other.
     pub security: Security,
     /// The service-manager client, which is notified of the epochs of connected linkds.
-    pub directory: Option<Directory>,
+    pub service_manager: Option<Directory>,
     pub config: Config,
     pub game: GameInputs,
     pub clock: Clock,
@@ -83,7 +83,7 @@ impl Common {
     pub fn new(
         identity: Identity,
         security: Security,
-        directory: Option<Directory>,
+        service_manager: Option<Directory>,
         config: Config,
         game: GameInputs,
         pool: Handle,
@@ -92,7 +92,7 @@ impl Common {
         Arc::new(Self {
             identity,
             security,
-            directory,
+            service_manager,
             gauge: Gauge::default(),
             scheduler: Scheduler::new(thresholds, config.worker_count()),
             config,

@@ -48,9 +48,11 @@ pub struct Method {
 
 impl Method {
     /// Returns the group of a hash or group number; `None` for a method routed by server id.
-    pub fn group(&self, place: u32) -> Option<u32> {
+    pub fn group(&self, route_key: u32) -> Option<u32> {
         match self.way {
-            RedirectMode::Hash { groups, .. } | RedirectMode::All { groups } => Some(place % groups.max(1)),
+            RedirectMode::Hash { groups, .. } | RedirectMode::All { groups } => {
+                Some(route_key % groups.max(1))
+            }
             RedirectMode::Server { .. } => None,
         }
     }

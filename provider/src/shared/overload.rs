@@ -45,7 +45,7 @@ impl Pressure {
     }
 }
 
-/// The reported level. Workers record delays; the control thread evaluates them a few times a second.
+/// The reported level. Workers record delays; the supervisor thread evaluates them a few times a second.
 #[derive(Debug, Default)]
 pub(crate) struct Gauge {
     /// The longest delay since the last evaluation, in microseconds.

@@ -5,11 +5,11 @@ use tokio::sync::watch;
 
 /// Watches a value derived from a service list. The updating task ends with the last receiver.
 pub(crate) fn follow<T: PartialEq + Send + Sync + 'static>(
-    directory: &Directory,
+    service_manager: &Directory,
     service: &str,
     read: impl Fn(&Services) -> T + Send + 'static,
 ) -> watch::Receiver<T> {
-    let mut services = directory.subscribe(service);
+    let mut services = service_manager.subscribe(service);
     let (sender, receiver) = watch::channel(read(&services.borrow_and_update()));
     tokio::spawn(async move {
         loop {

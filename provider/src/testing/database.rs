@@ -14,14 +14,14 @@ use tokio_util::sync::CancellationToken;
 pub(super) struct Connection {
     storage: Arc<dyn Backend>,
     paused: watch::Receiver<bool>,
-    cut: CancellationToken,
+    disconnected: CancellationToken,
     /// Read-locked during each write.
     writes: RwLock<()>,
 }
 
 impl Connection {
     pub fn new(storage: Arc<dyn Backend>, paused: watch::Receiver<bool>) -> Arc<Self> {
-        Arc::new(Self { storage, paused, cut: CancellationToken::new(), writes: RwLock::new(()) })
+        Arc::new(Self { storage, paused, disconnected: CancellationToken::new(), writes: RwLock::new(()) })
     }
 
     pub fn storage(&self) -> &Arc<dyn Backend> {
@@ -29,8 +29,8 @@ impl Connection {
     }
 
     /// Rejects all further writes, and waits for one that has reached the storage.
-    pub async fn cut(&self) {
-        self.cut.cancel();
+    pub async fn disconnect(&self) {
+        self.disconnected.cancel();
         drop(self.writes.write().await);
     }
 
@@ -39,7 +39,9 @@ impl Connection {
         Box::pin(async move {
             let mut paused = self.paused.clone();
             // The sender is gone only after the cluster has stopped.
-            self.cut.run_until_cancelled(async { drop(paused.wait_for(|paused| !paused).await) }).await;
+            self.disconnected
+                .run_until_cancelled(async { drop(paused.wait_for(|paused| !paused).await) })
+                .await;
             call().await
         })
     }
@@ -58,7 +60,7 @@ impl Over for Connection {
         self.delayed(move || {
             Box::pin(async move {
                 let _writing = self.writes.read().await;
-                if self.cut.is_cancelled() {
+                if self.disconnected.is_cancelled() {
                     // An evicted provider drops its unwritten commits, as a killed one does.
                     return Err(BackendError::Fenced {
                         node: batch.node,
@@ -75,7 +77,7 @@ impl Over for Connection {
         self.delayed(move || {
             Box::pin(async move {
                 let _writing = self.writes.read().await;
-                if self.cut.is_cancelled() {
+                if self.disconnected.is_cancelled() {
                     return Ok(vec![false; writes.len()]);
                 }
                 self.storage.apply_conditional(writes).await

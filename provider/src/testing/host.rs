@@ -76,7 +76,7 @@ impl Host {
         let node = &provider.member.node;
         let blocked = |_| Failure::new(format_args!("failed to kill {node}: a handler blocks its thread"));
         tokio::time::timeout(PATIENCE, ended.cancelled()).await.map_err(blocked)?;
-        database.cut().await;
+        database.disconnect().await;
         let matches = &provider.running.parts.matches;
         for host in matches.hosts() {
             let storage = Storage::start(Arc::downgrade(database.storage()), &Handle::current());

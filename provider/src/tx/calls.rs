@@ -19,8 +19,8 @@ impl Caller for Tx {
 
     fn each<A: Argument>(&self, request: Result<Request>) -> Result<()> {
         let request = request?;
-        for place in 0..request.method.groups().unwrap_or(0) {
-            self.one::<A>(Ok(Request { place, ..request.clone() }))?;
+        for route_key in 0..request.method.groups().unwrap_or(0) {
+            self.one::<A>(Ok(Request { route_key, ..request.clone() }))?;
         }
         Ok(())
     }

@@ -73,7 +73,7 @@ pub(crate) fn issue_range(cx: &Cx, tx: &mut tables::Tx, module: i32) -> Result<u
 /// A deduplicated request.
 pub(crate) struct Once {
     table: Table<(String, u64), Done>,
-    place: (String, u64),
+    slot: (String, u64),
     epoch: u64,
     request: u64,
     digest: u64,
@@ -99,13 +99,13 @@ pub(crate) fn of(protocol: &str, field: u32, cx: &Cx, body: &Body) -> Result<Opt
     };
     let account = cx.account().as_str();
     let digest = base::hash::parts([protocol.as_bytes(), &body.bytes]);
-    let place = if body.issued {
+    let slot = if body.issued {
         let block = (request >> POSITION_BITS) % BLOCKS;
         (format!("\u{2}{account}\u{0}{protocol}"), block * BLOCK_SLOTS + request % BLOCK_SLOTS)
     } else {
         (format!("{account}\u{0}{protocol}"), request % RESULTS_MAX)
     };
-    Ok(Some(Once { table: table.clone(), place, epoch: 0, request, digest }))
+    Ok(Some(Once { table: table.clone(), slot, epoch: 0, request, digest }))
 }
 
 /// Identifies a redirect call. `request` is its number for this group in the caller's incarnation.
@@ -117,8 +117,8 @@ pub(crate) fn of_call(
     digest: u64,
 ) -> Once {
     // Accounts and node ids contain no control characters, so this key cannot collide with a client's.
-    let place = (format!("\u{1}{node}\u{0}{module}\u{0}{group}"), request % CALLS_KEPT);
-    Once { table: table.clone(), place, epoch: epoch.0, request, digest }
+    let slot = (format!("\u{1}{node}\u{0}{module}\u{0}{group}"), request % CALLS_KEPT);
+    Once { table: table.clone(), slot, epoch: epoch.0, request, digest }
 }
 
 /// A request's identity in its slot: caller epoch, request id and digest.
@@ -150,12 +150,12 @@ pub fn compare_stored(there: RequestKey, here: RequestKey) -> StoredMatch {
 
 impl Once {
     pub(super) fn lookup(&self, tx: &mut tables::Tx) -> Result<PriorRun> {
-        let done = match self.table.get(tx, &self.place) {
+        let done = match self.table.get(tx, &self.slot) {
             Ok(Some(done)) => done,
             Ok(None) => return Ok(PriorRun::New),
             Err(error) => {
                 // A new request writes the slot, so it is acquired in that mode at once instead of being upgraded.
-                self.table.prefetch_mut(tx, std::slice::from_ref(&self.place))?;
+                self.table.prefetch_mut(tx, std::slice::from_ref(&self.slot))?;
                 return Err(error.into());
             }
         };
@@ -177,6 +177,6 @@ impl Once {
     pub fn record(&self, tx: &mut tables::Tx, reply: Vec<u8>) -> Result<()> {
         let Self { epoch, request, digest, .. } = *self;
         let done = Done { request, digest, reply, epoch };
-        Ok(self.table.put(tx, &self.place, done)?)
+        Ok(self.table.put(tx, &self.slot, done)?)
     }
 }

@@ -226,10 +226,10 @@ struct Comments(BTreeMap<Vec<i32>, String>);
 
 impl Comments {
     fn of(file: &FileDescriptorProto) -> Self {
-        let places = file.source_code_info.iter().flat_map(|info| &info.location);
+        let locations = file.source_code_info.iter().flat_map(|info| &info.location);
         let text = |comment: &str| comment.split_whitespace().collect::<Vec<_>>().join(" ");
-        let noted = places.filter(|place| !place.leading_comments().trim().is_empty());
-        Self(noted.map(|place| (place.path.clone(), text(place.leading_comments()))).collect())
+        let noted = locations.filter(|location| !location.leading_comments().trim().is_empty());
+        Self(noted.map(|location| (location.path.clone(), text(location.leading_comments()))).collect())
     }
 
     fn at(&self, path: &[i32]) -> String {

@@ -16,7 +16,7 @@ pub struct Word {
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
-pub struct Heard {
+pub struct Shout {
     #[prost(string, tag = "1")]
     pub text: String,
 }
@@ -56,7 +56,7 @@ pub struct Hall {
     pub stage: Arc<Stage>,
 }
 
-#[module(id = 7, choice = "hash_account", pushes(Heard), sheddable(Heard))]
+#[module(id = 7, choice = "hash_account", pushes(Shout), sheddable(Shout))]
 impl Hall {
     /// Ends in its first poll.
     #[handler(route_by = 1)]
@@ -100,14 +100,14 @@ impl Hall {
     /// Produces every kind of effect, in order.
     #[handler]
     async fn effects(&self, cx: &Cx, word: Word) -> Result<Word> {
-        cx.push(&Heard { text: "one".into() })?;
+        cx.push(&Shout { text: "one".into() })?;
         cx.set_role(Some(Role(word.number)))?;
         let to = Account::new(&word.text).ok().and_then(|account| cx.online().account(&account));
         if let Some(to) = to {
-            cx.push_to(&to, &Heard { text: "two".into() })?;
+            cx.push_to(&to, &Shout { text: "two".into() })?;
         }
-        cx.broadcast(&Heard { text: "three".into() });
-        cx.broadcast_to(linkstead::Audience::SameVersion, &Heard { text: "four".into() });
+        cx.broadcast(&Shout { text: "three".into() });
+        cx.broadcast_to(linkstead::Audience::SameVersion, &Shout { text: "four".into() });
         Ok(word)
     }
 
@@ -139,7 +139,7 @@ impl Room {
     #[handler(level = "sheddable")]
     async fn say(&self, cx: &Cx, word: Word) -> Result<()> {
         let here: Vec<LinkRef> = cx.online().links();
-        cx.push_all(&here, &Heard { text: word.text });
+        cx.push_all(&here, &Shout { text: word.text });
         Ok(())
     }
 }

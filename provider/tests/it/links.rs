@@ -7,11 +7,11 @@ use linkstead::{Audience, Config, Error, LinkRef, code};
 use wire::link::{self, message};
 use wire::node::Meta;
 
-use crate::game::{Hall, Heard, Room, Word, game, word};
+use crate::game::{Hall, Room, Shout, Word, game, word};
 use crate::linkd::{Gateway, pair, start, until};
 
-fn heard(text: &str) -> Heard {
-    Heard { text: text.to_owned() }
+fn shout(text: &str) -> Shout {
+    Shout { text: text.to_owned() }
 }
 
 fn code_of(error: Error) -> i32 {
@@ -28,14 +28,14 @@ async fn session_of_an_old_epoch_is_unreachable() {
     let (running, gateway, mut linkd) = pair(builder, Config::default()).await;
     let links = running.links();
     let live = LinkRef { linkd: gateway.listed(1).node, epoch: Epoch(3), sid: LinkSid(1) };
-    links.push_to(&live, &heard("you")).unwrap();
+    links.push_to(&live, &shout("you")).unwrap();
     assert_eq!(linkd.sent().await.sids, [LinkSid(1)]);
     let old = LinkRef { epoch: Epoch(2), ..live.clone() };
-    assert_eq!(code_of(links.push_to(&old, &heard("nobody")).unwrap_err()), code::UNKNOWN_SESSION.number);
+    assert_eq!(code_of(links.push_to(&old, &shout("nobody")).unwrap_err()), code::UNKNOWN_SESSION.number);
     let elsewhere = LinkRef { linkd: linkstead::NodeId::new("linkd-9").unwrap(), ..live.clone() };
-    assert_eq!(code_of(links.push_to(&elsewhere, &heard("nobody")).unwrap_err()), code::UNAVAILABLE.number);
-    assert_eq!(links.push_all(&[old.clone(), live, elsewhere], &heard("all")), 1);
-    assert_eq!(linkd.sent().await.message::<Heard>(), heard("all"));
+    assert_eq!(code_of(links.push_to(&elsewhere, &shout("nobody")).unwrap_err()), code::UNAVAILABLE.number);
+    assert_eq!(links.push_all(&[old.clone(), live, elsewhere], &shout("all")), 1);
+    assert_eq!(linkd.sent().await.message::<Shout>(), shout("all"));
     // A kick of a session that can no longer exist completes immediately.
     links.kick(&old, 1, "gone").await.unwrap();
     assert_eq!(running.status()["counts"]["dropped"]["push_no_link"], 4);
@@ -51,7 +51,7 @@ async fn a_push_to_many_names_them_in_one_frame() {
     linkd.request(1, Room::SAY, 1, &word("hello"));
     let (first, rest) = (linkd.sent().await, linkd.sent().await);
     assert_eq!((first.sids.len(), rest.sids.len()), (4_096, 904));
-    assert_eq!((first.message::<Heard>(), rest.message::<Heard>()), (heard("hello"), heard("hello")));
+    assert_eq!((first.message::<Shout>(), rest.message::<Shout>()), (shout("hello"), shout("hello")));
     assert_eq!(linkd.sent().await.result(1), 0);
 }
 
@@ -282,10 +282,10 @@ async fn two_linkd_incarnations_are_addressed_separately() {
     successor.open(1, "bob", None);
     let links = running.links();
     let alice = LinkRef { linkd: before.listed(1).node, epoch: Epoch(3), sid: LinkSid(1) };
-    links.push_to(&alice, &heard("alice")).unwrap();
-    links.push_to(&LinkRef { epoch: Epoch(4), ..alice.clone() }, &heard("bob")).unwrap();
-    assert_eq!(linkd.sent().await.message::<Heard>(), heard("alice"));
-    assert_eq!(successor.sent().await.message::<Heard>(), heard("bob"));
+    links.push_to(&alice, &shout("alice")).unwrap();
+    links.push_to(&LinkRef { epoch: Epoch(4), ..alice.clone() }, &shout("bob")).unwrap();
+    assert_eq!(linkd.sent().await.message::<Shout>(), shout("alice"));
+    assert_eq!(successor.sent().await.message::<Shout>(), shout("bob"));
 
     let kicking = tokio::spawn(async move { links.kick(&alice, 5, "bye").await });
     assert_eq!(linkd.call::<message::Kick>(link::KICK).await.link_sid, 1);
@@ -305,7 +305,7 @@ async fn counted_push_and_check_report_missing_sessions() {
     let away = LinkRef { linkd: linkstead::NodeId::new("linkd-9").unwrap(), ..at(3, 1) };
     let all = [at(3, 1), at(3, 2), at(2, 3), away.clone()];
     let (links, asked) = (running.links(), all.clone());
-    let pushing = tokio::spawn(async move { links.push_counted(&asked, &heard("x")).await });
+    let pushing = tokio::spawn(async move { links.push_counted(&asked, &shout("x")).await });
     let frame = linkd.next().await;
     assert_eq!((frame.meta.kind, frame.head.len()), (link::SEND, 16));
     linkd.link.reply(frame.meta.call, &message::SendResult { missed: vec![2] }).unwrap();
@@ -343,13 +343,13 @@ async fn disabled_state_changes_are_acknowledged() {
     };
     let opening = set(false);
     let disable: message::Disable = linkd.call(link::DISABLE).await;
-    let told = opening.await.unwrap();
-    assert!(!disable.disabled && told.workers == 1 && told.failed.is_empty(), "{told:?}");
+    let acks = opening.await.unwrap();
+    assert!(!disable.disabled && acks.workers == 1 && acks.failed.is_empty(), "{acks:?}");
     let closing = set(true);
     assert_eq!(linkd.next().await.meta.kind, link::DISABLE);
-    let told = closing.await.unwrap();
-    assert_eq!((told.workers, told.failed.len()), (0, 1));
-    assert_eq!(told.failed[0].0, gateway.listed(1).node);
+    let acks = closing.await.unwrap();
+    assert_eq!((acks.workers, acks.failed.len()), (0, 1));
+    assert_eq!(acks.failed[0].0, gateway.listed(1).node);
     assert_eq!(running.status()["disabled"], true);
 }
 
@@ -367,7 +367,7 @@ async fn counted_broadcast_reports_sent_and_failed() {
     two.introduce().await;
     running.ready().await;
     let links = running.links();
-    let reached = async { links.broadcast_counted(Audience::Everybody, &heard("all")).await };
+    let reached = async { links.broadcast_counted(Audience::Everybody, &shout("all")).await };
     let answers = async {
         let asked = one.next().await;
         assert_eq!((asked.meta.kind, link::broadcast_version(&asked.head)), (link::BROADCAST, Ok(0)));

@@ -6,7 +6,7 @@ use wire::link;
 use wire::node::{self, Decoded};
 use wire::payload::Head;
 
-use crate::game::{Hall, Heard, Room, Word, game, word};
+use crate::game::{Hall, Room, Shout, Word, game, word};
 use crate::linkd::{self, pair, sent, type_of, until};
 
 #[tokio::test]
@@ -127,14 +127,14 @@ async fn effects_leave_in_order_and_the_reply_is_last() {
     linkd.request(1, Hall::EFFECTS, 1, &Word { text: "bob".into(), number: 77 });
     let one = linkd.sent().await;
     assert_eq!(
-        (one.sids[0].0, one.type_id, one.message::<Heard>().text.as_str()),
-        (1, type_of::<Heard>(), "one")
+        (one.sids[0].0, one.type_id, one.message::<Shout>().text.as_str()),
+        (1, type_of::<Shout>(), "one")
     );
     let state = linkd.next().await;
     let state = link::UserState::decode(&state.head).unwrap();
     assert_eq!((state.link_sid.0, state.role.map(|role| role.0)), (1, Some(77)));
     let two = linkd.sent().await;
-    assert_eq!((two.sids[0].0, two.message::<Heard>().text.as_str()), (2, "two"));
+    assert_eq!((two.sids[0].0, two.message::<Shout>().text.as_str()), (2, "two"));
     let three = linkd.next().await;
     assert_eq!((three.meta.kind, link::broadcast_version(&three.head)), (link::BROADCAST, Ok(0)));
     assert_eq!(three.meta.level, linkstead::Level::Sheddable);

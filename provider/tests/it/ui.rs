@@ -77,10 +77,10 @@ fn tidy(said: &str) -> String {
     for line in said.lines().take_while(|line| !line.starts_with("error: aborting due to")) {
         let bare = line.trim_start();
         let number: String = bare.chars().take_while(char::is_ascii_digit).collect();
-        if let Some(place) = bare.strip_prefix("--> ") {
-            foreign = !place.starts_with(FOLDER);
-            let place = if foreign { foreign_file(place) } else { place.to_owned() };
-            tidied.push(format!("    --> {place}"));
+        if let Some(location) = bare.strip_prefix("--> ") {
+            foreign = !location.starts_with(FOLDER);
+            let location = if foreign { foreign_file(location) } else { location.to_owned() };
+            tidied.push(format!("    --> {location}"));
         } else if bare.starts_with("and ") && bare.ends_with(" others") {
             tidied.push(format!("{:14}and others", ""));
         } else if bare.contains("the full name for the type") || bare.contains("using `--verbose`") {
@@ -100,8 +100,8 @@ fn tidy(said: &str) -> String {
 }
 
 /// Returns the path without its line, relative to its package or to this repository.
-fn foreign_file(place: &str) -> String {
-    let path = place.split(':').next().unwrap_or_default();
+fn foreign_file(location: &str) -> String {
+    let path = location.split(':').next().unwrap_or_default();
     match path.split_once("/registry/src/") {
         Some((_, rest)) => rest.split_once('/').unwrap_or_default().1.to_owned(),
         None => Path::new(path).strip_prefix(root()).unwrap_or(Path::new(path)).display().to_string(),

@@ -21,15 +21,15 @@ struct Tally {
     count: u32,
 }
 
-/// The fields that a log line would carry, by the name of the place that noted them.
+/// The fields that a log line would carry, by the label of the code that noted them.
 static LOGGED: Mutex<BTreeMap<String, BTreeMap<&str, String>>> = Mutex::new(BTreeMap::new());
 
-fn note(place: String) {
-    LOGGED.lock().insert(place, Scope::current().log_fields().collect());
+fn note(label: String) {
+    LOGGED.lock().insert(label, Scope::current().log_fields().collect());
 }
 
-fn noted(place: &str, field: &str) -> String {
-    LOGGED.lock()[place][field].clone()
+fn noted(label: &str, field: &str) -> String {
+    LOGGED.lock()[label][field].clone()
 }
 
 struct Relay {
@@ -96,9 +96,9 @@ async fn one_trace_covers_linkd_to_flush() -> testing::Result {
         assert_eq!(attribute(callee, "linkstead.node"), format!("game-{server}"));
         assert_eq!(attribute(acquire, "linkstead.tables"), "tally");
         assert!(root.end_time_unix_nano > flush.start_time_unix_nano);
-        for place in ["ann before", "ann callee", "ann after"] {
-            assert_eq!(noted(place, "trace_id"), trace);
-            assert_eq!(noted(place, "session"), attribute(handler, "linkstead.session"));
+        for label in ["ann before", "ann callee", "ann after"] {
+            assert_eq!(noted(label, "trace_id"), trace);
+            assert_eq!(noted(label, "session"), attribute(handler, "linkstead.session"));
         }
         traces.push(trace);
     }

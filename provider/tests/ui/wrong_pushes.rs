@@ -2,7 +2,7 @@
 use linkstead::module;
 
 #[derive(Clone, PartialEq, prost::Message)]
-pub struct Heard {}
+pub struct Shout {}
 
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct Seen {}
@@ -11,13 +11,13 @@ pub struct Hall;
 pub struct Room;
 pub struct Attic;
 
-#[module(id = 7, pushes(Heard), sheddable(Seen), critical(Seen))]
+#[module(id = 7, pushes(Shout), sheddable(Seen), critical(Seen))]
 impl Hall {}
 
-#[module(id = 8, sheddable(Heard))]
+#[module(id = 8, sheddable(Shout))]
 impl Room {}
 
-#[module(id = 9, pushes(Heard, Heard), sheddable(Heard), critical(Heard))]
+#[module(id = 9, pushes(Shout, Shout), sheddable(Shout), critical(Shout))]
 impl Attic {}
 
 fn main() {}

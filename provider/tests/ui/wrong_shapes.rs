@@ -2,7 +2,7 @@
 use linkstead::{Record, Shape};
 
 #[derive(Clone, PartialEq, prost::Message)]
-pub struct Place {
+pub struct Offer {
     #[prost(string, tag = "1")]
     pub seller: String,
 }
@@ -11,7 +11,7 @@ pub struct Place {
 #[record(table = "shelf", id = 1, key = u64)]
 pub struct Shelf {
     #[prost(message, repeated, tag = "1")]
-    pub places: Vec<Place>,
+    pub offers: Vec<Offer>,
 }
 
 #[derive(Clone, PartialEq, prost::Message, Record)]

@@ -18,9 +18,9 @@ fn one(text: &str) -> String {
 
 /// Checks a valid signature under this attribute.
 fn under(attribute: &str) -> Vec<String> {
-    let place = if attribute.starts_with("redirect_to_server") { "ServerId" } else { "u32" };
+    let route = if attribute.starts_with("redirect_to_server") { "ServerId" } else { "u32" };
     method(&format!(
-        "#[{attribute}] async fn update(&self, cx: &Cx, at: {place}, n: u32) -> Result<u32> {{ x }}"
+        "#[{attribute}] async fn update(&self, cx: &Cx, at: {route}, n: u32) -> Result<u32> {{ x }}"
     ))
 }
 
@@ -46,7 +46,7 @@ fn valid_methods_have_no_errors() {
         "async fn a(&self, tx: &mut Tx, hash: u32) -> Result<()>",
         "async fn a(&self, _: &Cx, _: u32, #[default] r#type: Vec<u8>) -> linkstead::Result<Vec<u8>>",
         // Names that the generated code also uses.
-        "async fn a(&self, cx: &Cx, place: u32, from: u32, module: u32, arguments: u32, packed: u32) -> Result<()>",
+        "async fn a(&self, cx: &Cx, route: u32, from: u32, module: u32, arguments: u32, packed: u32) -> Result<()>",
     ];
     for signature in signatures {
         assert_eq!(signed(signature), Vec::<String>::new(), "{signature}");

@@ -10,13 +10,13 @@ use base::{LinkSid, Mono, Span};
 use slab::Slab;
 
 mod index;
+mod schedule;
 #[cfg(test)]
 mod tests;
-mod turns;
 
 use index::Index;
-use turns::{Pending, Schedule};
-pub(crate) use turns::{Request, Ticket};
+use schedule::{Pending, Schedule};
+pub(crate) use schedule::{Request, Ticket};
 
 use crate::shared::overload::policy::Class;
 

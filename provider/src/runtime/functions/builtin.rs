@@ -96,8 +96,8 @@ impl From<Value> for Text {
 }
 
 async fn nodes(status: Status) -> Outcome {
-    match &status.parts.common.directory {
-        Some(directory) => Ok(topology_json(&directory.nodes().await)),
+    match &status.parts.common.service_manager {
+        Some(service_manager) => Ok(topology_json(&service_manager.nodes().await)),
         None => {
             Err(Failure::new(Cause::Failed, "failed to list the nodes: this provider has no service manager"))
         }

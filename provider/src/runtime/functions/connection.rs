@@ -1,4 +1,4 @@
-//! Runs the provider's agent. It runs on the control thread, so overloaded workers delay no heartbeat.
+//! Runs the provider's agent. It runs on the supervisor thread, so overloaded workers delay no heartbeat.
 
 use std::sync::Arc;
 use std::time::Duration;

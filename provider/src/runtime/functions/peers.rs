@@ -57,11 +57,11 @@ pub(super) async fn find(parts: &Arc<Parts>, request: &Request) -> Found {
 /// Returns the other providers with this provider's prefix.
 pub(super) async fn others(parts: &Parts) -> Vec<NodeId> {
     let common = &parts.common;
-    let Some(directory) = &common.directory else { return Vec::new() };
+    let Some(service_manager) = &common.service_manager else { return Vec::new() };
     let is_module = |service: &node::Service| {
         service.name.strip_prefix(&common.config.prefix).is_some_and(|id| id.parse::<i32>().is_ok())
     };
-    let nodes = directory.nodes().await.into_iter().filter(|it| it.services.iter().any(is_module));
+    let nodes = service_manager.nodes().await.into_iter().filter(|it| it.services.iter().any(is_module));
     nodes.map(|it| it.node).filter(|node| *node != common.identity.node).collect()
 }
 

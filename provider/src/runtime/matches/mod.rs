@@ -84,13 +84,13 @@ impl Builder {
     /// Fails if another provider has one of these match types, and this one could not see its matches.
     pub(super) async fn check_match_peers(
         types: &[DeclaredMatch],
-        directory: Option<&Directory>,
+        service_manager: Option<&Directory>,
         node: &NodeId,
         config: &Config,
     ) -> Result<(), BadSetting> {
         let is_private = config.records.arbiter == Arbiter::Embedded && !types.is_empty();
-        let Some(directory) = directory.filter(|_| is_private) else { return Ok(()) };
-        for other in directory.nodes().await.iter().filter(|other| other.node != *node) {
+        let Some(service_manager) = service_manager.filter(|_| is_private) else { return Ok(()) };
+        for other in service_manager.nodes().await.iter().filter(|other| other.node != *node) {
             let offers = |it: &&DeclaredMatch| {
                 other
                     .services

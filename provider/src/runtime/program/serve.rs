@@ -43,11 +43,11 @@ impl Builder {
         signal::take_over(shutdown.clone()).map_err(StartError::from)?;
         let hangups = Reload::trigger();
         let cancel = CancellationToken::new();
-        let directory = node::directory::join(
+        let service_manager = node::directory::join(
             Join::new(&settings, node.clone(), "provider", ops_address, security.clone()),
             cancel.clone(),
         );
-        let mut env = Env::new(&settings.cluster, node.clone(), Linkds::Directory(directory.clone()));
+        let mut env = Env::new(&settings.cluster, node.clone(), Linkds::Directory(service_manager.clone()));
         env.budgets = settings.budgets();
         env.reconnect = settings.backoff(&node);
         env.security = security.clone();
@@ -65,14 +65,14 @@ impl Builder {
             biased;
             () = shutdown.stopping().cancelled_owned() => {
                 // Nothing has started that needs stopping.
-                directory.leave().await;
+                service_manager.leave().await;
                 cancel.cancel();
                 return Ok(());
             }
             running = self.begin_over_tcp(provider, env, shutdown.clone(), cancel.clone()) => running?,
         };
         super::http::serve(&running, &http).map_err(StartError::from)?;
-        late.serve(Operator { status: running.reader(), directory });
+        late.serve(Operator { status: running.reader(), directory: service_manager });
         let stopped = tokio::select! {
             biased;
             stopped = running.stopped() => stopped,

@@ -148,7 +148,7 @@ impl Common {
         result
     }
 
-    /// Sheds overdue work, and returns the level to report. The control thread calls it a few times a second.
+    /// Sheds overdue work, and returns the level to report. The supervisor thread calls it a few times a second.
     pub fn sample_overload(self: &Arc<Self>, now: Mono, in_flight: usize) -> Pressure {
         let (worst, delay, limit, (overdue, policy)) = self.schedule(|state| {
             state.storage.tick(now);

@@ -19,12 +19,12 @@ impl Rank {
     pub async fn r#move(
         &self,
         _cx: &Cx,
-        place: u32,
+        route: u32,
         from: C,
         module: u32,
         #[default] arguments: u32,
     ) -> Result<u32> {
-        Ok(place + module + arguments + u32::from(from.0))
+        Ok(route + module + arguments + u32::from(from.0))
     }
 
     #[linkstead::redirect_all(idempotent)]

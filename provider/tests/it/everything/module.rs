@@ -5,11 +5,11 @@ use linkstead::{Cx, Notify, Push, Result, Rpc, module};
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct Word {}
 #[derive(Clone, PartialEq, prost::Message)]
-pub struct Heard {}
+pub struct Shout {}
 
 pub struct Hall;
 
-#[module(id = -7, name = "Great.Hall", choice = "hash_role", dynamic, pushes(Heard), sheddable(Heard))]
+#[module(id = -7, name = "Great.Hall", choice = "hash_role", dynamic, pushes(Shout), sheddable(Shout))]
 impl Hall {
     pub const SEATS: u32 = 3;
 
@@ -36,5 +36,5 @@ fn module_accepts_every_option() {
     let step: Notify<Word> = Hall::MOVE;
     assert_eq!((say.type_id.module().0, say.type_id.protocol().0, say.name), (-7, -5, "Great.Hall.say"));
     assert_eq!(Hall::SEATS, 3);
-    assert_eq!((step.name, Heard::NAME), ("Great.Hall.move", "Great.Hall.Heard"));
+    assert_eq!((step.name, Shout::NAME), ("Great.Hall.move", "Great.Hall.Shout"));
 }

@@ -138,13 +138,13 @@ fn choice_of(config: &Config, module: &Descriptor) -> &'static str {
 
 /// Fails if another provider has sessions, and the two would not share their records.
 pub(super) async fn check_peers(
-    directory: Option<&Directory>,
+    service_manager: Option<&Directory>,
     node: &NodeId,
     config: &Config,
 ) -> Result<(), BadSetting> {
-    let Some(directory) = directory else { return Ok(()) };
+    let Some(service_manager) = service_manager else { return Ok(()) };
     let name = service_name(config);
-    for other in directory.nodes().await.iter().filter(|other| other.node != *node) {
+    for other in service_manager.nodes().await.iter().filter(|other| other.node != *node) {
         if other.services.iter().any(|listing| listing.name == name && conflicts(config, listing)) {
             return Err(not_shared(&other.node));
         }
@@ -164,25 +164,25 @@ pub(super) fn start(
     for listing in listings.iter_mut().filter(|listing| listing.name == name && is_private(config)) {
         listing.extra.insert(EXTRA_PRIVATE.to_owned(), "true".to_owned());
     }
-    let directory = parts.common.directory.clone();
+    let service_manager = parts.common.service_manager.clone();
     let (homes, receiver) =
-        watch::channel(directory.is_none().then(|| BTreeSet::from([service.home.clone()])));
+        watch::channel(service_manager.is_none().then(|| BTreeSet::from([service.home.clone()])));
     service.monitor(receiver);
-    if let Some(directory) = directory {
-        let following = follow(directory, parts.clone(), service.home.clone(), homes, shutdown.clone());
+    if let Some(service_manager) = service_manager {
+        let following = follow(service_manager, parts.clone(), service.home.clone(), homes, shutdown.clone());
         parts.common.pool().spawn(parts.gateways.goodbye.clone().run_until_cancelled_owned(following));
     }
 }
 
 async fn follow(
-    directory: Directory,
+    service_manager: Directory,
     parts: Arc<Parts>,
     own: Home,
     homes: watch::Sender<Homes>,
     stop: Shutdown,
 ) {
     let config = &parts.common.config;
-    let services = directory.subscribe(&service_name(config));
+    let services = service_manager.subscribe(&service_name(config));
     loop {
         let listed = services.borrow().clone();
         // Two providers that started together have both passed `check_peers`. The later one stops.
@@ -197,7 +197,8 @@ async fn follow(
         let live: BTreeSet<_> =
             usable.map(|other| Home { node: other.node.clone(), epoch: other.epoch }).collect();
         // A list without this provider is incomplete or out of date.
-        let known = (directory.connected() && !directory.warming() && live.contains(&own)).then_some(live);
+        let known = (service_manager.connected() && !service_manager.warming() && live.contains(&own))
+            .then_some(live);
         homes.send_if_modified(|last| std::mem::replace(last, known.clone()) != known);
         tokio::time::sleep(POLL_INTERVAL).await;
     }

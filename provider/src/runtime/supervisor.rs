@@ -1,4 +1,4 @@
-//! The control thread: follows the list of linkds, measures and reports load, and performs the shutdown. It
+//! The supervisor thread: follows the list of linkds, measures and reports load, and performs the shutdown. It
 //! runs no handlers, so it keeps working when the workers are overloaded.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,8 +29,8 @@ const SAMPLES_PER_PROBE: u32 = 5;
 /// How long a linkd has to acknowledge a Disable.
 const DISABLE: Duration = Duration::from_millis(500);
 
-/// The state of the control thread.
-pub(crate) struct Control {
+/// The state of the supervisor thread.
+pub(crate) struct Supervisor {
     pub status: Status,
     /// Set if the provider connects to the control plane.
     pub scope: Option<agent::protocol::Scope>,
@@ -42,7 +42,7 @@ pub(crate) struct Control {
     pub wanted: watch::Sender<BTreeSet<Key>>,
     /// Held while requests are served, so that the drain waits for them.
     pub pass: Pass,
-    pub directory: Option<Directory>,
+    pub service_manager: Option<Directory>,
     /// How long a shutdown waits for hooks and overdue handlers, and then again for commits to be written.
     pub settle: Duration,
     /// Cancelled from outside to stop immediately.
@@ -50,9 +50,20 @@ pub(crate) struct Control {
 }
 
 /// Runs until the provider has stopped.
-pub(crate) async fn control(control: Control) -> Result<(), node::shutdown::StopError> {
-    let Control { status, scope, services, linkds, workers, ended, wanted, pass, directory, settle, cancel } =
-        control;
+pub(crate) async fn run(supervisor: Supervisor) -> Result<(), node::shutdown::StopError> {
+    let Supervisor {
+        status,
+        scope,
+        services,
+        linkds,
+        workers,
+        ended,
+        wanted,
+        pass,
+        service_manager,
+        settle,
+        cancel,
+    } = supervisor;
     let Status { parts, table, shutdown } = status.clone();
     let agent = scope.map(|scope| Connection::start(status, scope));
     parts.matches.hosts().iter().for_each(arena::host::Host::start);
@@ -65,14 +76,14 @@ pub(crate) async fn control(control: Control) -> Result<(), node::shutdown::Stop
         wanted,
         stop_dialling.clone(),
     ));
-    let measuring = tokio::task::spawn_local(measure(parts.clone(), directory.clone()));
+    let measuring = tokio::task::spawn_local(measure(parts.clone(), service_manager.clone()));
     let leaving = tokio::task::spawn_local(leave::watch(parts.clone(), services.clone(), shutdown.clone()));
     // Ends when the shutdown begins.
     tokio::task::spawn_local(health::watch(parts.clone(), services, shutdown.clone()));
     let hurrying = tokio::task::spawn_local(hurry(shutdown.clone(), cancel));
     let ending = tokio::task::spawn_local(stop_when_superseded(
         parts.gateways.clone(),
-        directory.clone(),
+        service_manager.clone(),
         shutdown.clone(),
     ));
     let disabling = tokio::task::spawn_local(shut(parts.gateways.clone(), shutdown.stopping()));
@@ -98,7 +109,7 @@ pub(crate) async fn control(control: Control) -> Result<(), node::shutdown::Stop
         parts.gateways.goodbye.cancel();
         // Ends when the last connection has.
         let _ = following.await;
-        close_parts(&parts, &table.lifecycles, directory.as_ref(), settle).await
+        close_parts(&parts, &table.lifecycles, service_manager.as_ref(), settle).await
     };
     let stopped = shutdown.run(close, save).await;
     parts.matches.halt();
@@ -112,7 +123,7 @@ pub(crate) async fn control(control: Control) -> Result<(), node::shutdown::Stop
 async fn close_parts(
     parts: &Parts,
     modules: &[Lifecycle],
-    directory: Option<&Directory>,
+    service_manager: Option<&Directory>,
     settle: Duration,
 ) -> Result<(), String> {
     // Handlers and hooks share one budget, so that neither takes the time for writing commits.
@@ -137,25 +148,29 @@ async fn close_parts(
     {
         tracing::error!(records = %records.json(), "timed out writing committed records at shutdown; they are lost");
     }
-    if let Some(directory) = directory {
-        directory.leave().await;
+    if let Some(service_manager) = service_manager {
+        service_manager.leave().await;
     }
     stopped
 }
 
 /// Stops the provider once a newer incarnation of its node is admitted. Linkds reject the old epoch, so
 /// redialling would never succeed.
-async fn stop_when_superseded(gateways: Arc<Gateways>, directory: Option<Directory>, shutdown: Shutdown) {
-    let told = async {
-        match &directory {
-            Some(directory) => directory.outlived().await,
+async fn stop_when_superseded(
+    gateways: Arc<Gateways>,
+    service_manager: Option<Directory>,
+    shutdown: Shutdown,
+) {
+    let outlived = async {
+        match &service_manager {
+            Some(service_manager) => service_manager.outlived().await,
             None => std::future::pending().await,
         }
     };
     tokio::select! {
         biased;
         () = gateways.superseded.cancelled() => {}
-        () = told => {}
+        () = outlived => {}
     }
     gateways.superseded.cancel();
     let node = &gateways.common.identity.node;
@@ -222,7 +237,7 @@ async fn follow(
 }
 
 /// Samples the load a few times a second and reports it, when due, to linkds and to the service manager.
-async fn measure(parts: Arc<Parts>, directory: Option<Directory>) {
+async fn measure(parts: Arc<Parts>, service_manager: Option<Directory>) {
     let mut load = Load::new(&parts.common.config);
     let mut ticks = tokio::time::interval(POLL_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -249,8 +264,8 @@ async fn measure(parts: Arc<Parts>, directory: Option<Directory>) {
         load.step(now, load::Event::Look(sample), &mut actions);
         for load::Action::Report(report) in actions {
             parts.gateways.report.send_replace(report);
-            if let Some(directory) = &directory {
-                directory.report_load(parts.common.config.load(&report));
+            if let Some(service_manager) = &service_manager {
+                service_manager.report_load(parts.common.config.load(&report));
             }
             conns.iter().filter(|conn| conn.is_introduced()).for_each(|conn| conn.report(&report));
         }
