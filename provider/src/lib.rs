@@ -77,7 +77,6 @@ pub use api::cx::Cx;
 pub use client;
 pub use client::ErrorCode;
 pub use command_line::run;
-#[doc(hidden)]
 pub use old_paths::*;
 pub use redirect_macros::{
     ErrorCode, every, gm_function, handler, module, on_broken, on_start, on_stop, redirect_all,

@@ -20,7 +20,7 @@ pub const TOGETHER_MAX: usize = 64;
 ///
 /// ```ignore
 /// let mut answers = self.rank.top(cx, 10);
-/// while let Some((group, entries)) = answers.next().await { … }
+/// while let Some((group, entries)) = answers.next().await { /* … */ }
 /// ```
 #[must_use = "nothing is called before the first `next`"]
 pub struct Answers<A> {
