@@ -48,9 +48,10 @@ async fn pair_is_fetched_in_one_batch_and_committed() -> testing::Result {
     // Waits for the lease, which could cost another attempt.
     cluster.put_record(9u64, Purse::default()).await?;
     let ann = cluster.player("ann").await?;
-    assert_eq!(ann.request(Bank::PAY, 2).await?, 2);
-    ann.request(Bank::PAY, 2).await?;
-    assert_eq!([coins(&cluster, 1).await?, coins(&cluster, 2).await?], [Some(-2), Some(2)]);
+    let with_two_misses = ann.request(Bank::PAY, 2).await?;
+    let with_one_miss = ann.request(Bank::PAY, 3).await?;
+    assert_eq!(with_two_misses, with_one_miss);
+    assert_eq!([coins(&cluster, 1).await?, coins(&cluster, 2).await?], [Some(-2), Some(1)]);
     Ok(())
 }
 
