@@ -69,8 +69,11 @@ fn public_text(source: &str, is_exported: impl Fn(&str) -> bool) -> String {
 
 /// Returns the types of other crates that `source` exposes and `lib` does not export.
 fn missing(lib: &str, source: &str) -> BTreeSet<Name> {
-    let (exports, scope) = (imports(lib, "pub use "), imports(source, "use "));
-    let text = public_text(source, |name| exports.values().any(|(_, exported)| exported == name));
+    // Two modules may export different types under one name.
+    let exports: Vec<Name> =
+        lib.split("\npub mod ").flat_map(|module| imports(module, "pub use ").into_values()).collect();
+    let scope = imports(source, "use ");
+    let text = public_text(source, |name| exports.iter().any(|(_, exported)| exported == name));
     let origin = |path: &str| match path.split_once("::") {
         Some((first, _)) => {
             let root = scope.get(first).map_or(first, |(root, _)| root);
@@ -80,7 +83,7 @@ fn missing(lib: &str, source: &str) -> BTreeSet<Name> {
     };
     let is_exported = |name: &Name| {
         // A whole crate or module counts too.
-        exports.values().any(|export| export == name || (export.0 == name.0 && export.1 == name.0))
+        exports.iter().any(|export| export == name || (export.0 == name.0 && export.1 == name.0))
     };
     // The body of a trait's provided method may use a constant.
     let is_type = |name: &str| name.starts_with(char::is_uppercase) && name.contains(char::is_lowercase);
@@ -111,9 +114,10 @@ fn types_in_public_signatures_are_exported() {
     let private =
         lines().filter_map(|line| name(line, "pub(crate) struct ")).filter(|it| !public.contains(it));
     let private: String = private.map(|name| format!("// pub(crate) struct {name} \n")).collect();
-    // An inline module that has the name of a crate exports from it as `::name`.
-    let root = include_str!("../../src/lib.rs").replace("\n    pub use ::", "\npub use ");
-    let lib = &(root + include_str!("../../src/topics.rs")).replace("\n    pub use ", "\npub use ");
+    // The hidden modules at the end of lib.rs are not for games.
+    let (root, _) = include_str!("../../src/lib.rs").split_once("pub mod program").unwrap();
+    let lib = [include_str!("../../src/topics.rs"), root].concat();
+    let lib = &lib.replace("\n    pub use ", "\npub use ");
     let missing: BTreeSet<_> =
         all.iter().flat_map(|source| missing(lib, &format!("{source}{private}"))).collect();
     assert!(all.len() > 50 && missing.is_empty(), "export these from topics.rs: {missing:?}");
