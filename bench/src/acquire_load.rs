@@ -99,7 +99,7 @@ pub async fn serve_arbiter(listen: SocketAddr, one_of: Option<&ReplicaOptions>) 
     let (cluster, node) = (NodeConfig::default().cluster, NodeId::new(name)?);
     let env = global_cache::Env { cluster, node, epoch: Epoch(1), security: Security::Insecure };
     let server = global_cache::start(&config, env).await?;
-    process::say_ready(&server.addr.to_string());
+    process::print_ready(&server.addr.to_string());
     std::future::pending().await
 }
 
@@ -139,7 +139,7 @@ async fn measure(plan: &Plan) -> Result<Measured> {
     ended.map_err(|_| anyhow!("timed out waiting for the load to finish"))?;
     if let Some(total) = plan.total {
         let rate = total as f64 / began.elapsed().as_secs_f64();
-        process::say_ready(&rate.to_string());
+        process::print_ready(&rate.to_string());
         std::future::pending::<()>().await;
     }
     for client in clients {

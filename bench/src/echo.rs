@@ -14,7 +14,7 @@ use wire::frame::{self, Decoded, PAYLOAD_BYTES_CEILING};
 /// Serves until the process ends. Prints the address it listens on.
 pub async fn serve(listen: SocketAddr) -> anyhow::Result<()> {
     let listener = Tcp::listen(listen)?;
-    super::process::say_ready(&listener.local_addr()?.to_string());
+    super::process::print_ready(&listener.local_addr()?.to_string());
     let local = LocalSet::new();
     let accepting = async {
         let scratch = SharedScratch::default();

@@ -57,7 +57,7 @@ pub async fn run(plan: &Plan) -> Result<()> {
     }
     let done_us = node::clock::unix_micros();
     let said = Held { began_us, done_us, errors };
-    process::say_ready(&serde_json::to_string(&said).context("failed to encode the report")?);
+    process::print_ready(&serde_json::to_string(&said).context("failed to encode the report")?);
     let mut ends = JoinSet::new();
     for mut stream in held {
         ends.spawn(async move {

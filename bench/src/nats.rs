@@ -42,7 +42,7 @@ pub async fn serve(addr: &str) -> Result<()> {
     let client = async_nats::connect(addr).await.context("reaching nats")?;
     let mut requests = client.subscribe(SUBJECT).await?;
     client.flush().await?;
-    process::say_ready("");
+    process::print_ready("");
     while let Some(request) = requests.next().await {
         if let Some(inbox) = request.reply {
             client.publish(inbox, RESULT).await?;

@@ -46,7 +46,7 @@ fn link(stream: TcpStream, node: &str, role: Role) -> Result<(Link, tokio::io::R
 /// Serves until the process ends. Prints the address it listens on.
 pub async fn serve(listen: SocketAddr) -> Result<()> {
     let listener = Tcp::listen(listen)?;
-    super::process::say_ready(&listener.local_addr()?.to_string());
+    super::process::print_ready(&listener.local_addr()?.to_string());
     let accepting = async {
         loop {
             let (stream, _) = listener.accept().await?;

@@ -211,7 +211,7 @@ fn serves(ended: anyhow::Result<()>) -> anyhow::Result<Value> {
 async fn directory(options: Directory) -> anyhow::Result<()> {
     let Directory { proof, store, data_dir, ttl_seconds } = options;
     let listener = Tcp::listen(ANY)?;
-    process::say_ready(&listener.local_addr()?.to_string());
+    process::print_ready(&listener.local_addr()?.to_string());
     let mut parts = service_manager::server::Parts::new(&NodeConfig::default(), None, None)?;
     parts.security = proof.security(Role::Directory)?;
     let config = service_manager::ServiceManagerConfig {
@@ -251,7 +251,7 @@ async fn linkd(directory: &str, proof: &TlsOptions) -> anyhow::Result<()> {
     let cluster = NodeConfig::default().cluster;
     let env = linkd::Env { security, tls, ..linkd::Env::insecure(&cluster, node, directory) };
     let linkd = linkd::start(&config, env).await?;
-    process::say_ready(&linkd.client_addr.to_string());
+    process::print_ready(&linkd.client_addr.to_string());
     std::future::pending().await
 }
 
@@ -266,7 +266,7 @@ async fn provider(directory: &str, proof: &TlsOptions) -> anyhow::Result<()> {
         .await
         .context("the echo provider")?;
     running.ready().await;
-    process::say_ready("");
+    process::print_ready("");
     std::future::pending().await
 }
 

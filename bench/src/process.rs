@@ -1,25 +1,26 @@
 //! The child processes of a benchmark: this binary in another role, or a baseline. Each is killed when its
 //! handle is dropped.
 
-use std::io::{BufRead, BufReader};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use serde::de::DeserializeOwned;
+use servers::{Capture, Launcher, Poll, Process};
 
 /// The prefix of a child's readiness line, followed by its address.
 const READY: &str = "READY ";
+const LISTEN_WAIT_MAX: Duration = Duration::from_secs(10);
 
 /// Prints the readiness line.
-pub fn say_ready(addr: &str) {
+pub fn print_ready(addr: &str) {
     println!("{READY}{addr}");
 }
 
 /// A running part.
 #[derive(Debug)]
 pub struct Part {
-    child: Child,
+    child: Process,
     /// Where it listens.
     pub addr: String,
 }
@@ -28,14 +29,6 @@ impl Part {
     /// The process's number.
     pub fn pid(&self) -> u32 {
         self.child.id()
-    }
-}
-
-impl Drop for Part {
-    fn drop(&mut self) {
-        // It may have ended by itself.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }
 
@@ -64,37 +57,22 @@ pub fn measured<T: DeserializeOwned>(mut command: Command, what: &str) -> Result
 
 /// Starts a child and waits for its readiness line.
 pub fn start(mut command: Command) -> Result<Part> {
-    let mut child = command
-        .stdin(Stdio::null())
-        .stdout(Stdio::piped())
-        .spawn()
-        .with_context(|| format!("starting {:?}", command.get_program()))?;
-    let stdout = child.stdout.take().context("the part has no output")?;
-    for line in BufReader::new(stdout).lines() {
-        if let Some(addr) = line?.strip_prefix(READY) {
-            let addr = addr.to_string();
-            return Ok(Part { child, addr });
-        }
-    }
-    let _ = child.kill();
-    bail!("{:?} ended before it was ready: {}", command.get_program(), child.wait()?)
+    let mut child = Launcher::new(Capture::Stdout).start(&mut command)?;
+    let addr = child.lines(Duration::MAX).find_map(|line| line.strip_prefix(READY).map(str::to_owned));
+    let Some(addr) = addr else {
+        child.kill();
+        bail!("{:?} ended before it was ready: {}", command.get_program(), child.wait()?)
+    };
+    child.discard_output();
+    Ok(Part { child, addr })
 }
 
 /// Starts a program without a readiness line, and waits until its port accepts connections.
 pub async fn start_silent(mut command: Command, addr: &str) -> Result<Part> {
-    let child = command
-        .stdin(Stdio::null())
-        .stdout(Stdio::null())
-        .spawn()
-        .with_context(|| format!("starting {:?}; is it installed?", command.get_program()))?;
-    let part = Part { child, addr: addr.to_string() };
-    for _ in 0..200 {
-        if net::Tcp::dial(addr).await.is_ok() {
-            return Ok(part);
-        }
-        tokio::time::sleep(Duration::from_millis(25)).await;
-    }
-    bail!("{:?} does not answer on {addr}", command.get_program())
+    let child = Launcher::new(Capture::Nothing).start(command.stdout(Stdio::null()))?;
+    let what = format!("{:?} listens on {addr}", command.get_program());
+    Poll::every_ms(25).within(LISTEN_WAIT_MAX).try_until(&what, || net::Tcp::dial(addr)).await?;
+    Ok(Part { child, addr: addr.to_string() })
 }
 
 /// Returns the CPU time that the live threads of these processes have used.

@@ -1,13 +1,14 @@
 //! The two providers of `bench redirect`: one that serves a method, and one that calls it.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result};
 use base::{NodeId, ServerId};
 use clap::{Args, ValueEnum};
 use linkstead::{Cx, Env, Linkds, MeshConfig, NodeState, Running, module};
 use net::hello::Role;
 use node::Directory;
+use servers::Poll;
 use tokio_util::sync::CancellationToken;
 
 use super::limits::{self, ANY};
@@ -84,7 +85,7 @@ impl Caller {}
 pub async fn serve(place: &JoinOptions) -> Result<()> {
     let game = linkstead::provider("callee").module(|setup| Ok(Callee { server: setup.server_id() }));
     let (_running, _) = start(place, "game-1", SERVER, game).await?;
-    process::say_ready("");
+    process::print_ready("");
     std::future::pending().await
 }
 
@@ -114,13 +115,11 @@ pub async fn run(plan: &Plan) -> Result<Measured> {
     });
     let (running, _directory) = start(&plan.place, "game-2", SERVER + 1, game).await?;
     let calls = given.recv()?;
-    let begun = Instant::now();
-    while running.nodes().list().iter().all(|node| node.state != NodeState::Online) {
-        if begun.elapsed() > WAIT_MAX {
-            bail!("timed out waiting for the two providers to connect: {}", running.status());
-        }
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
+    let check = async || {
+        let is_online = running.nodes().list().iter().any(|node| node.state == NodeState::Online);
+        if is_online { Ok(()) } else { Err(running.status()) }
+    };
+    Poll::every_ms(5).within(WAIT_MAX).try_until("the two providers connect", check).await?;
     let tasks = if plan.shape == Shape::All { 1 } else { plan.pace.window };
     let (shape, cx) = (plan.shape, running.cx());
     tally::of_tasks(&plan.pace, tasks, move |turn| call(shape, calls.clone(), cx.clone(), turn)).await

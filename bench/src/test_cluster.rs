@@ -9,6 +9,7 @@ use clap::Args;
 use linkstead::client::{Client, Options as ClientOptions};
 use linkstead::testing::Cluster;
 use linkstead::{Builder, Record, Table, Tx, module};
+use servers::Poll;
 
 use crate::process::{self, Part, free_addr};
 use crate::report::{self, Row, Target};
@@ -17,8 +18,6 @@ const BENCH: &str = "test-cluster";
 const WORKLOAD: &str = "start";
 /// The first argument that makes this program the provider of the baseline.
 pub const PROVIDER: &str = "run";
-/// The delay between the baseline's attempts at its first request.
-const RETRY_DELAY: Duration = Duration::from_millis(2);
 
 #[derive(Debug, Clone, Args)]
 pub struct Options {
@@ -103,8 +102,6 @@ async fn as_processes() -> Result<Duration> {
         parts.push(process::start_silent(command, addr).await?);
     }
     let ann = Client::connect(ClientOptions::new(&gateway, "ann")).await?;
-    while ann.request(Counter::VISIT, ()).await.is_err() {
-        tokio::time::sleep(RETRY_DELAY).await;
-    }
+    Poll::every_ms(2).try_until("the first request succeeds", || ann.request(Counter::VISIT, ())).await?;
     Ok(started.elapsed())
 }

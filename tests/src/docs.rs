@@ -5,14 +5,14 @@
 //! Each page runs in a fresh copy of the repository, and each block in its own shell, starting at the copy's
 //! root. `cargo run` in a block starts the prebuilt program: see `tests/scripts/prebuilt/cargo`.
 
-use std::io::{BufRead, BufReader, Read};
-use std::os::unix::process::CommandExt;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
-use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
+use std::process::Command;
+use std::sync::mpsc::RecvTimeoutError;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
+use servers::process::Line;
+use servers::{Capture, Launcher, Poll, Process};
 
 use crate::repo;
 
@@ -123,54 +123,33 @@ pub fn run_page(blocks: Vec<Block>, folder: &Path, programs: &Path, limits: Limi
     // Stop in reverse order, as a reader would.
     for (index, mut running) in background.into_iter().rev() {
         println!("--- Ctrl-C to {}:{}", outcomes[index].block.page, outcomes[index].block.line);
-        running.signal("-INT")?;
+        // The group may be empty, and then the exit status shows why.
+        let _ = running.0.try_signal("INT");
         outcomes[index].failure = running.finish(limits.stop).map(|why| format!("after Ctrl-C: {why}"));
     }
     Ok(outcomes)
 }
 
 /// One shell in a process group of its own, so that a signal reaches all it started.
-struct Running {
-    group: u32,
-    lines: Receiver<String>,
-    ended: Receiver<std::io::Result<std::process::ExitStatus>>,
-    over: bool,
-}
-
-/// Capacity of the output queue. A block prints far less than this between two polls.
-const LINES_MAX: usize = 4096;
+struct Running(Process);
 
 impl Running {
     fn start(script: &str, folder: &Path, programs: &Path) -> Result<Self> {
         let path = std::env::var_os("PATH").unwrap_or_default();
         let prebuilt = repo::root().join("tests/scripts/prebuilt");
         let path = std::env::join_paths(std::iter::once(prebuilt).chain(std::env::split_paths(&path)))?;
-        let mut child = Command::new("bash")
-            .args(["-euo", "pipefail", "-c", script])
-            .current_dir(folder)
-            .env("PATH", path)
-            .env("LINKSTEAD_PROGRAMS", programs)
-            .stdin(Stdio::null())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .process_group(0)
-            .spawn()
-            .context("cannot start bash")?;
-        let (line, lines) = sync_channel(LINES_MAX);
-        pump(child.stdout.take(), line.clone());
-        pump(child.stderr.take(), line);
-        let group = child.id();
-        let (end, ended) = sync_channel(1);
-        std::thread::spawn(move || wait(child, &end));
-        Ok(Self { group, lines, ended, over: false })
+        let mut bash = Command::new("bash");
+        bash.args(["-euo", "pipefail", "-c", script]).current_dir(folder);
+        bash.env("PATH", path).env("LINKSTEAD_PROGRAMS", programs);
+        Launcher::new(Capture::Both).with_own_group().start(&mut bash).map(Self)
     }
 
     /// Prints the output until `ready` appears in it. Returns the failure, if any.
     fn wait_for(&mut self, ready: &str, limit: Duration) -> Option<String> {
         let end = Instant::now() + limit;
         loop {
-            match self.lines.recv_timeout(end.saturating_duration_since(Instant::now())) {
-                Ok(line) => {
+            match self.0.next_line(end.saturating_duration_since(Instant::now())) {
+                Ok(Line { text: line, .. }) => {
                     println!("{line}");
                     if line.contains(ready) {
                         return None;
@@ -189,64 +168,19 @@ impl Running {
 
     /// Prints the output until the shell exits. Returns `None` for exit 0.
     fn finish(&mut self, limit: Duration) -> Option<String> {
-        let end = Instant::now() + limit;
-        let step = Duration::from_millis(50);
-        let status = loop {
-            while let Ok(line) = self.lines.try_recv() {
-                println!("{line}");
-            }
-            match self.ended.recv_timeout(step) {
-                Ok(status) => break status,
-                Err(RecvTimeoutError::Timeout) if Instant::now() < end => {}
-                Err(_) => return Some(format!("still running after {} s", limit.as_secs())),
-            }
-        };
-        self.over = true;
-        // Drain the pipes with a timeout, since a grandchild may keep them open.
-        while let Ok(line) = self.lines.recv_timeout(step) {
-            println!("{line}");
-        }
-        match status {
-            Ok(status) if status.success() => None,
-            Ok(status) => Some(status.to_string()),
-            Err(error) => Some(error.to_string()),
-        }
+        let exited = Poll::every_ms(10).within(limit).try_blocking_until("the shell exits", || {
+            self.print(Duration::ZERO);
+            self.0.status()
+        });
+        let Ok(status) = exited else { return Some(format!("still running after {} s", limit.as_secs())) };
+        // A grandchild may keep the pipe open.
+        self.print(Duration::from_millis(50));
+        (!status.success()).then(|| status.to_string())
     }
 
-    fn signal(&self, signal: &str) -> Result<()> {
-        let group = format!("-{}", self.group);
-        let status = Command::new("kill").args([signal, "--", &group]).stderr(Stdio::null()).status();
-        status.context("cannot send a signal").map(drop)
+    fn print(&mut self, silence_max: Duration) {
+        self.0.lines(silence_max).for_each(|line| println!("{line}"));
     }
-}
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        // Kill any remaining processes. The group may already be empty.
-        if let Err(error) = self.signal("-KILL") {
-            eprintln!("group {}: {error}", self.group);
-        }
-    }
-}
-
-fn wait(mut child: Child, end: &SyncSender<std::io::Result<std::process::ExitStatus>>) {
-    // The receiver is dropped if the page was aborted.
-    let _unheard = end.send(child.wait());
-}
-
-/// Forwards each line. Invalid UTF-8 is replaced.
-fn pump(pipe: Option<impl Read + Send + 'static>, lines: SyncSender<String>) {
-    let Some(pipe) = pipe else { return };
-    std::thread::spawn(move || {
-        let mut reader = BufReader::new(pipe);
-        let mut bytes = Vec::new();
-        while reader.read_until(b'\n', &mut bytes).is_ok_and(|count| count > 0) {
-            let line = String::from_utf8_lossy(&bytes).trim_end().to_owned();
-            bytes.clear();
-            // Keep reading without a receiver: a full pipe would block the shell.
-            let _unheard = lines.send(line);
-        }
-    });
 }
 
 /// Replaces `to` with a copy of the files that git would commit, so that a page may change files without

@@ -7,7 +7,7 @@ use anyhow::{Context, Result};
 use servers::Server;
 use tempfile::TempDir;
 
-pub use self::node::{CONTROL, GLOBAL_CACHE, LINKD, Node, SERVICE_MANAGER, poll};
+pub use self::node::{CONTROL, GLOBAL_CACHE, LINKD, Node, POLL, SERVICE_MANAGER};
 use crate::process::free_addr;
 use crate::records::Storage;
 

@@ -1,15 +1,13 @@
 //! One node of a benchmark's cluster: this binary in another role, which can be stopped and started again.
 
-use std::io::{BufRead, BufReader};
 use std::os::unix::process::CommandExt;
-use std::process::{Child, Stdio};
-use std::time::{Duration, Instant};
+use std::sync::mpsc::RecvTimeoutError;
+use std::time::Duration;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use node::admin::Client;
-use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
-use tokio::sync::oneshot;
+use servers::{Capture, Launcher, Poll, Process};
 
 use crate::process;
 
@@ -19,7 +17,9 @@ pub const LINKD: &str = "linkd";
 pub const CONTROL: &str = "control";
 /// Timeout for every wait.
 const WAIT_MAX: Duration = Duration::from_secs(90);
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
+pub const POLL: Poll = Poll::every_ms(50).within(WAIT_MAX);
+/// Frequent, because benchmarks measure the time until a node is ready.
+const READY_POLL: Poll = Poll::every_ms(2).within(WAIT_MAX);
 
 /// Dropping it kills the process.
 pub struct Node {
@@ -31,16 +31,26 @@ pub struct Node {
     pub banner: Vec<String>,
     ops: String,
     settings: Vec<String>,
-    child: Option<Child>,
-    ready: Option<oneshot::Receiver<Vec<String>>>,
+    child: Option<Process>,
+    is_starting: bool,
 }
 
 impl Node {
     /// Describes a node without starting it. Each setting is `key=value`.
     pub fn new(role: &'static str, name: &str, mut settings: Vec<String>) -> Result<Self> {
-        let (name, ops) = (name.to_owned(), process::free_addr()?);
+        let name = name.to_owned();
+        let ops = process::free_addr()?;
         settings.extend([format!("node.id={name}"), format!("node.ops={ops}"), "node.insecure=true".into()]);
-        Ok(Self { role, name, environment: &[], banner: Vec::new(), ops, settings, child: None, ready: None })
+        Ok(Self {
+            role,
+            name,
+            environment: &[],
+            banner: Vec::new(),
+            ops,
+            settings,
+            child: None,
+            is_starting: false,
+        })
     }
 
     pub fn spawn(&mut self) -> Result<()> {
@@ -53,29 +63,26 @@ impl Node {
         };
         command.args(self.settings.iter().flat_map(|setting| ["--set", setting]));
         command.envs(self.environment.iter().copied());
-        let spawned = command.stdin(Stdio::null()).stdout(Stdio::piped()).spawn();
-        let child = self.child.insert(spawned.with_context(|| format!("failed to start {}", self.name))?);
-        let output = child.stdout.take().context("the node has no output")?;
-        let (sender, ready) = oneshot::channel();
-        std::thread::spawn(move || {
-            let mut lines = BufReader::new(output).lines().map_while(Result::ok);
-            let mut banner = Vec::new();
-            if lines.by_ref().inspect(|line| banner.push(line.clone())).any(|line| line.contains(" ready")) {
-                let _ = sender.send(banner);
-            }
-            lines.for_each(drop);
-        });
-        self.ready = Some(ready);
+        let started = Launcher::new(Capture::Stdout).start(&mut command);
+        self.child = Some(started.with_context(|| format!("failed to start {}", self.name))?);
+        self.is_starting = true;
         Ok(())
     }
 
     /// Waits for the ready line of the latest start. A provider prints it only once it has a linkd.
     pub async fn ready(&mut self) -> Result<()> {
-        let Some(ready) = self.ready.take() else { return Ok(()) };
-        self.banner = match tokio::time::timeout(WAIT_MAX, ready).await {
-            Ok(ready) => ready.with_context(|| format!("{} exited before it was ready", self.name))?,
-            Err(_) => bail!("timed out waiting until {} is ready", self.name),
+        if !std::mem::take(&mut self.is_starting) {
+            return Ok(());
+        }
+        let child = self.child.as_mut().context("the node is not running")?;
+        let check = async || match child.find(" ready", Duration::ZERO) {
+            Err(RecvTimeoutError::Timeout) => None,
+            found => Some(found.is_ok()),
         };
+        let is_ready = READY_POLL.try_until(&format!("{} is ready", self.name), check).await?;
+        ensure!(is_ready, "{} exited before it was ready", self.name);
+        child.discard_output();
+        self.banner = std::mem::take(&mut child.seen);
         Ok(())
     }
 
@@ -90,29 +97,23 @@ impl Node {
 
     /// Sends SIGTERM.
     pub fn terminate(&self) -> Result<()> {
-        self.signal(Signal::TERM)
+        self.signal("TERM")
     }
 
-    pub fn signal(&self, signal: Signal) -> Result<()> {
+    pub fn signal(&self, name: &str) -> Result<()> {
         let child = self.child.as_ref().context("the node is not running")?;
-        kill_process(Pid::from_child(child), signal)
-            .with_context(|| format!("failed to signal {}", self.name))
+        child.try_signal(name).with_context(|| format!("failed to signal {}", self.name))
     }
 
     /// Sends SIGKILL, and returns when the process is gone.
     pub fn kill(&mut self) {
-        if let Some(mut child) = self.child.take() {
-            // It may have ended by itself.
-            let _ = child.kill();
-            let _ = child.wait();
-        }
+        self.child = None;
     }
 
     /// Waits for a clean exit.
     pub async fn exited(&mut self) -> Result<()> {
         let child = self.child.as_mut().context("the node is not running")?;
-        let status =
-            poll(&format!("{} has exited", self.name), async || child.try_wait().transpose()).await??;
+        let status = POLL.try_until(&format!("{} has exited", self.name), async || child.status()).await?;
         ensure!(status.success(), "{} did not stop cleanly: {status}", self.name);
         Ok(())
     }
@@ -127,27 +128,9 @@ impl Node {
 
     /// Waits until this linkd routes a module to this many providers.
     pub async fn routes(&self, module: &str, providers: usize) -> Result<()> {
-        poll(&format!("{} routes {module} to every provider", self.name), async || {
+        POLL.try_until(&format!("{} routes {module} to every provider", self.name), async || {
             (self.status().await?["modules"][module].as_array()?.len() == providers).then_some(())
         })
         .await
-    }
-}
-
-impl Drop for Node {
-    fn drop(&mut self) {
-        self.kill();
-    }
-}
-
-/// Repeats `check` until it returns a value. `until` describes the condition in the timeout error.
-pub async fn poll<T>(until: &str, mut check: impl AsyncFnMut() -> Option<T>) -> Result<T> {
-    let began = Instant::now();
-    loop {
-        if let Some(found) = check().await {
-            return Ok(found);
-        }
-        ensure!(began.elapsed() < WAIT_MAX, "timed out waiting until {until}");
-        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }

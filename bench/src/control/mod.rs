@@ -10,7 +10,6 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use clap::ValueEnum;
-use rustix::process::Signal;
 use serde_json::json;
 
 use super::report::{self, Row, Target};
@@ -191,7 +190,7 @@ async fn inject(plane: &mut Plane, load: &mut Load, fault: Workload, victim: usi
     let (instance, began) = (&mut plane.instances[victim], Instant::now());
     match fault {
         Workload::Kill => instance.node.kill(),
-        Workload::Freeze => instance.node.signal(Signal::STOP)?,
+        Workload::Freeze => instance.node.signal("STOP")?,
         Workload::Partition => instance.set_partitioned(true),
         Workload::Rolling | Workload::Invoke => {
             instance.node.terminate()?;
@@ -201,7 +200,7 @@ async fn inject(plane: &mut Plane, load: &mut Load, fault: Workload, victim: usi
     load.next_success().await?;
     let outage = began.elapsed();
     match fault {
-        Workload::Freeze => instance.node.signal(Signal::CONT)?,
+        Workload::Freeze => instance.node.signal("CONT")?,
         Workload::Partition => instance.set_partitioned(false),
         Workload::Kill | Workload::Rolling | Workload::Invoke => instance.node.start().await?,
     }

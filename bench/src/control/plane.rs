@@ -7,7 +7,7 @@ use servers::{Kind, Proxy, Redis, Server};
 use super::Store;
 use super::client::Client;
 use super::game::{MODULE, PROVIDER};
-use crate::cluster::{CONTROL, Cluster, Node, Plan, poll};
+use crate::cluster::{CONTROL, Cluster, Node, POLL, Plan};
 use crate::haproxy::{self, Haproxy};
 use crate::process::{free_addr, free_port};
 use crate::records::Storage;
@@ -126,7 +126,7 @@ impl Plane {
     /// Waits until every instance is a member and all views of the provider agree. Returns the index of its owner.
     pub async fn settled(&self) -> Result<usize> {
         let mut client = Client::new(&self.balancer, &self.token);
-        poll("three instances agree on the provider's owner", async || {
+        POLL.try_until("three instances agree on the provider's owner", async || {
             let topology = client.get("/topology").await.ok()?;
             let agent = &topology["agents"][0];
             let agrees = topology["instances"].as_array()?.len() == 3 && agent["drift"] == false;

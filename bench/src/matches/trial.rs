@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep};
 use super::audit::{self, Losses};
 use super::players::{INPUT_PERIOD, Player, Players, SEATS, Watch};
 use super::{BENCH, Options, PROVIDER};
-use crate::cluster::{Cluster, Node, Plan, poll};
+use crate::cluster::{Cluster, Node, POLL, Plan};
 use crate::load::Measured;
 use crate::process;
 use crate::records::Storage;
@@ -93,7 +93,7 @@ impl Trial {
     pub async fn finish(mut self) -> Result<Outcome> {
         self.players.leave().await;
         let players = self.players.all.clone();
-        poll("every match is settled", async || {
+        POLL.try_until("every match is settled", async || {
             (list(&self.cluster.providers[0]).await.ok()?["total"] == 0).then_some(())
         })
         .await?;
@@ -177,7 +177,7 @@ async fn list(host: &Node) -> Result<Value> {
 
 /// Waits until every host lists every host as available.
 pub async fn all_available(hosts: &[Node]) -> Result<()> {
-    poll("every match host is available", async || {
+    POLL.try_until("every match host is available", async || {
         for host in hosts {
             let list = list(host).await.ok()?;
             let available = list["hosts"].as_array()?.iter().filter(|it| it["available"] == true);

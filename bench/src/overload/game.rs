@@ -167,6 +167,6 @@ pub async fn serve(Plan { service_manager, threshold_ms, rounds }: Plan) -> anyh
         .await?;
     running.ready().await;
     running.records_available().await;
-    process::say_ready("");
+    process::print_ready("");
     std::future::pending().await
 }

@@ -5,11 +5,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result};
 use node::Clock;
 use node::admin::Client;
 use node::directory::Claim;
 use serde_json::json;
+use servers::Poll;
 use tables::{Db, Settings, Table};
 use tokio::task::JoinSet;
 
@@ -198,12 +199,8 @@ async fn round(group: &mut Group, asked: Asked, provider: &Provider) -> Result<f
     // Dropped, it is killed with SIGKILL.
     drop(node.process.take());
     let killed = Instant::now();
-    while !asked.once(provider).await {
-        if killed.elapsed() > WAIT_MAX {
-            bail!("no request succeeded for {WAIT_MAX:?} after {} was killed", node.name);
-        }
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
+    let what = format!("a request succeeds after the kill of {}", node.name);
+    Poll::every_ms(5).within(WAIT_MAX).try_until(&what, || asked.once(provider)).await?;
     let seconds = killed.elapsed().as_secs_f64();
     node.start().await?;
     Ok(seconds)

@@ -101,7 +101,7 @@ async fn keep(member: &Member) -> Result<()> {
     let group = consensus::join_over_tcp(Tcp, Placement::Threads, member.config(), service).await?;
     let listener = Tcp::listen(ANY)?;
     let addr = listener.local_addr()?;
-    process::say_ready(&addr.to_string());
+    process::print_ready(&addr.to_string());
     let lead = Leads::default();
     let leads = lead.clone();
     tokio::task::spawn_local(async move {

@@ -3,9 +3,10 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 use base::NodeId;
 use node::Clock;
+use servers::Poll;
 use tables::{Backend, Db, Settings, Table};
 use tokio::task::LocalSet;
 
@@ -17,7 +18,7 @@ use super::services::{ARBITER, Group, LOW_LATENCY, WAIT_MAX};
 pub const CRASH_BASELINE: &str = "crash-default";
 /// Longer than the default lease.
 const OUTAGE: Duration = Duration::from_secs(12);
-const POLL: Duration = Duration::from_millis(5);
+const POLL: Poll = Poll::every_ms(5).within(WAIT_MAX);
 
 /// A provider's database. Its session runs in the current `LocalSet`, and ends without a logout if that is dropped.
 struct Provider {
@@ -37,12 +38,8 @@ impl Provider {
 
     /// Retries until it has changed the record.
     async fn change(&self, key: u64) -> Result<()> {
-        let changing = async {
-            while self.db.run(|tx| change(&self.purses, tx, key)).await.is_err() {
-                tokio::time::sleep(POLL).await;
-            }
-        };
-        tokio::time::timeout(WAIT_MAX, changing).await.context("timed out waiting for a record")
+        let attempt = || self.db.run(|tx| change(&self.purses, tx, key));
+        POLL.try_until("a record can be changed", attempt).await
     }
 }
 
@@ -82,15 +79,15 @@ async fn outage(group: &mut Group, provider: &Provider, key: u64) -> Result<f64>
     for node in &mut group.nodes {
         node.start().await?;
     }
-    let election = async {
-        for node in group.nodes.iter().cycle() {
+    let has_leader = async || {
+        for node in &group.nodes {
             if node.status().await.is_some_and(|raft| raft["part"] == "leader") {
-                break;
+                return true;
             }
-            tokio::time::sleep(POLL).await;
         }
+        false
     };
-    tokio::time::timeout(WAIT_MAX, election).await.context("timed out waiting for a leader")?;
+    POLL.try_until("the Raft group has a leader", has_leader).await?;
     let elected = Instant::now();
     provider.change(key).await?;
     Ok(elected.elapsed().as_secs_f64())

@@ -5,6 +5,7 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use node::admin::Client;
 use serde_json::Value;
+use servers::Poll;
 use tempfile::TempDir;
 
 use super::super::process::{self, Part};
@@ -96,19 +97,18 @@ impl Group {
 
     /// Waits for a leader with caught-up followers, so that any member may fail.
     pub async fn leader(&self) -> Result<usize> {
-        let leads = async {
-            loop {
-                for (at, node) in self.nodes.iter().enumerate() {
-                    if node.status().await.is_some_and(|raft| is_whole(&raft)) {
-                        return at;
-                    }
+        let find = async || {
+            for (at, node) in self.nodes.iter().enumerate() {
+                if node.status().await.is_some_and(|raft| is_whole(&raft)) {
+                    return Some(at);
                 }
-                tokio::time::sleep(Duration::from_millis(50)).await;
             }
+            None
         };
-        tokio::time::timeout(WAIT_MAX, leads)
+        Poll::every_ms(50)
+            .within(WAIT_MAX)
+            .try_until("the Raft group has a leader and all its members", find)
             .await
-            .context("timed out waiting for a leader with caught-up followers")
     }
 }
 

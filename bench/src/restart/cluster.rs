@@ -7,7 +7,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use super::PROVIDER;
-use crate::cluster::{GLOBAL_CACHE, LINKD, Node, SERVICE_MANAGER, poll};
+use crate::cluster::{GLOBAL_CACHE, LINKD, Node, POLL, SERVICE_MANAGER};
 use crate::process;
 
 /// The settings that differ from the defaults and bear on the result.
@@ -131,7 +131,7 @@ impl Cluster {
     /// Waits until every member follows one leader and has applied the entries that it had, and returns its name.
     async fn leader(&self, role: &str) -> Result<String> {
         let mut wanted = None;
-        poll(&format!("the {role} group has a leader and no member lags"), async || {
+        POLL.try_until(&format!("the {role} group has a leader and no member lags"), async || {
             let mut members = Vec::new();
             for node in self.of(role) {
                 members.push((&node.name, node.status().await?["raft"].take()));

@@ -11,6 +11,7 @@ use clap::Args;
 use linkstead::client::{Client, Event, Options as ClientOptions};
 use parking_lot::Mutex;
 use serde_json::json;
+use servers::Poll;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, interval_at, sleep};
 
@@ -31,7 +32,6 @@ const RECIPIENTS: u32 = 10;
 /// The longest wait for the resumes, and then for the last pushes.
 const RESUME_TIMEOUT: Duration = Duration::from_secs(60);
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(20);
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 #[derive(Debug, Clone, Args)]
 pub struct Options {
@@ -120,10 +120,9 @@ pub async fn run(options: &Options) -> Result<()> {
 
 /// Waits until every player is done, or for `timeout`. The results count those that are not.
 async fn until(timeout: Duration, players: &[Mutex<Player>], is_done: impl Fn(&Player) -> bool) {
-    let end = Instant::now() + timeout;
-    while Instant::now() < end && !players.iter().all(|player| is_done(&player.lock())) {
-        sleep(POLL_INTERVAL).await;
-    }
+    let check = async || players.iter().all(|player| is_done(&player.lock()));
+    // After a timeout, the report counts the remaining players.
+    let _ = Poll::every_ms(100).within(timeout).try_until("every player is done", check).await;
 }
 
 async fn receive(client: Client, player: u32, seen: Arc<Observations>) {

@@ -3,29 +3,20 @@
 use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{Shutdown, TcpStream};
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use prost::Message;
+use servers::{Capture, Launcher, Poll, Process};
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
-use tokio::time::{Instant, sleep, timeout, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::{PATIENCE, Sdk, hex};
 
 /// Lines that may wait for the scenario. The driver blocks beyond it.
 const LINES_MAX: usize = 4096;
-
-/// Kills the process when a scenario fails.
-struct Process(Child);
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
 
 pub(crate) struct Driver {
     process: Process,
@@ -43,13 +34,13 @@ impl Driver {
         let (program, args) = sdk.driver.split_first().context("no driver is given")?;
         let listener = TcpListener::bind("127.0.0.1:0").await?;
         let mut command = Command::new(program);
-        command.args(args).stdin(Stdio::piped()).stdout(Stdio::piped());
+        let (stdout, writer) = std::io::pipe()?;
         if sdk.socket {
-            command
-                .env("CONFORMANCE_PORT", listener.local_addr()?.port().to_string())
-                .stdout(Stdio::inherit());
+            command.env("CONFORMANCE_PORT", listener.local_addr()?.port().to_string());
+        } else {
+            command.stdout(writer);
         }
-        let mut process = Process(command.spawn().with_context(|| format!("failed to start {program}"))?);
+        let mut process = Launcher::new(Capture::Nothing).with_input().start(command.args(args))?;
         let (commands, events, socket): (Box<dyn Write>, Box<dyn Read + Send>, _) = if sdk.socket {
             let accepted =
                 timeout(PATIENCE, listener.accept()).await.context("the driver did not connect")?;
@@ -58,7 +49,7 @@ impl Driver {
             socket.set_nodelay(true)?;
             (Box::new(socket.try_clone()?), Box::new(socket.try_clone()?), Some(socket))
         } else {
-            let (stdin, stdout) = process.0.stdin.take().zip(process.0.stdout.take()).context("no pipes")?;
+            let stdin = process.input.take().context("the driver has no input")?;
             (Box::new(stdin), Box::new(stdout), None)
         };
         let (sender, lines) = mpsc::channel(LINES_MAX);
@@ -83,10 +74,7 @@ impl Driver {
 
     /// Sends a signal such as `STOP` to the driver's process.
     pub fn signal(&self, name: &str) -> Result<()> {
-        let status =
-            Command::new("sh").arg("-c").arg(format!("kill -{name} {}", self.process.0.id())).status()?;
-        ensure!(status.success(), "failed to send SIG{name} to the driver");
-        Ok(())
+        self.process.try_signal(name)
     }
 
     /// Sends a command without arguments, and checks the words of its reply.
@@ -190,14 +178,10 @@ impl Driver {
         if let Some(line) = self.unread.iter().find(|line| line.starts_with("push")) {
             bail!("unexpected `{line:.200}`");
         }
-        while Instant::now() < deadline {
-            if let Some(status) = self.process.0.try_wait()? {
-                ensure!(status.success(), "the driver ended with {status}");
-                return Ok(());
-            }
-            sleep(Duration::from_millis(5)).await;
-        }
-        bail!("the driver did not exit")
+        let poll = Poll::every_ms(5).within(deadline - Instant::now());
+        let status = poll.try_until("the driver exits", async || self.process.status()).await?;
+        ensure!(status.success(), "the driver ended with {status}");
+        Ok(())
     }
 
     pub async fn outcome(&mut self, id: &str) -> Result<String> {

@@ -7,6 +7,7 @@ use anyhow::{Context, Result};
 use bytes::{Bytes, BytesMut};
 use linkstead::TypeId;
 use parking_lot::{Mutex, MutexGuard};
+use servers::Poll;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::broadcast;
 use tokio::task::{JoinHandle, JoinSet};
@@ -18,7 +19,6 @@ use wire::payload::{self, Head};
 use crate::PATIENCE;
 use crate::transport::{Connection, Transport};
 
-const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// Injected faults that a connection may have pending.
 const FAULTS_MAX: usize = 64;
 
@@ -144,12 +144,9 @@ impl Drop for Proxy {
 }
 
 async fn poll<T>(state: &Mutex<State>, find: impl Fn(&State) -> Option<T>) -> T {
-    loop {
-        if let Some(found) = find(&state.lock()) {
-            return found;
-        }
-        sleep(POLL_INTERVAL).await;
-    }
+    // A fault lasts as long as the scenario needs it.
+    let poll = Poll::every_ms(5).within(Duration::MAX);
+    poll.until("the proxy's state changes", || std::future::ready(find(&state.lock()))).await
 }
 
 async fn forward(

@@ -17,6 +17,7 @@ use net::link::{Closed, Handler, Link};
 use net::{NetIo, Peer, Security, Tcp, outbox};
 use node::config::NodeConfig;
 use node::directory::{Directory, Join};
+use servers::Poll;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 use tokio::sync::{mpsc, oneshot};
@@ -227,13 +228,7 @@ impl World {
 
     /// Polls until the condition holds.
     pub async fn until(&self, is: impl Fn(&Self) -> bool) {
-        let waited = async {
-            while !is(self) {
-                // Sleep: the condition has no notification.
-                tokio::time::sleep(Duration::from_millis(5)).await;
-            }
-        };
-        within(waited).await;
+        Poll::every_ms(5).within(PATIENCE).until("the condition holds", async || is(self)).await;
     }
 
     pub fn totals(&self) -> Totals {

@@ -10,6 +10,7 @@ use net::hello::{self, LocalIdentity, Peer};
 use net::link::{Closed, Handler, Link};
 use net::{NetIo, Tcp};
 use prost::Message;
+use servers::Poll;
 use tokio::net::tcp::OwnedReadHalf;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
@@ -282,12 +283,9 @@ pub fn type_of<P: Push>() -> TypeId {
 
 /// Waits until the status satisfies `is`.
 pub async fn until(running: &Running, what: &str, is: impl Fn(&serde_json::Value) -> bool) {
-    let waiting = async {
-        while !is(&running.status()) {
-            // Sleep: the status is a page that operators poll, and so does this.
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
+    let check = async || {
+        let status = running.status();
+        if is(&status) { Ok(()) } else { Err(status) }
     };
-    let said = tokio::time::timeout(SOON, waiting).await;
-    assert!(said.is_ok(), "not {what}: {}", running.status());
+    Poll::every_ms(5).within(SOON).until(what, check).await;
 }

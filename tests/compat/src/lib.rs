@@ -13,8 +13,9 @@ pub mod records;
 use std::path::Path;
 use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 use node::config::RaftConfig;
+use servers::Poll;
 
 /// The cluster name stored in the fixtures.
 pub const CLUSTER: &str = "compat";
@@ -25,16 +26,8 @@ pub const TIMEOUT: Duration = Duration::from_secs(90);
 ///
 /// # Errors
 /// Returns the last error if no attempt succeeds within [`TIMEOUT`].
-pub async fn retry<T>(mut attempt: impl AsyncFnMut() -> Result<T>) -> Result<T> {
-    let deadline = tokio::time::Instant::now() + TIMEOUT;
-    loop {
-        match tokio::time::timeout_at(deadline, attempt()).await.context("attempt timed out")? {
-            Err(_) if tokio::time::Instant::now() < deadline => {}
-            result => return result,
-        }
-        // Sleep: the services do not notify clients when they become ready, so this polls.
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
+pub async fn retry<T>(attempt: impl AsyncFnMut() -> Result<T>) -> Result<T> {
+    Poll::every_ms(10).within(TIMEOUT).try_until("an attempt succeeds", attempt).await
 }
 
 /// Configures a Raft group of one member. The log stores the member's address, but a single member never

@@ -1,12 +1,13 @@
 //! The race game as a process, and a client that resumes with a given ticket.
 
-use std::io::{BufRead, BufReader, Lines};
-use std::process::{Child, ChildStdout, Command, Stdio};
+use std::process::Command;
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use base::{ModuleId, ProtocolId, TypeId};
 use bytes::{Bytes, BytesMut};
 use client::{Client, Options};
+use servers::{Capture, Launcher, Process};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use wire::auth::{AUTH, Auth};
@@ -18,8 +19,7 @@ use crate::{TIMEOUT, retry};
 /// `race-game dev`, which is killed on drop.
 pub struct Game {
     pub addr: String,
-    child: Child,
-    output: Lines<BufReader<ChildStdout>>,
+    process: Process,
 }
 
 impl Game {
@@ -35,9 +35,8 @@ impl Game {
         {
             command.arg(format!("--set=provider.{setting}"));
         }
-        let mut child = command.stdout(Stdio::piped()).spawn()?;
-        let output = BufReader::new(child.stdout.take().context("the game has no output")?).lines();
-        let mut game = Self { addr: String::new(), child, output };
+        let process = Launcher::new(Capture::Stdout).start(&mut command)?;
+        let mut game = Self { addr: String::new(), process };
         game.addr = game.word_after("clients connect to")?;
         Ok(game)
     }
@@ -45,21 +44,13 @@ impl Game {
     /// Reads the output up to `label`, and returns the next word.
     pub fn word_after(&mut self, label: &str) -> Result<String> {
         let word = |line: String| Some(line.split_once(label)?.1.split_whitespace().next()?.to_owned());
-        let found = self.output.by_ref().map_while(Result::ok).find_map(word);
+        let found = self.process.lines(Duration::MAX).find_map(word);
         found.with_context(|| format!("the game ended before it printed {label:?}"))
     }
 
     pub async fn player(&self, account: &str) -> Result<Client> {
         let options = Options { deadline: TIMEOUT, ..Options::new(&self.addr, account) };
         retry(async || Ok(Client::connect(options.clone()).await?)).await
-    }
-}
-
-impl Drop for Game {
-    fn drop(&mut self) {
-        // It may have ended already.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }
 

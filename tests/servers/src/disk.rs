@@ -1,17 +1,17 @@
 //! A small disk with a server's data, in a private mount namespace. It outlives the server, but not the test.
 
 use std::path::PathBuf;
-use std::process::{Child, Command};
+use std::process::Command;
 
 use anyhow::Result;
 
-use crate::{Kind, install, program};
+use crate::{Kind, Process, install, program};
 
 #[derive(Debug)]
 pub(crate) struct Disk {
     path: PathBuf,
     /// The process that keeps the namespace alive.
-    holder: Child,
+    holder: Process,
 }
 
 impl Disk {
@@ -44,13 +44,5 @@ impl Disk {
         let _ = Command::new("dd").args(["if=/dev/zero", "bs=64k"]).arg(format!("of={file}")).output();
         anyhow::ensure!(std::fs::metadata(&file)?.len() > 0, "the disk was already full");
         Ok(())
-    }
-}
-
-impl Drop for Disk {
-    fn drop(&mut self) {
-        // It may have ended already.
-        let _ = self.holder.kill();
-        let _ = self.holder.wait();
     }
 }

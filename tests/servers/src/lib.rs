@@ -1,8 +1,10 @@
-//! Private database servers for tests and benchmarks, from Debian's packages, on free ports. They can be
-//! started, killed, paused, restarted and run on a small disk.
+//! Child processes, polling and private database servers for tests and benchmarks. The servers come from
+//! Debian's packages and use free ports. They can be started, killed, paused, restarted and run on a small disk.
 //!
 //! | module | contents |
 //! |---|---|
+//! | [`process`] | a child process |
+//! | [`poll`] | waiting for a condition |
 //! | [`server`] | a running server |
 //! | [`redis`] | a running Redis server |
 //! | `disk` | a small disk |
@@ -15,12 +17,27 @@
 mod disk;
 pub mod install;
 pub mod ours;
+pub mod poll;
+pub mod process;
 pub mod program;
 pub mod proxy;
 pub mod redis;
 pub mod server;
 pub mod variant;
 
+pub use poll::Poll;
+pub use process::{Capture, Launcher, Process};
 pub use proxy::Proxy;
 pub use redis::Redis;
 pub use server::{Kind, Server};
+
+/// The default limit of a wait, long enough for a busy machine.
+pub const PATIENCE: std::time::Duration = std::time::Duration::from_secs(60);
+
+#[track_caller]
+fn or_panic<T>(result: anyhow::Result<T>) -> T {
+    match result {
+        Ok(value) => value,
+        Err(error) => panic!("{error:#}"),
+    }
+}

@@ -1,18 +1,12 @@
 //! Finds the packages' programs and runs them as the package's user, since database servers refuse to run as
 //! root.
 
-use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
-use std::sync::mpsc;
-use std::time::{Duration, Instant};
+use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, bail};
 
-use crate::Kind;
-
-/// Startup timeout, long enough for a busy machine.
-const PATIENCE: Duration = Duration::from_secs(60);
+use crate::{Capture, Kind, Launcher, PATIENCE, Process};
 
 /// Finds a package's program.
 ///
@@ -64,31 +58,11 @@ pub fn give(kind: Kind, dir: &Path) -> Result<()> {
 }
 
 /// Starts a program and waits until it logs `ready`.
-pub(crate) fn start(command: &mut Command, ready: &str) -> Result<Child> {
-    let mut child = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped()).spawn()?;
-    let lines = child.stderr.take().context("the program has no stderr")?;
-    let (sender, logged) = mpsc::sync_channel(10_000);
-    std::thread::spawn(move || {
-        for line in BufReader::new(lines).lines().map_while(Result::ok) {
-            // The receiver is dropped after startup, but the log must still be drained.
-            let _ = sender.try_send(line);
-        }
-    });
-    let (until, mut all) = (Instant::now() + PATIENCE, String::new());
-    while let Ok(line) = logged.recv_timeout(until.saturating_duration_since(Instant::now())) {
-        if line.contains(ready) {
-            return Ok(child);
-        }
-        all = format!("{all}{line}\n");
-    }
-    end(child);
-    bail!("{command:?} does not start:\n{all}")
-}
-
-/// Kills a program, which may have ended already.
-pub(crate) fn end(mut child: Child) {
-    let _ = child.kill();
-    let _ = child.wait();
+pub(crate) fn start(command: &mut Command, ready: &str) -> Result<Process> {
+    let mut process = Launcher::new(Capture::Stderr).start(command.stdout(Stdio::null()))?;
+    process.try_wait_within(ready, PATIENCE).with_context(|| format!("failed to start {command:?}"))?;
+    process.discard_output();
+    Ok(process)
 }
 
 /// Runs a program to completion.
@@ -99,8 +73,9 @@ pub(crate) fn end(mut child: Child) {
 pub fn run(command: &mut Command) -> Result<String> {
     let output = command.output().with_context(|| format!("starting {:?}", command.get_program()))?;
     if !output.status.success() {
-        let (said, also) = (String::from_utf8_lossy(&output.stderr), String::from_utf8_lossy(&output.stdout));
-        bail!("{command:?}: {}: {said}{also}", output.status);
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        let stdout = String::from_utf8_lossy(&output.stdout);
+        bail!("{command:?}: {}: {stderr}{stdout}", output.status);
     }
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }

@@ -1,11 +1,11 @@
 //! A private Redis server with an append-only file, or a Sentinel.
 
-use std::process::{Child, Command};
+use std::process::Command;
 
 use anyhow::Result;
 use tempfile::TempDir;
 
-use crate::program;
+use crate::{Process, program};
 
 /// Killed when it is dropped.
 #[derive(Debug)]
@@ -13,7 +13,7 @@ pub struct Redis {
     pub port: u16,
     arguments: Vec<String>,
     dir: TempDir,
-    child: Option<Child>,
+    child: Option<Process>,
 }
 
 impl Redis {
@@ -67,7 +67,7 @@ impl Redis {
     }
 
     pub fn kill(&mut self) {
-        self.child.take().into_iter().for_each(program::end);
+        self.child = None;
     }
 
     pub fn url(&self) -> String {

@@ -1,13 +1,13 @@
 //! A running database server with its own port and directory.
 
-use std::process::{Child, Command};
+use std::process::Command;
 
 use anyhow::{Context, Result};
 use tempfile::TempDir;
 
 use crate::disk::Disk;
-use crate::program::{command, end, find, give, run, start};
-use crate::{install, variant};
+use crate::program::{command, find, give, run, start};
+use crate::{Process, install, variant};
 
 /// Limits the wait for killed processes, which may be blocked in the kernel. A round takes milliseconds.
 const KILL_ROUNDS_MAX: u32 = 1_000;
@@ -70,8 +70,8 @@ pub struct Server {
     disk: Option<Disk>,
     /// The network namespace that it runs in, and its address there; `None`: the machine's own, on loopback.
     place: Option<(String, String)>,
-    child: Option<Child>,
-    pooler: Option<Child>,
+    child: Option<Process>,
+    pooler: Option<Process>,
 }
 
 impl Server {
@@ -133,9 +133,18 @@ impl Server {
         let own_port = net::port::reserve()?.port();
         let pooled = kind == Kind::Postgres && variant::pgbouncer();
         let port = if pooled { net::port::reserve()?.port() } else { own_port };
-        let (arguments, place, child, pooler) = (Vec::new(), None, None, None);
-        let server =
-            Self { kind, port, own_port, arguments, dir, proven: false, disk: None, place, child, pooler };
+        let server = Self {
+            kind,
+            port,
+            own_port,
+            arguments: Vec::new(),
+            dir,
+            proven: false,
+            disk: None,
+            place: None,
+            child: None,
+            pooler: None,
+        };
         // The server's user must be able to traverse it.
         run(Command::new("chmod").arg("755").arg(server.dir.path()))?;
         Ok(server)
@@ -179,7 +188,7 @@ impl Server {
 
     /// Restarts the server if it has exited by itself.
     pub fn run_if_exited(&mut self) -> Result<()> {
-        match self.child.as_mut().context("it does not run")?.try_wait()? {
+        match self.child.as_mut().context("it does not run")?.status() {
             Some(_) => self.run(),
             None => Ok(()),
         }
@@ -197,7 +206,7 @@ impl Server {
         let mut child = self.child.take().context("it does not run")?;
         // On SIGTERM, PostgreSQL would wait for its clients.
         let signal = if self.kind == Kind::Postgres { "INT" } else { "TERM" };
-        run(Command::new("kill").args(["-s", signal, &child.id().to_string()]))?;
+        child.try_signal(signal)?;
         child.wait()?;
         Ok(())
     }
@@ -337,7 +346,7 @@ impl Server {
     pub fn kill(&mut self) {
         // Frozen, it cannot replace its children. It may have exited already.
         let _ = self.signal("STOP");
-        let Some(child) = self.child.take() else { return };
+        let Some(mut child) = self.child.take() else { return };
         // PostgreSQL refuses to start while an old child has its shared memory, so repeat until only zombies remain.
         let mut kill = Command::new("pkill");
         kill.args(["-KILL", "--runstates", "R,S,D,T", "-P", &child.id().to_string()]);
@@ -346,12 +355,12 @@ impl Server {
                 break;
             }
         }
-        end(child);
+        child.kill();
     }
 
     /// Returns the id of the server's main process, if it runs.
     pub fn pid(&self) -> Option<u32> {
-        self.child.as_ref().map(Child::id)
+        self.child.as_ref().map(Process::id)
     }
 
     /// Pins the server and its future children to the first core, for latency benchmarks.
@@ -363,10 +372,10 @@ impl Server {
 
     /// Sends `STOP` or `CONT` to all its processes.
     pub fn signal(&self, name: &str) -> Result<()> {
-        let pid = self.child.as_ref().context("it does not run")?.id().to_string();
-        run(Command::new("kill").args(["-s", name, &pid]))?;
+        let child = self.child.as_ref().context("it does not run")?;
+        child.try_signal(name)?;
         // There may be no children.
-        let _ = Command::new("pkill").args([&format!("-{name}"), "-P", &pid]).status();
+        let _ = Command::new("pkill").args([&format!("-{name}"), "-P", &child.id().to_string()]).status();
         Ok(())
     }
 }
@@ -374,8 +383,6 @@ impl Server {
 impl Drop for Server {
     fn drop(&mut self) {
         self.kill();
-        if let Some(pooler) = self.pooler.take() {
-            end(pooler);
-        }
+        self.pooler = None;
     }
 }

@@ -12,6 +12,7 @@ use node::config::{NodeConfig, Time};
 use node::lifecycle::Budgets;
 use node::{Directory, Join};
 use parking_lot::Mutex;
+use servers::Poll;
 use servers::proxy::Proxy;
 use service_manager::ServiceManagerConfig;
 use service_manager::server::Parts;
@@ -218,12 +219,8 @@ impl Provider {
 
 /// Waits until a provider reaches a server.
 async fn reaches(provider: &Provider, server: ServerId) {
-    let begun = tokio::time::Instant::now();
-    while let Err(error) = provider.calls.name(&provider.cx, server).await {
-        assert!(begun.elapsed() < WAIT_MAX, "{server}: {error}");
-        // Sleep: polls for the service manager's update.
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
+    let call = async || provider.calls.name(&provider.cx, server).await;
+    Poll::every_ms(10).within(WAIT_MAX).until(&format!("{server} is reachable"), call).await;
 }
 
 pub fn mesh_config() -> MeshConfig {
@@ -233,12 +230,7 @@ pub fn mesh_config() -> MeshConfig {
 
 /// Waits until `holds`.
 pub async fn until(mut holds: impl FnMut() -> bool) {
-    let begun = tokio::time::Instant::now();
-    while !holds() {
-        assert!(begun.elapsed() < WAIT_MAX, "timed out waiting for a condition");
-        // Sleep: polls the condition.
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
+    Poll::every_ms(5).within(WAIT_MAX).until("the condition holds", async || holds()).await;
 }
 
 fn directory(cancel: &CancellationToken) -> String {

@@ -2,15 +2,14 @@
 //! the same records. The leader is killed, paused, partitioned with a provider, and replaced. The counters
 //! must stay linearizable.
 
-use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
 use servers::Server;
 
 use crate::net::{Host, Net};
-use crate::process::{Process, WAIT_MAX};
-use crate::world::{A, B, certificates, common, flags, linkstead, pause, server};
+use crate::process::{POLL, Process, WAIT_MAX};
+use crate::world::{A, B, certificates, common, flags, linkstead, server};
 
 const MACHINES: [Host; 3] = [
     Host { name: "one", address: "10.77.0.1" },
@@ -142,17 +141,11 @@ impl ReplicatedCluster {
 
     /// The machine whose member leads this service.
     fn leader(&self, service: usize) -> usize {
-        let deadline = Instant::now() + WAIT_MAX;
-        loop {
-            for machine in 0..MACHINES.len() {
-                if self.centres[machine][service].is_some() && self.raft(machine, service)["part"] == "leader"
-                {
-                    return machine;
-                }
-            }
-            assert!(Instant::now() < deadline, "{} has no leader", SERVICES[service].verb);
-            pause();
-        }
+        let leads = |&machine: &usize| {
+            self.centres[machine][service].is_some() && self.raft(machine, service)["part"] == "leader"
+        };
+        let what = format!("{} has a leader", SERVICES[service].verb);
+        POLL.blocking_until(&what, || (0..MACHINES.len()).find(leads))
     }
 
     fn raft(&self, machine: usize, service: usize) -> Value {
@@ -163,22 +156,15 @@ impl ReplicatedCluster {
 
     /// Runs a `raft` command against a service's leader while both providers keep counting.
     fn operate(&mut self, service: usize, words: &[&str]) {
-        let deadline = Instant::now() + WAIT_MAX;
-        loop {
-            let mut command: Command = self.net.command(MACHINES[self.leader(service)].name, &linkstead());
+        POLL.blocking_until(&format!("{words:?} succeeds"), || {
+            let mut command = self.net.command(MACHINES[self.leader(service)].name, &linkstead());
             command.arg("raft").args(words).args(["--ops", &format!("127.0.0.1:{}", 7700 + service)]);
-            let mut asking = command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
-            while asking.try_wait().unwrap().is_none() {
+            let mut operator = servers::Process::spawn_with_log(command);
+            while operator.status().is_none() {
                 self.count();
             }
-            let done = asking.wait_with_output().unwrap();
-            if done.status.success() {
-                return;
-            }
-            let why = String::from_utf8_lossy(&done.stderr);
-            assert!(Instant::now() < deadline, "{words:?}: {why}");
-            pause();
-        }
+            if operator.end().success() { Ok(()) } else { Err(operator.seen.clone()) }
+        });
     }
 
     /// Both providers count every record once.

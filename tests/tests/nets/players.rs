@@ -1,16 +1,13 @@
 //! Players of the bazaar while the network of one of its two providers is partly broken.
 
 use std::path::Path;
-use std::time::Instant;
 
 use serde_json::Value;
 use servers::Server;
 
 use crate::net::{Host, Net};
-use crate::process::{Process, WAIT_MAX};
-use crate::world::{
-    A, B, CENTRE, DIRECTORY, OPS_PORT, certificates, common, flags, linkstead, node, pause, server,
-};
+use crate::process::{POLL, Process};
+use crate::world::{A, B, CENTRE, DIRECTORY, OPS_PORT, certificates, common, flags, linkstead, node, server};
 
 const GLOBAL_CACHE_PORT: u16 = 7730;
 const LINKD_PORT: u16 = 7712;
@@ -65,11 +62,8 @@ impl Bazaar {
     }
 
     fn until_ready(&self, host: &Host, ready: bool) {
-        let deadline = Instant::now() + WAIT_MAX;
-        while self.net.ask(host.name, OPS_PORT, "/readyz").is_ok() != ready {
-            assert!(Instant::now() < deadline, "the readiness of {} did not become {ready}", host.name);
-            pause();
-        }
+        let what = format!("the readiness of {} is {ready}", host.name);
+        POLL.blocking_until(&what, || self.net.ask(host.name, OPS_PORT, "/readyz").is_ok() == ready);
     }
 
     /// Runs bots without an error, and returns how many requests provider B has received so far.

@@ -9,7 +9,7 @@ use serde_json::Value;
 use servers::Server;
 
 use crate::net::{Host, Net};
-use crate::process::{Process, WAIT_MAX};
+use crate::process::{POLL, Process};
 
 const CLUSTER: &str = "nets";
 /// The machine of the service manager, global cache and database.
@@ -132,15 +132,10 @@ impl World {
 
     /// Waits until the mesh status of `host` satisfies `holds`, and returns that time.
     pub fn until(&self, host: &Host, holds: impl Fn(&Value) -> bool) -> Instant {
-        let deadline = Instant::now() + WAIT_MAX;
-        loop {
+        POLL.blocking_until(&format!("the mesh of {} matches", host.name), || {
             let mesh = self.mesh(host);
-            if mesh.as_ref().is_ok_and(&holds) {
-                return Instant::now();
-            }
-            assert!(Instant::now() < deadline, "timed out waiting for the mesh of {}: {mesh:#?}", host.name);
-            pause();
-        }
+            if mesh.as_ref().is_ok_and(&holds) { Ok(Instant::now()) } else { Err(mesh) }
+        })
     }
 
     /// Waits until `host` sees another one in a state.
@@ -159,15 +154,10 @@ impl World {
 
     /// Retries a call until it succeeds, since service discovery is asynchronous.
     pub fn answered(&mut self, asker: &Host, words: &str) -> String {
-        let deadline = Instant::now() + WAIT_MAX;
-        loop {
+        POLL.blocking_until(&format!("`{words}` succeeds"), || {
             let ended = self.at(asker).ask(words);
-            if ended.code == "ok" {
-                return ended.text;
-            }
-            assert!(Instant::now() < deadline, "{words}: {ended:?}");
-            pause();
-        }
+            if ended.code == "ok" { Ok(ended.text) } else { Err(ended) }
+        })
     }
 }
 
@@ -196,12 +186,6 @@ pub fn server(host: &Host) -> usize {
 /// The name of a machine's provider.
 pub fn node(host: &Host) -> String {
     format!("game-{}", server(host))
-}
-
-#[allow(clippy::disallowed_methods)]
-pub fn pause() {
-    // Sleep: polls a process that sends no notifications.
-    std::thread::sleep(Duration::from_millis(20));
 }
 
 /// Returns the settings that all nodes share.

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use cargo_metadata::MetadataCommand;
+use cargo_metadata::{DependencyKind, MetadataCommand};
 use tests::repo;
 
 use crate::complaint::{Complaint, demand_none};
@@ -182,6 +182,8 @@ fn members() -> Vec<Member> {
             dependencies: package
                 .dependencies
                 .into_iter()
+                // The tests of every crate may start processes and poll.
+                .filter(|it| it.name != "linkstead-servers" || it.kind != DependencyKind::Development)
                 .map(|dependency| short(&dependency.name))
                 .collect(),
         }

@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use serde_json::Value;
 
-use crate::process::{PATIENCE, Process, addr_after, output};
+use crate::process::{PATIENCE, Process, addr_after, linkstead, output};
 
 const UP: [&str; 5] = ["up", "--game", "bazaar", "--base-port", "0"];
 
@@ -49,7 +49,7 @@ fn accounts_persist_in_the_data_dir() {
     for figure in ["accounts", "coins", "items"] {
         assert_eq!(first["audit"][figure], again["audit"][figure], "{figure}");
     }
-    let mut up = Process::start(&[&UP[..], &data].concat());
+    let mut up = Process::spawn(linkstead(&[&UP[..], &data].concat()));
     let there = up.wait_for("records ");
     assert!(there.contains("50 accounts, 5000 coins") && there.ends_with("all there"), "{there}");
     up.wait_for("the cluster is up");
@@ -62,7 +62,7 @@ fn accounts_persist_in_the_data_dir() {
 
 #[tokio::test]
 async fn record_metrics_can_be_scraped() {
-    let mut up = Process::start(&UP);
+    let mut up = Process::spawn(linkstead(&UP));
     let addr = addr_after(&up.wait_for("linkd-1"), "clients ");
     let ops = addr_after(&up.wait_for("game-1"), "ops ");
     up.wait_for("the cluster is up");

@@ -6,6 +6,7 @@ use std::path::Path;
 use std::process::Stdio;
 
 use serde_json::Value;
+use servers::Poll;
 
 use crate::process::{Process, addr_after, linkstead, output};
 
@@ -103,7 +104,7 @@ fn process_joins_up_with_a_shared_ca() {
     let dir = tempfile::tempdir().unwrap();
     let certs = dir.path().join("certs");
     let folder = certs.to_str().unwrap();
-    let mut up = Process::start(&["up", "--base-port", "0", "--certs", folder]);
+    let mut up = Process::spawn(linkstead(&["up", "--base-port", "0", "--certs", folder]));
     let line = up.wait_for("service-manager-1");
     let directory = addr_after(&line, "ready   ");
     up.wait_for("the cluster is up");
@@ -128,11 +129,8 @@ fn process_joins_up_with_a_shared_ca() {
     linkd.wait_for("linkd ready");
     linkd.signal("HUP");
     // A provider has connected, so mutual TLS succeeded.
-    let began = std::time::Instant::now();
-    while !fs::read_to_string(&log).unwrap().contains("provider connected") {
-        assert!(began.elapsed() < crate::process::PATIENCE, "no provider came");
-        std::thread::yield_now();
-    }
+    let is_logged = || fs::read_to_string(&log).unwrap().contains("provider connected");
+    Poll::every_ms(5).blocking_until("a provider connects", is_logged);
     linkd.signal("TERM");
     assert!(linkd.end().success(), "{:#?}", linkd.seen);
     let log = fs::read_to_string(&log).unwrap();

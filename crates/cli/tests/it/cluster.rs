@@ -9,6 +9,7 @@ use client::{Client, Event, Options};
 use linkstead::{Env, Linkds, Running};
 use net::Tcp;
 use node::config::{NodeConfig, Time};
+use servers::Poll;
 use service_manager::ServiceManagerConfig;
 use tavern::messages::{Enter, Login, Who};
 use tavern::{Rooms, Tavern};
@@ -283,19 +284,15 @@ async fn choice_conflict_is_shown_in_status() {
     let choice = linkstead::ModuleConfig { choice: Some(linkstead::Choice::Load) };
     config.modules.insert("Tavern".into(), choice);
     let second = within(tavern::provider().start(config, env, cancel.clone())).await.unwrap();
-    let shown = async {
-        loop {
-            let clashes = linkd.status()["clashes"].clone();
-            match clashes.as_array().map(Vec::as_slice) {
-                Some([]) => {}
-                Some([one]) => break one.as_str().unwrap().to_owned(),
-                _ => panic!("{clashes}"),
-            }
-            // Sleep: the status is a page that operators poll, and so does this.
-            tokio::time::sleep(Duration::from_millis(20)).await;
+    let clash = async || {
+        let clashes = linkd.status()["clashes"].clone();
+        match clashes.as_array().map(Vec::as_slice) {
+            Some([]) => None,
+            Some([one]) => Some(one.as_str().unwrap().to_owned()),
+            _ => panic!("{clashes}"),
         }
     };
-    let text = within(shown).await;
+    let text = Poll::every_ms(20).until("the status shows the clash", clash).await;
     assert!(text.contains("game-1 routes module Tavern by") && text.contains("game-2 by load"), "{text}");
     assert!(!second.is_ready());
 }

@@ -60,7 +60,7 @@ fn start(config: &str, flags: &[&str]) -> (Process, String) {
 }
 
 fn link(process: &mut Process) -> Option<String> {
-    process.said().iter().find(|line| line.contains("#setup=")).cloned()
+    process.output().iter().find(|line| line.contains("#setup=")).cloned()
 }
 
 /// Holds: H-50.
@@ -145,7 +145,7 @@ fn check_config_names_the_bad_setting() {
 
 #[test]
 fn up_spreads_providers_over_its_consoles() {
-    let mut up = Process::start(&[
+    let mut up = Process::spawn(linkstead(&[
         "up",
         "--base-port",
         "0",
@@ -155,7 +155,7 @@ fn up_spreads_providers_over_its_consoles() {
         "2",
         "--service-managers",
         "3",
-    ]);
+    ]));
     let addrs = ["control-1 ", "control-2 "].map(|name| addr_after(&up.wait_for(name), "http "));
     let session = Session::set_up(&addrs[1], &up.wait_for("set-up:"));
     let status =

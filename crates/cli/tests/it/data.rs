@@ -59,7 +59,7 @@ fn files(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
 fn refused(command: Command, says: &[&str]) {
     let mut process = Process::spawn_with_log(command);
     let ended = process.end();
-    let log = process.said().join("\n");
+    let log = process.output().join("\n");
     assert!(!ended.success(), "it ended well: {log}");
     assert!(!log.contains("stack backtrace") && !log.contains("ready on"), "{log}");
     for word in says {
@@ -226,7 +226,7 @@ async fn full_disk_loses_no_acknowledged_write() {
         let held = claim(&addr, "late", 20_000, 250).await;
         assert!(held.len() < 20_000, "{store}: the disk never filled");
         assert!(!process.end().success());
-        let log = process.said().join("\n");
+        let log = process.output().join("\n");
         assert!(log.contains("full") && log.contains("free some space"), "{log}");
 
         let (process, addr) = start(command(store, &data, &[]));

@@ -24,7 +24,7 @@ fn start(addr: &str, store: &str, dir: &Path) -> Process {
     ];
     let mut args = vec!["service-manager", "--profile", "dev"];
     sets.iter().for_each(|set| args.extend(["--set", set]));
-    let mut process = Process::start(&args);
+    let mut process = Process::spawn(linkstead(&args));
     process.wait_for("service-manager ready");
     process
 }

@@ -6,7 +6,7 @@ use node::config::NodeConfig;
 use node::config::Time;
 use serde_json::Value;
 
-use crate::process::{PATIENCE, Process, free_addr, output};
+use crate::process::{PATIENCE, Process, free_addr, linkstead, output};
 
 /// One service manager.
 struct Member {
@@ -32,7 +32,7 @@ impl Member {
         ];
         let mut args = vec!["service-manager", "--profile", "dev"];
         sets.iter().for_each(|set| args.extend(["--set", set]));
-        let mut process = Process::start(&args);
+        let mut process = Process::spawn(linkstead(&args));
         process.wait_for("service-manager ready");
         Self { name: name.to_owned(), at, process }
     }

@@ -1,7 +1,6 @@
 //! Operators read and write records, and see tables, keys, modules and refusals by name.
 
 use std::io::Write;
-use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -11,6 +10,7 @@ use node::lifecycle::Budgets;
 use node::ops::{self, Ops, Readiness};
 use node::{Clock, Shutdown};
 use serde_json::{Value, json};
+use servers::{Capture, Launcher};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
@@ -84,8 +84,8 @@ fn value_comes_from_a_file_or_standard_input() {
     bazaar.text(&format!(r#"record set offer ["ann",7] --file {} --reason r"#, file.display()));
     let mut set = linkstead(&["record", "set", "offer", r#"["ann","7"]"#, "-", "--merge", "--reason", "r"]);
     let mut set =
-        set.args(["--ops", &bazaar.ops]).stdin(Stdio::piped()).stdout(Stdio::null()).spawn().unwrap();
-    set.stdin.take().unwrap().write_all("\u{feff}{\"price\":4}".as_bytes()).unwrap();
+        Launcher::new(Capture::Stdout).with_input().start(set.args(["--ops", &bazaar.ops])).unwrap();
+    set.input.take().unwrap().write_all("\u{feff}{\"price\":4}".as_bytes()).unwrap();
     assert!(set.wait().unwrap().success());
     let offer = &bazaar.json("record scan offer --prefix ann")["records"][0];
     assert_eq!(offer["key"], json!(["ann", "7"]));

@@ -6,7 +6,7 @@ use crate::process::{Process, addr_after, free_addr, linkstead, output};
 
 fn directory(port: &str) -> Process {
     let set = format!("service_manager.listen={port}");
-    let mut process = Process::start(&[
+    let mut process = Process::spawn(linkstead(&[
         "service-manager",
         "--profile",
         "dev",
@@ -16,7 +16,7 @@ fn directory(port: &str) -> Process {
         "node.ops=127.0.0.1:0",
         "--set",
         "node.insecure=true",
-    ]);
+    ]));
     process.wait_for("service-manager ready");
     process
 }
@@ -41,12 +41,12 @@ fn arbiter(directory: &str) -> Process {
     let sets = ["global_cache.listen=127.0.0.1:0", "node.ops=127.0.0.1:0", "node.insecure=true", &directory];
     let mut args = vec!["global-cache", "--profile", "dev"];
     sets.iter().for_each(|set| args.extend(["--set", set]));
-    Process::start(&args)
+    Process::spawn(linkstead(&args))
 }
 
 fn linkd(directory: &str) -> Process {
     let args = linkd_args(directory);
-    Process::start(&args.iter().map(String::as_str).collect::<Vec<_>>())
+    Process::spawn(linkstead(&args.iter().map(String::as_str).collect::<Vec<_>>()))
 }
 
 /// A linkd started before the service manager waits for it, and both stop cleanly on SIGTERM.
@@ -90,7 +90,7 @@ async fn a_node_name_has_one_living_process() {
 async fn a_node_is_stopped_and_then_the_whole_cluster_in_order() {
     let (addr, ops) = (free_addr(), free_addr());
     let set = [format!("service_manager.listen={addr}"), format!("node.ops={ops}")];
-    let mut directory = Process::start(&[
+    let mut directory = Process::spawn(linkstead(&[
         "service-manager",
         "--profile",
         "dev",
@@ -100,12 +100,12 @@ async fn a_node_is_stopped_and_then_the_whole_cluster_in_order() {
         &set[1],
         "--set",
         "node.insecure=true",
-    ]);
+    ]));
     directory.wait_for("service-manager ready");
     let mut linkds = ["linkd-1", "linkd-2"].map(|name| {
         let mut args = linkd_args(&addr);
         args.extend(["--set".into(), format!("node.id={name}")]);
-        Process::start(&args.iter().map(String::as_str).collect::<Vec<_>>())
+        Process::spawn(linkstead(&args.iter().map(String::as_str).collect::<Vec<_>>()))
     });
     linkds.iter_mut().for_each(|linkd| drop(linkd.wait_for("linkd ready")));
     let mut arbiter = arbiter(&addr);

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::process::{Process, addr_after, output};
+use crate::process::{Process, addr_after, linkstead, output};
 use crate::up::get;
 
 const UP: [&str; 5] = ["up", "--game", "skirmish", "--base-port", "0"];
@@ -20,7 +20,7 @@ fn bots_get_a_match_alone_or_together() {
 
 #[tokio::test]
 async fn page_is_the_skirmishs_own() {
-    let mut up = Process::start(&UP);
+    let mut up = Process::spawn(linkstead(&UP));
     let page = addr_after(&up.wait_for("page:"), "http://");
     for file in skirmish::web::FILES {
         let (head, body) = get(&page, &format!("/{}", file.path)).await;

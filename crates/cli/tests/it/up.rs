@@ -6,7 +6,7 @@ mod dev;
 use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use crate::process::{Process, addr_after, output};
+use crate::process::{Process, addr_after, linkstead, output};
 
 const FREE: [&str; 3] = ["up", "--base-port", "0"];
 
@@ -16,7 +16,7 @@ const FREE: [&str; 3] = ["up", "--base-port", "0"];
 #[test]
 fn it_starts_in_order_and_stops_in_order_on_one_signal() {
     for signal in ["INT", "TERM"] {
-        let mut up = Process::start(&FREE);
+        let mut up = Process::spawn(linkstead(&FREE));
         up.wait_for("the cluster is up");
         up.signal(signal);
         let status = up.end();
@@ -36,7 +36,7 @@ fn it_starts_in_order_and_stops_in_order_on_one_signal() {
 #[test]
 fn it_exits_after_stop_all() {
     for more in [&["--controls", "1"][..], &["--service-managers", "3"]] {
-        let mut up = Process::start(&[&FREE, more].concat());
+        let mut up = Process::spawn(linkstead(&[&FREE, more].concat()));
         let ops = addr_after(&up.wait_for("service-manager-1"), "ops ");
         up.wait_for("the cluster is up");
         let (code, _, err) = output(&["stop", "--all", "--ops", &ops]);
@@ -47,7 +47,7 @@ fn it_exits_after_stop_all() {
 
 #[test]
 fn status_topology_and_kick_find_every_node() {
-    let mut up = Process::start(&FREE);
+    let mut up = Process::spawn(linkstead(&FREE));
     let line = up.wait_for("service-manager-1");
     let ops = addr_after(&line, "ops ");
     up.wait_for("the cluster is up");
@@ -74,7 +74,7 @@ fn status_topology_and_kick_find_every_node() {
 /// Holds: C-43.
 #[test]
 fn mesh_state_is_consistent_across_commands() {
-    let mut up = Process::start(&FREE);
+    let mut up = Process::spawn(linkstead(&FREE));
     let ops = addr_after(&up.wait_for("service-manager-1"), "ops ");
     let lines = ["game-1", "game-2"].map(|name| up.wait_for(name));
     let mesh = lines.map(|line| addr_after(&line, "mesh "));
@@ -107,7 +107,7 @@ fn mesh_state_is_consistent_across_commands() {
 /// Holds: Z-33, Q62.
 #[test]
 fn a_provider_is_closed_and_opened_and_every_linkd_knows() {
-    let mut up = Process::start(&FREE);
+    let mut up = Process::spawn(linkstead(&FREE));
     let line = up.wait_for("service-manager-1");
     let ops = addr_after(&line, "ops ");
     up.wait_for("the cluster is up");
@@ -133,7 +133,7 @@ fn a_provider_is_closed_and_opened_and_every_linkd_knows() {
 /// One gateway of `up` stops alone, as one of many processes does.
 #[test]
 fn one_node_stops_and_the_others_go_on() {
-    let mut up = Process::start(&FREE);
+    let mut up = Process::spawn(linkstead(&FREE));
     let line = up.wait_for("service-manager-1");
     let ops = addr_after(&line, "ops ");
     up.wait_for("the cluster is up");
@@ -171,7 +171,7 @@ fn bots_play_and_one_summary_comes_out() {
 /// Holds: BI-110.
 #[test]
 fn a_port_that_is_taken_is_named() {
-    let mut up = Process::start(&["up", "--base-port", "27700"]);
+    let mut up = Process::spawn(linkstead(&["up", "--base-port", "27700"]));
     up.wait_for("the cluster is up");
     let (code, _, err) = output(&["up", "--base-port", "27700"]);
     assert!(code == 2 && err.contains("127.0.0.1:27720"), "{code}: {err}");
@@ -190,7 +190,7 @@ async fn a_mesh_port_that_is_taken_is_named_by_its_setting() {
 
 #[test]
 fn bots_that_are_interrupted_are_no_success() {
-    let mut up = Process::start(&[&FREE[..], &["--bots", "5", "--seconds", "60"]].concat());
+    let mut up = Process::spawn(linkstead(&[&FREE[..], &["--bots", "5", "--seconds", "60"]].concat()));
     up.wait_for("the cluster is up");
     up.signal("INT");
     assert_eq!(up.end().code(), Some(1), "{:#?}", up.seen);
@@ -223,7 +223,7 @@ async fn ask_for_ticket(page: &str, host: &str, more: &str, account: &str) -> (u
 /// With tickets the page gets one for its guest, and no other site's page does.
 #[tokio::test]
 async fn the_page_gets_tickets_and_foreign_pages_get_none() {
-    let mut up = Process::start(&[&FREE[..], &["--auth", "ticket"]].concat());
+    let mut up = Process::spawn(linkstead(&[&FREE[..], &["--auth", "ticket"]].concat()));
     let gateway = addr_after(&up.wait_for("linkd-1"), "clients ");
     let page = addr_after(&up.wait_for("page:"), "http://");
     let config: Value = serde_json::from_str(&get(&page, "/config.json").await.1).unwrap();
@@ -250,7 +250,7 @@ async fn the_page_gets_tickets_and_foreign_pages_get_none() {
 
 #[tokio::test]
 async fn without_tickets_the_page_gives_none() {
-    let mut up = Process::start(&FREE);
+    let mut up = Process::spawn(linkstead(&FREE));
     let page = addr_after(&up.wait_for("page:"), "http://");
     assert_eq!(ask_for_ticket(&page, &page, "", "ann").await.0, 404);
 }
@@ -258,7 +258,7 @@ async fn without_tickets_the_page_gives_none() {
 /// Every file is there, may load nothing from elsewhere, and names the gateways in their order.
 #[tokio::test]
 async fn the_page_is_served_with_the_addresses_of_the_gateways() {
-    let mut up = Process::start(&FREE);
+    let mut up = Process::spawn(linkstead(&FREE));
     let gateways =
         ["linkd-1", "linkd-2"].map(|name| format!("ws://{}", addr_after(&up.wait_for(name), " ws ")));
     let page = addr_after(&up.wait_for("page:"), "http://");
@@ -285,7 +285,7 @@ async fn the_page_is_served_with_the_addresses_of_the_gateways() {
 
 #[test]
 fn the_page_can_be_left_out_and_stays_on_loopback() {
-    let mut up = Process::start(&[&FREE[..], &["--web", "off"]].concat());
+    let mut up = Process::spawn(linkstead(&[&FREE[..], &["--web", "off"]].concat()));
     up.wait_for("stop:");
     assert!(!up.seen.iter().any(|line| line.contains("page:")), "{:#?}", up.seen);
     let (code, _, err) = output(&["up", "--web", "0.0.0.0:7780"]);

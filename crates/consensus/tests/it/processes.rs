@@ -1,14 +1,16 @@
 //! Whole processes: `kill -9` in the middle of writing, and disks that are full.
 
 use std::fs::{self, File};
-use std::io::{BufRead, BufReader, Write};
+use std::io::Write;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Command;
+use std::time::Duration;
 
 use consensus::{Commands, Config, DiskSpace, Error, Log, Owner, Storage, Types};
 use node::Placement;
 use openraft::storage::{RaftLogStorage, RaftLogStorageExt};
 use openraft::{CommittedLeaderId, Entry, EntryPayload, LogId, RaftLogReader, Vote};
+use servers::process::{Process, own_test};
 use store::{Kind, Options, StoreError};
 
 use crate::cluster::{leader, members, propose, setups, start_in};
@@ -91,21 +93,17 @@ async fn acknowledged_entries_survive_kill_9() {
     let dir = tempfile::tempdir().unwrap();
     let mut most = [0; 3];
     for round in 0..rounds(50) {
-        let mut child = Command::new(std::env::current_exe().unwrap())
-            .args(["processes::child", "--exact", "--nocapture"])
-            .env(DIR, dir.path())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::null())
-            .spawn()
-            .unwrap();
-        let mut lines = BufReader::new(child.stdout.take().unwrap()).lines().map_while(Result::ok);
+        let mut command = own_test("processes::child");
+        command.env(DIR, dir.path());
+        let mut child = Process::spawn(command);
         // A different moment each round.
-        let first =
-            lines.by_ref().filter(|line| line.contains("acknowledged ")).take(3 + round as usize % 17);
+        let first = child
+            .lines(Duration::MAX)
+            .filter(|line| line.contains("acknowledged "))
+            .take(3 + round as usize % 17);
         most = max_acknowledged(first, most);
-        child.kill().unwrap();
-        most = max_acknowledged(lines, most);
-        child.wait().unwrap();
+        child.kill();
+        most = max_acknowledged(child.lines(Duration::MAX), most);
         let mut log = open(dir.path());
         let (purged, next, vote) = found(&mut log).await;
         assert!(

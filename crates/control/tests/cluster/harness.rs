@@ -12,6 +12,7 @@ use control_store::Store;
 use net::Security;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
+use servers::Poll;
 use tokio::sync::Semaphore;
 
 pub struct Plane {
@@ -135,14 +136,6 @@ pub async fn call(cluster: &Cluster, id: &str, arguments: Value) -> Invocation {
     }
 }
 
-pub async fn until(what: &str, mut condition: impl AsyncFnMut() -> bool) {
-    let polling = async {
-        while !condition().await {
-            // Sleep: the pause between two polls.
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(60), polling)
-        .await
-        .unwrap_or_else(|_| panic!("timed out waiting for {what}"));
+pub async fn until(what: &str, condition: impl AsyncFnMut() -> bool) {
+    Poll::every_ms(10).until(what, condition).await;
 }

@@ -12,6 +12,7 @@ use control::{Config, Instance, Store};
 use net::Security;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
+use servers::Poll;
 use tokio::sync::Semaphore;
 
 use crate::client::Client;
@@ -192,13 +193,6 @@ pub fn column(objects: &[Value], field: &str) -> Value {
     objects.iter().map(|object| object[field].clone()).collect()
 }
 
-pub async fn eventually<T>(mut check: impl AsyncFnMut() -> Option<T>) -> T {
-    for _ in 0..3_000 {
-        if let Some(found) = check().await {
-            return found;
-        }
-        // Sleep: the API has no event for this change.
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
-    panic!("the condition did not hold within a minute");
+pub async fn eventually<T>(check: impl AsyncFnMut() -> Option<T>) -> T {
+    Poll::every_ms(20).until("the check succeeds", check).await
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use mesh::{Config, Error, Failure, Mesh, Service};
 use node::Placement;
+use servers::Poll;
 use tokio::time::Instant;
 use wire::code;
 
@@ -126,13 +127,8 @@ fn slow(running: &Arc<AtomicUsize>, ms: u64) -> Service {
 
 /// Waits until so many run.
 async fn runs(running: &AtomicUsize, count: usize) {
-    let looking = async {
-        while running.load(Ordering::SeqCst) != count {
-            // Sleep: the counter has no notification; time is paused.
-            tokio::time::sleep(Duration::from_millis(1)).await;
-        }
-    };
-    tokio::time::timeout(SECOND, looking).await.unwrap_or_else(|_| panic!("{running:?}, not {count}"));
+    let check = async || if running.load(Ordering::SeqCst) == count { Ok(()) } else { Err(running) };
+    Poll::every_ms(1).within(SECOND).until(&format!("{count} calls run"), check).await;
 }
 
 /// A caller that gives up, or is gone, ends the method where it waits.

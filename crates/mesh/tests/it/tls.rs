@@ -6,6 +6,7 @@ use net::hello::{self, HelloError, LocalIdentity, Role};
 use net::tls::Security;
 use net::{NetIo, Peer};
 use node::Placement;
+use servers::Poll;
 
 use crate::certs::Authority;
 use crate::net::Net;
@@ -146,12 +147,6 @@ async fn impostor_at_a_dialled_address_is_rejected() {
 
 /// Waits until a rejection is counted, which is its only visible effect.
 async fn until_refused(metrics: &PrometheusHandle, cause: &str, count: u64) {
-    let counted = async {
-        while refused(metrics, cause) < count {
-            // Sleep: the counter has no notification; time is paused.
-            tokio::time::sleep(SECOND / 100).await;
-        }
-    };
-    let within = tokio::time::timeout(5 * SECOND, counted).await;
-    within.unwrap_or_else(|_| panic!("{cause} was not counted: {}", metrics.render()));
+    let check = async || if refused(metrics, cause) >= count { Ok(()) } else { Err(metrics.render()) };
+    Poll::every_ms(10).within(5 * SECOND).until(&format!("{cause} is counted"), check).await;
 }

@@ -1,9 +1,11 @@
 //! After `kill -9` or power loss during writes, acknowledged batches survive and no batch is partial.
 
-use std::io::{BufRead, BufReader, Write};
+use std::io::Write;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
+use std::time::Duration;
 
+use servers::process::{Process, own_test};
 use store::{Batch, Durability, Kind, Options};
 
 /// The directory that the child process writes to. Without it, `child` does nothing.
@@ -66,22 +68,16 @@ fn last(store: &dyn store::Store) -> u64 {
 fn killed(kind: Kind, dir: &Path, after: impl Fn()) {
     let mut total = 0;
     for round in 0..std::env::var(ROUNDS).map_or(8, |rounds| rounds.parse().unwrap()) {
-        let mut child = Command::new(std::env::current_exe().unwrap())
-            .args(["kill::child", "--exact", "--nocapture"])
-            .env(DIR, dir)
-            .env(KIND, kind.as_str())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::null())
-            .spawn()
-            .unwrap();
-        let mut lines = BufReader::new(child.stdout.take().unwrap()).lines().map(Result::unwrap);
+        let mut command = own_test("kill::child");
+        command.env(DIR, dir).env(KIND, kind.as_str());
+        let mut child = Process::spawn(command);
         let number =
             |line: String| line.rsplit_once("acknowledged ").and_then(|(_, n)| n.parse::<u64>().ok());
         // A different moment each round.
-        let mut acknowledged = lines.by_ref().filter_map(number).nth(3 + 17 * round % 127).unwrap();
-        child.kill().unwrap();
-        acknowledged = lines.filter_map(number).last().unwrap_or(acknowledged);
-        child.wait().unwrap();
+        let mut acknowledged =
+            child.lines(Duration::MAX).filter_map(number).nth(3 + 17 * round % 127).unwrap();
+        child.kill();
+        acknowledged = child.lines(Duration::MAX).filter_map(number).last().unwrap_or(acknowledged);
         after();
         let opened = store::open(dir, kind, &Options::default()).unwrap();
         let found = last(&*opened.store);

@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use base::{Epoch, NodeId, Span};
+use servers::Poll;
 use tables::backend::{Database, DatabaseSettings};
 use tables::{Db, Error, Options, Record, Settings, Status, Table};
 use tokio::task::JoinHandle;
@@ -70,16 +71,11 @@ impl Game {
 
     /// Waits until the status satisfies `is`.
     pub async fn until(&self, what: &str, is: impl Fn(&Status) -> bool) -> Status {
-        let until = Instant::now() + PATIENCE;
-        loop {
+        let check = async || {
             let status = self.db.status();
-            if is(&status) {
-                return status;
-            }
-            assert!(Instant::now() < until, "not {what}: {status:?}");
-            // Sleep: the status can only be polled.
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
+            if is(&status) { Ok(status) } else { Err(format!("{status:?}")) }
+        };
+        Poll::every_ms(10).until(what, check).await
     }
 }
 
@@ -119,12 +115,9 @@ impl Earning {
 
     /// Waits until so many more are acknowledged.
     pub async fn more(&self, count: u64) {
-        let (from, until) = (self.acknowledged.load(Ordering::SeqCst), Instant::now() + PATIENCE);
-        while self.acknowledged.load(Ordering::SeqCst) < from + count {
-            assert!(Instant::now() < until, "nothing is acknowledged any more");
-            // Sleep: the count can only be polled.
-            tokio::time::sleep(Duration::from_millis(2)).await;
-        }
+        let wanted = self.acknowledged.load(Ordering::SeqCst) + count;
+        let is_reached = async || self.acknowledged.load(Ordering::SeqCst) >= wanted;
+        Poll::every_ms(2).until("more commits are acknowledged", is_reached).await;
     }
 
     /// Stops, and returns the acknowledged and attempted counts of each key.

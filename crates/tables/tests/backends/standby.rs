@@ -2,10 +2,11 @@
 //! commits that were waiting for it.
 
 use std::fmt::Debug;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use ::servers::{Kind, Server, variant};
 use bytes::Bytes;
+use servers::Poll;
 use tables::Backend;
 use tables::backend::{Applied, BackendError, Database, DatabaseSettings};
 
@@ -36,16 +37,8 @@ async fn open(url: &str) -> Database {
     eventually(async || Database::open(&settings).await.ok()).await
 }
 
-async fn eventually<T>(mut attempt: impl AsyncFnMut() -> Option<T>) -> T {
-    let until = Instant::now() + PATIENCE;
-    loop {
-        if let Some(done) = attempt().await {
-            return done;
-        }
-        assert!(Instant::now() < until, "timed out");
-        // Sleep: the server's state can only be polled.
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+async fn eventually<T>(attempt: impl AsyncFnMut() -> Option<T>) -> T {
+    Poll::every_ms(50).until("the attempt succeeds", attempt).await
 }
 
 /// Retries a write, with a restart after each attempt, until `query` shows it. Neither these attempts nor one

@@ -1,11 +1,12 @@
 //! After `kill -9`, the storage has a prefix of whole transactions that includes all acknowledged ones.
 
-use std::io::{BufRead, BufReader, Write};
+use std::io::Write;
 use std::path::Path;
-use std::process::{Command, Stdio};
 use std::sync::Arc;
+use std::time::Duration;
 
 use base::{Epoch, NodeId};
+use servers::process::{Process, own_test};
 use tables::backend::{LocalKind, open};
 use tables::{Backend, Db, Durability, Error, Options, Record, Settings, Table};
 
@@ -139,23 +140,16 @@ async fn killed(name: &str) {
     let dir = home.path().join("data");
     let mut total = 0;
     for round in 0..rounds {
-        let mut child = Command::new(std::env::current_exe().unwrap())
-            .args(["kill::child", "--exact", "--nocapture"])
-            .env(DIR, &dir)
-            .env(KIND, name)
-            .stdout(Stdio::piped())
-            .stderr(Stdio::null())
-            .spawn()
-            .unwrap();
-        let mut lines = BufReader::new(child.stdout.take().unwrap()).lines().map(Result::unwrap);
+        let mut command = own_test("kill::child");
+        command.env(DIR, &dir).env(KIND, name);
+        let mut child = Process::spawn(command);
         let number =
             |line: String| line.rsplit_once("acknowledged ").and_then(|(_, n)| n.parse::<u64>().ok());
         // A different moment each round.
         let nth = 1 + (base::hash::mix(round) % 29) as usize;
-        let mut acknowledged = lines.by_ref().filter_map(number).nth(nth).unwrap();
-        child.kill().unwrap();
-        acknowledged = lines.filter_map(number).last().unwrap_or(acknowledged);
-        child.wait().unwrap();
+        let mut acknowledged = child.lines(Duration::MAX).filter_map(number).nth(nth).unwrap();
+        child.kill();
+        acknowledged = child.lines(Duration::MAX).filter_map(number).last().unwrap_or(acknowledged);
         let bank = Bank::over(open(kind(name), &dir).unwrap(), next_start(dir.to_str().unwrap()));
         let found = bank.check().await;
         bank.db.stop().await;

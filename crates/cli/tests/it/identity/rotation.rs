@@ -5,6 +5,7 @@ use std::time::Instant;
 use cli::cert::{Authority, Issued};
 use net::hello::Role;
 use node::config::{NodeConfig, Time};
+use servers::Poll;
 use tavern::Tavern;
 use tavern::messages::Login;
 use tokio_util::sync::CancellationToken;
@@ -39,11 +40,7 @@ async fn certificate_rotation_disconnects_no_player() {
     let ann = world.player("ann").await.unwrap();
     // The summary is taken now and then; the first one comes before the provider.
     let providers = || world.linkd.summary().providers.len();
-    let began = Instant::now();
-    while providers() == 0 {
-        assert!(began.elapsed() < PATIENCE, "the provider was never listed");
-        tokio::task::yield_now().await;
-    }
+    Poll::every_ms(5).until("the provider is listed", async || providers() > 0).await;
     let before = providers();
 
     let over = CancellationToken::new();
@@ -69,11 +66,7 @@ async fn certificate_rotation_disconnects_no_player() {
     }
     let last = shown(&world, &dialler).await;
     std::fs::write(dir.path().join("linkd-1.pem"), "-----BEGIN NOTHING").unwrap();
-    let began = Instant::now();
-    while readiness.warnings().is_empty() {
-        assert!(began.elapsed() < PATIENCE, "no alarm");
-        tokio::task::yield_now().await;
-    }
+    Poll::every_ms(5).until("there is a warning", async || !readiness.warnings().is_empty()).await;
     assert!(readiness.warnings()["node_tls"].contains("linkd-1.pem"), "{:?}", readiness.warnings());
     assert_eq!(shown(&world, &dialler).await, last);
     assert!(readiness.reasons().is_empty());

@@ -1,5 +1,6 @@
 //! The global cache as a process: discovery, crashes while providers hold records, and operator queries.
 
+use std::sync::mpsc::RecvTimeoutError;
 use std::time::{Duration, Instant};
 
 use base::{Epoch, NodeId};
@@ -208,8 +209,8 @@ async fn global_cache_id_is_exclusive_until_it_stops() {
     let [mut directory, mut arbiter] = start(&world);
     let mut second = Process::spawn_with_log(world.beside(ARBITER));
     assert_eq!(second.end().code(), Some(1), "{:#?}", second.seen);
-    assert!(second.said().iter().any(|line| line.contains("already running")), "{:#?}", second.seen);
-    let log = second.said().join("\n");
+    assert!(second.output().iter().any(|line| line.contains("already running")), "{:#?}", second.seen);
+    let log = second.output().join("\n");
     assert!(!log.contains('\u{1b}'), "a log that goes to no terminal has colours: {log:?}");
     let (a, _) = logged_in(&world, "game-1").await;
     arbiter.signal("TERM");
@@ -240,8 +241,9 @@ async fn superseded_global_cache_exits_with_an_error() {
     let mut other = loop {
         // Admitted once the lease of the frozen one is over, and refused before.
         let mut other = Process::spawn_with_log(world.beside(ARBITER));
-        if other.is_ready(&ready(ARBITER)) {
-            break other;
+        match other.find(&ready(ARBITER), servers::PATIENCE) {
+            Ok(_) => break other,
+            Err(error) => assert_eq!(error, RecvTimeoutError::Disconnected, "{:#?}", other.seen),
         }
     };
     other.signal("KILL");

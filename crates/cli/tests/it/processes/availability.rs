@@ -223,11 +223,11 @@ async fn deposed_leader_counts_no_evictions() {
     };
 
     leader.process.signal("STOP");
-    let before = leader.process.said().len();
+    let before = leader.process.output().len();
     // Sleep: the provider's lease must expire by the paused leader's clock.
     tokio::time::sleep(std::time::Duration::from_secs(6)).await;
     leader.process.signal("CONT");
     leader.shows("/metrics", "\nlinkstead_arbiter_sessions 0").await;
     assert!(leader.has_metric("linkstead_arbiter_evicted_total 0").await);
-    assert!(!leader.process.said()[before..].iter().any(|line| line.contains("evicted")));
+    assert!(!leader.process.output()[before..].iter().any(|line| line.contains("evicted")));
 }

@@ -14,7 +14,7 @@ use prost::Message;
 use tokio::sync::Notify;
 use wire::Rpc;
 
-use crate::process::{PATIENCE, Process, addr_after};
+use crate::process::{PATIENCE, Process, addr_after, linkstead};
 
 const PAIRS: usize = 4;
 /// Kills. Each in the middle of the trades of all pairs.
@@ -212,7 +212,8 @@ impl Pair {
 /// Starts the cluster on this data directory and returns its gateway addresses.
 fn start(data: &Path) -> (Process, String) {
     let data = data.to_str().unwrap();
-    let mut up = Process::start(&["up", "--game", "bazaar", "--base-port", "0", "--data-dir", data]);
+    let mut up =
+        Process::spawn(linkstead(&["up", "--game", "bazaar", "--base-port", "0", "--data-dir", data]));
     let there = up.wait_for("records ");
     assert!(there.ends_with("all there"), "{there}");
     let addrs = ["linkd-1", "linkd-2"].map(|name| addr_after(&up.wait_for(name), "clients "));

@@ -9,6 +9,7 @@ use bazaar::Bank;
 use bazaar::messages::Open;
 use client::{Client, Error, Options};
 use serde_json::Value;
+use servers::Poll;
 
 use super::world::game;
 use crate::process::{PATIENCE, Process, free_addr, linkstead};
@@ -44,17 +45,14 @@ impl Node {
 
     /// Polls a path of the ops port until the response contains `text`.
     pub async fn shows(&self, path: &str, text: &str) {
-        let mut last = String::new();
-        let polling = async {
-            while !last.contains(text) {
-                // Sleep: the ops port sends no notifications.
-                tokio::time::sleep(Duration::from_millis(20)).await;
-                let (head, body) = get(&self.ops, path).await;
-                last = head + &body;
-            }
+        let check = async || {
+            let (head, body) = get(&self.ops, path).await;
+            let response = head + &body;
+            if response.contains(text) { Ok(()) } else { Err(response) }
         };
-        let shown = tokio::time::timeout(PATIENCE, polling).await;
-        assert!(shown.is_ok(), "{path} does not show {text:?}: {last}");
+        // Sleep: gives a signal that the caller has just sent the time to take effect.
+        tokio::time::sleep(Duration::from_millis(20)).await;
+        Poll::every_ms(20).until(&format!("{path} shows {text:?}"), check).await;
     }
 
     /// Returns a counter's value; 0 if it has none yet.
@@ -184,17 +182,10 @@ impl Deployment {
 
 /// Opens the client's account, and retries until the cluster has recovered.
 pub async fn open_with_retry(client: &Client) -> bool {
-    let opening = async {
-        loop {
-            match client.request(Bank::OPEN, Open {}).await {
-                Ok(opened) => return opened.fresh,
-                Err(error) => assert!(is_temporary(&error), "{error}"),
-            }
-            // Sleep: a temporary refusal gives no end time.
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
+    let open = async || {
+        client.request(Bank::OPEN, Open {}).await.inspect_err(|error| assert!(is_temporary(error), "{error}"))
     };
-    tokio::time::timeout(PATIENCE, opening).await.expect("the cluster did not recover")
+    Poll::every_ms(50).until("the account opens", open).await.fresh
 }
 
 /// A storage outage is reported as EXCEPTION.

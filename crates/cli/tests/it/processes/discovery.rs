@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use client::{Client, Options};
+use servers::Poll;
 use tavern::Tavern;
 use tavern::messages::Login;
 
@@ -31,11 +32,13 @@ fn through(world: &World, gateway: usize, account: &str) -> Options {
 
 /// Asks for a handler of the game until one answers.
 async fn served(client: &Client) {
-    while let Err(error) = client.request(Tavern::LOGIN, Login::default()).await {
-        assert!(refused(&error), "{error}");
-        // Sleep: retry backoff.
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
+    let login = async || {
+        client
+            .request(Tavern::LOGIN, Login::default())
+            .await
+            .inspect_err(|error| assert!(refused(error), "{error}"))
+    };
+    Poll::every_ms(5).until("a provider responds", login).await;
 }
 
 /// Existing linkds route to a new provider and existing providers connect to a new linkd, though no
@@ -63,13 +66,8 @@ async fn new_nodes_are_discovered_by_subscribers() {
     nodes.push(world.start("linkd-2"));
     let listed = registered(&world, "linkd-2");
     let connected = async {
-        loop {
-            if let Ok(bob) = Client::connect(through(&world, 1, "bob")).await {
-                return served(&bob).await;
-            }
-            // Sleep: its port may not be open yet.
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
+        let connect = async || Client::connect(through(&world, 1, "bob")).await;
+        served(&Poll::every_ms(5).until("the port is open", connect).await).await;
     };
     tokio::time::timeout(PATIENCE, connected).await.expect("the linkd is not found");
     let took = listed.elapsed();

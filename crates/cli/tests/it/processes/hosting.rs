@@ -3,11 +3,14 @@
 use std::collections::BTreeMap;
 use std::io::{Read, Write};
 use std::net::TcpStream;
-use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::process::Command;
+
+use servers::{Capture, Launcher, Poll};
 
 use super::world::{ARBITER, DIRECTORY, NODES, World, ready};
 use crate::process::{PATIENCE, Process, free_addr, linkstead};
+
+const POLL: Poll = Poll::every_ms(20);
 
 /// Returns the whole response, or the empty text if the port is closed.
 fn get(addr: &str, path: &str) -> String {
@@ -17,16 +20,6 @@ fn get(addr: &str, path: &str) -> String {
     let mut response = String::new();
     stream.read_to_string(&mut response).unwrap();
     response
-}
-
-fn until(what: &str, mut holds: impl FnMut() -> bool) {
-    let deadline = Instant::now() + PATIENCE;
-    while !holds() {
-        assert!(Instant::now() < deadline, "timed out waiting until {what}");
-        #[allow(clippy::disallowed_methods)]
-        // Sleep: another process has no event to wait for.
-        std::thread::sleep(Duration::from_millis(20));
-    }
 }
 
 /// Returns the sum of the series whose lines start with `series`.
@@ -90,7 +83,9 @@ fn start_health_checks_and_stop_log_no_warning() {
         drop(TcpStream::connect(addr).unwrap());
     }
     for node in NODES {
-        until("the node is ready", || get(&probes[node], "/readyz").starts_with("HTTP/1.1 200"));
+        POLL.blocking_until("the node is ready", || {
+            get(&probes[node], "/readyz").starts_with("HTTP/1.1 200")
+        });
         let page = get(&probes[node], "/metrics");
         for name in page.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split(' ').next()) {
             assert!(page.contains(&format!("# HELP {name} ")), "{node}: {name} has no help text");
@@ -118,32 +113,24 @@ fn up_starts_and_stops_without_a_warning() {
     assert!(warnings(&up).is_empty(), "{:#?}", up.seen);
 }
 
-/// A process whose output the test does not read.
-struct Unread(Child);
-
-impl Drop for Unread {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
 /// Starts one node of each role with the output that `redirect` gives it. Each must become ready, count
 /// dropped lines if `drops`, and stop on SIGTERM.
 fn serves_with(redirect: impl Fn(Command) -> Command, drops: bool) {
     let world = World::new();
     let roles = [DIRECTORY, ARBITER, "linkd-1", "game-1"];
-    let start = |node| Unread(redirect(world.command(node, false)).stdin(Stdio::null()).spawn().unwrap());
+    let start =
+        |node| Launcher::new(Capture::Nothing).start(&mut redirect(world.command(node, false))).unwrap();
     let mut children = roles.map(start);
     for node in roles {
-        until("the node is ready", || get(world.ops(node), "/readyz").starts_with("HTTP/1.1 200"));
+        POLL.blocking_until("the node is ready", || {
+            get(world.ops(node), "/readyz").starts_with("HTTP/1.1 200")
+        });
         let series = "linkstead_log_lines_dropped_total{cause=\"write_failed\"}";
-        until("dropped lines are counted", || (count(world.ops(node), series) > 0) == drops);
+        POLL.blocking_until("dropped lines are counted", || (count(world.ops(node), series) > 0) == drops);
     }
-    for Unread(child) in children.iter_mut().rev() {
-        assert!(Command::new("kill").arg(child.id().to_string()).status().unwrap().success());
-        until("the node has exited", || child.try_wait().unwrap().is_some());
-        assert!(child.wait().unwrap().success());
+    for child in children.iter_mut().rev() {
+        child.signal("TERM");
+        assert!(child.end().success());
     }
 }
 

@@ -6,6 +6,7 @@ use bazaar::Bank;
 use bazaar::messages::{Open, Transfer};
 use client::{Client, Options};
 use futures_util::future::join_all;
+use servers::Poll;
 use servers::proxy::{Proxy, Way};
 use servers::{Kind, Server};
 use tavern::Rooms;
@@ -74,10 +75,8 @@ async fn requests_keep_their_order_when_the_session_moves() {
         // Sleep: a session moves once its provider has been unhealthy for 2 s.
         tokio::time::sleep(Duration::from_secs(3)).await;
         let heal = async {
-            while healthy.status().await["counts"]["requests"] == 0 {
-                // Sleep: the ops port sends no notifications.
-                tokio::time::sleep(Duration::from_millis(50)).await;
-            }
+            let has_request = async || healthy.status().await["counts"]["requests"] != 0;
+            Poll::every_ms(50).until("the healthy provider has a request", has_request).await;
             proxy.set(Way::Open);
         };
         tokio::join!(join_all((12..24).map(pay)), heal).0

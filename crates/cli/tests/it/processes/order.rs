@@ -4,6 +4,7 @@
 use std::time::{Duration, Instant};
 
 use client::Client;
+use servers::Poll;
 use tavern::Tavern;
 use tavern::messages::Login;
 
@@ -21,7 +22,7 @@ const NO_LINKD: &str = "waiting for linkds";
 
 /// Counts the "waiting for" log lines.
 fn complaints(process: &mut Process) -> usize {
-    process.said().iter().filter(|line| line.contains("waiting for")).count()
+    process.output().iter().filter(|line| line.contains("waiting for")).count()
 }
 
 /// Waits, then checks that no node flooded its log.
@@ -38,15 +39,10 @@ fn left_waiting(waiting: &mut [(&'static str, Process)]) {
 /// A player comes in through either gateway.
 async fn serves(world: &World, began: Instant) {
     let login = async {
-        loop {
-            if let Ok(client) = Client::connect(world.options("ann")).await {
-                while client.request(Tavern::LOGIN, Login::default()).await.is_err() {
-                    // Sleep: retry backoff.
-                    tokio::time::sleep(Duration::from_millis(20)).await;
-                }
-                return;
-            }
-        }
+        let connect = async || Client::connect(world.options("ann")).await;
+        let client = Poll::every_ms(5).until("a gateway accepts the player", connect).await;
+        let login = async || client.request(Tavern::LOGIN, Login::default()).await;
+        Poll::every_ms(20).until("a provider responds", login).await;
     };
     tokio::time::timeout(SERVES, login).await.expect("no login succeeded");
     assert!(began.elapsed() < SERVES * 2, "{:?} until a player was served", began.elapsed());

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use base::Retry;
 use client::{Client, Error, Event, Options};
 use parking_lot::Mutex;
+use servers::Poll;
 use tavern::messages::{Enter, Login, Said, Say};
 use tavern::{Rooms, Tavern, codes};
 use tokio::task::JoinSet;
@@ -74,21 +75,12 @@ impl Players {
     /// Waits until each player has completed a new request, and returns the elapsed time.
     pub async fn served_within(&self, bound: Duration) -> Duration {
         let now = Instant::now();
-        loop {
-            let waiting =
-                self.seen.iter().filter(|seen| seen.lock().served.is_none_or(|at| at < now)).count();
-            if waiting == 0 {
-                return now.elapsed();
-            }
-            assert!(
-                now.elapsed() < bound,
-                "{waiting} of {} players are not served after {bound:?}: {:#?}",
-                self.seen.len(),
-                self.seen
-            );
-            // Sleep: many players' progress has no one event.
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
+        let check = async || {
+            let waiting: Vec<_> =
+                self.seen.iter().filter(|seen| seen.lock().served.is_none_or(|at| at < now)).collect();
+            if waiting.is_empty() { Ok(now.elapsed()) } else { Err(waiting) }
+        };
+        Poll::every_ms(10).within(bound).until("every player is served", check).await
     }
 
     /// Stops the players and checks the invariants.

@@ -8,6 +8,7 @@ use std::time::Duration;
 use base::Account;
 use client::{Client, Event, Options, code};
 use parking_lot::Mutex;
+use servers::Poll;
 use servers::{Kind, Server};
 use tables::backend::{Database, DatabaseSettings};
 use tables::{Backend, Key, TableId};
@@ -18,22 +19,9 @@ use tokio::task::{JoinHandle, spawn_blocking};
 use super::deployment::{Deployment, Node};
 use crate::process::{PATIENCE, free_addr};
 
+const POLL: Poll = Poll::every_ms(50);
 const ROOM: &str = "attic";
 const SESSIONS_TABLE: TableId = TableId(0xF000_0030);
-
-/// Polls until `check` returns a value.
-async fn eventually<T>(what: &str, mut check: impl AsyncFnMut() -> Option<T>) -> T {
-    let polling = async {
-        loop {
-            if let Some(value) = check().await {
-                return value;
-            }
-            // Sleep: other processes send no notifications.
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-    };
-    tokio::time::timeout(PATIENCE, polling).await.unwrap_or_else(|_| panic!("timed out until {what}"))
-}
 
 struct Tavern {
     linkds: Vec<(String, Node)>,
@@ -94,23 +82,23 @@ impl Tavern {
     async fn expect_only(&self, clients: &[&Client]) {
         let expected: BTreeSet<_> = clients.iter().map(|client| client.account().to_owned()).collect();
         let database = Database::open(&DatabaseSettings::new(&self.url)).await.unwrap();
-        eventually("the other sessions have ended", async || {
+        POLL.until("the other sessions have ended", async || {
             let rows = database.scan(SESSIONS_TABLE, Bound::Unbounded, 1_000).await.unwrap();
             let stored = rows.iter().map(|(key, _)| Account::decode(&mut &key[..]).unwrap().to_string());
             (stored.collect::<BTreeSet<_>>() == expected).then_some(())
         })
         .await;
         let who = async || clients[0].request(Rooms::WHO, Who { room: ROOM.into() }).await.ok();
-        let members = eventually("the room is listed", who).await.members;
+        let members = POLL.until("the room is listed", who).await.members;
         assert_eq!(BTreeSet::from_iter(members), expected, "a logout hook did not run");
     }
 }
 
 /// Logs in and enters the room.
 async fn guest(options: Options) -> Client {
-    let client = eventually("a login succeeds", async || Client::connect(options.clone()).await.ok()).await;
+    let client = POLL.until("a login succeeds", async || Client::connect(options.clone()).await.ok()).await;
     let enter = async || client.request(Rooms::ENTER, Enter { room: ROOM.into() }).await.ok();
-    eventually("the guest has entered", enter).await;
+    POLL.until("the guest has entered", enter).await;
     client
 }
 
@@ -140,7 +128,7 @@ impl Whispers {
 
     async fn await_more(&self) {
         let wanted = self.confirmed.lock().len() + 5;
-        eventually("whispers succeed", async || (self.confirmed.lock().len() >= wanted).then_some(())).await;
+        POLL.until("whispers succeed", async || self.confirmed.lock().len() >= wanted).await;
     }
 
     /// Checks that each confirmed whisper has arrived once and in order, in one session. Returns the resumes.
@@ -183,14 +171,13 @@ async fn sessions_survive_killed_and_frozen_linkds() {
     tavern.linkds[first].1.kill();
     tavern.expect_only(&[&bob, &ann]).await;
 
-    eventually("ann has resumed", async || (ann.addr().as_ref() == Some(&addrs[1 - first])).then_some(()))
-        .await;
+    POLL.until("ann has resumed", async || ann.addr().as_ref() == Some(&addrs[1 - first])).await;
     let frozen = guest(Options::new(&addrs[1 - first], "frozen")).await;
     tavern.linkds[1 - first].1.process.signal("STOP");
     tavern.expect_only(&[&bob, &ann]).await;
     whispers.await_more().await;
     tavern.linkds[1 - first].1.process.signal("CONT");
-    eventually("the connection without a session is closed", async || frozen.closed()).await;
+    POLL.until("the connection without a session is closed", async || frozen.closed()).await;
     assert!(whispers.check(&ann).await >= 1);
     tavern.expect_only(&[&bob, &ann]).await;
 }
@@ -221,7 +208,7 @@ async fn sessions_survive_killed_and_frozen_providers() {
             tavern.games[home].process.signal("CONT");
         }
         to_cid.check(&cid).await;
-        eventually("cid is served", async || cid.request(Rooms::WHO, Who::default()).await.ok()).await;
+        POLL.until("cid is served", async || cid.request(Rooms::WHO, Who::default()).await.ok()).await;
         tavern.expect_only(&[&bob, &ann, &cid]).await;
         cid.close().await;
     }
@@ -242,11 +229,11 @@ async fn new_login_replaces_a_half_open_client() {
         let old = runtime.block_on(guest(options));
         entered.send(()).unwrap();
         frozen.recv().unwrap_or(());
-        runtime.block_on(eventually("the old client is closed", async || old.closed()))
+        runtime.block_on(POLL.until("the old client is closed", async || old.closed()))
     });
     has_entered.await.unwrap();
     let new = guest(Options::new(&tavern.linkds[1].0, "ann").resumable()).await;
-    eventually("bob sees the old session leave", async || match bob.events().ready()? {
+    POLL.until("bob sees the old session leave", async || match bob.events().ready()? {
         Event::Push(push) => push.decode::<Left>(),
         _ => None,
     })

@@ -1,7 +1,7 @@
 //! The alert rules against the metrics of a cluster that has just started.
 
 use super::{FREE, get};
-use crate::process::{PATIENCE, Process, addr_after};
+use crate::process::{PATIENCE, Process, addr_after, linkstead};
 
 /// `increase` and `rate` miss the event that creates a series.
 #[tokio::test]
@@ -17,7 +17,8 @@ async fn counters_of_alerts_exist_before_their_first_event() {
     // This game has timers and matches.
     let mut game = std::process::Command::new(servers::ours::program("race-game").unwrap());
     game.args(["dev", "--base-port", "0"]).current_dir(&dir);
-    let mut clusters = [Process::spawn(game), Process::start(&[&FREE[..], &["--certs", &certs]].concat())];
+    let mut clusters =
+        [Process::spawn(game), Process::spawn(linkstead(&[&FREE[..], &["--certs", &certs]].concat()))];
     let ports = clusters.each_mut().map(|up| addr_after(&up.wait_for("service-manager-1"), "ops "));
     let began = std::time::Instant::now();
     while !missing.is_empty() {

@@ -9,7 +9,7 @@ use bazaar::messages::Open;
 use client::{Client, Options};
 use serde_json::Value;
 
-use crate::process::{Process, addr_after, free_addr, output};
+use crate::process::{Process, addr_after, free_addr, linkstead, output};
 
 const DEV: [&str; 3] = ["dev", "--base-port", "0"];
 
@@ -113,7 +113,7 @@ fn game_settings_are_printed_and_read_back() {
 #[test]
 fn game_joins_an_empty_cluster_and_its_bots_play() {
     let dir = tempfile::tempdir().unwrap();
-    let mut up = Process::start(&["up", "--base-port", "0", "--game", "none", "--linkds", "1"]);
+    let mut up = Process::spawn(linkstead(&["up", "--base-port", "0", "--game", "none", "--linkds", "1"]));
     let addr = addr_after(&up.wait_for("the cluster is up"), "connect to ");
     let join = up.wait_for("join:");
     let ops = format!("node.ops={}", free_addr());

@@ -1,9 +1,8 @@
 //! Child processes: the test binary itself, with its role in an environment variable.
 
-use std::io::{BufRead, BufReader, Write};
+use std::io::Write;
 use std::net::SocketAddr;
-use std::process::{Child, Command, Stdio};
-use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
+use std::sync::mpsc::RecvTimeoutError;
 use std::time::{Duration, Instant};
 
 use base::{Epoch, NodeId};
@@ -11,6 +10,7 @@ use global_cache::{Config, Env as ServerEnv};
 use net::Security;
 use node::Clock;
 use node::config::Time;
+use servers::process::{Capture, Launcher, Process, own_test};
 use std::sync::Arc;
 use tables::backend::{Backend, Database, DatabaseSettings};
 use tables::global_cache_client::client::{Addresses, Client, Env};
@@ -111,31 +111,16 @@ fn say(line: &str) {
 
 /// A running child process and its output.
 pub struct Part {
-    child: Child,
-    lines: Receiver<String>,
+    child: Process,
     /// The last trade that it has acknowledged.
     pub acknowledged: u64,
 }
 
 impl Part {
     pub fn start(what: &str) -> Self {
-        let mut child = Command::new(std::env::current_exe().unwrap())
-            .args(["processes::part::child", "--exact", "--nocapture"])
-            .env(PART, what)
-            .stdout(Stdio::piped())
-            .stderr(Stdio::null())
-            .spawn()
-            .unwrap();
-        let out = child.stdout.take().unwrap();
-        let (sender, lines) = sync_channel(1_000_000);
-        std::thread::spawn(move || {
-            for line in BufReader::new(out).lines().map_while(Result::ok) {
-                if sender.send(line).is_err() {
-                    return;
-                }
-            }
-        });
-        Self { child, lines, acknowledged: 0 }
+        let launcher = Launcher::new(Capture::Stdout).lines_max(1_000_000);
+        let child = launcher.start(own_test("processes::part::child").env(PART, what)).unwrap();
+        Self { child, acknowledged: 0 }
     }
 
     /// Waits for a line that begins with this, and gives the rest of it.
@@ -150,7 +135,7 @@ impl Part {
     }
 
     fn line(&mut self, within: Duration) -> Result<String, RecvTimeoutError> {
-        let line = self.lines.recv_timeout(within)?;
+        let line = self.child.next_line(within)?.text;
         if let Some(count) = line.split("acknowledged ").nth(1).and_then(|count| count.parse().ok()) {
             self.acknowledged = count;
         }
@@ -171,23 +156,13 @@ impl Part {
     }
 
     pub fn signal(&self, name: &str) {
-        let status = Command::new("kill").args(["-s", name, &self.child.id().to_string()]).status();
-        assert!(status.unwrap().success());
+        self.child.signal(name);
     }
 
     /// `kill -9`; gives the last trade that it has acknowledged.
     pub fn kill(mut self) -> u64 {
-        self.child.kill().unwrap();
-        self.child.wait().unwrap();
+        self.child.kill();
         while self.line(Duration::from_secs(1)).is_ok() {}
         self.acknowledged
-    }
-}
-
-impl Drop for Part {
-    fn drop(&mut self) {
-        // It may have ended already.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }

@@ -8,7 +8,7 @@ use skirmish::Skirmish;
 
 use super::checker::assert_detects_forgeries;
 use super::players::Players;
-use super::site::{SHORT_LEASE, Site, until};
+use super::site::{POLL, SHORT_LEASE, Site};
 
 async fn other_provider_takes_over(kind: Kind) {
     let mut site = Site::shared(kind, &[SHORT_LEASE]).await;
@@ -73,7 +73,7 @@ async fn frozen_owner_acknowledges_nothing_after_it_wakes() {
 
     site.game(owner).process.signal("CONT");
     let old = &site.games[owner];
-    until("the old owner drops the match", async || {
+    POLL.until("the old owner drops the match", async || {
         (old.status().await["matches"][0]["matches"] == 0).then_some(())
     })
     .await;

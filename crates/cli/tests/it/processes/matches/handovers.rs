@@ -5,7 +5,7 @@ use servers::proxy::Way;
 use tokio::task::block_in_place;
 
 use super::players::Players;
-use super::site::{SHORT_LEASE, Site, until};
+use super::site::{POLL, SHORT_LEASE, Site};
 
 async fn cut_off_host_hands_over(way: Way, is_draining: bool) {
     let mut site = Site::shared(Kind::Postgres, &[]).await;
@@ -48,7 +48,7 @@ async fn match_survives_a_host_that_cannot_restore_it() {
         assert_ne!(code, 0);
         error.contains("game-2 cannot restore the match: hash_mismatch").then_some(())
     };
-    until("the handover fails its trial", refusal).await;
+    POLL.until("the handover fails its trial", refusal).await;
     players.play_on().await;
     assert_eq!(site.show(players.id)["head"]["epoch"], 1);
 

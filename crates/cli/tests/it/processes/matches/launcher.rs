@@ -8,7 +8,7 @@ use skirmish::{Lobby, Skirmish};
 
 use super::super::world::game;
 use super::players::{Players, request};
-use super::site::{Site, until};
+use super::site::{POLL, Site};
 
 const PROCESS: &str = "provider.matches.launcher=process";
 
@@ -33,11 +33,11 @@ async fn match_survives_a_kill_of_its_child_process() {
     let mut players = Players::seat(&site).await;
     let [child] = &children(&site)[..] else { panic!("one match must have one process") };
     players.hit().await;
-    assert!(Command::new("kill").args(["-s", "KILL", child]).status().unwrap().success());
+    servers::process::signal(child, "KILL").unwrap();
     players.play_on().await;
     assert!(matches!(&children(&site)[..], [next] if next != child));
     players.finish(&site, 2).await;
-    until("the child of the ended match exits", async || children(&site).is_empty().then_some(())).await;
+    POLL.until("the child of the ended match exits", async || children(&site).is_empty().then_some(())).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -47,7 +47,7 @@ async fn killed_provider_leaves_no_child_behind() {
     let [child] = &children(&site)[..] else { panic!("one match must have one process") };
     assert!(!has_exited(child));
     site.game("game-1").kill();
-    until("the orphan exits", async || has_exited(child).then_some(())).await;
+    POLL.until("the orphan exits", async || has_exited(child).then_some(())).await;
     site.start("game-1");
     players.finish(&site, 2).await;
 }
@@ -68,7 +68,7 @@ async fn start_fails(command: &str, cause: &str) {
         let host = &site.games["game-1"];
         let is_empty =
             async || host.status().await["matches"][0]["matches"] == 0 && children(&site).is_empty();
-        until("the host has no match and no child", async || is_empty().await.then_some(())).await;
+        POLL.until("the host has no match and no child", is_empty).await;
     }
 }
 

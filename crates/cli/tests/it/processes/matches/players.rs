@@ -17,7 +17,7 @@ use tokio::task::JoinSet;
 use wire::Rpc;
 
 use super::checker::{self, Entry, Evidence};
-use super::site::{Site, until};
+use super::site::{POLL, Site};
 use crate::process::PATIENCE;
 
 const ACCOUNTS: [&str; 9] = ["ann", "bob", "cat", "dan", "eve", "fay", "gus", "hal", "ida"];
@@ -51,7 +51,7 @@ where
         let reply = client.request(rpc, message.clone()).await;
         reply.inspect_err(|error| eprintln!("{}: {error}; retrying", rpc.name)).ok()
     };
-    until(&format!("{} succeeds", rpc.name), attempt).await
+    POLL.until(&format!("{} succeeds", rpc.name), attempt).await
 }
 
 impl Players {
@@ -108,7 +108,7 @@ impl Players {
             self.tasks.try_join_next().transpose().unwrap();
             holds(&self.shared.lock()).then_some(())
         };
-        until(what, probe).await;
+        POLL.until(what, probe).await;
     }
 
     /// Plays to the end and checks the match. It must have had at least this many owners.
@@ -120,7 +120,7 @@ impl Players {
         tokio::time::timeout(PATIENCE, self.tasks.join_all()).await.expect("the match did not end");
         let settled =
             async || Some(site.show(self.id)).filter(|shown| shown["allocation"]["settled"] == true);
-        let result = until("the match is settled", settled).await["result"].take();
+        let result = POLL.until("the match is settled", settled).await["result"].take();
         assert!(result["aborted"].is_null() && result["epoch"].as_u64() >= Some(owners), "{result}");
         let replayed = site.json(&["match", "replay", &self.id.to_string()]);
         assert!(replayed["from_tick"] == 0 && replayed["to_tick"] == result["tick"], "{replayed} {result}");

@@ -1,16 +1,16 @@
 //! A cluster of skirmish processes, and its operator commands.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use serde_json::Value;
+use servers::Poll;
 use servers::{Kind, Proxy, Server};
-use tokio::time::Instant;
 
 use super::super::deployment::{Deployment, Node};
 use super::checker::BULLETS;
-use crate::process::{PATIENCE, addr_after, output};
+use crate::process::{addr_after, output};
 
+pub const POLL: Poll = Poll::every_ms(20);
 /// For tests that wait for a takeover. The others have the default leases, which a busy machine does not exceed.
 pub const SHORT_LEASE: &str = "provider.matches.lease=2s";
 
@@ -103,7 +103,7 @@ impl Site {
                 let (_, listed, _) = self.run(&["call", &format!("{name}:_matches"), "list"]);
                 listed.matches(r#""available":true"#).count() == 2
             };
-            until("the providers know each other", async || knows_both().then_some(())).await;
+            POLL.until("the providers know each other", async || knows_both().then_some(())).await;
         }
     }
 
@@ -139,20 +139,7 @@ impl Site {
 impl Drop for Site {
     fn drop(&mut self) {
         for (name, game) in self.games.iter_mut().filter(|_| std::thread::panicking()) {
-            eprintln!("log of {name}:\n{}", game.process.said().join("\n"));
+            eprintln!("log of {name}:\n{}", game.process.output().join("\n"));
         }
-    }
-}
-
-/// Polls until `probe` returns a value.
-pub async fn until<T>(description: &str, mut probe: impl AsyncFnMut() -> Option<T>) -> T {
-    let end = Instant::now() + PATIENCE;
-    loop {
-        if let Some(value) = probe().await {
-            return value;
-        }
-        assert!(Instant::now() < end, "timed out waiting for this condition: {description}");
-        // Sleep: other processes send no notifications.
-        tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }

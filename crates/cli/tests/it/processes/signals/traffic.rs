@@ -12,6 +12,7 @@ use bazaar::rules::START_COINS;
 use client::{Client, Error, Event, Options};
 use parking_lot::Mutex;
 use serde_json::Value;
+use servers::Poll;
 use servers::{Kind, Server};
 use tables::backend::{Database, DatabaseSettings};
 use tokio::task::JoinHandle;
@@ -96,16 +97,11 @@ impl Bazaar {
 
     /// Polls a node's status until it matches.
     pub async fn until(&self, node: &str, matches: impl Fn(&Value) -> bool) {
-        let began = std::time::Instant::now();
-        loop {
+        let check = async || {
             let status: Value = serde_json::from_str(&get(&self.ops[node], "/status").await.1).unwrap();
-            if matches(&status) {
-                return;
-            }
-            assert!(began.elapsed() < PATIENCE, "{node}: {status}");
-            // Sleep: the ops port sends no notifications.
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
+            if matches(&status) { Ok(()) } else { Err(status) }
+        };
+        Poll::every_ms(20).until(&format!("the status of {node} matches"), check).await;
     }
 
     /// Waits until both linkds route to both providers.
