@@ -10,6 +10,7 @@ use base::{TypeId, hash};
 use bytes::{Buf, BytesMut};
 use net::Secured;
 use prost::Message;
+use servers::Rng;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::task::JoinSet;
@@ -57,7 +58,7 @@ struct Session {
     stream: Secured<TcpStream>,
     protocol: TypeId,
     choice: Arc<Choice>,
-    random: u64,
+    rng: Rng,
     tally: Tally,
     acknowledged: u64,
     failures: Vec<i64>,
@@ -77,9 +78,10 @@ pub async fn run(
     }
     let mut total = Tally::new(pace)?;
     for (stream, number) in streams.into_iter().zip(0..) {
-        let (choice, tally, random) = (choice.clone(), Tally::new(pace)?, hash::mix(number));
-        let session =
-            Session { stream, protocol, choice, random, tally, acknowledged: 0, failures: Vec::new() };
+        let choice = choice.clone();
+        let tally = Tally::new(pace)?;
+        let rng = Rng::from_state(hash::mix(number));
+        let session = Session { stream, protocol, choice, rng, tally, acknowledged: 0, failures: Vec::new() };
         running.spawn(session.run(pace.window));
     }
     let (mut acknowledged, mut failures) = (0, BTreeMap::new());
@@ -128,8 +130,7 @@ impl Session {
     }
 
     fn account(&mut self) -> u32 {
-        self.random = self.random.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        self.choice.pick(hash::mix(self.random))
+        self.choice.pick(self.rng.draw())
     }
 
     fn count(&mut self, result: i64, sent: Instant, now: Instant) {

@@ -5,6 +5,7 @@
 //! |---|---|
 //! | [`process`] | a child process |
 //! | [`poll`] | waiting for a condition |
+//! | [`rng`] | seeded random numbers |
 //! | [`server`] | a running server |
 //! | [`redis`] | a running Redis server |
 //! | `disk` | a small disk |
@@ -22,6 +23,7 @@ pub mod process;
 pub mod program;
 pub mod proxy;
 pub mod redis;
+pub mod rng;
 pub mod server;
 pub mod variant;
 
@@ -29,6 +31,7 @@ pub use poll::Poll;
 pub use process::{Capture, Launcher, Process};
 pub use proxy::Proxy;
 pub use redis::Redis;
+pub use rng::Rng;
 pub use server::{Kind, Server};
 
 /// The default limit of a wait, long enough for a busy machine.

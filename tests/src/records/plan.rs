@@ -5,8 +5,7 @@ use std::fmt;
 
 use base::{Mono, Span};
 use global_cache::arbiter::Saves;
-
-use crate::sim::Rng;
+use servers::Rng;
 
 use super::storage::StorageFault;
 

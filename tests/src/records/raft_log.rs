@@ -6,9 +6,8 @@ use std::collections::{BTreeMap, VecDeque};
 use base::{Mono, Span};
 use global_cache::arbiter::{Action, Save, Saves};
 use global_cache::server::saved_state;
+use servers::Rng;
 use store::Change;
-
-use crate::sim::Rng;
 
 use super::cache_server::Sends;
 

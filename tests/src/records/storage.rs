@@ -5,11 +5,10 @@ use std::collections::BTreeMap;
 
 use base::{Fence, Mono, NodeId, Span};
 use bytes::Bytes;
+use servers::Rng;
 use store::StoreError;
 use tables::TableId;
 use tables::backend::{Applied, BackendError, Batch, Csn, Stored};
-
-use crate::sim::Rng;
 
 use super::keys::{Keys, write};
 

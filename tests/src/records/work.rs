@@ -5,13 +5,12 @@ use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use base::{Mono, Span};
+use servers::Rng;
 use tables::Mode;
 use tables::cache::cell::CellRef;
 use tables::cache::waiter::Waiter;
 use tables::tx::{Committed, Finish};
 use tables::{Error, Level, Tx, sim};
-
-use crate::sim::Rng;
 
 use super::keys::{Keys, Once, Seen as Record, Tables};
 use super::ledger::Run;

@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, VecDeque};
 
 use base::{Mono, Span};
 use global_cache::slots::Routes;
+use servers::Rng;
 use tables::backend::{Applied, BackendError, Batch};
 
+use crate::sim::Keep;
 use crate::sim::queue::Queue;
 use crate::sim::trace::Trace;
-use crate::sim::{Keep, Rng};
 
 use super::calls::{self, HASHES, Wires};
 use super::invariants::{Seen, Watch};

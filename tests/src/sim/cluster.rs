@@ -2,6 +2,7 @@
 
 use base::{Mono, Span};
 use linkstead::LinkRef;
+use servers::Rng;
 use service_manager::directory::Terms;
 
 use super::client::ClientNode;
@@ -16,7 +17,6 @@ use super::plan::{HEAL, Plan, Who};
 use super::process::{Node, Slot};
 use super::provider::ProviderNode;
 use super::queue::{Item, Queue};
-use super::rng::Rng;
 use super::talk::Packet;
 use super::trace::{Keep, Trace};
 

@@ -1,13 +1,13 @@
 //! The environment of all simulated processes: time, randomness, the network and the checkers.
 
 use base::{Mono, Span};
+use servers::Rng;
 use service_manager::directory::Terms;
 
 use super::disk::Disk;
 use super::invariants::{Seen, Watch};
 use super::network::{Network, ProcessId};
 use super::queue::{Item, Queue};
-use super::rng::Rng;
 use super::trace::Trace;
 
 /// The tick interval of a process.

@@ -28,7 +28,6 @@ mod plan;
 mod process;
 mod provider;
 pub(crate) mod queue;
-mod rng;
 mod talk;
 pub(crate) mod trace;
 mod wants;
@@ -41,7 +40,6 @@ use cluster::Cluster;
 
 pub use invariants::{Tally, Violation};
 pub use plan::Plan;
-pub use rng::Rng;
 pub use trace::Keep;
 
 /// The result of a run.

@@ -3,9 +3,9 @@
 use std::fmt;
 
 use base::{AppVersion, ModuleId, Mono, Span};
+use servers::Rng;
 
 use super::frames::{HALL, ROOM, SHOP};
-use super::rng::Rng;
 
 /// The first fault comes no earlier: the cluster is mostly up by then.
 const FIRST_MS: u64 = 3_000;

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use tests::sim::Rng;
+use servers::Rng;
 
 /// When players connect. All linkds are up by then.
 pub const OPEN: Duration = Duration::from_secs(1);

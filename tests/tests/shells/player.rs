@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use base::Retry;
 use client::{Client, Event, Options, Reconnect, Stats};
+use servers::Rng;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
@@ -12,7 +13,6 @@ use crate::game::{Ask, Desk, Note, Told};
 use crate::ledger::{ANSWER_MAX, Shared};
 use crate::net::Simulated;
 use crate::plan::{LINKDS, OPEN, Plan};
-use ::tests::sim::Rng;
 
 /// Delay before a failed login is retried.
 const AGAIN: Duration = Duration::from_millis(200);

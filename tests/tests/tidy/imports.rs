@@ -90,7 +90,7 @@ const TABLE: &[(&str, Option<&[&str]>)] = &[
     ("fuzz", None),
     ("tests", None),
     // Starts external programs for tests and benchmarks.
-    ("servers", Some(&["net"])),
+    ("servers", Some(&["base", "net"])),
     ("js-client", Some(&[])),
     ("bench", None),
     ("compat-tests", None),

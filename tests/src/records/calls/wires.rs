@@ -4,8 +4,7 @@
 use std::collections::BTreeMap;
 
 use base::{Mono, Span};
-
-use crate::sim::Rng;
+use servers::Rng;
 
 use super::super::messages::ProcessId;
 

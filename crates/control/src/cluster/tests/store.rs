@@ -15,19 +15,17 @@ use storage::{
 use super::advance;
 use crate::cluster::registry::{OWNERS, Owner};
 
-/// A seeded random number generator.
+/// A seeded generator that tasks share.
 #[derive(Debug, Default)]
-pub struct Random(Mutex<u64>);
+pub struct Random(Mutex<servers::Rng>);
 
 impl Random {
     pub fn new(seed: u64) -> Self {
-        Self(Mutex::new(base::hash::mix(seed)))
+        Self(Mutex::new(servers::Rng::from_state(base::hash::mix(seed))))
     }
 
     pub fn below(&self, bound: u64) -> u64 {
-        let mut state = self.0.lock();
-        *state = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        base::hash::mix(*state) % bound
+        self.0.lock().below(bound)
     }
 
     /// Mostly a few milliseconds, and one time in twelve up to `slow_ms`.

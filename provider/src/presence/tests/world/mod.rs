@@ -56,7 +56,7 @@ struct Provider {
 }
 
 pub struct World {
-    random: u64,
+    rng: servers::Rng,
     now: u64,
     has_faults: bool,
     rules: Rules,
@@ -112,7 +112,7 @@ impl World {
         let rules =
             Rules { protection_ms: 8_000, secret_life_ms: 60_000, devices_max: 1 + seed as usize % 2 };
         Self {
-            random: seed,
+            rng: servers::Rng::from_state(seed),
             now: 0,
             has_faults: true,
             rules,
@@ -166,8 +166,7 @@ impl World {
     }
 
     fn below(&mut self, bound: u64) -> u64 {
-        self.random = self.random.wrapping_add(0x9E37_79B9_7F4A_7C15);
-        base::hash::mix(self.random) % bound
+        self.rng.below(bound)
     }
 
     fn next(&mut self) -> u64 {

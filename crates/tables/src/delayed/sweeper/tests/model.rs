@@ -2,21 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use servers::Rng;
+
 use super::*;
-
-/// A small random number generator.
-pub struct Rng(u64);
-
-impl Rng {
-    pub fn below(&mut self, end: u64) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        base::hash::bytes(&self.0.to_le_bytes()) % end.max(1)
-    }
-
-    pub fn chance(&mut self, percent: u64) -> bool {
-        self.below(100) < percent
-    }
-}
 
 /// A scheduled event of a provider instance.
 enum ScheduledEvent {
@@ -55,7 +43,7 @@ pub struct World {
 impl World {
     pub fn new(seed: u64, providers: usize) -> Self {
         let (record, rows, stands, deeds) = (None, BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
-        let (dice, count, removed, latest) = (Rng(seed), 0, 0, 0);
+        let (dice, count, removed, latest) = (Rng::new(seed), 0, 0, 0);
         let providers = (0..providers).map(|_| None).collect();
         // Far enough for clocks that have begun before.
         let now = 100 * DAY * 1_000_000;

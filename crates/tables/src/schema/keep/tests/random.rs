@@ -1,6 +1,7 @@
 //! Messages of any two versions, one of which has fewer fields.
 
 use proptest::prelude::*;
+use servers::Rng;
 
 use super::super::super::pieces::put_varint;
 use super::*;
@@ -112,17 +113,12 @@ fn project(old: &Graph, at: usize, seen: &Seen) -> Seen {
     known.collect()
 }
 
-/// A seeded random number generator.
-struct Rng(u64);
+/// Generates random shapes and values.
+struct Generator(Rng);
 
-impl Rng {
+impl Generator {
     fn roll(&mut self, sides: u64) -> u64 {
-        // SplitMix64.
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut z = self.0;
-        z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        (z ^ (z >> 31)) % sides
+        self.0.below(sides)
     }
 
     fn shape(&mut self) -> Graph {
@@ -184,7 +180,7 @@ impl Rng {
 /// An earlier version editing a record written by a later one.
 struct Work<'a> {
     old: &'a Graph,
-    dice: &'a mut Rng,
+    dice: &'a mut Generator,
     /// Elements with fields of the later version, which this one has removed.
     dropped: u64,
 }
@@ -301,7 +297,7 @@ proptest! {
     /// Holds: A58.
     #[test]
     fn unknown_fields_survive_rewrites(seed: u64) {
-        let mut dice = Rng(seed);
+        let mut dice = Generator(Rng::from_state(seed));
         let new = dice.shape();
         let old = dice.earlier(&new);
         let mut value = dice.seen(&new, 0, 3);
@@ -328,7 +324,7 @@ proptest! {
         length in 0_usize..60,
         flip in 0_usize..400,
     ) {
-        let mut dice = Rng(seed);
+        let mut dice = Generator(Rng::from_state(seed));
         let shape = dice.shape();
         let encoded = encode(&shape, 0, &dice.seen(&shape, 0, 2));
         let mut damaged = encoded[..length.min(encoded.len())].to_vec();
