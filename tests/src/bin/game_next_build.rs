@@ -1,13 +1,15 @@
 //! A game with the skirmish's match type in another build, for the tests of launchers and rollouts.
+//!
+//! With `KEEP_BUILD` in its environment it is a faulty release, whose state has changed while its `BUILD` has not.
 
 use linkstead::arena::{Context, Hooks, Match, Rejection, Seat, View};
 
-struct NextBuild;
+struct Release<const KEEPS_BUILD: bool>;
 
-impl Match for NextBuild {
+impl<const KEEPS_BUILD: bool> Match for Release<KEEPS_BUILD> {
     const MODULE: i32 = 32;
     const NAME: &'static str = "Skirmish";
-    const BUILD: &'static str = "next";
+    const BUILD: &'static str = if KEEPS_BUILD { "1" } else { "next" };
 
     type Setup = ();
     type Input = ();
@@ -40,5 +42,12 @@ impl Match for NextBuild {
 
 #[tokio::main]
 async fn main() -> linkstead::Result<()> {
-    linkstead::run(|| linkstead::provider("skirmish").matches(|_| Ok(Hooks::<NextBuild>::new()))).await
+    linkstead::run(|| {
+        let game = linkstead::provider("skirmish");
+        match std::env::var_os("KEEP_BUILD") {
+            Some(_) => game.matches(|_| Ok(Hooks::<Release<true>>::new())),
+            None => game.matches(|_| Ok(Hooks::<Release<false>>::new())),
+        }
+    })
+    .await
 }

@@ -75,6 +75,7 @@ pub struct Deployment {
     pub profile: &'static str,
     /// The providers' program.
     pub game: &'static str,
+    pub game_environment: &'static [(&'static str, &'static str)],
     /// The service manager's address.
     pub directory: String,
     /// The linkd's client address.
@@ -83,7 +84,13 @@ pub struct Deployment {
 
 impl Deployment {
     pub fn new() -> Self {
-        Self { profile: "dev", game: "bazaar", directory: free_addr(), players: free_addr() }
+        Self {
+            profile: "dev",
+            game: "bazaar",
+            game_environment: &[],
+            directory: free_addr(),
+            players: free_addr(),
+        }
     }
 
     pub fn spawn(&self, mut command: Command, own: &[String], more: &[&str]) -> Node {
@@ -166,7 +173,9 @@ impl Deployment {
             format!("provider.server_id={number}"),
             "provider.max_online_new=10000".to_owned(),
         ];
-        self.spawn(Command::new(game(self.game)), &own, sets)
+        let mut command = Command::new(game(self.game));
+        command.envs(self.game_environment.iter().copied());
+        self.spawn(command, &own, sets)
     }
 
     pub async fn login(&self, account: &str) -> Client {

@@ -41,7 +41,8 @@ async fn match_survives_a_host_that_cannot_restore_it() {
     let mut site = Site::shared(Kind::Postgres, &[SHORT_LEASE]).await;
     site.game("game-2").stop();
     let mut players = Players::start(&site).await;
-    site.cluster.game = "game_changed_state";
+    site.cluster.game = "game_next_build";
+    site.cluster.game_environment = &[("KEEP_BUILD", "1")];
     site.start("game-2");
     let refusal = async || {
         let (code, _, error) = site.run(&["match", "handover", &players.id.to_string()]);
