@@ -21,8 +21,6 @@ pub struct Promise {
     /// The required kinds of test: Unit, Property, Deterministic simulation, Fault injection into processes,
     /// Bench.
     pub kinds: String,
-    /// The project step by which a test is due, if any.
-    pub step: Option<u32>,
     pub text: String,
 }
 
@@ -65,7 +63,7 @@ impl Book {
         Self::parse(&text)
     }
 
-    /// Lines are `ID class kinds step — text`, `range LETTER COUNT — text`, empty,
+    /// Lines are `ID class kinds — text`, `range LETTER COUNT — text`, empty,
     /// or `#` comments.
     pub fn parse(text: &str) -> Result<Self> {
         let mut book = Self::default();
@@ -81,21 +79,18 @@ impl Book {
                     let count = count.parse().with_context(place)?;
                     book.ranges.push((letter.to_owned(), count, text.to_owned()));
                 }
-                [id, class, kinds, step] => {
+                [id, class, kinds] => {
                     if book.knows(id) {
                         bail!("{}: `{id}` is listed twice", place());
                     }
-                    let step = if step == "-" { None } else { Some(step.parse().with_context(place)?) };
-                    let (class, kinds) = (class.to_owned(), kinds.to_owned());
                     book.promises.push(Promise {
                         id: id.to_owned(),
-                        class,
-                        kinds,
-                        step,
+                        class: class.to_owned(),
+                        kinds: kinds.to_owned(),
                         text: text.to_owned(),
                     });
                 }
-                _ => bail!("{}: expected `ID class kinds step — text`", place()),
+                _ => bail!("{}: expected `ID class kinds — text`", place()),
             }
         }
         Ok(book)
@@ -256,7 +251,7 @@ pub fn as_json(book: &Book, found: &Found) -> Value {
     };
     let promise = |p: &Promise| {
         json!({
-            "id": p.id, "class": p.class, "kinds": p.kinds, "step": p.step, "text": p.text, "tests": of(&p.id),
+            "id": p.id, "class": p.class, "kinds": p.kinds, "text": p.text, "tests": of(&p.id),
         })
     };
     let listed = |id: &str| book.promises.iter().any(|promise| promise.id == id);
@@ -265,7 +260,7 @@ pub fn as_json(book: &Book, found: &Found) -> Value {
     json!({ "promises": book.promises.iter().map(promise).collect::<Vec<_>>(), "others": others })
 }
 
-/// Formats the covered requirements with their tests, then the coverage of each step.
+/// Formats the covered requirements with their tests, then their number.
 pub fn as_table(book: &Book, found: &Found) -> String {
     let tests = by_id(found);
     let mut out = String::new();
@@ -278,24 +273,16 @@ pub fn as_table(book: &Book, found: &Found) -> String {
             out.push_str(&format!("        {}:{} {}\n", test.path, test.line, test.test));
         }
     }
-    let mut steps: BTreeMap<u32, (usize, usize)> = BTreeMap::new();
-    for promise in &book.promises {
-        let (named, all) = steps.entry(promise.step.unwrap_or(u32::MAX)).or_default();
-        *all += 1;
-        *named += usize::from(tests.contains_key(promise.id.as_str()));
-    }
-    for (step, (named, all)) in &steps {
-        let step = if *step == u32::MAX { "later".to_owned() } else { format!("step {step}") };
-        out.push_str(&format!("{step}: {named} of {all} promises named\n"));
-    }
+    let all = book.promises.len();
+    let covered = all - missing(book, found).len();
+    out.push_str(&format!("{covered} of {all} requirements have a test\n"));
     out
 }
 
-/// Returns the uncovered requirements that are due by `step`.
-pub fn missing<'a>(book: &'a Book, found: &Found, step: u32) -> Vec<&'a Promise> {
+/// Returns the requirements without a test.
+pub fn missing<'a>(book: &'a Book, found: &Found) -> Vec<&'a Promise> {
     let tests = by_id(found);
-    let due = |promise: &&Promise| promise.step.is_some_and(|owed| owed <= step);
-    book.promises.iter().filter(due).filter(|promise| !tests.contains_key(promise.id.as_str())).collect()
+    book.promises.iter().filter(|promise| !tests.contains_key(promise.id.as_str())).collect()
 }
 
 fn by_id(found: &Found) -> BTreeMap<&str, Vec<&Named>> {
@@ -310,8 +297,7 @@ fn by_id(found: &Found) -> BTreeMap<&str, Vec<&Named>> {
 mod tests {
     use super::*;
 
-    const BOOK: &str =
-        "# list\nZ-05 S UP 1 — one\nZ-06 S P 2 — two\nBI-003 B F - — three\nrange Q 77 — faults\n";
+    const BOOK: &str = "# list\nZ-05 S UP — one\nZ-06 S P — two\nBI-003 B F — three\nrange Q 77 — faults\n";
 
     fn named(text: &str) -> (Vec<(String, String)>, Vec<String>) {
         let mut found = Found::default();
@@ -372,18 +358,18 @@ mod tests {
         let book = Book::parse(BOOK).unwrap();
         let mut found = Found::default();
         scan_text("a.rs", "/// Holds: Z-05.\n#[test]\nfn a() {}\n", &book, &mut found);
-        assert!(missing(&book, &found, 1).is_empty());
-        assert_eq!(missing(&book, &found, 2)[0].id, "Z-06");
+        let ids: Vec<_> = missing(&book, &found).iter().map(|promise| &promise.id).collect();
+        assert_eq!(ids, ["Z-06", "BI-003"]);
         let table = as_table(&book, &found);
-        assert!(table.contains("step 1: 1 of 1 promises named\nstep 2: 0 of 1"), "{table}");
+        assert!(table.contains("1 of 3 requirements have a test"), "{table}");
         assert_eq!(as_json(&book, &found)["promises"][0]["tests"][0]["test"], "a");
     }
 
     #[test]
     fn refuses_a_catalogue_with_a_broken_line() {
-        assert!(Book::parse("Z-05 S 1 — short").is_err());
-        assert!(Book::parse("Z-05 S U 1 - wrong dash").is_err());
-        assert!(Book::parse("Z-05 S U 1 — a\nZ-05 S U 1 — b").is_err());
+        assert!(Book::parse("Z-05 S — short").is_err());
+        assert!(Book::parse("Z-05 S U - wrong dash").is_err());
+        assert!(Book::parse("Z-05 S U — a\nZ-05 S U — b").is_err());
     }
 
     #[test]

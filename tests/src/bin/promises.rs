@@ -14,9 +14,9 @@ struct Options {
     /// One JSON object instead of a table.
     #[arg(long)]
     json: bool,
-    /// Lists only the uncovered requirements that are due by this step.
-    #[arg(long, value_name = "STEP")]
-    missing: Option<u32>,
+    /// Lists only the requirements without a test.
+    #[arg(long)]
+    missing: bool,
 }
 
 fn main() -> Result<ExitCode> {
@@ -24,8 +24,8 @@ fn main() -> Result<ExitCode> {
     let book = Book::load()?;
     let found = promises::scan(&repo::root(), &book)?;
     match options.missing {
-        Some(step) => {
-            let missing = promises::missing(&book, &found, step);
+        true => {
+            let missing = promises::missing(&book, &found);
             if options.json {
                 let ids: Vec<&str> = missing.iter().map(|promise| promise.id.as_str()).collect();
                 println!("{}", serde_json::to_string(&ids)?);
@@ -33,11 +33,11 @@ fn main() -> Result<ExitCode> {
                 for promise in &missing {
                     println!("{:<7} {:<5} {}", promise.id, promise.kinds, promise.text);
                 }
-                println!("{} requirements up to step {step} have no test", missing.len());
+                println!("{} requirements have no test", missing.len());
             }
         }
-        None if options.json => println!("{}", promises::as_json(&book, &found)),
-        None => print!("{}", promises::as_table(&book, &found)),
+        false if options.json => println!("{}", promises::as_json(&book, &found)),
+        false => print!("{}", promises::as_table(&book, &found)),
     }
     for unknown in &found.unknown {
         eprintln!("{}:{}: unknown requirement `{}`", unknown.path, unknown.line, unknown.word);
