@@ -38,7 +38,7 @@ impl Instance {
 }
 
 enum StoreServer {
-    Database(Server),
+    Database(Box<Server>),
     Redis(Redis),
 }
 
@@ -51,7 +51,7 @@ impl StoreServer {
         };
         let server = Server::start(kind)?;
         server.create("control")?;
-        Ok(Self::Database(server))
+        Ok(Self::Database(Box::new(server)))
     }
 
     fn port(&self) -> u16 {
